@@ -2,6 +2,7 @@
  * Raft's front door: one member's consensus, from WAL to peers, around a `StateMachine`.
  * `openRaftNode` (in `driver/`) builds it from powers; this file is the contract that the store relies on.
  */
+import type { RaftActivity } from './driver/activity.ts'
 import type { Address } from '../platform/network.ts'
 import type { ChangeRefusal, ConfChange } from './conf-change.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
@@ -137,6 +138,7 @@ export interface RaftNode {
   /** Moves leadership to the voter most caught up (or to `to`); resolves when another leads, or rejects. */
   transferLeadership(to?: MemberId): Promise<void>
   status(): RaftStatus
+  activity(): RaftActivity
   /** Called after every change of role, term or known leader. Set before the first event. */
   onLeadershipChange: (change: LeadershipChange) => void
   /** Transfers leadership if it leads, then ends all tasks and releases the WAL. Idempotent. */

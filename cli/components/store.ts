@@ -156,6 +156,6 @@ function describe(name: string, member: StoreMember) {
     close: () => member.close(),
     ended: member.removed.then((error) => removedError(name, error)),
     isLeading: () => member.status().role === 'leader',
-    detail: () => member.status(),
+    detail: () => ({ ...member.status(), activity: member.inspect.raft.activity() }),
   }
 }

@@ -34,6 +34,7 @@ import { longestElectionTimeoutMs } from '../state.ts'
 import type { Transport } from '../transport/transport.ts'
 import type { MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
+import { ActivityRecorder, type RaftActivity } from './activity.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { Correspondence, isDriverMessage } from './correspondence.ts'
 import type { ForwardRoute } from './forwarding.ts'
@@ -92,6 +93,7 @@ export class Driver implements RaftNode {
   readonly #core: RawNode
   readonly #transport: Transport
   readonly #promises = new HeldPromises()
+  readonly #activity = new ActivityRecorder()
   readonly #reads: Reads
   readonly #correspondence: Correspondence
   readonly #membership: MembershipWatch
@@ -303,6 +305,10 @@ export class Driver implements RaftNode {
     }
   }
 
+  activity(): RaftActivity {
+    return this.#activity.read(this.#core.status().log)
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#close()
     return this.#closing
@@ -456,6 +462,7 @@ export class Driver implements RaftNode {
       else byPeer.set(message.to, [message])
     }
     for (const [to, group] of byPeer) {
+      this.#activity.countSent(to, group)
       if (this.#transport.send(to, group)) continue
       for (const message of group) this.#correspondence.notSent(message)
     }
@@ -470,6 +477,7 @@ export class Driver implements RaftNode {
     const reader = this.#parts.stateMachine.openSnapshot()
     this.#parts.powers.log.info('sending snapshot', { peer: to, index: reader.meta.index })
     this.#core.snapshotStarted(to, reader.meta.index)
+    this.#activity.countSent(to, [{ type: 'snapshot' }])
     this.#sender.begin({ to, term, confState, reader })
   }
 

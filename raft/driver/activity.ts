@@ -1,0 +1,40 @@
+/** What a member shows to somebody who watches it work: the end of its log, and what it has sent to whom. */
+import type { RaftLog } from '../log.ts'
+import type { WireMessage } from '../message.ts'
+import { type LogIndex, type MemberId, type Term, toLogIndex } from '../types.ts'
+
+/** Messages sent since the member started, by type. */
+type MessageCounts = Partial<Record<WireMessage['type'] | 'snapshot', number>>
+
+export interface RaftActivity {
+  readonly lastIndex: LogIndex
+  /** The terms of the last entries, oldest first; the last one is that of `lastIndex`. */
+  readonly tailTerms: readonly Term[]
+  /** By peer. A message that was sent may still have been lost. */
+  readonly sent: Readonly<Record<string, Readonly<MessageCounts>>>
+}
+
+const tailLength = 24
+
+export class ActivityRecorder {
+  readonly #sent = new Map<MemberId, MessageCounts>()
+
+  countSent(to: MemberId, messages: readonly { readonly type: keyof MessageCounts }[]): void {
+    let counts = this.#sent.get(to)
+    if (counts === undefined) {
+      counts = {}
+      this.#sent.set(to, counts)
+    }
+    for (const { type } of messages) counts[type] = (counts[type] ?? 0) + 1
+  }
+
+  read(log: RaftLog): RaftActivity {
+    const length = Math.min(tailLength, log.lastIndex)
+    const indexes = Array.from({ length }, (_, at) => toLogIndex(log.lastIndex - length + 1 + at))
+    return {
+      lastIndex: log.lastIndex,
+      tailTerms: indexes.flatMap((index) => log.termAt(index) ?? []),
+      sent: Object.fromEntries([...this.#sent].map(([peer, counts]) => [peer, { ...counts }])),
+    }
+  }
+}
