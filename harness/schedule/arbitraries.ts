@@ -1,0 +1,166 @@
+/**
+ * Schedules for fast-check. Each schedule first draws its own mix of kinds and triggers, so that no kind drowns the
+ * others (swarm testing: Groce et al., ISSTA 2012).
+ */
+import fc from 'fast-check'
+import type { Fault, FaultEffect, FaultKind, Schedule, Target, Trigger } from './fault.ts'
+
+export interface ScheduleOptions {
+  /** What the cluster at hand can suffer. A kind that is named twice comes twice as often. */
+  readonly kinds: readonly FaultKind[]
+  /** Names of the store's members. */
+  readonly members: readonly string[]
+  readonly apiservers?: readonly string[]
+  /** Further processes, by name or role. */
+  readonly others?: readonly Target[]
+  /** Default none: all faults are timed. */
+  readonly triggers?: readonly Trigger[]
+  /** Faults begin in [startMs, endMs), and timed ones are over by `endMs`. */
+  readonly startMs: number
+  readonly endMs: number
+  /** Default 12. */
+  readonly countMax?: number
+  /** The durations to choose from. */
+  readonly durationsMs?: readonly number[]
+}
+
+/** From less than a heartbeat to many election timeouts. */
+const defaultDurationsMs = [5, 30, 150, 400, 700, 1200, 2500]
+
+/** Kinds that any process can suffer; the others are for store members. */
+const generalKinds: readonly FaultKind[] = [
+  'kill',
+  'stop',
+  'pause',
+  'isolate',
+  'cut',
+  'clog',
+  'drop',
+  'delay',
+  'reset',
+]
+
+/** Schedules of one to `countMax` faults. They shrink to fewer faults first, then to shorter ones. */
+export function schedules(options: ScheduleOptions): fc.Arbitrary<Schedule> {
+  const { kinds, triggers = [], countMax = 12, startMs, endMs } = options
+  if (kinds.length === 0) throw new RangeError('cannot generate schedules: name at least one kind of fault')
+  if (!(startMs < endMs))
+    throw new RangeError(`cannot generate schedules: startMs ${startMs} must be less than endMs ${endMs}`)
+  const mixes = fc.record({
+    kinds: fc.subarray([...kinds], { minLength: 1 }),
+    triggers: fc.subarray([...triggers]),
+  })
+  const lists = mixes.chain((mix) =>
+    fc.array(singleFaults({ ...options, ...mix }), { minLength: 1, maxLength: countMax, size: 'max' }),
+  )
+  return new ScheduleArbitrary(lists.map((faults) => faults.toSorted((a, b) => a.atMs - b.atMs)))
+}
+
+/** Single faults, each kind as likely as any other. */
+export function singleFaults(options: ScheduleOptions): fc.Arbitrary<Fault> {
+  const { kinds, triggers = [], startMs, endMs, durationsMs = defaultDurationsMs } = options
+  return fc.constantFrom(...kinds).chain((kind) => {
+    const timed = fc
+      .tuple(
+        effectsOf(kind, options),
+        targetsOf(kind, options),
+        fc.integer({ min: startMs, max: endMs - 1 }),
+        fc.constantFrom(...durationsMs),
+      )
+      .map(
+        ([effect, target, atMs, ms]): Fault => ({
+          ...effect,
+          target,
+          atMs,
+          durationMs: Math.min(ms, endMs - atMs),
+        }),
+      )
+    const fitting = triggers.filter((when) => when !== 'api-write' || generalKinds.includes(kind))
+    if (fitting.length === 0 || kind === 'stale-apiserver') return timed
+    const triggered = fc
+      .tuple(timed, fc.constantFrom(...fitting), fc.nat(3))
+      .map(([fault, when, die]): Fault => ({ ...fault, when, target: die === 0 ? fault.target : 'trigger' }))
+    return fc.oneof(timed, triggered)
+  })
+}
+
+function targetsOf(
+  kind: FaultKind,
+  { members, apiservers = [], others = [] }: ScheduleOptions,
+): fc.Arbitrary<Target> {
+  if (kind === 'stale-apiserver') return fc.constantFrom(...apiservers)
+  const everyMember = ['power-cut', 'kill', 'drop', 'delay', 'duplicate', 'reorder', 'slow-disk'].includes(
+    kind,
+  )
+  const roles = ['leader', 'leader', everyMember ? 'members' : 'leader', 'follower']
+  const inStore = fc.oneof(fc.constantFrom(...roles), fc.constantFrom(...members))
+  const above = generalKinds.includes(kind) ? [...apiservers, ...others] : []
+  return above.length === 0 ? inStore : fc.oneof(inStore, { arbitrary: fc.constantFrom(...above), weight: 2 })
+}
+
+function effectsOf(
+  kind: FaultKind,
+  { members, apiservers = [] }: ScheduleOptions,
+): fc.Arbitrary<FaultEffect> {
+  switch (kind) {
+    case 'isolate':
+      return fc.constantFrom('both', 'both', 'inbound', 'outbound').map((direction) => ({ kind, direction }))
+    case 'partition':
+      return fc
+        .integer({ min: 1, max: Math.max(1, Math.floor(members.length / 2)) })
+        .map((size) => ({ kind, size }))
+    case 'cut':
+    case 'clog':
+      return fc.constantFrom('leader', ...members, ...apiservers).map((to) => ({ kind, to }))
+    case 'drop':
+    case 'duplicate':
+    case 'reorder':
+      return fc.constantFrom(5, 30, 60).map((percent) => ({ kind, percent }))
+    case 'delay':
+    case 'slow-disk':
+      return fc.constantFrom(10, 40, 150, 600).map((delayMs) => ({ kind, delayMs }))
+    case 'clock-jump':
+      return fc.constantFrom(2000, -2000, 3_600_000, -3_600_000).map((offsetMs) => ({ kind, offsetMs }))
+    case 'clock-drift':
+      return fc.constantFrom(10, 50, 95, 105, 200).map((ratePercent) => ({ kind, ratePercent }))
+    default:
+      return fc.constant({ kind })
+  }
+}
+
+/**
+ * Each step of shrinking costs a whole run of a cluster. `fc.array` would spend hundreds on the numbers of faults that do
+ * not matter, so this removes halves, quarters … single faults first (delta debugging: Zeller and Hildebrandt, 2002).
+ */
+class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
+  readonly #source: fc.Arbitrary<Schedule>
+
+  constructor(source: fc.Arbitrary<Schedule>) {
+    super()
+    this.#source = source
+  }
+
+  /** Without fast-check's bias to small values, which would crowd the faults at both ends of the run. */
+  generate(random: fc.Random): fc.Value<Schedule> {
+    return new fc.Value(this.#source.generate(random, undefined).value, undefined)
+  }
+
+  canShrinkWithoutContext(value: unknown): value is Schedule {
+    return Array.isArray(value)
+  }
+
+  shrink(schedule: Schedule): fc.Stream<fc.Value<Schedule>> {
+    return fc.stream(simplerThan(schedule)).map((simpler) => new fc.Value(simpler, undefined))
+  }
+}
+
+function* simplerThan(schedule: Schedule): Generator<Schedule> {
+  for (let length = schedule.length; length >= 1; length = Math.floor(length / 2)) {
+    for (let end = schedule.length; end >= length; end -= length)
+      yield schedule.toSpliced(end - length, length)
+  }
+  for (const [index, fault] of schedule.entries()) {
+    if (fault.durationMs > 100)
+      yield schedule.with(index, { ...fault, durationMs: Math.ceil(fault.durationMs / 4) })
+  }
+}

@@ -1,0 +1,52 @@
+/** The directed links that each shape of network fault touches. The shapes are those of Jepsen's nemesis. */
+import type { FaultEffect } from './fault.ts'
+
+export type Link = readonly [from: string, to: string]
+
+/** Process names, with roles already resolved. */
+export interface LinkScope {
+  readonly target: string
+  /** The far end of a `cut` or `clog`. */
+  readonly to?: string | undefined
+  readonly members: readonly string[]
+  /** Every process of the cluster, members included. */
+  readonly hosts: readonly string[]
+}
+
+/** A fault without a shape of its own touches all links of its target. */
+export function linksOf(fault: FaultEffect, { target, to, members, hosts }: LinkScope): readonly Link[] {
+  const others = hosts.filter((host) => host !== target)
+  const first = Math.max(0, members.indexOf(target))
+  const circle = [...members.slice(first), ...members.slice(0, first)]
+  switch (fault.kind) {
+    case 'isolate':
+      if (fault.direction === 'both') return between([target], others)
+      return others.map((other) => (fault.direction === 'inbound' ? [other, target] : [target, other]))
+    case 'partition':
+      return between(circle.slice(0, fault.size), circle.slice(fault.size))
+    case 'bridge': {
+      const middle = Math.ceil(circle.length / 2)
+      return between(circle.slice(1, middle), circle.slice(middle))
+    }
+    case 'ring': {
+      const reach = Math.ceil(Math.floor(circle.length / 2) / 2)
+      return circle.flatMap((member, index) =>
+        between([member], circle.slice(index + reach + 1, index + circle.length - reach)),
+      )
+    }
+    case 'cut':
+    case 'clog':
+      return to === undefined || to === target ? [] : [[target, to]]
+    default:
+      return between([target], others)
+  }
+}
+
+function between(left: readonly string[], right: readonly string[]): readonly Link[] {
+  return left.flatMap((a) =>
+    right.flatMap((b): Link[] => [
+      [a, b],
+      [b, a],
+    ]),
+  )
+}

@@ -1,0 +1,65 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { schedules } from './arbitraries.ts'
+import { describeFault, type FaultEffect, type Schedule } from './fault.ts'
+import { linksOf } from './links.ts'
+
+const members = ['m1', 'm2', 'm3', 'm4', 'm5']
+const arbitrary = schedules({
+  kinds: ['kill', 'pause', 'isolate', 'delay'],
+  members,
+  startMs: 100,
+  endMs: 5000,
+  countMax: 30,
+})
+
+t.test('timed faults lie within their window, and schedules differ in their mix', (t) => {
+  const samples = fc.sample(arbitrary, { seed: 1, numRuns: 100 })
+  t.same(
+    samples.flat().filter(({ atMs, durationMs }) => atMs < 100 || atMs + durationMs > 5000),
+    [],
+  )
+  t.ok(samples.some((faults) => faults.length > 15 && faults.every(({ kind }) => kind !== 'kill')))
+  t.end()
+})
+
+t.test('a failing schedule shrinks to the faults that matter', (t) => {
+  const holds = (faults: Schedule) =>
+    !['kill', 'pause'].every((wanted) => faults.some(({ kind }) => kind === wanted))
+  const { counterexample } = fc.check(fc.property(arbitrary, holds), { seed: 1 })
+  t.same(counterexample?.[0].map(({ kind }) => kind).sort(), ['kill', 'pause'])
+  t.end()
+})
+
+t.test('each shape cuts the links that its name says', (t) => {
+  const unreachable = (fault: FaultEffect) => {
+    const links = linksOf(fault, { target: 'm2', members, hosts: members })
+    return members.map((member) =>
+      links
+        .filter(([from]) => from === member)
+        .map(([, to]) => to)
+        .sort()
+        .join(''),
+    )
+  }
+  t.same(unreachable({ kind: 'isolate', direction: 'inbound' }), ['m2', '', 'm2', 'm2', 'm2'])
+  t.same(unreachable({ kind: 'partition', size: 2 }), ['m2m3', 'm1m4m5', 'm1m4m5', 'm2m3', 'm2m3'])
+  t.same(unreachable({ kind: 'bridge' }), ['m3m4', '', 'm1m5', 'm1m5', 'm3m4'])
+  t.same(unreachable({ kind: 'ring' }), ['m3m4', 'm4m5', 'm1m5', 'm1m2', 'm2m3'])
+  t.end()
+})
+
+t.test('a triggered fault reads as a sentence', (t) => {
+  t.equal(
+    describeFault({
+      kind: 'delay',
+      delayMs: 40,
+      target: 'trigger',
+      when: 'voted',
+      atMs: 1500,
+      durationMs: 30,
+    }),
+    'from 1.500 s, when a member has granted its vote: delay it (delayMs 40) for 30 ms',
+  )
+  t.end()
+})
