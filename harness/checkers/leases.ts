@@ -1,0 +1,126 @@
+/**
+ * A lease lives for its time unless it is revoked, its keys go in one revision, and it never comes back. That leases
+ * do expire is a matter of liveness: the workload waits for it, and records a stall.
+ */
+import { branchOf, hasWritten, type History, isAnswered, type Operation } from '../history/history.ts'
+import { addTo } from './sorted.ts'
+import type { StoreLog } from './store-log.ts'
+import type { Violation } from './verdict.ts'
+import { leaseEndedBy } from './witness.ts'
+
+interface Lease {
+  readonly grant: Operation
+  /** It cannot have expired before this. */
+  readonly safeUntilMs: number
+  readonly revokes: Operation[]
+}
+
+/** The store counts whole milliseconds, and each new leader rounds again. */
+const roundingMs = 10
+
+/** `clockRateMax`: how many times faster than the history's clock that of a member may run. */
+export function* checkLeases(history: History, log: StoreLog, clockRateMax: number): Generator<Violation> {
+  const leases = new Map<string, Lease>()
+  for (const operation of history.operations) {
+    const { request, outcome, callMs } = operation
+    if (request.type === 'revoke' && outcome.type !== 'failed')
+      leases.get(request.lease)?.revokes.push(operation)
+    if (request.type !== 'grant' || outcome.type !== 'ok' || outcome.lease === undefined) continue
+    const other = leases.get(outcome.lease)
+    if (other)
+      yield violation(`lease ${outcome.lease} was granted twice`, operation.returnMs, other.grant, operation)
+    const safeUntilMs = callMs + (request.ttlSeconds * 1000) / clockRateMax - roundingMs
+    leases.set(outcome.lease, { grant: operation, safeUntilMs, revokes: [] })
+  }
+  if (leases.size === 0) return
+  yield* checkAnswers(history, leases)
+  yield* checkLog(history, log, leases)
+}
+
+function violation(message: string, atMs: number, ...operations: readonly Operation[]): Violation {
+  return { checker: 'leases', message, atMs, operations: operations.map(({ id }) => id) }
+}
+
+function mustLive(lease: Lease, atMs: number): boolean {
+  return atMs < lease.safeUntilMs && !lease.revokes.some(({ callMs }) => callMs < atMs)
+}
+
+function* checkAnswers(history: History, leases: ReadonlyMap<string, Lease>): Generator<Violation> {
+  for (const operation of history.operations) {
+    const { outcome, callMs, returnMs } = operation
+    const ids = leasesNamedBy(operation)
+    for (const id of ids) {
+      const lease = leases.get(id)
+      if (!lease) continue
+      const revoke = lease.revokes.find((each) => each.outcome.type === 'ok' && each.returnMs < callMs)
+      if (outcome.type === 'ok' && revoke)
+        yield violation(`lease ${id} was alive after it had been revoked`, returnMs, revoke, operation)
+      if (
+        outcome.type === 'failed' &&
+        outcome.code === 'lease-not-found' &&
+        ids.length === 1 &&
+        mustLive(lease, returnMs)
+      )
+        yield violation(`lease ${id} was not found before its time was up`, returnMs, lease.grant, operation)
+    }
+  }
+}
+
+/** The leases that a linearizable request uses or finds on a key. */
+function leasesNamedBy({ request, outcome }: Operation): readonly string[] {
+  if (request.type === 'revoke') return [request.lease]
+  if (request.type !== 'txn') return []
+  const ids: string[] = []
+  const add = ({ lease }: { readonly lease?: string | undefined }): void => {
+    if (lease !== undefined && !ids.includes(lease)) ids.push(lease)
+  }
+  const branch =
+    outcome.type === 'ok' ? branchOf(request, outcome.succeeded) : [...request.success, ...request.failure]
+  for (const step of branch) if (step.type === 'put') add(step)
+  if (outcome.type === 'ok') for (const entries of outcome.results) entries.forEach(add)
+  return ids
+}
+
+function* checkLog(
+  history: History,
+  log: StoreLog,
+  leases: ReadonlyMap<string, Lease>,
+): Generator<Violation> {
+  const acknowledged = new Set(
+    history.operations
+      .filter(isAnswered)
+      .filter(hasWritten)
+      .map(({ outcome }) => outcome.revision),
+  )
+  const attached = new Map<string, string[]>()
+  const ended = new Set<string>()
+  for (const commit of log.commits) {
+    const { revision, seenMs } = commit
+    for (const { key, entry } of commit.changes) {
+      if (entry?.lease === undefined) continue
+      addTo(attached, entry.lease, key)
+      if (ended.has(entry.lease))
+        yield violation(
+          `revision ${revision} attached ${key} to lease ${entry.lease}, which had ended`,
+          seenMs,
+        )
+    }
+    const id = acknowledged.has(revision) ? undefined : leaseEndedBy(commit, log)
+    const lease = id === undefined ? undefined : leases.get(id)
+    if (id === undefined || !lease) continue
+    ended.add(id)
+    if (mustLive(lease, seenMs))
+      yield violation(
+        `lease ${id} expired at revision ${revision}, at least ${Math.ceil(lease.safeUntilMs - seenMs)} ms early`,
+        seenMs,
+        lease.grant,
+      )
+    const left = attached.get(id)?.find((key) => log.stateAt(revision)({ key })[0]?.lease === id)
+    if (left !== undefined)
+      yield violation(
+        `lease ${id} ended at revision ${revision}, and ${left} outlived it`,
+        seenMs,
+        lease.grant,
+      )
+  }
+}

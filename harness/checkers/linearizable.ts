@@ -1,0 +1,311 @@
+/**
+ * Linearizability from the clients' side alone: is there an order of the operations that agrees with real time and in
+ * which one copy of the data gives every answer? No watch and no log is believed.
+ *
+ * The search is that of Wing and Gong (1993) with Lowe's memory of dead ends (2017): take an operation that began before
+ * all remaining ones returned, apply it, go on, and step back when none fits. Three things keep it short:
+ *
+ * - Where all answers name revisions, the order must agree with them too. Only unknown writes are left to choose.
+ * - A read that fits is taken at once; that can never spoil an order.
+ * - Unknown writes are tried last, and a dead end stays one when more of them have been used up.
+ */
+import { defined } from '../../platform/assert.ts'
+import { describeEntries } from '../history/describe.ts'
+import {
+  type Answer,
+  type Answered,
+  type Change,
+  covers,
+  type Entry,
+  hasWritten,
+  type Operation,
+  rankOf,
+} from '../history/history.ts'
+import { type Effect, execute, type State } from './model.ts'
+import { type Partition, partitionsOf, partsOf, type Possible } from './partition.ts'
+import { addTo, countBefore, keysIn } from './sorted.ts'
+import { mergeVerdicts, type Verdict, verdictOf, type Violation } from './verdict.ts'
+
+/**
+ * Checks the transactions among `operations`, on a store that was empty before them. Keys and values are compared, and
+ * revisions where all answers have one. A guard must name only revisions that an answer has shown.
+ * The verdict is `unknown` when the search meets more than `deadEndsMax` dead ends in one group of keys.
+ */
+export function checkLinearizable(
+  operations: readonly Operation[],
+  { deadEndsMax = 300_000 }: { readonly deadEndsMax?: number } = {},
+): Verdict {
+  return mergeVerdicts(
+    partitionsOf(operations).map((partition) => {
+      const found = new Search(partition).run(deadEndsMax)
+      if (found === 'linearizable') return verdictOf([])
+      if (found !== 'gave-up' && !partition.isAmbiguous) return verdictOf([found])
+      const why =
+        found === 'gave-up'
+          ? `gave up after ${deadEndsMax} dead ends`
+          : 'needs each value to be written only once'
+      return verdictOf(
+        [],
+        [`the search for an order of the operations on ${partition.keys.slice(0, 3).join(', ')} ${why}`],
+      )
+    }),
+  )
+}
+
+/** An operation put into the order: the index of an answered one, or an unknown write. */
+interface Move {
+  readonly taken: number | Possible
+  readonly changes: readonly Change[]
+  /** The store's revision afterwards is at least this. */
+  readonly revision: number
+}
+
+interface Frame {
+  /** What led here. */
+  readonly move: Move | undefined
+  /** What is left to try from here, the most promising last. */
+  untried: Move[]
+  hasTriedUnknown: boolean
+}
+
+class Search {
+  readonly #partition: Partition
+  readonly #hasRevisions: boolean
+  /** By revision, or else by call. */
+  readonly #answered: readonly Answered[]
+  /** For each index, the operation from there on that returns first. */
+  readonly #firstToReturn: readonly Answered[]
+  /** The least promising first: one that was seen must be used, and one with guards fits at few other places. */
+  readonly #possible: readonly Possible[]
+  readonly #seenRevisions: readonly number[]
+  readonly #entries = new Map<string, Entry | undefined>()
+  readonly #path: Frame[] = []
+  readonly #isTaken: Uint8Array
+  readonly #used = new Set<Possible>()
+  /** By position, and then by state: the unknown writes that were used up when it proved a dead end. */
+  readonly #deadEnds = new Map<number, Map<string, (readonly Possible[])[]>>()
+  /** The lowest index that is not taken. */
+  #first = 0
+  #takenCount = 0
+
+  constructor(partition: Partition) {
+    this.#partition = partition
+    this.#hasRevisions = partition.answered.every(({ outcome }) => outcome.revision > 0)
+    this.#answered = partition.answered
+      .map((operation) => ({ operation, rank: this.#hasRevisions ? rankOf(operation) : 0 }))
+      .sort((a, b) => a.rank - b.rank || a.operation.callMs - b.operation.callMs)
+      .map(({ operation }) => operation)
+    const firsts: Answered[] = []
+    for (const operation of this.#answered.toReversed()) {
+      const later = firsts.at(-1)
+      firsts.push(later && later.returnMs < operation.returnMs ? later : operation)
+    }
+    this.#firstToReturn = firsts.reverse()
+    const promise = ({ revision, operation }: Possible): number =>
+      revision > 0 ? 2 : Math.sign(operation.request.guards.length)
+    this.#possible = partition.possible.toSorted((a, b) => promise(a) - promise(b))
+    const seen = partition.possible.map(({ revision }) => revision).filter((revision) => revision > 0)
+    this.#seenRevisions = this.#hasRevisions ? seen.sort((a, b) => a - b) : []
+    this.#isTaken = new Uint8Array(this.#answered.length)
+  }
+
+  run(deadEndsMax: number): 'linearizable' | 'gave-up' | Violation {
+    const inversion = this.#inversion()
+    if (inversion) return inversion
+    let furthest: { readonly count: number; readonly violation: Violation } | undefined
+    let deadEnds = 0
+    this.#enter(undefined)
+    for (let frame = this.#path.at(-1); frame; frame = this.#path.at(-1)) {
+      if (this.#takenCount === this.#answered.length) return 'linearizable'
+      const move = frame.untried.pop()
+      if (move) this.#enter(move)
+      else if (!frame.hasTriedUnknown) {
+        if (this.#takenCount > (furthest?.count ?? -1))
+          furthest = { count: this.#takenCount, violation: this.#explain() }
+        frame.hasTriedUnknown = true
+        frame.untried = this.#unknownMoves()
+      } else {
+        deadEnds += 1
+        if (deadEnds > deadEndsMax) return 'gave-up'
+        this.#rememberDeadEnd()
+        this.#leave()
+      }
+    }
+    return defined(furthest, 'the furthest dead end').violation
+  }
+
+  /** Two operations whose revisions contradict real time. */
+  #inversion(): Violation | undefined {
+    for (const [index, late] of this.#answered.entries()) {
+      const early = this.#firstToReturn[index]
+      if (!early || early.returnMs >= late.callMs) continue
+      const message = `#${late.id} began after #${early.id} had returned, and was served before it`
+      return { checker: 'linearizable', message, atMs: late.returnMs, operations: [early.id, late.id] }
+    }
+    return undefined
+  }
+
+  readonly #state: State = (keys) => {
+    const entries: Entry[] = []
+    for (const key of keysIn(this.#partition.keys, keys)) {
+      const entry = this.#entries.get(key)
+      if (entry) entries.push(entry)
+    }
+    return entries
+  }
+
+  get #revision(): number {
+    return this.#path.at(-1)?.move?.revision ?? 0
+  }
+
+  /** The answered operations that may come next, and of all remaining ones that which returns first. */
+  #window(): { readonly indexes: readonly number[]; readonly due: Answered | undefined } {
+    if (this.#hasRevisions) return { indexes: [this.#first], due: this.#firstToReturn[this.#first] }
+    const indexes: number[] = []
+    let due: Answered | undefined
+    for (let index = this.#first; ; index += 1) {
+      const operation = this.#answered[index]
+      if (!operation || (due && operation.callMs > due.returnMs)) return { indexes, due }
+      if (this.#isTaken[index]) continue
+      indexes.push(index)
+      if (!due || operation.returnMs < due.returnMs) due = operation
+    }
+  }
+
+  #answeredMoves(): Move[] {
+    const moves: Move[] = []
+    for (const index of this.#window().indexes) {
+      const operation = this.#answered[index]
+      if (!operation || !this.#leavesRoomFor(operation, this.#revision)) continue
+      const { request, outcome } = operation
+      if (this.#skipsSeenWrite(outcome.revision)) continue
+      const effect = execute(request, this.#state, outcome.revision || -1)
+      if (!fits(outcome, effect)) continue
+      const move = {
+        taken: index,
+        changes: effect.changes,
+        revision: this.#hasRevisions ? outcome.revision : 0,
+      }
+      if (move.changes.length === 0) return [move]
+      moves.push(move)
+    }
+    return moves.reverse()
+  }
+
+  #leavesRoomFor(operation: Answered, revision: number): boolean {
+    return !this.#hasRevisions || revision + (hasWritten(operation) ? 1 : 0) <= operation.outcome.revision
+  }
+
+  /** Whether going on to `revision` would pass an unknown write that was seen at a revision up to it. */
+  #skipsSeenWrite(revision: number): boolean {
+    const next = this.#seenRevisions[countBefore(this.#seenRevisions, (seen) => seen <= this.#revision)]
+    return next !== undefined && next <= revision
+  }
+
+  #unknownMoves(): Move[] {
+    const next = defined(this.#answered[this.#first], 'next operation')
+    if (!this.#leavesRoomFor(next, this.#revision + 1)) return []
+    const moves: Move[] = []
+    for (const possible of this.#available()) {
+      const isSeen = possible.revision > 0
+      const revision = this.#hasRevisions ? Math.max(this.#revision + 1, possible.revision) : 0
+      if (!this.#leavesRoomFor(next, revision) || this.#skipsSeenWrite(isSeen ? revision - 1 : revision))
+        continue
+      const { changes } = execute(possible.operation.request, this.#state, possible.revision)
+      if (changes.length > 0) moves.push({ taken: possible, changes, revision })
+    }
+    return moves
+  }
+
+  /** The unknown writes that have begun by now and are not used. */
+  #available(): readonly Possible[] {
+    const untilMs = this.#window().due?.returnMs ?? 0
+    return this.#possible.filter(
+      (possible) => possible.operation.callMs <= untilMs && !this.#used.has(possible),
+    )
+  }
+
+  #enter(move: Move | undefined): void {
+    const frame: Frame = { move, untried: [], hasTriedUnknown: false }
+    this.#path.push(frame)
+    for (const { key, entry } of move?.changes ?? []) this.#entries.set(key, entry)
+    if (typeof move?.taken === 'number') {
+      this.#isTaken[move.taken] = 1
+      this.#takenCount += 1
+      while (this.#isTaken[this.#first]) this.#first += 1
+    } else if (move) this.#used.add(move.taken)
+    if (this.#isKnownDeadEnd()) this.#leave()
+    else frame.untried = this.#answeredMoves()
+  }
+
+  #leave(): void {
+    const move = this.#path.pop()?.move
+    if (!move) return
+    for (const { key, previous } of move.changes.toReversed()) this.#entries.set(key, previous)
+    if (typeof move.taken === 'number') {
+      this.#isTaken[move.taken] = 0
+      this.#takenCount -= 1
+      this.#first = Math.min(this.#first, move.taken)
+    } else this.#used.delete(move.taken)
+  }
+
+  #fingerprint(): string {
+    const entries = this.#state({ key: '', isPrefix: true }).map(({ key, value, modRevision }) => [
+      key,
+      value,
+      modRevision,
+    ])
+    return JSON.stringify([this.#window().indexes, this.#revision, entries])
+  }
+
+  #rememberDeadEnd(): void {
+    const here = this.#deadEnds.get(this.#takenCount) ?? new Map()
+    this.#deadEnds.set(this.#takenCount, here)
+    addTo(
+      here,
+      this.#fingerprint(),
+      [...this.#used].filter(({ revision }) => !this.#hasRevisions || revision < 0),
+    )
+  }
+
+  #isKnownDeadEnd(): boolean {
+    const known = this.#deadEnds.get(this.#takenCount)?.get(this.#fingerprint())
+    return known?.some((used) => used.every((possible) => this.#used.has(possible))) ?? false
+  }
+
+  /** Names the operation that does not fit here, and the last write to its keys. */
+  #explain(): Violation {
+    const stuck = defined(
+      this.#hasRevisions ? this.#answered[this.#first] : this.#window().due,
+      'next operation',
+    )
+    const parts = partsOf(stuck)
+    const taken = this.#path.findLast(({ move }) =>
+      move?.changes.some(({ key }) => parts.some((part) => covers(part, key))),
+    )?.move?.taken
+    const writer = typeof taken === 'number' ? this.#answered[taken] : taken?.operation
+    const held = describeEntries([...new Set(parts.flatMap(this.#state))])
+    const message = `no order of the operations explains the answer to #${stuck.id}: in the one that gets furthest, its keys hold ${held}`
+    return {
+      checker: 'linearizable',
+      message,
+      atMs: stuck.returnMs,
+      operations: writer ? [writer.id, stuck.id] : [stuck.id],
+    }
+  }
+}
+
+function fits(answer: Answer, effect: Effect): boolean {
+  const isSame = (expected: readonly Entry[], found: readonly Entry[] = []): boolean =>
+    expected.length === found.length &&
+    expected.every(({ key, value, modRevision }, index) => {
+      const entry = found[index]
+      return (
+        entry?.key === key && entry.value === value && (modRevision < 0 || entry.modRevision === modRevision)
+      )
+    })
+  return (
+    answer.succeeded === effect.succeeded &&
+    effect.results.every((entries, step) => isSame(entries, answer.results[step]))
+  )
+}

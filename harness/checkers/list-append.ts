@@ -1,0 +1,120 @@
+/**
+ * Looks for cycles among transactions on lists that only grow. A list tells the order of all appends to it, so the
+ * values alone show which transaction must come before which; neither revisions nor watches are believed.
+ *
+ * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB 2020.
+ */
+import { branchOf, isAnswered, type Operation } from '../history/history.ts'
+import { listKeys } from '../history/traffic.ts'
+import { type Edge, findCycle } from './cycle.ts'
+import { addTo, countBefore } from './sorted.ts'
+import type { Violation } from './verdict.ts'
+
+/** An operation saw, or was acknowledged to write, a list with these comma-separated elements. */
+interface Sighting {
+  readonly operation: Operation
+  readonly value: string
+  readonly isRead: boolean
+}
+
+/** An operation, or the moment at which one returned. */
+type Vertex = Operation | number
+type Graph = Map<Vertex, Edge<Vertex>[]>
+
+export function* checkListAppend(operations: readonly Operation[]): Generator<Violation> {
+  const writers = writersOf(operations)
+  const graph: Graph = new Map()
+  for (const [key, sightings] of sightingsOf(operations)) {
+    const longest = sightings.reduce((a, b) => (b.value.length > a.value.length ? b : a))
+    const elements = elementsOf(longest.value)
+    const fork = sightings.find(({ value }) => value !== '' && !`${longest.value},`.startsWith(`${value},`))
+    const order = elements.flatMap((element) => writers.get(`${key} ${element}`) ?? [])
+    if (fork)
+      yield violation(`list ${key} was both [${fork.value}] and [${longest.value}]: an append was lost`, [
+        fork.operation,
+        longest.operation,
+      ])
+    else if (new Set(order).size < elements.length)
+      yield violation(
+        `list ${key} was [${longest.value}]: an element is there twice, or its append was refused`,
+        [longest.operation],
+      )
+    else addDependencies(graph, order, sightings)
+  }
+  addRealTime(graph)
+  const cycle = findCycle(graph)?.flatMap(({ to, label }) => (typeof to === 'number' ? [] : [{ to, label }]))
+  if (!cycle) return
+  const path = cycle.map(({ to, label }) => `${label} #${to.id}`).join(', which ')
+  yield violation(
+    `transactions form a cycle: #${cycle.at(-1)?.to.id} ${path}`,
+    cycle.map(({ to }) => to),
+  )
+}
+
+function violation(message: string, operations: readonly Operation[]): Violation {
+  const atMs = Math.max(...operations.map(({ returnMs }) => returnMs))
+  return { checker: 'list-append', message, atMs, operations: operations.map(({ id }) => id) }
+}
+
+const isList = ({ key }: { readonly key: string }): boolean => key.startsWith(listKeys.key)
+const elementsOf = (value: string): readonly string[] => (value === '' ? [] : value.split(','))
+
+/** By key and element, the operation that appended it, or may have. */
+function writersOf(operations: readonly Operation[]): ReadonlyMap<string, Operation> {
+  const writers = new Map<string, Operation>()
+  for (const operation of operations) {
+    const { request, outcome } = operation
+    if (request.type !== 'txn' || outcome.type === 'failed') continue
+    for (const step of branchOf(request, outcome.type === 'unknown' || outcome.succeeded))
+      if (step.type === 'put' && isList(step))
+        writers.set(`${step.key} ${elementsOf(step.value).at(-1)}`, operation)
+  }
+  return writers
+}
+
+function sightingsOf(operations: readonly Operation[]): ReadonlyMap<string, readonly Sighting[]> {
+  const sightings = new Map<string, Sighting[]>()
+  for (const operation of operations.filter(isAnswered)) {
+    const { request, outcome } = operation
+    branchOf(request, outcome.succeeded).forEach((step, index) => {
+      if (!isList(step)) return
+      const entries = outcome.results[index] ?? []
+      for (const { key, value } of entries) addTo(sightings, key, { operation, value, isRead: true })
+      if (step.type === 'put') addTo(sightings, step.key, { operation, value: step.value, isRead: false })
+      else if (entries.length === 0 && !step.isPrefix)
+        addTo(sightings, step.key, { operation, value: '', isRead: true })
+    })
+  }
+  return sightings
+}
+
+/** `order` holds the writers of one list's elements. */
+function addDependencies(graph: Graph, order: readonly Operation[], sightings: readonly Sighting[]): void {
+  const link = (from: Operation | undefined, label: string, to: Operation | undefined): void => {
+    if (!from || !to || from === to) return
+    addTo(graph, from, { to, label })
+    if (!graph.has(to)) graph.set(to, [])
+  }
+  order.forEach((writer, index) => link(writer, 'appended before', order[index + 1]))
+  for (const { operation, value, isRead } of sightings) {
+    if (!isRead) continue
+    const { length } = elementsOf(value)
+    link(order[length - 1], 'was read by', operation)
+    link(operation, 'missed the append of', order[length])
+  }
+}
+
+/** A chain of the moments of return stands for the quadratically many pairs "returned before the other began". */
+function addRealTime(graph: Graph): void {
+  const label = 'returned before the call of'
+  const operations = [...graph.keys()].filter((vertex) => typeof vertex !== 'number')
+  const returned = operations.filter(isAnswered).sort((a, b) => a.returnMs - b.returnMs)
+  returned.forEach((operation, moment) => {
+    addTo(graph, operation, { to: moment, label })
+    addTo(graph, moment, { to: moment + 1, label })
+  })
+  for (const operation of operations) {
+    const moments = countBefore(returned, ({ returnMs }) => returnMs < operation.callMs)
+    if (moments > 0) addTo(graph, moments - 1, { to: operation, label })
+  }
+}

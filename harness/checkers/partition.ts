@@ -1,0 +1,173 @@
+/**
+ * Prepares a history for the search of `linearizable.ts`. Operations that share no key, not even through others, are
+ * linearizable together if they are so apart (Herlihy and Wing 1990), so each such group is searched by itself.
+ */
+import {
+  type Answered,
+  branchOf,
+  covers,
+  isAnswered,
+  type Keys,
+  mayWrite,
+  type Operation,
+  type Put,
+  type Transaction,
+} from '../history/history.ts'
+import { addTo, keysIn } from './sorted.ts'
+
+type Transacted = Operation & { readonly request: Transaction }
+
+/** A write of unknown outcome. */
+export interface Possible {
+  readonly operation: Transacted
+  /** The revision at which somebody saw one of its values; -1, which no guard names, when nobody did. */
+  readonly revision: number
+}
+
+export interface Partition {
+  /** Sorted. */
+  readonly keys: readonly string[]
+  readonly answered: readonly Answered[]
+  /** In the order of their calls, without those that could explain no answer. */
+  readonly possible: readonly Possible[]
+  /** A guard names a revision, and a repeated value hides which revision an unknown write got. */
+  readonly isAmbiguous: boolean
+}
+
+/** Groups with a leased key are left out: such keys vanish without a request. */
+export function partitionsOf(operations: readonly Operation[]): readonly Partition[] {
+  const relevant = operations.filter(
+    (operation): operation is Transacted =>
+      isAnswered(operation) ||
+      (operation.request.type === 'txn' &&
+        operation.outcome.type === 'unknown' &&
+        mayWrite(operation.request)),
+  )
+  const groups = new KeyGroups(relevant)
+  const byRoot = new Map<string, Transacted[]>()
+  for (const operation of relevant) addTo(byRoot, groups.rootOf(partsOf(operation)[0]?.key ?? ''), operation)
+  const keysByRoot = new Map<string, string[]>()
+  for (const key of groups.keys) addTo(keysByRoot, groups.rootOf(key), key)
+  return [...byRoot]
+    .filter(
+      ([, group]) => !group.some((operation) => putsOf(operation).some(({ lease }) => lease !== undefined)),
+    )
+    .map(([root, group]) => ({
+      keys: keysByRoot.get(root) ?? [],
+      answered: group.filter(isAnswered),
+      ...possibleWritesOf(group),
+    }))
+}
+
+/** Everything in a transaction that names keys. */
+export function partsOf({ request: { guards, success, failure } }: Transacted): readonly Keys[] {
+  return guards.length === 0 ? success : [...guards, ...success, ...failure]
+}
+
+function putsOf({ request: { success, failure } }: Transacted): readonly Put[] {
+  return success.concat(failure).filter((step) => step.type === 'put')
+}
+
+/** Union-find over keys. A prefix counts as a key that is joined with all keys below it. */
+class KeyGroups {
+  readonly keys: readonly string[]
+  readonly #parents = new Map<string, string>()
+
+  constructor(operations: readonly Transacted[]) {
+    const prefixes = new Set<string>()
+    for (const operation of operations) {
+      const parts = partsOf(operation)
+      for (const { key, isPrefix } of parts) {
+        this.#join(parts[0]?.key ?? key, key)
+        if (isPrefix) prefixes.add(key)
+      }
+    }
+    this.keys = [...this.#parents.keys()].sort()
+    for (const prefix of prefixes)
+      for (const key of keysIn(this.keys, { key: prefix, isPrefix: true })) this.#join(prefix, key)
+  }
+
+  rootOf(key: string): string {
+    let root = key
+    for (
+      let parent = this.#parents.get(root);
+      parent !== undefined && parent !== root;
+      parent = this.#parents.get(root)
+    )
+      root = parent
+    this.#parents.set(key, root)
+    return root
+  }
+
+  #join(first: string, second: string): void {
+    this.#parents.set(this.rootOf(second), this.rootOf(first))
+  }
+}
+
+/**
+ * An unknown write whose values nobody saw can matter only by failing a guard unseen. Where no guard can have failed
+ * so, the history is linearizable with that write exactly if it is without, and the write is dropped.
+ */
+function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
+  const unknown = group
+    .filter(({ outcome }) => outcome.type === 'unknown')
+    .sort((a, b) => a.callMs - b.callMs)
+  if (unknown.length === 0) return { possible: [], isAmbiguous: false }
+  const traces = tracesOf(unknown.flatMap(putsOf), group)
+  const blindlyGuarded = new Set(group.flatMap(keysGuardedBlindly))
+  const isNoticed = (put: Put): boolean =>
+    blindlyGuarded.has(put.key) || traces.get(put)?.revision !== undefined
+  const revisionOf = (put: Put): number => {
+    const trace = traces.get(put)
+    return (trace?.writers === 1 && trace.revision) || -1
+  }
+  const possible = unknown
+    .filter(
+      (operation) =>
+        putsOf(operation).some(isNoticed) ||
+        partsOf(operation).some((part) => 'type' in part && part.type === 'delete'),
+    )
+    .map((operation) => ({ operation, revision: Math.max(-1, ...putsOf(operation).map(revisionOf)) }))
+  const namesRevision = ({ request }: Transacted): boolean =>
+    request.guards.some((guard) => 'modRevision' in guard && guard.modRevision > 0)
+  return {
+    possible,
+    isAmbiguous: [...traces.values()].some(({ writers }) => writers > 1) && group.some(namesRevision),
+  }
+}
+
+interface Trace {
+  /** At which the value was seen; 0 when only a guard names it. */
+  revision: number | undefined
+  writers: number
+}
+
+/** What the operations of `group` tell of the key and value of each of `puts`. */
+function tracesOf(puts: readonly Put[], group: readonly Transacted[]): ReadonlyMap<Put, Trace> {
+  const traces = new Map<Put, Trace>(puts.map((put) => [put, { revision: undefined, writers: 0 }]))
+  const byValue = new Map<string, [Put, Trace][]>()
+  for (const pair of traces) addTo(byValue, pair[0].value, pair)
+  const matching = ({ key, value }: { readonly key: string; readonly value: string }): readonly Trace[] =>
+    byValue.get(value)?.flatMap(([put, trace]) => (put.key === key ? [trace] : [])) ?? []
+  for (const operation of group) {
+    for (const put of putsOf(operation)) for (const trace of matching(put)) trace.writers += 1
+    for (const guard of operation.request.guards)
+      if ('value' in guard) for (const trace of matching(guard)) trace.revision ??= 0
+    if (operation.outcome.type !== 'ok') continue
+    for (const entries of operation.outcome.results)
+      for (const entry of entries) for (const trace of matching(entry)) trace.revision = entry.modRevision
+  }
+  return traces
+}
+
+/** The keys whose guards may have failed, with consequences, while the answer does not show what they held. */
+function keysGuardedBlindly({ request, outcome }: Transacted): readonly string[] {
+  if (outcome.type === 'ok' && outcome.succeeded) return []
+  const keys = request.guards.map(({ key }) => key)
+  const failure = branchOf(request, false)
+  if (failure.some(({ type }) => type !== 'get')) return keys
+  if (outcome.type !== 'ok') return []
+  return keys.filter(
+    (key) => !failure.some((step) => step.type === 'get' && !step.limit && covers(step, key)),
+  )
+}

@@ -1,0 +1,30 @@
+/** Look-ups in sorted lists, and the building of indexes. */
+import type { Keys } from '../history/history.ts'
+
+/** The number of leading items for which `isBefore` holds; it must hold for none after them. */
+export function countBefore<T>(items: readonly T[], isBefore: (item: T) => boolean): number {
+  let low = 0
+  let high = items.length
+  while (low < high) {
+    const middle = (low + high) >>> 1
+    const item = items[middle]
+    if (item !== undefined && isBefore(item)) low = middle + 1
+    else high = middle
+  }
+  return low
+}
+
+/** The one key, or those of `sorted` that have the prefix. */
+export function keysIn(sorted: readonly string[], { key, isPrefix }: Keys): readonly string[] {
+  if (!isPrefix) return [key]
+  return sorted.slice(
+    countBefore(sorted, (each) => each < key),
+    countBefore(sorted, (each) => each < key || each.startsWith(key)),
+  )
+}
+
+export function addTo<K, V>(index: Map<K, V[]>, key: K, value: V): void {
+  const values = index.get(key)
+  if (values) values.push(value)
+  else index.set(key, [value])
+}

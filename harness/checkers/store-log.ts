@@ -1,0 +1,89 @@
+/**
+ * The store's log as the watches of all keys delivered it, and the state at each of its revisions. Where watches
+ * disagree the first one's word is taken, and `watches.ts` reports the others.
+ */
+import type { Change, Entry, History, WatchRecord } from '../history/history.ts'
+import type { State } from './model.ts'
+import { addTo, countBefore, keysIn } from './sorted.ts'
+
+export interface Commit {
+  readonly revision: number
+  readonly changes: readonly Change[]
+  /** When a watch first delivered it. */
+  readonly seenMs: number
+}
+
+export interface StoreLog {
+  /** By revision. */
+  readonly commits: readonly Commit[]
+  /** Nothing is missing up to and including this revision; nothing is known of later ones. */
+  readonly endRevision: number
+  commitAt(revision: number): Commit | undefined
+  stateAt(revision: number): State
+  /** The highest revision that may have been compacted by then. Where others use the store, that is any. */
+  compactedAtMost(atMs: number): number
+}
+
+export function storeLogOf(history: History): StoreLog {
+  const witnesses = history.watches.filter(({ keys }) => keys.isPrefix && keys.key === '')
+  let endRevision = history.startRevision
+  for (const { startRevision, deliveries } of witnesses.toSorted((a, b) => a.startRevision - b.startRevision))
+    if (startRevision <= endRevision + 1)
+      endRevision = Math.max(endRevision, deliveries.at(-1)?.revision ?? 0)
+  const byRevision = mergeCommits(witnesses)
+  const commits = [...byRevision.values()]
+    .filter(({ revision }) => revision <= endRevision)
+    .sort((a, b) => a.revision - b.revision)
+  const byKey = new Map<string, Change[]>()
+  for (const { changes } of commits) for (const change of changes) addTo(byKey, change.key, change)
+  const sortedKeys = [...byKey.keys()].sort()
+  return {
+    commits,
+    endRevision,
+    compactedAtMost: compactionsOf(history),
+    commitAt: (revision) => byRevision.get(revision),
+    stateAt: (revision) => (keys) => {
+      const entries: Entry[] = []
+      for (const key of keysIn(sortedKeys, keys)) {
+        const changes = byKey.get(key) ?? []
+        const entry = changes[countBefore(changes, (change) => change.revision <= revision) - 1]?.entry
+        if (entry) entries.push(entry)
+      }
+      return entries
+    },
+  }
+}
+
+/** Splits changes where the revision changes. */
+export function splitByRevision(changes: readonly Change[]): readonly Omit<Commit, 'seenMs'>[] {
+  const groups: { readonly revision: number; readonly changes: Change[] }[] = []
+  for (const change of changes) {
+    const last = groups.at(-1)
+    if (last?.revision === change.revision) last.changes.push(change)
+    else groups.push({ revision: change.revision, changes: [change] })
+  }
+  return groups
+}
+
+function mergeCommits(witnesses: readonly WatchRecord[]): ReadonlyMap<number, Commit> {
+  const commits = new Map<number, Commit>()
+  for (const { deliveries } of witnesses) {
+    for (const delivery of deliveries) {
+      for (const { revision, changes } of splitByRevision(delivery.changes)) {
+        const known = commits.get(revision)
+        if (!known || delivery.atMs < known.seenMs)
+          commits.set(revision, { revision, changes, seenMs: delivery.atMs })
+      }
+    }
+  }
+  return commits
+}
+
+function compactionsOf({ isShared, operations }: History): StoreLog['compactedAtMost'] {
+  if (isShared) return () => Number.POSITIVE_INFINITY
+  const asked: { readonly callMs: number; readonly revision: number }[] = []
+  for (const { request, callMs } of operations)
+    if (request.type === 'compact' && request.revision > (asked.at(-1)?.revision ?? 0))
+      asked.push({ callMs, revision: request.revision })
+  return (atMs) => asked[countBefore(asked, ({ callMs }) => callMs < atMs) - 1]?.revision ?? 0
+}

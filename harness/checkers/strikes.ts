@@ -1,0 +1,15 @@
+/** A run whose faults did not bite proves nothing about faults. */
+import type { Strike } from '../history/run.ts'
+import type { FaultKind } from '../schedule/fault.ts'
+import { type Verdict, verdictOf } from './verdict.ts'
+
+/** `unknown` unless each of `kinds` was seen to take effect at least once. */
+export function checkStrikes(kinds: readonly FaultKind[], strikes: readonly Strike[]): Verdict {
+  const missed = [...new Set(kinds)].filter(
+    (kind) => !strikes.some(({ fault, evidence }) => fault.kind === kind && evidence !== undefined),
+  )
+  return verdictOf(
+    [],
+    missed.map((kind) => `no fault of kind ${kind} was seen to take effect`),
+  )
+}

@@ -1,0 +1,35 @@
+/** What checkers say. Not knowing is a third answer, and never counts as success. */
+
+export interface Violation {
+  /** The checker that found it. */
+  readonly checker: string
+  readonly message: string
+  /** When it showed, on the history's clock. */
+  readonly atMs: number
+  /** The ids of the operations that contradict each other or the log. */
+  readonly operations: readonly number[]
+}
+
+export interface Verdict {
+  readonly result: 'held' | 'violated' | 'unknown'
+  /** The earliest first. */
+  readonly violations: readonly Violation[]
+  /** Why the run proves less than it should. */
+  readonly doubts: readonly string[]
+}
+
+export function verdictOf(violations: readonly Violation[], doubts: readonly string[] = []): Verdict {
+  const unrefuted = doubts.length > 0 ? 'unknown' : 'held'
+  return {
+    result: violations.length > 0 ? 'violated' : unrefuted,
+    violations: violations.toSorted((a, b) => a.atMs - b.atMs),
+    doubts,
+  }
+}
+
+export function mergeVerdicts(verdicts: readonly Verdict[]): Verdict {
+  return verdictOf(
+    verdicts.flatMap(({ violations }) => violations),
+    verdicts.flatMap(({ doubts }) => doubts),
+  )
+}

@@ -1,0 +1,92 @@
+/**
+ * Each watch must deliver exactly the log's changes of its keys from its start revision on: in order, once, a whole
+ * revision at a time, with the right previous entries, and with no claim of progress ahead of them. As the log is merged
+ * from a watch at each member, this also shows that the members agree. Source: etcd's "API guarantees".
+ */
+import { describeChanges, describeEntry, describeKeys } from '../history/describe.ts'
+import {
+  type Change,
+  covers,
+  type Delivery,
+  type History,
+  type Keys,
+  type WatchRecord,
+} from '../history/history.ts'
+import { areSameChanges, isSameEntry } from './model.ts'
+import { countBefore } from './sorted.ts'
+import { splitByRevision, type StoreLog } from './store-log.ts'
+import type { Violation } from './verdict.ts'
+
+/** At most one violation for each watch. */
+export function* checkWatches(history: History, log: StoreLog): Generator<Violation> {
+  for (const watch of history.watches) {
+    const found = firstProblem(watch, log)
+    if (!found) continue
+    const message = `${watch.client}'s watch of ${describeKeys(watch.keys)} from revision ${watch.startRevision} ${found.problem}`
+    yield { checker: 'watches', message, atMs: found.atMs, operations: [] }
+  }
+}
+
+function firstProblem(
+  { keys, startRevision, deliveries, error }: WatchRecord,
+  log: StoreLog,
+): { readonly problem: string; readonly atMs: number } | undefined {
+  let reached = startRevision - 1
+  for (const delivery of deliveries) {
+    const problem = orderProblem(delivery, reached) ?? contentProblem(delivery, { keys, reached, log })
+    if (problem) return { problem, atMs: delivery.atMs }
+    reached = Math.max(reached, delivery.revision)
+  }
+  if (error?.code === 'compacted' && reached >= log.compactedAtMost(error.atMs))
+    return {
+      problem: `ended as compacted after revision ${reached}, but nobody had compacted beyond it`,
+      atMs: error.atMs,
+    }
+  return undefined
+}
+
+function orderProblem(delivery: Delivery, reached: number): string | undefined {
+  let last = reached
+  for (const { revision } of delivery.changes) {
+    if (revision <= reached || revision < last)
+      return `delivered revision ${revision} after it had reached ${last}`
+    if (revision > delivery.revision)
+      return `delivered revision ${revision} in a batch that ends at ${delivery.revision}`
+    last = revision
+  }
+  return undefined
+}
+
+function contentProblem(
+  delivery: Delivery,
+  { keys, reached, log }: { readonly keys: Keys; readonly reached: number; readonly log: StoreLog },
+): string | undefined {
+  const upTo = (last: number): number => countBefore(log.commits, ({ revision }) => revision <= last)
+  const delivered = splitByRevision(delivery.changes).filter(({ revision }) => revision <= log.endRevision)
+  let next = 0
+  for (const commit of log.commits.slice(upTo(reached), upTo(delivery.revision))) {
+    const expected = commit.changes.filter(({ key }) => covers(keys, key))
+    if (expected.length === 0) continue
+    const found = delivered[next]
+    if (!found || found.revision > commit.revision)
+      return `skipped revision ${commit.revision}: ${describeChanges(expected)}`
+    if (found.revision < commit.revision) break
+    if (!areSameChanges(found.changes, expected))
+      return `delivered ${describeChanges(found.changes)} at revision ${commit.revision}, where another delivered ${describeChanges(expected)}`
+    const wrong = found.changes.find((change) => !hasRightPrevious(change, log, delivery.atMs))
+    if (wrong)
+      return `said wrongly that revision ${wrong.revision} of ${wrong.key} replaced ${describeEntry(wrong.previous)}`
+    next += 1
+  }
+  const extra = delivered[next]
+  return (
+    extra &&
+    `delivered ${describeChanges(extra.changes)} at revision ${extra.revision}, where the log has nothing for it`
+  )
+}
+
+/** The previous entry may be missing once it can have been compacted. */
+function hasRightPrevious(change: Change, log: StoreLog, atMs: number): boolean {
+  if (isSameEntry(change.previous, log.stateAt(change.revision - 1)(change)[0])) return true
+  return !change.previous && change.revision <= log.compactedAtMost(atMs)
+}

@@ -1,0 +1,202 @@
+/**
+ * Checks a history against the store's own log. Every answer names a revision, so nothing is searched:
+ *
+ * 1. each answer is what the model gives at that revision, and each acknowledged write is in the log there;
+ * 2. the order of revisions agrees with real time;
+ * 3. each other commit is the end of a lease or belongs to a request of unknown outcome, and no two to the same one.
+ *
+ * Together these imply strict serializability. Source: etcd's robustness tests.
+ */
+import { describeChanges, describeEntry } from '../history/describe.ts'
+import {
+  type Answer,
+  type Answered,
+  hasWritten,
+  type History,
+  isAnswered,
+  mayWrite,
+  type Operation,
+  rankOf,
+  steps,
+} from '../history/history.ts'
+import { areSameChanges, type Effect, execute, isSameEntry } from './model.ts'
+import { addTo, countBefore } from './sorted.ts'
+import type { Commit, StoreLog } from './store-log.ts'
+import type { Violation } from './verdict.ts'
+
+export function* checkWitness(history: History, log: StoreLog): Generator<Violation> {
+  const answered = history.operations.filter(isAnswered)
+  const writers = new Map<number, Operation>()
+  for (const operation of answered) {
+    const { revision } = operation.outcome
+    if (hasWritten(operation)) {
+      const other = writers.get(revision)
+      if (other) yield violation(`two writes were acknowledged with revision ${revision}`, other, operation)
+      writers.set(revision, operation)
+    }
+    const problem = revision <= log.endRevision && transactionProblem(operation, log)
+    if (problem) yield violation(problem, operation)
+  }
+  for (const operation of history.operations) {
+    const problem = localReadProblem(operation, log)
+    if (problem) yield violation(problem, operation)
+  }
+  const frontier = frontierOf(answered)
+  yield* checkRealTime(answered, frontier, log)
+  yield* checkOrigins(
+    log.commits.filter(({ revision }) => !writers.has(revision)),
+    { history, log, frontier },
+  )
+  if (!history.isShared) yield* checkGaps(history, log)
+}
+
+function violation(message: string, ...operations: readonly Operation[]): Violation {
+  const atMs = Math.max(...operations.map(({ returnMs }) => returnMs))
+  return { checker: 'witness', message, atMs, operations: operations.map(({ id }) => id) }
+}
+
+function transactionProblem(operation: Answered, log: StoreLog): string | undefined {
+  const { request, outcome } = operation
+  const { revision } = outcome
+  if (!hasWritten(operation))
+    return answerProblem(outcome, execute(request, log.stateAt(revision), revision), revision)
+  const effect = execute(request, log.stateAt(revision - 1), revision)
+  const logged = log.commitAt(revision)?.changes ?? []
+  const problem = answerProblem(outcome, effect, revision - 1)
+  if (problem || areSameChanges(effect.changes, logged)) return problem
+  return `an acknowledged write is not in the log: revision ${revision} should hold ${describeChanges(effect.changes)}, and holds ${describeChanges(logged)}`
+}
+
+function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreLog): string | undefined {
+  if (request.type !== 'local-read') return undefined
+  if (outcome.type !== 'ok') {
+    const isKept = request.revision !== undefined && request.revision >= log.compactedAtMost(returnMs)
+    return outcome.code === 'compacted' && isKept
+      ? `revision ${request.revision} was refused as compacted, but nobody had compacted beyond it`
+      : undefined
+  }
+  const revision = request.revision ?? outcome.revision
+  if (revision > log.endRevision) return undefined
+  return answerProblem(outcome, execute(steps(request.get), log.stateAt(revision), revision), revision)
+}
+
+function answerProblem(answer: Answer, effect: Effect, revision: number): string | undefined {
+  if (answer.succeeded !== effect.succeeded)
+    return `a transaction took the wrong branch: at revision ${revision} its guards ${effect.succeeded ? 'hold' : 'do not hold'}`
+  if (answer.results.length !== effect.results.length)
+    return `${effect.results.length} steps got ${answer.results.length} results`
+  for (const [step, expected] of effect.results.entries()) {
+    const found = answer.results[step] ?? []
+    for (let index = 0; index < Math.max(found.length, expected.length); index += 1) {
+      if (!isSameEntry(found[index], expected[index]))
+        return `an answer has ${describeEntry(found[index])} where the log at revision ${revision} has ${describeEntry(expected[index])}`
+    }
+  }
+  return undefined
+}
+
+/** The operations that returned with a higher rank than all before them: both time and rank rise along it. */
+function frontierOf(answered: readonly Answered[]): readonly Answered[] {
+  const frontier: Answered[] = []
+  let highest = -1
+  for (const operation of answered.toSorted((a, b) => a.returnMs - b.returnMs)) {
+    const rank = rankOf(operation)
+    if (rank > highest) frontier.push(operation)
+    highest = Math.max(highest, rank)
+  }
+  return frontier
+}
+
+function* checkRealTime(
+  answered: readonly Answered[],
+  frontier: readonly Answered[],
+  log: StoreLog,
+): Generator<Violation> {
+  for (const operation of answered) {
+    const { revision } = operation.outcome
+    const earlier = frontier[countBefore(frontier, ({ returnMs }) => returnMs < operation.callMs) - 1]
+    const next = log.commitAt(hasWritten(operation) ? revision : revision + 1)
+    if (earlier && rankOf(earlier) > rankOf(operation)) {
+      yield violation(
+        `a request was served at revision ${revision}, though another had returned with revision ${earlier.outcome.revision} before it began`,
+        earlier,
+        operation,
+      )
+    } else if (next && next.seenMs < operation.callMs) {
+      yield violation(
+        `a request was served at revision ${revision}, though a watch had delivered revision ${next.revision} before it began`,
+        operation,
+      )
+    }
+  }
+}
+
+/** Finds for each commit that no answer accounts for a request of its own that explains it. */
+function* checkOrigins(
+  commits: readonly Commit[],
+  {
+    history,
+    log,
+    frontier,
+  }: { readonly history: History; readonly log: StoreLog; readonly frontier: readonly Answered[] },
+): Generator<Violation> {
+  const unknown = byWrittenValue(history.operations.filter(({ outcome }) => outcome.type === 'unknown'))
+  const valueOf = ({ changes }: Commit): string | undefined =>
+    changes.find(({ entry }) => entry)?.entry?.value
+  const explains = ({ request, callMs }: Operation, { revision, changes, seenMs }: Commit): boolean => {
+    const firstToKnow = frontier[countBefore(frontier, ({ outcome }) => outcome.revision < revision)]
+    if (request.type !== 'txn' || callMs > Math.min(seenMs, firstToKnow?.returnMs ?? seenMs)) return false
+    return areSameChanges(execute(request, log.stateAt(revision - 1), revision).changes, changes)
+  }
+  // Deletes carry no value, so several may fit one commit: this is Kuhn's bipartite matching.
+  const matched = new Map<Operation, Commit>()
+  const match = (commit: Commit, tried: Set<Operation>): boolean => {
+    const fitting = (unknown.get(valueOf(commit)) ?? []).filter((operation) => explains(operation, commit))
+    const isFreed = (operation: Operation): boolean => {
+      const rival = matched.get(operation)
+      return !tried.has(operation) && rival !== undefined && match(rival, tried.add(operation))
+    }
+    const chosen = fitting.find((operation) => !matched.has(operation)) ?? fitting.find(isFreed)
+    if (chosen) matched.set(chosen, commit)
+    return chosen !== undefined
+  }
+  for (const commit of commits) {
+    if (leaseEndedBy(commit, log) !== undefined || match(commit, new Set())) continue
+    const value = valueOf(commit)
+    const suspects = value === undefined ? [] : (byWrittenValue(history.operations).get(value) ?? [])
+    const message = `revision ${commit.revision} holds ${describeChanges(commit.changes)}, which no request accounts for: it was refused, applied twice, or never asked for`
+    yield { ...violation(message, ...suspects), atMs: commit.seenMs }
+  }
+}
+
+/** Transactions by the values that they may put; under `undefined` those with a branch that only deletes. */
+function byWrittenValue(
+  operations: readonly Operation[],
+): ReadonlyMap<string | undefined, readonly Operation[]> {
+  const index = new Map<string | undefined, Operation[]>()
+  for (const operation of operations) {
+    if (operation.request.type !== 'txn') continue
+    for (const branch of [operation.request.success, operation.request.failure]) {
+      const values = new Set(branch.flatMap((step) => (step.type === 'put' ? [step.value] : [])))
+      for (const value of values) addTo(index, value, operation)
+      if (values.size === 0 && mayWrite(steps(...branch))) addTo(index, undefined, operation)
+    }
+  }
+  return index
+}
+
+/** The lease whose keys a commit deletes, if that is all it does. `leases.ts` judges such commits. */
+export function leaseEndedBy({ revision, changes }: Commit, log: StoreLog): string | undefined {
+  if (changes.some(({ entry }) => entry)) return undefined
+  const [first, ...others] = changes.map((change) => log.stateAt(revision - 1)(change)[0]?.lease)
+  return others.every((lease) => lease === first) ? first : undefined
+}
+
+function* checkGaps(history: History, log: StoreLog): Generator<Violation> {
+  let last = history.startRevision
+  for (const { revision, seenMs } of log.commits) {
+    if (revision !== last + 1)
+      yield { ...violation(`the log jumps from revision ${last} to ${revision}`), atMs: seenMs }
+    last = revision
+  }
+}

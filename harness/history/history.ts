@@ -1,0 +1,162 @@
+/**
+ * What clients asked of a store and what they were told, as plain JSON. Simulated and real runs record the same
+ * format, and the checkers read nothing else.
+ *
+ * Keys are relative to the run's prefix, below which the store is empty at the start. Others may write elsewhere
+ * in the store, so the revisions of a history can have gaps. Times are milliseconds of one monotonic clock.
+ */
+
+/** A key as the store holds it. */
+export interface Entry {
+  readonly key: string
+  readonly value: string
+  readonly createRevision: number
+  readonly modRevision: number
+  readonly version: number
+  readonly lease?: string | undefined
+}
+
+/** A condition of a transaction. An absent key has `modRevision` 0 and equals no value. */
+export type Guard =
+  | { readonly key: string; readonly modRevision: number }
+  | { readonly key: string; readonly value: string }
+
+/** One key, or with `isPrefix` all keys that start with it. */
+export interface Keys {
+  readonly key: string
+  readonly isPrefix?: boolean
+}
+
+export type Get = { readonly type: 'get'; readonly limit?: number } & Keys
+
+export interface Put {
+  readonly type: 'put'
+  readonly key: string
+  readonly value: string
+  readonly lease?: string
+  /** The put does not ask for the entry that it replaces. */
+  readonly isBlind?: boolean
+}
+
+export type Step = Get | Put | ({ readonly type: 'delete' } & Keys)
+
+/** Every linearizable read and write is a transaction; most have one step and no guard. */
+export interface Transaction {
+  readonly type: 'txn'
+  readonly guards: readonly Guard[]
+  readonly success: readonly Step[]
+  readonly failure: readonly Step[]
+}
+
+export type Request =
+  | Transaction
+  /** Read from one member's own state, at `revision` or at whichever the member has reached. */
+  | { readonly type: 'local-read'; readonly get: Get; readonly revision?: number }
+  | { readonly type: 'grant'; readonly ttlSeconds: number }
+  | { readonly type: 'revoke'; readonly lease: string }
+  | { readonly type: 'compact'; readonly revision: number }
+
+export interface Answer {
+  readonly type: 'ok'
+  /** The store's revision after the request; 0 where the answer names none. */
+  readonly revision: number
+  /** Whether all guards held. */
+  readonly succeeded: boolean
+  /** For each step of the branch that ran, the entries that it read, replaced or deleted. */
+  readonly results: readonly (readonly Entry[])[]
+  /** The lease that was granted. */
+  readonly lease?: string
+}
+
+export type Outcome =
+  | Answer
+  /** The request had no effect, and never will. */
+  | { readonly type: 'failed'; readonly code: string }
+  /** The request may take effect at any time after its call, or never. */
+  | { readonly type: 'unknown'; readonly code: string }
+
+export interface Operation {
+  /** Its index in `History.operations`, which are in the order of their calls. */
+  readonly id: number
+  /** `c3`, or `c3@m2` for a client that stays at one member. */
+  readonly client: string
+  readonly callMs: number
+  readonly returnMs: number
+  readonly request: Request
+  readonly outcome: Outcome
+}
+
+/** What happened to one key at one revision. `entry` is absent after a delete, `previous` before a creation. */
+export interface Change {
+  readonly revision: number
+  readonly key: string
+  readonly entry?: Entry | undefined
+  readonly previous?: Entry | undefined
+}
+
+export interface Delivery {
+  readonly atMs: number
+  /** The watch claims to have delivered everything up to and including this revision. */
+  readonly revision: number
+  readonly changes: readonly Change[]
+}
+
+export interface WatchRecord {
+  readonly client: string
+  readonly keys: Keys
+  readonly startRevision: number
+  readonly deliveries: readonly Delivery[]
+  /** The error that ended it. */
+  readonly error?: { readonly code: string; readonly atMs: number }
+}
+
+export interface History {
+  readonly operations: readonly Operation[]
+  readonly watches: readonly WatchRecord[]
+  /** A revision at which nothing of this history had been written. */
+  readonly startRevision: number
+  /** Whether others use the store as well: they take revisions and may compact. */
+  readonly isShared: boolean
+  /** What did not happen in time after all faults had ended. */
+  readonly stalls: readonly string[]
+}
+
+/** A transaction without guards. */
+export function steps(...success: readonly Step[]): Transaction {
+  return { type: 'txn', guards: [], success, failure: [] }
+}
+
+/** The steps that run when the guards hold, or do not. */
+export function branchOf(request: Transaction, succeeded: boolean): readonly Step[] {
+  return succeeded ? request.success : request.failure
+}
+
+export function covers(keys: Keys, key: string): boolean {
+  return keys.isPrefix ? key.startsWith(keys.key) : key === keys.key
+}
+
+/** Whether a request can change the store. */
+export function mayWrite(request: Request): boolean {
+  if (request.type !== 'txn') return request.type !== 'local-read'
+  const isWrite = (step: Step): boolean => step.type !== 'get'
+  return request.success.some(isWrite) || request.failure.some(isWrite)
+}
+
+/** A transaction that was answered. */
+export type Answered = Operation & { readonly request: Transaction; readonly outcome: Answer }
+
+export function isAnswered(operation: Operation): operation is Answered {
+  return operation.request.type === 'txn' && operation.outcome.type === 'ok'
+}
+
+/** Whether the answer says that the transaction changed a key, and so took a revision of its own. */
+export function hasWritten({ request, outcome }: Answered): boolean {
+  return branchOf(request, outcome.succeeded).some(
+    ({ type }, index) => type === 'put' || (type === 'delete' && (outcome.results[index]?.length ?? 0) > 0),
+  )
+}
+
+/** Its place in the order that revisions claim: the write of a revision comes before the reads of it. */
+export function rankOf(operation: Answered): number {
+  return operation.outcome.revision * 2 + (hasWritten(operation) ? 0 : 1)
+}

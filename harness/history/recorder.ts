@@ -1,0 +1,107 @@
+/**
+ * Writes down requests and watches as they happen. A call is stamped before it is sent and a return after it was
+ * decoded. No two stamps are equal, so the order of events survives a clock that stands still, as virtual ones do.
+ */
+import type { Clock } from '../../platform/clock.ts'
+import { StoreError, type StoreErrorCode } from '../../store/client/index.ts'
+import {
+  type Delivery,
+  type Keys,
+  mayWrite,
+  type Operation,
+  type Outcome,
+  type Request,
+  type WatchRecord,
+} from './history.ts'
+import type { StoreSession } from './store-session.ts'
+
+/** After every other error the store promises that nothing was written, and the checkers hold it to that. */
+const uncertain: ReadonlySet<StoreErrorCode> = new Set(['unknown-outcome', 'timeout', 'closed'])
+const pending: Outcome = { type: 'unknown', code: 'pending' }
+
+/** A watch that is being recorded. */
+export interface RecordedWatch {
+  /** Resolves when it was cancelled, or with the error that ended it. */
+  readonly ended: Promise<StoreError | undefined>
+  requestProgress(): void
+  cancel(): void
+}
+
+export class Recorder {
+  readonly #clock: Clock
+  readonly #operations: Operation[] = []
+  readonly #watches: WatchRecord[] = []
+  #lastMicros = 0
+  #revision = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  /** Those that are under way count as unknown, so the list can be checked at any moment. */
+  get operations(): readonly Operation[] {
+    return this.#operations
+  }
+
+  get watches(): readonly WatchRecord[] {
+    return this.#watches
+  }
+
+  /** The highest revision that an answer has named. */
+  get revision(): number {
+    return this.#revision
+  }
+
+  /** Sends a request and records it. A refusal by the store is an outcome, not an error. */
+  async send(session: StoreSession, request: Request, timeoutMs: number): Promise<Outcome> {
+    const id = this.#operations.length
+    const callMs = this.#stamp()
+    const client = session.name
+    this.#operations.push({ id, client, callMs, returnMs: callMs, request, outcome: pending })
+    let outcome: Outcome
+    try {
+      outcome = await session.send(request, { timeoutMs })
+      this.#revision = Math.max(this.#revision, outcome.revision)
+    } catch (error) {
+      if (!(error instanceof StoreError)) throw error
+      outcome = {
+        type: mayWrite(request) && uncertain.has(error.code) ? 'unknown' : 'failed',
+        code: error.code,
+      }
+    }
+    this.#operations[id] = { id, client, callMs, returnMs: this.#stamp(), request, outcome }
+    return outcome
+  }
+
+  watch(
+    session: StoreSession,
+    from: { readonly keys: Keys; readonly startRevision: number },
+    onDelivery?: (delivery: Delivery) => void,
+  ): RecordedWatch {
+    const watch = session.watch(from.keys, from.startRevision)
+    const deliveries: Delivery[] = []
+    const record: WatchRecord = { client: session.name, ...from, deliveries }
+    const index = this.#watches.push(record) - 1
+    const follow = async (): Promise<StoreError | undefined> => {
+      try {
+        for (let batch = await watch.read(); batch; batch = await watch.read()) {
+          const changes = batch.events.map((event) => session.changeOf(event))
+          const delivery = { atMs: this.#stamp(), revision: batch.revision, changes }
+          deliveries.push(delivery)
+          onDelivery?.(delivery)
+        }
+        return undefined
+      } catch (error) {
+        if (!(error instanceof StoreError)) throw error
+        this.#watches[index] = { ...record, error: { code: error.code, atMs: this.#stamp() } }
+        return error
+      }
+    }
+    return { ended: follow(), requestProgress: () => watch.requestProgress(), cancel: () => watch.cancel() }
+  }
+
+  #stamp(): number {
+    this.#lastMicros = Math.max(this.#lastMicros + 1, Math.round(this.#clock.monotonicMs() * 1000))
+    return this.#lastMicros / 1000
+  }
+}

@@ -1,0 +1,135 @@
+/** Speaks a history's requests to a `StoreClient`, below one prefix, and turns the replies into a history's words. */
+import { unreachable } from '../../platform/assert.ts'
+import {
+  type CallOptions,
+  type Compare,
+  type KeyValue,
+  type Operation,
+  type OperationResult,
+  prefixEnd,
+  type RangeRequest,
+  type StoreClient,
+  type Watch,
+  type WatchEvent,
+} from '../../store/client/index.ts'
+import type { Answer, Change, Entry, Get, Guard, Keys, Request, Step, Transaction } from './history.ts'
+
+const encoder = new TextEncoder()
+const decoder = new TextDecoder()
+const done: Answer = { type: 'ok', revision: 0, succeeded: true, results: [] }
+
+export class StoreSession {
+  /** The client's name in the history. */
+  readonly name: string
+  readonly #client: StoreClient
+  readonly #prefix: string
+
+  constructor(client: StoreClient, options: { readonly name: string; readonly prefix: string }) {
+    this.name = options.name
+    this.#client = client
+    this.#prefix = options.prefix
+  }
+
+  /** @throws StoreError */
+  async send(request: Request, options: CallOptions): Promise<Answer> {
+    switch (request.type) {
+      case 'txn':
+        return this.#transact(request, options)
+      case 'local-read':
+        return this.#read(
+          { ...this.#range(request.get), serializable: true, revision: request.revision },
+          options,
+        )
+      case 'grant':
+        return { ...done, lease: await this.#client.leaseGrant(request.ttlSeconds, options) }
+      case 'revoke':
+        await this.#client.leaseRevoke(request.lease, options)
+        return done
+      case 'compact':
+        await this.#client.compact(request.revision, options)
+        return done
+      default:
+        return unreachable(request)
+    }
+  }
+
+  watch(keys: Keys, startRevision: number): Watch {
+    return this.#client.watch({ ...this.#span(keys), startRevision, prevKv: true, progressNotify: true })
+  }
+
+  changeOf({ type, kv, prevKv }: WatchEvent): Change {
+    const entry = this.#entry(kv)
+    const previous = prevKv && this.#entry(prevKv)
+    return { revision: kv.modRevision, key: entry.key, entry: type === 'put' ? entry : undefined, previous }
+  }
+
+  close(): Promise<void> {
+    return this.#client.close()
+  }
+
+  async #transact({ guards, success, failure }: Transaction, options: CallOptions): Promise<Answer> {
+    const [first] = success
+    if (guards.length === 0 && success.length === 1 && first?.type === 'get')
+      return this.#read(this.#range(first), options)
+    const request = {
+      compare: guards.map((guard) => this.#compare(guard)),
+      success: success.map((step) => this.#operation(step)),
+      failure: failure.map((step) => this.#operation(step)),
+    }
+    const { revision, succeeded, results } = await this.#client.txn(request, options)
+    return {
+      type: 'ok',
+      revision,
+      succeeded,
+      results: results.map((result) => keyValuesOf(result).map((kv) => this.#entry(kv))),
+    }
+  }
+
+  async #read(request: RangeRequest, options: CallOptions): Promise<Answer> {
+    const { revision, kvs } = await this.#client.range(request, options)
+    return { type: 'ok', revision, succeeded: true, results: [kvs.map((kv) => this.#entry(kv))] }
+  }
+
+  #span({ key, isPrefix }: Keys): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {
+    const start = encoder.encode(this.#prefix + key)
+    return isPrefix ? { key: start, rangeEnd: prefixEnd(start) } : { key: start }
+  }
+
+  #range(get: Get): RangeRequest {
+    return { ...this.#span(get), limit: get.limit }
+  }
+
+  #compare(guard: Guard): Compare {
+    const { key } = this.#span(guard)
+    return 'value' in guard
+      ? { key, operator: '=', target: 'value', value: encoder.encode(guard.value) }
+      : { key, operator: '=', target: 'mod', value: guard.modRevision }
+  }
+
+  #operation(step: Step): Operation {
+    if (step.type === 'get') return { type: 'range', ...this.#range(step) }
+    if (step.type === 'delete') return { type: 'delete', ...this.#span(step), prevKv: true }
+    const { key } = this.#span(step)
+    return { type: 'put', key, value: encoder.encode(step.value), lease: step.lease, prevKv: !step.isBlind }
+  }
+
+  #entry({ key, value, createRevision, modRevision, version, lease }: KeyValue): Entry {
+    const name = decoder.decode(key).slice(this.#prefix.length)
+    return { key: name, value: decoder.decode(value), createRevision, modRevision, version, lease }
+  }
+}
+
+function keyValuesOf(result: OperationResult): readonly KeyValue[] {
+  switch (result.type) {
+    case 'put':
+      return result.prevKv ? [result.prevKv] : []
+    case 'delete':
+      return result.prevKvs
+    case 'range':
+      return result.kvs
+    case 'txn':
+      return result.results.flatMap(keyValuesOf)
+    default:
+      return unreachable(result)
+  }
+}

@@ -1,0 +1,148 @@
+/**
+ * What the clients of a workload ask for. Every value is written once in a run, so whoever reads one knows its
+ * writer. Each kind of traffic has keys of its own: `r/` registers, `a/` lists that grow, `l/` keys with leases.
+ */
+import { pick, type Random } from '../../platform/random.ts'
+import {
+  type Entry,
+  type Get,
+  type Guard,
+  type Keys,
+  type Outcome,
+  type Put,
+  type Request,
+  type Step,
+  steps,
+} from './history.ts'
+
+export const trafficKinds = ['registers', 'transactions', 'appends', 'past', 'leases', 'watches'] as const
+export type TrafficKind = (typeof trafficKinds)[number]
+
+export const registerKeys: Keys = { key: 'r/', isPrefix: true }
+export const listKeys: Keys = { key: 'a/', isPrefix: true }
+export const leasedKeys: Keys = { key: 'l/', isPrefix: true }
+export const allKeys: Keys = { key: '', isPrefix: true }
+
+/** One client, as its traffic sees it. */
+export interface Actor {
+  readonly random: Random
+  send(request: Request): Promise<Outcome>
+  /** Replaces the client's watch. */
+  watch(keys: Keys, startRevision: number): void
+  /** A number that nobody in this run has drawn; they rise. */
+  serial(): number
+  /** A recent revision, or one at the edge of what was compacted. */
+  pastRevision(): number
+}
+
+const registerCount = 6
+/** Lists are left for new ones as serials rise, which bounds their length. */
+const serialsPerList = 40
+const listsInUse = 3
+
+/** One turn of each kind, and how often it is drawn. */
+export const traffic: Readonly<
+  Record<TrafficKind, { readonly weight: number; readonly turn: (actor: Actor) => unknown }>
+> = {
+  registers: { weight: 16, turn: useRegister },
+  transactions: { weight: 4, turn: transact },
+  appends: { weight: 4, turn: append },
+  past: { weight: 3, turn: readPast },
+  leases: { weight: 1, turn: useLease },
+  watches: { weight: 1, turn: (actor) => actor.watch(someKeys(actor), actor.pastRevision()) },
+}
+
+const get = (key: string): Get => ({ type: 'get', key })
+const put = (actor: Actor, key: string): Put => ({ type: 'put', key, value: `v${actor.serial()}` })
+const register = (index: number): string => `${registerKeys.key}${index % registerCount}`
+const unchanged = (key: string, entry: Entry | undefined): Guard => ({
+  key,
+  modRevision: entry?.modRevision ?? 0,
+})
+
+function someKeys({ random }: Actor): Keys {
+  return pick(random, [registerKeys, { key: register(random.int(registerCount)) }])
+}
+
+function useRegister(actor: Actor): Promise<unknown> {
+  const key = register(actor.random.int(registerCount))
+  const draw = actor.random.int(16)
+  if (draw < 7) return actor.send(steps(get(key)))
+  if (draw < 12) return actor.send(steps({ ...put(actor, key), isBlind: draw < 10 }))
+  if (draw < 13) return actor.send(steps({ type: 'delete', key }))
+  return compareAndSwap(actor, key)
+}
+
+/** The apiserver's creation, update and deletion. */
+async function compareAndSwap(actor: Actor, key: string): Promise<void> {
+  const read = await actor.send(steps(get(key)))
+  if (read.type !== 'ok') return
+  const entry = read.results[0]?.[0]
+  const guard = entry && actor.random.int(4) === 0 ? { key, value: entry.value } : unchanged(key, entry)
+  const write: Step =
+    actor.random.int(6) === 0 ? { type: 'delete', key } : { ...put(actor, key), isBlind: true }
+  await actor.send({ type: 'txn', guards: [guard], success: [write], failure: [get(key)] })
+}
+
+async function transact(actor: Actor): Promise<void> {
+  const { random } = actor
+  const list: Get = { type: 'get', ...registerKeys }
+  const read = await actor.send(steps({ ...list, limit: pick(random, [0, 0, 3]) }))
+  if (read.type !== 'ok') return
+  const first = random.int(registerCount)
+  const keys = [first, first + 1, first + 3].map(register)
+  const guards = keys.slice(random.int(4)).map((key) =>
+    unchanged(
+      key,
+      read.results[0]?.find((entry) => entry.key === key),
+    ),
+  )
+  const writes: readonly Step[] =
+    random.int(12) === 0
+      ? [{ type: 'delete', ...registerKeys }]
+      : keys.map((key) => (random.int(4) === 0 ? { type: 'delete', key } : put(actor, key)))
+  await actor.send({ type: 'txn', guards, success: [...writes, list], failure: [list] })
+}
+
+/** Appends one element to one or two lists, by compare-and-swap, and reads the others in the same transaction. */
+async function append(actor: Actor): Promise<void> {
+  const element = actor.serial()
+  const oldest = Math.floor(element / serialsPerList)
+  const shift = actor.random.int(listsInUse)
+  const keys = Array.from(
+    { length: listsInUse },
+    (_, index) => `${listKeys.key}${oldest + ((index + shift) % listsInUse)}`,
+  )
+  const written = keys.slice(0, 1 + actor.random.int(2))
+  const read = await actor.send(steps(...written.map(get)))
+  if (read.type !== 'ok') return
+  const puts = written.map((key, index): Put => {
+    const entry = read.results[index]?.[0]
+    return { type: 'put', key, value: entry ? `${entry.value},${element}` : `${element}` }
+  })
+  await actor.send({
+    type: 'txn',
+    guards: written.map((key, index) => unchanged(key, read.results[index]?.[0])),
+    success: [...puts, ...keys.slice(written.length).map(get)],
+    failure: keys.map(get),
+  })
+}
+
+function readPast(actor: Actor): Promise<unknown> {
+  const revision = actor.random.int(3) === 0 ? undefined : actor.pastRevision()
+  return actor.send({ type: 'local-read', get: { type: 'get', ...someKeys(actor) }, revision })
+}
+
+/** Attaches two keys to a new lease. One may be detached again; the lease is revoked or left to expire. */
+async function useLease(actor: Actor): Promise<void> {
+  const granted = await actor.send({ type: 'grant', ttlSeconds: 2 })
+  if (granted.type !== 'ok' || granted.lease === undefined) return
+  const { lease } = granted
+  const key = `${leasedKeys.key}${actor.serial()}/`
+  const attach = (name: string): Put => ({ ...put(actor, key + name), lease })
+  await actor.send(steps(attach('a'), attach('b')))
+  if (actor.random.int(4) === 0) await actor.send(steps(put(actor, `${key}b`)))
+  if (actor.random.int(2) === 0) return
+  await actor.send({ type: 'revoke', lease })
+  await actor.send(steps(actor.random.int(2) === 0 ? attach('c') : { type: 'get', key, isPrefix: true }))
+}

@@ -1,0 +1,268 @@
+/**
+ * Clients that use a store and record a history, on any clock: virtual time and real processes share this file.
+ *
+ * Every other client stays at one member, so a member that serves stale data is asked and found out. At each member
+ * a witness watches all keys. Together the witnesses hold the store's log, and compaction never overtakes the
+ * foremost of them, so that log has no hole.
+ */
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { pick, type Random } from '../../platform/random.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import type { StoreClient } from '../../store/client/index.ts'
+import { type Answer, type History, type Request, steps } from './history.ts'
+import { type RecordedWatch, Recorder } from './recorder.ts'
+import { StoreSession } from './store-session.ts'
+import {
+  type Actor,
+  allKeys,
+  leasedKeys,
+  listKeys,
+  registerKeys,
+  type TrafficKind,
+  traffic,
+  trafficKinds,
+} from './traffic.ts'
+
+export interface WorkloadOptions {
+  /** Stamps the history: no fault may touch it. */
+  readonly clock: Clock
+  readonly random: Random
+  readonly members: readonly string[]
+  /**
+   * A new client, which the workload closes. With `member` it must talk to that member alone, as `createEtcdClient`
+   * with one endpoint does; the native client finds the leader whatever it is given.
+   */
+  readonly connect: (client: { readonly name: string; readonly member: string | undefined }) => StoreClient
+  readonly clients: number
+  /** The mean pause of a client between two turns; a turn has 1.5 requests on average. */
+  readonly pauseMs: number
+  /** Nothing may be stored below it. Default `/check/`. */
+  readonly prefix?: string
+  /** Default: all. */
+  readonly traffic?: readonly TrafficKind[]
+  /** Compacts the whole store so often. Default: never. */
+  readonly compactEveryMs?: number | undefined
+  /** Whether others use the store as well. Default false. */
+  readonly isShared?: boolean
+  /** Of one request. Default 1,000. */
+  readonly timeoutMs?: number
+}
+
+interface Witness {
+  readonly session: StoreSession
+  revision: number
+}
+
+const retryMs = 50
+const pastRevisionsMax = 30
+
+export class Workload {
+  readonly #options: WorkloadOptions
+  readonly #recorder: Recorder
+  readonly #sessions: StoreSession[] = []
+  readonly #witnesses = new Map<string, Witness>()
+  readonly #stalls: string[] = []
+  readonly #errors: Error[] = []
+  readonly #clients = new TaskGroup((error) => this.#errors.push(error))
+  readonly #watchers = new TaskGroup((error) => this.#errors.push(error))
+  /** 0 until the store has answered once. */
+  #startRevision = 0
+  #compactRevision = 0
+  #serial = 0
+
+  constructor(options: WorkloadOptions) {
+    this.#options = options
+    this.#recorder = new Recorder(options.clock)
+  }
+
+  /** The clients begin as soon as the store answers. */
+  start(): void {
+    const { members, clients, compactEveryMs } = this.#options
+    for (const member of members) this.addMember(member)
+    this.#clients.run('start', async (signal) => {
+      const session = this.#connect('admin', undefined)
+      await this.#until(
+        () => this.#findStart(session),
+        () => signal.aborted,
+      )
+      for (let index = 0; index < clients; index += 1) {
+        const member = index % 2 === 0 ? undefined : members[(index >> 1) % members.length]
+        this.#clients.run('client', () => this.#act(this.#connect(`c${index + 1}`, member), signal))
+      }
+      if (compactEveryMs !== undefined) await this.#compact(session, compactEveryMs, signal)
+    })
+  }
+
+  /** Puts a witness at a member that has joined since the start. */
+  addMember(member: string): void {
+    const witness: Witness = { session: this.#connect('witness', member), revision: 0 }
+    this.#witnesses.set(member, witness)
+    this.#watchers.run('witness', (signal) => this.#witness(witness, signal))
+  }
+
+  /** The history so far. Its lists go on growing until the workload is closed. */
+  history(): History {
+    const { operations, watches } = this.#recorder
+    const isShared = this.#options.isShared ?? false
+    return { operations, watches, startRevision: this.#startRevision, isShared, stalls: this.#stalls }
+  }
+
+  /**
+   * To be called when the faults have ended. Stops the clients, waits until the leases have expired, writes once more,
+   * reads everything at each of `members` (default: all), and closes. What takes longer than `timeoutMs` is a stall.
+   */
+  async finish(options: {
+    readonly timeoutMs: number
+    readonly members?: readonly string[]
+  }): Promise<History> {
+    await this.#clients.close()
+    try {
+      await this.#settle(options.members ?? [...this.#witnesses.keys()], options.timeoutMs)
+    } finally {
+      await this.close()
+    }
+    return this.history()
+  }
+
+  /** Idempotent. @throws what a client threw other than a refusal by the store */
+  async close(): Promise<void> {
+    const ending = [this.#clients.close(), this.#watchers.close()]
+    await Promise.all([...ending, ...this.#sessions.splice(0).map((session) => session.close())])
+    const [error] = this.#errors.splice(0)
+    if (error) throw error
+  }
+
+  async #settle(members: readonly string[], timeoutMs: number): Promise<void> {
+    const { clock } = this.#options
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    const session = this.#connect('final', undefined)
+    const expect = async (stall: string, attempt: () => unknown): Promise<boolean> => {
+      const isDone = await this.#until(attempt, () => clock.monotonicMs() > deadlineMs)
+      if (!isDone) this.#stalls.push(`${stall} within ${timeoutMs} ms after the last fault`)
+      return isDone
+    }
+    const write = (): Promise<unknown> =>
+      this.#ask(session, steps({ type: 'put', key: 'end', value: `v${this.#nextSerial()}` }))
+    if (!(await expect('no write succeeded', async () => (await this.#findStart(session)) && write()))) return
+    await expect('the leases did not expire', async () => {
+      const answer = await this.#ask(session, steps({ type: 'get', ...leasedKeys }))
+      return answer?.results[0]?.every(({ lease }) => lease === undefined)
+    })
+    for (const keys of [registerKeys, listKeys])
+      await expect('no read succeeded', () => this.#ask(session, steps({ type: 'get', ...keys })))
+    if (!(await expect('the last write did not succeed', write))) return
+    const { revision } = this.#recorder
+    const everything: Request = { type: 'local-read', get: { type: 'get', ...allKeys }, revision }
+    for (const [member, witness] of this.#witnesses) {
+      if (!members.includes(member)) continue
+      await expect(`${member} did not reach revision ${revision}`, () =>
+        this.#ask(witness.session, everything),
+      )
+      await expect(
+        `the watch at ${member} did not reach revision ${revision}`,
+        () => witness.revision >= revision,
+      )
+    }
+  }
+
+  async #findStart(session: StoreSession): Promise<boolean> {
+    this.#startRevision ||= (await this.#ask(session, steps({ type: 'get', ...registerKeys })))?.revision ?? 0
+    return this.#startRevision > 0
+  }
+
+  async #act(session: StoreSession, signal: AbortSignal): Promise<void> {
+    const { clock, pauseMs, traffic: kinds = trafficKinds } = this.#options
+    const random = this.#options.random.fork(session.name)
+    const lots = kinds.flatMap((kind) =>
+      Array.from({ length: traffic[kind].weight }, () => traffic[kind].turn),
+    )
+    let watch: RecordedWatch | undefined
+    const actor: Actor = {
+      random,
+      send: (request) => this.#recorder.send(session, request, this.#timeoutMs),
+      serial: () => this.#nextSerial(),
+      pastRevision: () => this.#pastRevision(random),
+      watch: (keys, startRevision) => {
+        watch?.cancel()
+        watch = this.#recorder.watch(session, { keys, startRevision })
+        watch.ended.catch((error: Error) => this.#errors.push(error))
+      },
+    }
+    while (!signal.aborted) {
+      await pick(random, lots)(actor)
+      if (random.int(16) === 0) watch?.requestProgress()
+      await sleep(clock, random.float() * 2 * pauseMs)
+    }
+  }
+
+  async #witness(witness: Witness, signal: AbortSignal): Promise<void> {
+    await this.#until(
+      () => this.#startRevision,
+      () => signal.aborted,
+    )
+    let startRevision = this.#startRevision + 1
+    while (!signal.aborted) {
+      const watch = this.#recorder.watch(
+        witness.session,
+        { keys: allKeys, startRevision },
+        ({ revision }) => {
+          witness.revision = revision
+        },
+      )
+      const error = await watch.ended
+      startRevision = Math.max(startRevision, witness.revision + 1, (error?.revision ?? 0) + 1)
+      await sleep(this.#options.clock, retryMs, signal)
+    }
+  }
+
+  async #compact(session: StoreSession, everyMs: number, signal: AbortSignal): Promise<void> {
+    const random = this.#options.random.fork('compaction')
+    while (!signal.aborted) {
+      await sleep(this.#options.clock, everyMs, signal)
+      const witnessed = Math.max(...[...this.#witnesses.values()].map((witness) => witness.revision))
+      const revision = witnessed - random.int(pastRevisionsMax)
+      if (revision <= this.#compactRevision) continue
+      this.#compactRevision = revision
+      await this.#ask(session, { type: 'compact', revision })
+    }
+  }
+
+  #pastRevision(random: Random): number {
+    const isAtEdge = this.#compactRevision > 0 && random.int(3) === 0
+    const revision = isAtEdge
+      ? this.#compactRevision + random.int(3) - 1
+      : this.#recorder.revision - random.int(pastRevisionsMax)
+    return Math.max(this.#startRevision, revision)
+  }
+
+  /** Repeats `attempt` until it gives something truthy. False when `isOver` came first. */
+  async #until(attempt: () => unknown, isOver: () => boolean): Promise<boolean> {
+    while (!(await attempt())) {
+      if (isOver()) return false
+      await sleep(this.#options.clock, retryMs)
+    }
+    return true
+  }
+
+  async #ask(session: StoreSession, request: Request): Promise<Answer | undefined> {
+    const outcome = await this.#recorder.send(session, request, this.#timeoutMs)
+    return outcome.type === 'ok' ? outcome : undefined
+  }
+
+  #connect(role: string, member: string | undefined): StoreSession {
+    const { connect, prefix = '/check/' } = this.#options
+    const name = member === undefined ? role : `${role}@${member}`
+    const session = new StoreSession(connect({ name, member }), { name, prefix })
+    this.#sessions.push(session)
+    return session
+  }
+
+  #nextSerial(): number {
+    this.#serial += 1
+    return this.#serial
+  }
+
+  get #timeoutMs(): number {
+    return this.#options.timeoutMs ?? 1_000
+  }
+}
