@@ -4,6 +4,7 @@
  */
 import type { Container, Pod, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type Backoff, backoffAfterRestarts, type BackoffLimits, nextBackoff } from './backoff.ts'
 import { Grace, killContainer } from './container-kill.ts'
@@ -156,18 +157,20 @@ export class ContainerWorker implements ContainerWork {
     const sandbox = this.#side.sandbox()
     if (sandbox === undefined) return
     this.#hook = new AbortController()
-    const result = await startContainer(context, {
-      pod,
-      container,
-      kind: type,
-      attempt,
-      sandbox,
-      volumes,
-      volumesReady: loadVolumes,
-      reference: referenceTo(pod, container),
-      signal,
-      hookSignal: AbortSignal.any([signal, this.#hook.signal]),
-    })
+    const result = await withAnySignal([signal, this.#hook.signal], (hookSignal) =>
+      startContainer(context, {
+        pod,
+        container,
+        kind: type,
+        attempt,
+        sandbox,
+        volumes,
+        volumesReady: loadVolumes,
+        reference: referenceTo(pod, container),
+        signal,
+        hookSignal,
+      }),
+    )
     if ('waiting' in result) return this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
     this.#failure = undefined
     this.#hookFailure = result.hookFailure

@@ -79,6 +79,12 @@ const lineRules: readonly LineRule[] = [
     instead: 'platform/node',
   },
   {
+    name: 'leaking signal',
+    pattern: /\bAbortSignal\.any\(/,
+    applies: inProduction,
+    instead: 'withAnySignal',
+  },
+  {
     name: 'any',
     pattern: /(: any\b|\bas any\b|<any>)/,
     applies: (source) => inProduction(source) && source.path !== 'tools/tidy.ts',

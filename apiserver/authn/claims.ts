@@ -6,7 +6,7 @@
 import { compile, type Program } from '../../api/cel/program.ts'
 import { bool, type CelType, dyn, listOf, mapOf, string } from '../../api/cel/types.ts'
 import { CelList, type CelValue, fromJson } from '../../api/cel/values.ts'
-import type { Claims } from './jwt.ts'
+import type { Claims } from '../../platform/jwt.ts'
 import type { User } from './user.ts'
 
 /** A claim with a prefix for its value, or an expression; never both. */

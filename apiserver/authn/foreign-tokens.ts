@@ -6,11 +6,11 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { type Crypto, type SignMethod, signMethods } from '../../platform/crypto.ts'
+import { type Claims, type Jwt, parseJwt } from '../../platform/jwt.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Network } from '../../platform/network.ts'
 import { type ClaimConfig, compileClaims, type ReadUser } from './claims.ts'
 import { IssuerKeys } from './issuer-keys.ts'
-import { type Claims, type Jwt, parseJwt } from './jwt.ts'
 import type { User } from './user.ts'
 
 const connectTimeoutMs = 5_000

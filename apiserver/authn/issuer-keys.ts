@@ -6,9 +6,9 @@
 import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { Crypto, SignMethod } from '../../platform/crypto.ts'
+import type { Jwt } from '../../platform/jwt.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import type { Jwt } from './jwt.ts'
 
 const fetchTimeoutMs = 10_000
 const refetchMsMin = 10_000

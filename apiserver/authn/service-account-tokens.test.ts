@@ -1,8 +1,8 @@
 import t from 'tap'
 import type { KubeObject } from '../../api/kind.ts'
+import { keyIdOf, signJwt, verifyJwt } from '../../platform/jwt.ts'
 import { simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { asObject } from '../storage/parse.ts'
-import { keyIdOf, signJwt, verifyJwt } from './jwt.ts'
 import { ServiceAccountTokens } from './service-account-tokens.ts'
 
 const issuer = 'https://issuer'
@@ -53,10 +53,14 @@ void t.test('a token of another key, issuer or audience, or changed by a letter,
   for (const text of ['', 'a.b.c', 'a.b', flipped, `${token}.x`])
     t.equal(await tokens.authenticate(text, []), undefined)
   const other = simTokenKey('another')
-  const forged = signJwt(powers.crypto, { privateKey: other.privateKey, keyId: 'x' }, { iss: issuer })
+  const forged = signJwt(
+    powers.crypto,
+    { method: 'RS256', privateKey: other.privateKey, keyId: 'x' },
+    { iss: issuer },
+  )
   t.equal(await tokens.authenticate(forged, []), undefined)
-  const signer = { privateKey: key.privateKey, keyId: tokens.keyId() }
-  const claims = verifyJwt(powers.crypto, [key.publicKey], token) ?? {}
+  const signer = { method: 'RS256' as const, privateKey: key.privateKey, keyId: tokens.keyId() }
+  const claims = verifyJwt(powers.crypto, { method: 'RS256', publicKeys: [key.publicKey] }, token) ?? {}
   t.ok(await tokens.authenticate(signJwt(powers.crypto, signer, claims), []))
   t.equal(
     await tokens.authenticate(signJwt(powers.crypto, signer, { ...claims, iss: 'other' }), []),
@@ -127,7 +131,7 @@ void t.test('a token from a Secret lives as long as the Secret holds it', async 
   const prefix = 'kubernetes.io/serviceaccount/'
   const token = signJwt(
     powers.crypto,
-    { privateKey: key.privateKey, keyId: tokens.keyId() },
+    { method: 'RS256' as const, privateKey: key.privateKey, keyId: tokens.keyId() },
     {
       iss: 'kubernetes/serviceaccount',
       [`${prefix}namespace`]: 'ci',

@@ -6,14 +6,14 @@
  * uid; of what is being deleted it is good for one more minute. A verdict is remembered for ten seconds.
  * Source: k8s.io/kubernetes pkg/serviceaccount/{claims,legacy,jwt}.go.
  */
-import { isObject } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { isObject } from '../../api/meta/json.ts'
 import { type Clock, parseTime } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
-import { uuid, type Random } from '../../platform/random.ts'
-import { type Claims, keyIdOf, signJwt, verifyJwt } from './jwt.ts'
-import { serviceAccountUserName, type User } from './user.ts'
+import { type Claims, keyIdOf, signJwt, verifyJwt } from '../../platform/jwt.ts'
+import { type Random, uuid } from '../../platform/random.ts'
 import type { TokenAuthenticator, TokenVerdict } from './authenticator.ts'
+import { serviceAccountUserName, type User } from './user.ts'
 
 const verdictTtlMs = 10_000
 const verdictsMax = 1_000
@@ -105,7 +105,10 @@ export class ServiceAccountTokens implements TokenAuthenticator {
       sub: serviceAccountUserName(spec.namespace, spec.name),
     }
     const key = { privateKey: this.#keys.privateKey, keyId: this.keyId() }
-    return { token: signJwt(this.#powers.crypto, key, claims), expiresMs: expires * 1000 }
+    return {
+      token: signJwt(this.#powers.crypto, { ...key, method: 'RS256' }, claims),
+      expiresMs: expires * 1000,
+    }
   }
 
   /** Audiences of the API server itself. */
@@ -146,7 +149,11 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   async #verify(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined> {
-    const claims = verifyJwt(this.#powers.crypto, this.#keys.publicKeys, token)
+    const claims = verifyJwt(
+      this.#powers.crypto,
+      { method: 'RS256', publicKeys: this.#keys.publicKeys },
+      token,
+    )
     if (!claims) return undefined
     if (claims['iss'] === legacyIssuer) return await this.#verifyLegacy(claims, token, audiences)
     if (!this.#isTimely(claims) || claims['iss'] !== this.#keys.issuer) return undefined

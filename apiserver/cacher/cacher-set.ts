@@ -3,16 +3,17 @@
  * them, and an apiserver is ready before any resource is loaded. Kinds that share their storage (events)
  * share their cache.
  */
-import { sleep, type Clock } from '../../platform/clock.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
+import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { StoreClient } from '../../store/client/store-client.ts'
-import type { RevisionReader } from '../storage/revision-reader.ts'
 import { kindPrefix } from '../storage/keys.ts'
-import { Cacher, CannotCatchUp } from './cacher.ts'
 import { readPresent } from '../storage/present-objects.ts'
+import type { RevisionReader } from '../storage/revision-reader.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
+import { Cacher, CannotCatchUp } from './cacher.ts'
 
 /** Watchers that asked for bookmarks get one about this often. */
 const bookmarkIntervalMs = 60_000
@@ -58,7 +59,9 @@ export class CacherSet {
     this.#cachers.set(prefix, cacher)
     const drop = new AbortController()
     this.#dropped.set(prefix, drop)
-    this.#tasks.run(`watch cache ${prefix}`, (signal) => cacher.run(AbortSignal.any([signal, drop.signal])))
+    this.#tasks.run(`watch cache ${prefix}`, (signal) =>
+      withAnySignal([signal, drop.signal], (either) => cacher.run(either)),
+    )
     return cacher
   }
 

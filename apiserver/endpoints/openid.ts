@@ -1,8 +1,8 @@
 /** OpenID discovery of the ServiceAccount issuer, so that others can verify our tokens. */
+import { keyIdOf } from '../../platform/jwt.ts'
 import type { HttpResponse } from '../../platform/network.ts'
-import type { Parts } from '../parts.ts'
 import { rsaPublicJwk } from '../authn/jwk.ts'
-import { keyIdOf } from '../authn/jwt.ts'
+import type { Parts } from '../parts.ts'
 
 /** The response; undefined when the path is none of OpenID's. */
 export function serveOpenId(parts: Parts, path: string): HttpResponse | undefined {

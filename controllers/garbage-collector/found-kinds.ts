@@ -9,6 +9,7 @@
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { type ApiObject, type ReflectorTarget, runReflector } from '../../client/index.ts'
+import { withAnySignal } from '../../platform/signals.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { type DiscoveredResource, discoverResources } from '../framework/discovered-resources.ts'
 import type { Identity } from './graph.ts'
@@ -77,7 +78,7 @@ export class FoundKinds {
       target: targetOf(this.#sink),
       resourceVersionOf: ({ metadata }: ApiObject) => metadata.resourceVersion ?? '',
     }
-    void runReflector(powers, options, AbortSignal.any([signal, ending.signal]))
+    void withAnySignal([signal, ending.signal], (either) => runReflector(powers, options, either))
   }
 }
 

@@ -35,6 +35,8 @@ export interface Answer {
   readonly status: number
   /** What the JSON was; a text that is none as it came. */
   readonly body: unknown
+  /** The texts of its `Warning` headers. */
+  readonly warnings: readonly string[]
 }
 
 export class KubeApiserver {
@@ -138,18 +140,21 @@ export class KubeApiserver {
   }
 
   /** One request as the administrator. */
-  async request(method: string, path: string, body?: object): Promise<Answer> {
+  async request(method: string, path: string, body?: unknown): Promise<Answer> {
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
       const headers = { 'content-type': 'application/json' }
       const options = { ...this.#tls, method, headers, timeout: commandTimeoutMs }
       const sent = request(`${this.#url}${path}`, options, resolve)
       sent.once('timeout', () => sent.destroy(new Error(`${method} ${path}: no answer`)))
       sent.once('error', reject)
-      sent.end(body && JSON.stringify(body))
+      sent.end(JSON.stringify(body))
     })
     const answer = await text(response)
     const isJson = response.headers['content-type']?.startsWith('application/json') === true
-    return { status: response.statusCode ?? 0, body: isJson ? JSON.parse(answer) : answer }
+    const warnings = (response.headersDistinct['warning'] ?? []).map((header) =>
+      String(JSON.parse(header.slice(header.indexOf('"')))),
+    )
+    return { status: response.statusCode ?? 0, warnings, body: isJson ? JSON.parse(answer) : answer }
   }
 
   /** What kubectl prints. @throws when it does not exit with 0 */

@@ -6,7 +6,7 @@ import { trusted } from '../../api/meta/json.ts'
 import { type GrpcChannel, grpcCodes, GrpcError } from '../../platform/grpc.ts'
 import type { Network } from '../../platform/network.ts'
 import { type MethodName, methods } from './messages.ts'
-import { decodeMessage, encodeMessage } from './wire.ts'
+import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 
 /** Where kubelets live everywhere else. */
 export const usualRoot = '/var/lib/kubelet'

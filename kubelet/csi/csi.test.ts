@@ -14,7 +14,7 @@ import { podOf } from '../testing/pod-fixtures.ts'
 import { CsiRegistry } from './csi-registry.ts'
 import { type CsiMount, CsiVolumes } from './csi-volumes.ts'
 import { LinuxCsiHost } from './linux-csi-host.ts'
-import { decodeMessage, encodeMessage, type MessageTable } from './wire.ts'
+import { decodeMessage, encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 
 const powers = createNodePowers({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()

@@ -2,7 +2,7 @@
  * The storage interface's messages as tables, and its methods. Source: container-storage-interface/spec 1.x, csi.proto;
  * k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in `api/storage/csi-calls.ts`.
  */
-import type { Field, FieldType, MessageTable } from './wire.ts'
+import type { Field, FieldType, MessageTable } from '../../api/meta/protobuf-table.ts'
 
 const field = (number: number, type: FieldType): Field => ({ number, type })
 const list = (number: number, type: FieldType): Field => ({ number, type, isRepeated: true })

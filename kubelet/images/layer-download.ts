@@ -5,6 +5,7 @@
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import { type HttpClientResponse, NetworkError } from '../../platform/network.ts'
+import { withAnySignal } from '../../platform/signals.ts'
 import { joined } from './layers.ts'
 
 export interface LayerDownload {
@@ -57,8 +58,8 @@ async function transfer(download: LayerDownload, position: number): Promise<void
   const silent = () =>
     silence.abort(new DeadlineExceeded('waiting for the next bytes of a layer', silenceMaxMs))
   let timer = clock.setTimer(silenceMaxMs, silent)
-  try {
-    const response = await download.get(position, AbortSignal.any([download.signal, silence.signal]))
+  const receive = async (signal: AbortSignal): Promise<void> => {
+    const response = await download.get(position, signal)
     if (position > 0 && response.status !== 206) files.remove(path)
     let pending: Uint8Array[] = []
     let pendingBytes = 0
@@ -78,6 +79,9 @@ async function transfer(download: LayerDownload, position: number): Promise<void
     } finally {
       flush()
     }
+  }
+  try {
+    await withAnySignal([download.signal, silence.signal], receive)
   } finally {
     timer.cancel()
   }

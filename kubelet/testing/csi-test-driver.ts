@@ -8,7 +8,7 @@ import type { Listener } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { usualRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
-import { decodeMessage, encodeMessage } from '../csi/wire.ts'
+import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 
 export interface TestDriverOptions {
   readonly powers: Pick<Powers, 'files' | 'network' | 'processes'>

@@ -6,6 +6,7 @@
  * Source: etcd server/auth/jwt.go, RFC 7519.
  */
 import type { Crypto, SignMethod } from '../../platform/crypto.ts'
+import { signJwt, verifyJwt } from '../../platform/jwt.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { Caller } from './actions.ts'
 
@@ -25,8 +26,6 @@ interface Verified {
 
 /** Tokens whose signature was found right, at most: an RSA check is some 20 µs. */
 const verifiedMax = 10_000
-
-const encoder = new TextEncoder()
 
 export class Jwt {
   readonly #crypto: Pick<Crypto, 'sign' | 'verify'>
@@ -56,10 +55,7 @@ export class Jwt {
       )
     }
     const exp = Math.floor((this.#wallMs() + ttlMs) / 1000)
-    const head = encodePart({ alg: method, typ: 'JWT' })
-    const payload = encodePart({ exp, revision: authRevision, username: user })
-    const signature = this.#crypto.sign({ method, privateKey }, encoder.encode(`${head}.${payload}`))
-    return `${head}.${payload}.${Buffer.from(signature).toString('base64url')}`
+    return signJwt(this.#crypto, { method, privateKey }, { exp, revision: authRevision, username: user })
   }
 
   /** Whose token it is; undefined for any that is not ours, or over. */
@@ -72,40 +68,14 @@ export class Jwt {
   }
 
   #verify(token: string): Verified | undefined {
-    const [head, payload, signature, ...more] = token.split('.')
-    if (!head || !payload || !signature || more.length > 0) return undefined
-    // The method is ours to say, never the token's.
-    if (decodePart(head)?.['alg'] !== this.#options.method) return undefined
-    const signed = {
-      bytes: encoder.encode(`${head}.${payload}`),
-      signature: new Uint8Array(Buffer.from(signature, 'base64url')),
-    }
-    if (!this.#crypto.verify(this.#options, signed)) return undefined
-    const claims = decodePart(payload)
-    const { username, revision, exp } = {
-      username: undefined,
-      revision: undefined,
-      exp: undefined,
-      ...claims,
-    }
+    const { method, publicKey } = this.#options
+    const { username, revision, exp } =
+      verifyJwt(this.#crypto, { method, publicKeys: [publicKey] }, token) ?? {}
     if (typeof username !== 'string' || typeof revision !== 'number' || typeof exp !== 'number')
       return undefined
     const verified = { caller: { user: username, authRevision: revision }, expiresAtMs: exp * 1000 }
     if (this.#verified.size >= verifiedMax) this.#verified.clear()
     this.#verified.set(token, verified)
     return verified
-  }
-}
-
-function encodePart(value: Readonly<Record<string, unknown>>): string {
-  return Buffer.from(JSON.stringify(value), 'utf8').toString('base64url')
-}
-
-function decodePart(part: string): Readonly<Record<string, unknown>> | undefined {
-  try {
-    const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString('utf8'))
-    return typeof value === 'object' && value !== null ? { ...value } : undefined
-  } catch {
-    return undefined
   }
 }

@@ -1,13 +1,15 @@
 /**
- * Protobuf by tables: a message is a record of fields, each with its number and type. Only what the storage interface needs;
+ * Protobuf by tables: a message is a record of fields, each with its number and type. Only what the gRPC interfaces of plugins need;
  * absent and zero are the same, as in proto3, and unknown fields are skipped.
  */
 import protobuf from 'protobufjs/minimal.js'
-import { isArray, isObject, setField } from '../../api/meta/json.ts'
+import { isArray, isObject, setField, trusted } from './json.ts'
 
 export type FieldType =
   | 'string'
   | 'bool'
+  /** As a `Uint8Array`. */
+  | 'bytes'
   /** As a number: sizes stay below 2^53. */
   | 'int64'
   /** `map<string, string>` */
@@ -44,6 +46,7 @@ function writeField(writer: protobuf.Writer, { number, type }: Field, value: unk
   const tag = (wireType: number) => writer.uint32((number << 3) | wireType)
   if (value === undefined || value === '' || value === 0 || value === false) return
   if (type === 'string') tag(bytes).string(String(value))
+  else if (type === 'bytes') tag(bytes).bytes(trusted<Uint8Array>(value))
   else if (type === 'bool') tag(varint).bool(true)
   else if (type === 'int64') tag(varint).int64(Number(value))
   else if (type === 'map') {
@@ -87,6 +90,7 @@ const entryTable: MessageTable = {
 
 function readValue(reader: protobuf.Reader, type: Exclude<FieldType, 'map'>): unknown {
   if (type === 'string') return reader.string()
+  if (type === 'bytes') return reader.bytes()
   if (type === 'bool') return reader.bool()
   if (type === 'int64') return Number(reader.int64())
   if ('message' in type) return decodeMessage(type.message, reader.bytes())

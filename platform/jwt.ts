@@ -1,9 +1,5 @@
-/**
- * JSON Web Tokens (RFC 7515, 7519): those of our own ServiceAccounts, signed with RS256, and those of others, by
- * whatever method their issuer may use.
- */
-import { isObject } from '../../api/meta/json.ts'
-import { type Crypto, type SignMethod, signMethods } from '../../platform/crypto.ts'
+/** JSON Web Tokens (RFC 7515, 7519): writing, reading, and checking the signature. What the claims mean is the caller's. */
+import { type Crypto, type SignMethod, signMethods } from './crypto.ts'
 
 const encoder = new TextEncoder()
 
@@ -25,16 +21,18 @@ export function keyIdOf(crypto: Pick<Crypto, 'digest'>, publicKey: string): stri
   return Buffer.from(crypto.digest(der)).toString('base64url')
 }
 
-/** A signed token. */
+/** A signed token. Its header names the key where it has an id, as Kubernetes' do, and else the type, as etcd's do. */
 export function signJwt(
-  crypto: Crypto,
-  key: { readonly privateKey: string; readonly keyId: string },
+  crypto: Pick<Crypto, 'sign'>,
+  key: { readonly method: SignMethod; readonly privateKey: string; readonly keyId?: string },
   claims: Claims,
 ): string {
-  const header = encodePart({ alg: 'RS256', kid: key.keyId })
+  const header = encodePart({
+    alg: key.method,
+    ...(key.keyId === undefined ? { typ: 'JWT' } : { kid: key.keyId }),
+  })
   const payload = encodePart(claims)
-  const by = { method: 'RS256', privateKey: key.privateKey } as const
-  const signature = crypto.sign(by, encoder.encode(`${header}.${payload}`))
+  const signature = crypto.sign(key, encoder.encode(`${header}.${payload}`))
   return `${header}.${payload}.${Buffer.from(signature).toString('base64url')}`
 }
 
@@ -58,16 +56,17 @@ export function parseJwt(token: string): Jwt | undefined {
   }
 }
 
-/** The claims of a token that one of our keys has signed with RS256; undefined for any other text. */
+/** The claims of a token that one of the keys has signed; else undefined. The caller names the method, never the token. */
 export function verifyJwt(
   crypto: Pick<Crypto, 'verify'>,
-  publicKeys: readonly string[],
+  { method, publicKeys }: { readonly method: SignMethod; readonly publicKeys: readonly string[] },
   token: string,
 ): Claims | undefined {
   const jwt = parseJwt(token)
-  if (jwt?.method !== 'RS256') return undefined
-  const isSigned = publicKeys.some((publicKey) => crypto.verify({ method: 'RS256', publicKey }, jwt.signed))
-  return isSigned ? jwt.claims : undefined
+  if (jwt?.method !== method) return undefined
+  return publicKeys.some((publicKey) => crypto.verify({ method, publicKey }, jwt.signed))
+    ? jwt.claims
+    : undefined
 }
 
 function encodePart(value: Claims): string {
@@ -77,7 +76,7 @@ function encodePart(value: Claims): string {
 function decodePart(part: string): Claims | undefined {
   try {
     const value: unknown = JSON.parse(Buffer.from(part, 'base64url').toString('utf8'))
-    return isObject(value) ? Object.fromEntries(Object.entries(value)) : undefined
+    return typeof value === 'object' && value !== null && !Array.isArray(value) ? { ...value } : undefined
   } catch {
     return undefined
   }

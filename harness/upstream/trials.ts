@@ -1,0 +1,82 @@
+/** Sends every variation of a subject to an API server as a dry run: as a new object, an update, or a new status. */
+import type { Kind } from '../../api/kind.ts'
+import { fieldOf, withValueAt } from '../../api/meta/json.ts'
+import type { Subject } from './subjects.ts'
+import { type Variation, variationsOf, varied } from './variations.ts'
+
+export interface Reply {
+  readonly status: number
+  readonly body: unknown
+  readonly warnings: readonly string[]
+}
+
+export type Send = (method: string, path: string, body?: unknown) => Promise<Reply>
+
+export interface Trial {
+  readonly verb: 'create' | 'update' | 'status'
+  readonly variation: Variation
+  /** What would come back if the variation had no consequences. */
+  readonly expected: unknown
+  readonly reply: Reply
+}
+
+const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
+
+/** Leaves the subject's namespace behind, and its object if updates are tried. @throws when the subject is refused */
+export async function* trialsOf(
+  send: Send,
+  kind: Pick<Kind, 'resource' | 'namespaced' | 'isAction'>,
+  subject: Subject,
+): AsyncGenerator<Trial> {
+  const { status, ...given } = subject.object
+  const object = { ...given, metadata: kind.isAction ? {} : { name: subject.name, ...given.metadata } }
+  const root = given.apiVersion === 'v1' ? '/api/v1' : `/apis/${given.apiVersion}`
+  const collection = `${root}${kind.namespaced ? `/namespaces/${subject.name}` : ''}/${kind.resource}`
+  if (kind.namespaced)
+    accepted(await send('POST', '/api/v1/namespaces', { metadata: { name: subject.name } }))
+
+  async function* attempt(
+    verb: Trial['verb'],
+    url: string,
+    base: unknown,
+    variations: readonly Variation[],
+  ): AsyncGenerator<Trial> {
+    const dryRun = (body: unknown): Promise<Reply> =>
+      send(verb === 'create' ? 'POST' : 'PUT', `${url}?dryRun=All`, body)
+    const reply = await dryRun(base)
+    const settled = accepted(reply)
+    yield { verb, variation: unchanged, expected: base, reply }
+    for (const variation of variations)
+      yield {
+        verb,
+        variation,
+        expected: varied(settled, variation),
+        reply: await dryRun(varied(base, variation)),
+      }
+  }
+
+  const all = variationsOf(subject)
+  const ofObject = all.filter(({ path }) => path[0] !== 'status')
+  yield* attempt('create', collection, object, ofObject)
+  if (subject.updates === false) return
+  const stored = accepted(await send('POST', collection, object))
+  const url = `${collection}/${String(fieldOf(object.metadata, 'name'))}`
+  yield* attempt(
+    'update',
+    url,
+    stored,
+    ofObject.filter(({ isPlausible }) => isPlausible),
+  )
+  if (status === undefined) return
+  yield* attempt(
+    'status',
+    `${url}/status`,
+    withValueAt(stored, ['status'], status),
+    all.filter(({ path }) => path[0] === 'status'),
+  )
+}
+
+function accepted({ status, body }: Reply): unknown {
+  if (status >= 300) throw new Error(`a valid object was answered with ${status}: ${JSON.stringify(body)}`)
+  return body
+}

@@ -1,0 +1,24 @@
+import t from 'tap'
+import { getEventListeners } from 'node:events'
+import { withAnySignal } from './signals.ts'
+
+t.test(
+  'the joined signal aborts with the reason of the first source, also of one that aborted before',
+  async (t) => {
+    const [first, second] = [new AbortController(), new AbortController()]
+    await withAnySignal([first.signal, second.signal], async (signal) => {
+      t.equal(signal.aborted, false)
+      second.abort('second')
+      first.abort('first')
+      t.equal(signal.reason, 'second')
+    })
+    t.equal(await withAnySignal([first.signal], async (signal) => String(signal.reason)), 'first')
+  },
+)
+
+t.test('a long-lived source keeps nothing of work that has ended', async (t) => {
+  const { signal } = new AbortController()
+  await withAnySignal([signal], async () => {})
+  await t.rejects(withAnySignal([signal], () => Promise.reject(new Error('failed'))))
+  t.same(getEventListeners(signal, 'abort'), [])
+})

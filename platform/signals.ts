@@ -1,0 +1,28 @@
+/**
+ * Joins abort signals for the length of one piece of work. `AbortSignal.any` is not used anywhere: on Node 20 a
+ * long-lived signal keeps a record of every signal that was ever derived from it.
+ */
+import { setMaxListeners } from 'node:events'
+
+/** Runs `work` with a signal that aborts when the first of `sources` does, and lets go of them when `work` settles. */
+export async function withAnySignal<T>(
+  sources: readonly AbortSignal[],
+  work: (signal: AbortSignal) => Promise<T>,
+): Promise<T> {
+  const joined = new AbortController()
+  const follow = (): void => {
+    const aborted = sources.find((source) => source.aborted)
+    if (aborted) joined.abort(aborted.reason)
+  }
+  follow()
+  for (const source of sources) {
+    // Any number of pieces of work may share a source.
+    setMaxListeners(0, source)
+    source.addEventListener('abort', follow)
+  }
+  try {
+    return await work(joined.signal)
+  } finally {
+    for (const source of sources) source.removeEventListener('abort', follow)
+  }
+}
