@@ -3,27 +3,10 @@
  *
  *     node dist/tools/tidy.js        exit 0: tidy; 1: what is not, a line each
  */
-import { existsSync, readdirSync, readFileSync } from 'node:fs'
+import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { rooms, sourcePaths } from './sources.ts'
 
-const rooms = [
-  'platform',
-  'raft',
-  'store',
-  'api',
-  'client',
-  'apiserver',
-  'controllers',
-  'scheduler',
-  'kubelet',
-  'proxy',
-  'dns',
-  'cloud',
-  'cli',
-  'dashboard',
-  'harness',
-  'tools',
-]
 const root = process.cwd()
 
 interface Source {
@@ -33,19 +16,8 @@ interface Source {
   readonly isGenerated: boolean
 }
 
-function* walk(directory: string): Generator<string> {
-  for (const entry of readdirSync(directory, { withFileTypes: true })) {
-    const path = `${directory}/${entry.name}`
-    if (entry.isDirectory()) yield* walk(path)
-    else yield path
-  }
-}
-
 function readSources(): readonly Source[] {
-  const paths = rooms.filter((room) => existsSync(join(root, room))).flatMap((room) => [...walk(room)])
-  return paths
-    .filter((path) => path.endsWith('.ts'))
-    .map((path) => ({
+  return sourcePaths().map((path) => ({
       path,
       lines: readFileSync(join(root, path), 'utf8').split('\n'),
       isTest: /\.(test|conformance)\.ts$/.test(path) || path.includes('/e2e/'),
@@ -134,7 +106,7 @@ function checkNames(sources: readonly Source[]): string[] {
     /(^|\/)(utils?|helpers?|common|misc|shared)(\.|\/|-)/.test(source.path),
   )
   const notKebab = sources.filter(
-    (source) => !/^[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)*\.ts$/.test(source.path.split('/').at(-1) ?? ''),
+    (source) => !/^[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)*\.tsx?$/.test(source.path.split('/').at(-1) ?? ''),
   )
   return [
     ...junk.map(
@@ -186,8 +158,8 @@ function checkCatalogues(sources: readonly Source[]): string[] {
 }
 
 function checkRoomReadmes(): string[] {
-  const missing = rooms.filter(
-    (room) => existsSync(join(root, room)) && !existsSync(join(root, room, 'README.md')),
+  const missing = rooms().filter(
+    (room) => !existsSync(join(root, room, 'README.md')),
   )
   return missing.map((room) => `${room}/: no README.md`)
 }

@@ -1,0 +1,64 @@
+/**
+ * One command of a test run, which ends by its deadline whatever it does.
+ *
+ * Its output goes to a file, not to a pipe: a pipe stays open as long as any descendant holds it, and tests of
+ * clusters have many descendants. It leads a process group of its own, which is killed when it has ended.
+ */
+import { spawn } from 'node:child_process'
+import { once } from 'node:events'
+import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
+import { dirname } from 'node:path'
+
+export interface Command {
+  readonly program: string
+  readonly args: readonly string[]
+  /** Added to this process's environment. */
+  readonly env?: Readonly<Record<string, string>>
+  readonly timeoutSeconds: number
+  readonly logPath: string
+  /** Kills the command. */
+  readonly signal?: AbortSignal
+}
+
+export interface Outcome {
+  /** Why it failed; undefined when it exited with 0. */
+  readonly failure: string | undefined
+  readonly output: string
+  readonly seconds: number
+}
+
+/** @throws when the program cannot be started */
+export async function runCommand(command: Command): Promise<Outcome> {
+  const { logPath, timeoutSeconds, signal } = command
+  mkdirSync(dirname(logPath), { recursive: true })
+  const log = openSync(logPath, 'w')
+  const startedMs = performance.now()
+  const env = { ...process.env, ...command.env }
+  const child = spawn(command.program, command.args, { env, detached: true, stdio: ['ignore', log, log] })
+  closeSync(log)
+  const kill = (): void => killGroup(child.pid)
+  let failure: string | undefined
+  const deadline = setTimeout(() => {
+    failure = `killed after ${timeoutSeconds} s`
+    kill()
+  }, timeoutSeconds * 1000)
+  signal?.addEventListener('abort', kill)
+  try {
+    await once(child, 'exit')
+  } finally {
+    clearTimeout(deadline)
+    signal?.removeEventListener('abort', kill)
+    kill()
+  }
+  if (child.exitCode !== 0) failure ??= `exit ${child.exitCode ?? child.signalCode}`
+  return { failure, output: readFileSync(logPath, 'utf8'), seconds: (performance.now() - startedMs) / 1000 }
+}
+
+function killGroup(leader: number | undefined): void {
+  if (leader === undefined) return
+  try {
+    process.kill(-leader, 'SIGKILL')
+  } catch {
+    // Nobody of the group is left.
+  }
+}

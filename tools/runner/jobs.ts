@@ -1,0 +1,95 @@
+/** What `npm test` and `npm run nightly` consist of. */
+import { spawnSync } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { rooms, sourcePaths } from '../sources.ts'
+import type { PoolJob } from './pool.ts'
+import { readTap, type Verdict } from './tap-output.ts'
+
+export interface Job extends PoolJob {
+  /** What `--only` calls it; a step has one job or many. */
+  readonly step: string
+  readonly name: string
+  /** Of `node`. */
+  readonly args: readonly string[]
+  readonly timeoutSeconds: number
+  /** Without it the exit code alone decides. */
+  readonly read?: (output: string) => Verdict
+}
+
+/** Clusters of real processes keep real timeouts: nothing else runs beside them. */
+const alone = Number.POSITIVE_INFINITY
+
+/** `times` multiplies the seeds of the simulations and the runs of every property. */
+export function quickJobs(times: number): readonly Job[] {
+  const kernel = testFiles('kernel', { cores: 1, lane: 'kernel', timeoutSeconds: 400 })
+  return [
+    ...staticChecks(),
+    ...(missingForKernelTests().length === 0 ? kernel : []),
+    ...searches(times),
+    ...testFiles('e2e', { cores: alone, timeoutSeconds: 400 }),
+  ]
+}
+
+export function nightlyJobs(times: number): readonly Job[] {
+  return [...searches(times), ...testFiles('nightly', { cores: alone, timeoutSeconds: 3600 })]
+}
+
+function staticChecks(): readonly Job[] {
+  const check = (step: string, ...args: readonly string[]): Job => {
+    return { step, name: step, args, cores: 1, timeoutSeconds: 400 }
+  }
+  return [
+    check('format', 'node_modules/.bin/biome', 'format', '.'),
+    check('lint', 'node_modules/.bin/oxlint', '--type-aware'),
+    check('types', 'node_modules/typescript7/bin/tsc', '-p', '.', '--noEmit'),
+    { ...check('dependencies', 'node_modules/.bin/depcruise', ...rooms()), read: readModuleCount },
+    check('tidy', 'dist/tools/tidy.js'),
+  ]
+}
+
+function readModuleCount(output: string): Verdict {
+  const modules = Number(/(\d+) modules/.exec(output)?.[1] ?? 0)
+  return { passed: 0, failed: 0, failure: modules < 50 ? `it saw only ${modules} modules` : undefined }
+}
+
+function searches(times: number): readonly Job[] {
+  const simulation = (name: string, seeds: number, ...flags: readonly string[]): Job => ({
+    step: 'sim',
+    name,
+    args: ['dist/harness/sim/main.js', '--seeds', String(seeds), ...flags],
+    cores: 2,
+    timeoutSeconds: 600 * times,
+    read: (output) => {
+      const held = Number(/(\d+) of \d+ seeds held/.exec(output)?.[1] ?? 0)
+      const failure = held === seeds ? undefined : `${held} of ${seeds} seeds held`
+      return { passed: held, failed: seeds - held, failure }
+    },
+  })
+  return [
+    ...testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }),
+    simulation('sim-control-plane', 10 * times),
+  ]
+}
+
+/** One job for each test file of a kind. The kind stands in the file's name; without one it is `unit`. */
+function testFiles(
+  kind: 'unit' | 'kernel' | 'e2e' | 'nightly',
+  limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds'>,
+): readonly Job[] {
+  const kindOf = (path: string): string => /\.(kernel|e2e|nightly)\.test\.ts$/.exec(path)?.[1] ?? 'unit'
+  const paths = sourcePaths().filter((path) => path.endsWith('.test.ts') && kindOf(path) === kind)
+  if (paths.length === 0) throw new Error(`no ${kind} test was found: run this from the project's root`)
+  return paths.map((path) => {
+    return { step: kind, name: path, args: [`dist/${path.slice(0, -3)}.js`], read: readTap, ...limits }
+  })
+}
+
+/** What this machine lacks for real containers; empty when it can run them. */
+export function missingForKernelTests(): readonly string[] {
+  const folders = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
+  const programs = ['runc', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
+  const missing = programs.filter((program) => !folders.some((folder) => existsSync(`${folder}/${program}`)))
+  if (process.getuid?.() !== 0) return ['root', ...missing]
+  if (missing.length === 0 && spawnSync('ip', ['netns', 'list']).status !== 0) return ['network namespaces']
+  return missing
+}

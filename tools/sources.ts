@@ -1,0 +1,21 @@
+/** Where the sources are, seen from the project's root. */
+import { readdirSync } from 'node:fs'
+
+/** The top-level folders that hold TypeScript. */
+export function rooms(): readonly string[] {
+  return [...new Set(sourcePaths().map((path) => path.slice(0, path.indexOf('/'))))]
+}
+
+/** Every TypeScript file, sorted. */
+export function sourcePaths(): readonly string[] {
+  return [...walk('')].filter((path) => /\/.*\.tsx?$/.test(path)).sort()
+}
+
+function* walk(prefix: string): Generator<string> {
+  for (const entry of readdirSync(`./${prefix}`, { withFileTypes: true })) {
+    const path = `${prefix}${entry.name}`
+    if (/^(\.|node_modules$)/.test(entry.name) || /^(dist|runs|examples)$/.test(path)) continue
+    if (entry.isDirectory()) yield* walk(`${path}/`)
+    else yield path
+  }
+}
