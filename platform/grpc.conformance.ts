@@ -1,5 +1,6 @@
 /** What every `Network` body must do with gRPC and with one port for all clients; run by the tests of each body. */
 import t from 'tap'
+import { deferred } from './deferred.ts'
 import { type GrpcChannel, GrpcError, type GrpcHandler, type GrpcServerCall, grpcCodes } from './grpc.ts'
 import type { NetworkUnderTest } from './network.conformance.ts'
 import type { FrameConnection, HttpHandler, ServerTls } from './network.ts'
@@ -60,14 +61,6 @@ async function failure(promise: Promise<unknown>): Promise<GrpcError> {
     throw error
   }
   throw new Error('it succeeded')
-}
-
-function withResolvers<T>(): { promise: Promise<T>; resolve: (value: T) => void } {
-  let resolve: (value: T) => void = () => {}
-  const promise = new Promise<T>((done) => {
-    resolve = done
-  })
-  return { promise, resolve }
 }
 
 function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void {
@@ -144,7 +137,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
 
   t.test(`${name}: a call that is not answered in time ends at both sides`, async (t) => {
     const under = await create()
-    const cancelled = withResolvers<void>()
+    const cancelled = deferred<void>()
     const { channel, close } = await serve(under, {
       grpc: (call) => {
         if (call.path === '/a.B/Echo') echo(call)
@@ -192,7 +185,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     })
     const stream = channel.stream('/a.B/C')
     const received: string[] = []
-    const ended = withResolvers<number>()
+    const ended = deferred<number>()
     stream.onMessage = (message) => received.push(decode(message))
     stream.onEnd = (status) => ended.resolve(status.code)
     for (const text of ['one', 'two', 'three']) stream.send(encode(text))
@@ -207,7 +200,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     async (t) => {
       const under = await create()
       let cancels = 0
-      const cancelled = withResolvers<void>()
+      const cancelled = deferred<void>()
       const { channel, close } = await serve(under, {
         grpc: (call) => {
           if (call.path === '/a.B/Echo') echo(call)
@@ -251,7 +244,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     `${name}: what a slow reader has no window for waits at the sender, who hears when it has left`,
     async (t) => {
       const under = await create()
-      const drained = withResolvers<number>()
+      const drained = deferred<number>()
       const big = new Uint8Array(900_000)
       const { channel, close } = await serve(under, {
         isPlain: true,
@@ -270,7 +263,7 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
       })
       const stream = channel.stream('/a.B/C')
       let bytes = 0
-      const ended = withResolvers<void>()
+      const ended = deferred<void>()
       stream.onMessage = (message) => (bytes += message.length)
       stream.onEnd = () => ended.resolve()
       stream.send(encode('go'))
@@ -323,7 +316,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
 
   t.test(`${name}: a server that closes lets an open call end`, async (t) => {
     const under = await create()
-    const arrived = withResolvers<GrpcServerCall>()
+    const arrived = deferred<GrpcServerCall>()
     const { listener, channel } = await serve(under, { grpc: (call) => arrived.resolve(call) })
     const answer = channel.unary('/a.B/C', encode('x'))
     const call = await under.settle(arrived.promise)
@@ -349,7 +342,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
       const frames = await settle(
         client.dialFrames({ address: listener.address, tls, frameBytesMax, timeoutMs: 1000 }),
       )
-      const greeting = withResolvers<string>()
+      const greeting = deferred<string>()
       frames.onFrame = (frame) => greeting.resolve(decode(frame))
       frames.send(encode('welcome'))
       t.equal(await settle(greeting.promise), 'welcome')

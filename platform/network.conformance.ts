@@ -1,5 +1,6 @@
 /** What every `Network` body must do; run by the tests of each body. */
 import t from 'tap'
+import { deferred } from './deferred.ts'
 import type { Address, ByteSource, DatagramPort, HttpHandler, Network, TlsIdentity } from './network.ts'
 import { NetworkError } from './network.ts'
 
@@ -85,7 +86,7 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
 
   t.test(`${name}: the other side hears once that a frame connection was closed`, async (t) => {
     const { server, client, host, identity, settle } = await create()
-    const closed = withResolvers<string>()
+    const closed = deferred<string>()
     const listener = await server.listenFrames({
       address: any(host),
       tls: identity,
@@ -132,14 +133,6 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
     t.equal(taken.code, 'EADDRINUSE')
     await settle(listener.close())
   })
-}
-
-function withResolvers<T>(): { promise: Promise<T>; resolve: (value: T) => void } {
-  let resolve: (value: T) => void = () => {}
-  const promise = new Promise<T>((done) => {
-    resolve = done
-  })
-  return { promise, resolve }
 }
 
 function http(name: string, create: () => Promise<NetworkUnderTest>): void {
@@ -220,8 +213,8 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
 
   t.test(`${name}: a client that goes away ends the handler's stream and signal`, async (t) => {
     const under = await create()
-    const gone = withResolvers<void>()
-    const cancelled = withResolvers<void>()
+    const gone = deferred<void>()
+    const cancelled = deferred<void>()
     const { client, url, close } = await serve(under, {
       request: (request) => {
         request.signal.addEventListener('abort', () => gone.resolve())

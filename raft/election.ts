@@ -21,6 +21,7 @@
  */
 import { assert } from '../platform/assert.ts'
 import type { VoteRequest, VoteResponse } from './message.ts'
+import { Pacing } from './pacing.ts'
 import * as joint from './quorum/joint.ts'
 import { requeueForwarded, requeueLeaderReads } from './read-index.ts'
 import type { CandidateRole, LeaderRole, RaftState } from './state.ts'
@@ -142,13 +143,8 @@ function becomeLeader(state: RaftState): void {
     kind: 'leader',
     progress: new Map(),
     heartbeatDueMs: nowMs + options.heartbeatMs,
-    // Chosen as soon as something waits for it.
-    prompt: new Set(),
-    newsDueMs: undefined,
-    lastAppendMs: nowMs,
-    isWritten: false,
+    pacing: new Pacing({ leaderId: state.id, delayMs: options.pacingDelayMs ?? 0, nowMs }),
     uncommittedBytes: 0,
-    appendedBytes: 0,
     // There may be an unapplied change anywhere in the log: none is proposed before all of it is applied.
     pendingConfIndex: log.lastIndex,
     transfer: undefined,

@@ -7,6 +7,7 @@ export type {
   ChangeResult,
   LeadershipChange,
   ProposeResult,
+  RaftHandlers,
   RaftMember,
   RaftNode,
   RaftRole,

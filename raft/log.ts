@@ -3,10 +3,10 @@
  *
  *      compacted │ in the WAL only │          entries held here                      │
  *   ─────────────┼─────────────────┼─────────────────────────────────────────────────┤
- *     offset ────┘        left ────┘ applied ≤ commit    stable       handed ≤ last ─┘
+ *     offset ────┘     evicted ────┘ applied ≤ commit    stable       handed ≤ last ─┘
  *
  *   offset   the last entry that is gone; its index and term are kept for the consistency check
- *   left     the last entry that was left to the WAL: who lags gets it from there, so that what everybody has
+ *   evicted  the last entry that only the WAL holds: a lagging peer gets it from there, so what all have
  *            already does not fill the memory; of the entries up to here only the terms are kept
  *   applied  handed out for applying; never above min(commit, stable), so that what the state machine has
  *            is in this member's own WAL
@@ -39,7 +39,7 @@ export interface HandOver {
 /** What an entry weighs beside its data, so that portions of tiny entries are bounded too. */
 const entryOverheadBytes = 64
 
-/** Entries that were left to the WAL, about `bytesMax` of them but at least one. */
+/** Entries that only the WAL holds, about `bytesMax` of them but at least one. */
 export type ReadEntries = (from: LogIndex, to: LogIndex, bytesMax: number) => readonly Entry[]
 
 /** Where a log that does not hold everything finds the rest. */
@@ -61,10 +61,10 @@ interface PendingAppend {
 export class RaftLog {
   readonly #storage: LogStorage | undefined
   #offset: LogPosition
-  #leftIndex: LogIndex
-  /** Of the entries from the offset to the left ones' end: each term with its first index, in order. */
-  #leftTerms: LogPosition[] = []
-  /** Those after the left ones. */
+  #evictedIndex: LogIndex
+  /** Of the entries from the offset to the evicted ones' end: each term with its first index, in order. */
+  #evictedTerms: LogPosition[] = []
+  /** Those after the evicted ones. */
   #entries: Entry[]
   #commitIndex: LogIndex
   #appliedIndex: LogIndex
@@ -87,7 +87,7 @@ export class RaftLog {
   ) {
     this.#storage = storage
     this.#offset = restored.offset
-    this.#leftIndex = restored.offset.index
+    this.#evictedIndex = restored.offset.index
     this.#entries = [...restored.entries]
     this.#bytes = bytesOf(this.#entries)
     this.#stableIndex = this.lastIndex
@@ -100,7 +100,7 @@ export class RaftLog {
     this.#appliedIndex = appliedIndex
     const commit = Math.max(restored.commitIndex, appliedIndex)
     this.#commitIndex = toLogIndex(Math.min(commit, this.lastIndex))
-    this.#leaveToStorage()
+    this.#evict()
   }
 
   /** The first index that is not compacted; lastIndex + 1 when all are. */
@@ -109,11 +109,11 @@ export class RaftLog {
   }
 
   get lastIndex(): LogIndex {
-    return toLogIndex(this.#leftIndex + this.#entries.length)
+    return toLogIndex(this.#evictedIndex + this.#entries.length)
   }
 
   get lastTerm(): Term {
-    return this.#entries.at(-1)?.term ?? this.#leftTerms.at(-1)?.term ?? this.#offset.term
+    return this.#entries.at(-1)?.term ?? this.#evictedTerms.at(-1)?.term ?? this.#offset.term
   }
 
   get commitIndex(): LogIndex {
@@ -149,16 +149,16 @@ export class RaftLog {
   /** Whether a membership change is committed but not applied. */
   hasUnappliedConfChange(): boolean {
     for (let index = this.#appliedIndex + 1; index <= this.#commitIndex; index += 1) {
-      if (this.#entries[index - this.#leftIndex - 1]?.kind === 'conf-change') return true
+      if (this.#entries[index - this.#evictedIndex - 1]?.kind === 'conf-change') return true
     }
     return false
   }
 
   /** The term at `index`; undefined when it is compacted or beyond the end. */
   termAt(index: LogIndex): Term | undefined {
-    if (index > this.#leftIndex) return this.#entries[index - this.#leftIndex - 1]?.term
+    if (index > this.#evictedIndex) return this.#entries[index - this.#evictedIndex - 1]?.term
     if (index < this.#offset.index) return undefined
-    return this.#leftTerms.findLast((first) => first.index <= index)?.term ?? this.#offset.term
+    return this.#evictedTerms.findLast((first) => first.index <= index)?.term ?? this.#offset.term
   }
 
   matches(position: LogPosition): boolean {
@@ -219,7 +219,7 @@ export class RaftLog {
 
   /** Entries from `from` on, about `bytesMax` in all, but at least one when there is one. */
   slice(from: LogIndex, bytesMax: number): readonly Entry[] {
-    return from > this.#leftIndex ? this.#slice(from, this.lastIndex, bytesMax) : this.#read(from, bytesMax)
+    return from > this.#evictedIndex ? this.#slice(from, this.lastIndex, bytesMax) : this.#read(from, bytesMax)
   }
 
   /** `index` is known to be committed. Never moves back. */
@@ -235,7 +235,7 @@ export class RaftLog {
   handOver(nowMs: number): HandOver {
     this.#sequence += 1
     const first = toLogIndex(this.#handedIndex + 1)
-    const entries = this.#entries.slice(this.#handedIndex - this.#leftIndex)
+    const entries = this.#entries.slice(this.#handedIndex - this.#evictedIndex)
     const prevTerm = defined(this.termAt(this.#handedIndex), 'term of entry', this.#handedIndex)
     assert(
       entries[0] === undefined || entries[0].index === first,
@@ -269,31 +269,31 @@ export class RaftLog {
     const last = entries.at(-1)
     if (!last) return entries
     this.#appliedIndex = last.index
-    this.#leaveToStorage()
+    this.#evict()
     return entries
   }
 
   /** Lets go of the oldest entries when too much is held; they are applied, and so in this member's WAL. */
-  #leaveToStorage(): void {
+  #evict(): void {
     if (!this.#storage || this.#bytes <= this.#storage.heldBytesMax) return
     let count = 0
     for (const { index, term, data } of this.#entries) {
       // Half of them at a time: each time the rest is copied.
       if (this.#bytes <= this.#storage.heldBytesMax / 2 || index > this.#appliedIndex) break
-      if (term !== (this.#leftTerms.at(-1)?.term ?? this.#offset.term)) this.#leftTerms.push({ index, term })
+      if (term !== (this.#evictedTerms.at(-1)?.term ?? this.#offset.term)) this.#evictedTerms.push({ index, term })
       this.#bytes -= entryOverheadBytes + data.length
       count += 1
     }
     if (count === 0) return
     this.#entries = this.#entries.slice(count)
-    this.#leftIndex = toLogIndex(this.#leftIndex + count)
+    this.#evictedIndex = toLogIndex(this.#evictedIndex + count)
   }
 
   #read(from: LogIndex, bytesMax: number): readonly Entry[] {
     assert(from > this.#offset.index, () => `entry ${from} is compacted (offset ${this.#offset.index})`)
-    return defined(this.#storage, 'the storage of entries that were left to it').read(
+    return defined(this.#storage, 'the storage of evicted entries').read(
       from,
-      this.#leftIndex,
+      this.#evictedIndex,
       bytesMax,
     )
   }
@@ -306,11 +306,11 @@ export class RaftLog {
       () => `compact to ${index} above the applied index ${this.#appliedIndex}`,
     )
     const term = defined(this.termAt(index), 'term of entry', index)
-    this.#leftTerms = this.#leftTerms.filter((first) => first.index > index)
-    if (index > this.#leftIndex) {
-      this.#entries = this.#entries.slice(index - this.#leftIndex)
+    this.#evictedTerms = this.#evictedTerms.filter((first) => first.index > index)
+    if (index > this.#evictedIndex) {
+      this.#entries = this.#entries.slice(index - this.#evictedIndex)
       this.#bytes = bytesOf(this.#entries)
-      this.#leftIndex = index
+      this.#evictedIndex = index
     }
     this.#offset = { index, term }
   }
@@ -322,8 +322,8 @@ export class RaftLog {
       () => `restore to ${position.index} below commit ${this.#commitIndex}`,
     )
     this.#offset = position
-    this.#leftIndex = position.index
-    this.#leftTerms = []
+    this.#evictedIndex = position.index
+    this.#evictedTerms = []
     this.#entries = []
     this.#bytes = 0
     this.#commitIndex = position.index
@@ -339,7 +339,7 @@ export class RaftLog {
       () => `entry ${index} conflicts below the commit index ${this.#commitIndex}`,
     )
     const keep = toLogIndex(index - 1)
-    this.#entries.length = keep - this.#leftIndex
+    this.#entries.length = keep - this.#evictedIndex
     this.#bytes = bytesOf(this.#entries)
     this.#stableIndex = toLogIndex(Math.min(this.#stableIndex, keep))
     this.#handedIndex = toLogIndex(Math.min(this.#handedIndex, keep))
@@ -348,9 +348,9 @@ export class RaftLog {
 
   /** [from, to], bounded by bytes; at least one entry when the range is not empty. */
   #slice(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
-    assert(from > this.#leftIndex, () => `entry ${from} is not held (only those after ${this.#leftIndex})`)
-    const start = from - this.#leftIndex - 1
-    const limit = to - this.#leftIndex
+    assert(from > this.#evictedIndex, () => `entry ${from} is not held (only those after ${this.#evictedIndex})`)
+    const start = from - this.#evictedIndex - 1
+    const limit = to - this.#evictedIndex
     let end = start
     let bytes = 0
     while (end < limit) {

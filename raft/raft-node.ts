@@ -74,7 +74,7 @@ export type ProposeResult =
     }
 
 /** `timeout`: it is not known whether the command was appended. */
-export type ProposalPlace =
+export type ForwardResult =
   | ProposeResult
   | { readonly accepted: false; readonly reason: 'timeout'; readonly leaderId: undefined }
 
@@ -88,8 +88,31 @@ export type ReadIndexResult =
   | { readonly ok: true; readonly index: LogIndex }
   | { readonly ok: false; readonly reason: 'no-leader' | 'leader-changed' | 'timeout' | 'closing' }
 
+/** What a running node tells and asks its owner. */
+export interface RaftHandlers {
+  /** Another member asks; `answer` is called once, now or later. */
+  readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
+  /**
+   * A command that was proposed on another member, or here before this one led, is about to be appended: returns
+   * what the log gets, such as the command at the leader's time.
+   */
+  readonly onForwarded: (data: Uint8Array) => Uint8Array
+  /**
+   * Called once when the log, or a peer, says that this member was removed: it takes part no more, and its id
+   * is never used again. The node still has to be closed.
+   */
+  readonly onRemoved: (how: string) => void
+  /** Called after every change of role, term or known leader. */
+  readonly onLeadershipChange: (change: LeadershipChange) => void
+}
+
 export interface RaftNode {
   readonly id: MemberId
+  /**
+   * Listens for peers and takes part; resolves whether or not there is a leader yet. Before this call nothing
+   * is applied and nothing may be proposed. @throws NetworkError when the peer address cannot be used
+   */
+  start(handlers: RaftHandlers): Promise<void>
   /** Of the status, what is asked with every request: without the cost of the rest. */
   readonly standing: Pick<RaftStatus, 'term' | 'leaderId' | 'confState'>
   /** Appends a command to the log if this member leads. Batching and group commit happen below. */
@@ -99,7 +122,7 @@ export interface RaftNode {
    * is none. `done` is called once, on the leader within this call. The entry's outcome is then to be had where
    * it is applied, on this member as on the leader.
    */
-  proposeOrForward(data: Uint8Array, done: (place: ProposalPlace) => void): void
+  proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void
   /**
    * Confirms leadership with a quorum (dissertation 6.4); on a follower the leader is asked. Many calls
    * share one round. `done` is called exactly once, in an event of its own.
@@ -118,18 +141,6 @@ export interface RaftNode {
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
     done: (answer: Uint8Array | undefined) => void,
   ): void
-  /** Another member asks; `answer` is called once, now or later. Set before the first event. */
-  onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
-  /**
-   * A command that was proposed on another member, or here before this one led, is about to be appended: returns
-   * what the log gets, such as the command at the leader's time. Set before the first event.
-   */
-  onForwarded: (data: Uint8Array) => Uint8Array
-  /**
-   * Called once when the log, or a peer, says that this member was removed: it takes part no more, and its id
-   * is never used again. The node still has to be closed. Set before the first event.
-   */
-  onRemoved: (how: string) => void
   /**
    * Calls `work` once, as an event of its own, right before the driver's next turn: what it proposes and asks
    * leaves in that turn. So whoever gathers until then shares one entry and one round at no delay.
@@ -139,8 +150,6 @@ export interface RaftNode {
   transferLeadership(to?: MemberId): Promise<void>
   status(): RaftStatus
   activity(): RaftActivity
-  /** Called after every change of role, term or known leader. Set before the first event. */
-  onLeadershipChange: (change: LeadershipChange) => void
   /** Transfers leadership if it leads, then ends all tasks and releases the WAL. Idempotent. */
   close(): Promise<void>
 }

@@ -202,14 +202,8 @@ export class RawNode {
   /** When `tick` next has something to do. */
   nextDeadlineMs(): number {
     const { role, graceUntilMs } = this.#state
-    if (role.kind === 'leader') return Math.min(role.heartbeatDueMs, role.newsDueMs ?? role.heartbeatDueMs)
+    if (role.kind === 'leader') return Math.min(role.heartbeatDueMs, role.pacing.dueMs)
     return Math.max(role.deadlineMs, graceUntilMs)
-  }
-
-  /** When `tick` is to be called so that a peer hears what has waited for it; undefined while nothing does. */
-  get newsDueMs(): number | undefined {
-    const { role } = this.#state
-    return role.kind === 'leader' ? role.newsDueMs : undefined
   }
 
   /** Appends a command if this member leads. It leaves with the next `ready()`. */
@@ -300,11 +294,10 @@ export class RawNode {
     }
   }
 
-  /** `id` waits for the outcome of the entry at `index`, and is to hear without delay that it is committed. */
-  awaitedBy(id: MemberId, index: LogIndex): void {
+  /** A client at `id` waits for the entry at `index`; see `pacing.ts`. */
+  expedite(id: MemberId, index: LogIndex): void {
     const { role } = this.#state
-    const progress = role.kind === 'leader' ? role.progress.get(id) : undefined
-    if (progress && progress.awaitedIndex < index) progress.awaitedIndex = index
+    if (role.kind === 'leader') role.pacing.expedite(id, index)
   }
 
   /** Messages to `id` may have been lost. */
@@ -441,8 +434,8 @@ export class RawNode {
     }
     const isFromLeader =
       message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot'
-    const isNews = state.role.kind !== 'leader' && leaderIdOf(state) !== message.from
-    if (isFromLeader && isNews) {
+    const isNewLeader = state.role.kind !== 'leader' && leaderIdOf(state) !== message.from
+    if (isFromLeader && isNewLeader) {
       becomeFollower(state, { term: state.term, leaderId: message.from, reason: 'new-leader' })
     }
     const { role } = state
@@ -470,12 +463,12 @@ export class RawNode {
     const hasNewMembers = state.confIndex > this.#written.commitIndex
     if (!isChanged && !log.hasUnhanded && !hasNewMembers) return undefined
     const hardState: HardState = { term, vote, commitIndex: log.commitIndex }
-    const isNews = isChanged || log.commitIndex !== this.#written.commitIndex
+    const hasNewHardState = isChanged || log.commitIndex !== this.#written.commitIndex
     this.#written = hardState
     const { sequence, prevTerm, entries } = log.handOver(state.nowMs)
     this.#handedSequence = sequence
     if (state.role.kind === 'candidate' && isChanged) state.role.ownVoteSequence = sequence
-    return { sequence, hardState: isNews ? hardState : undefined, prevTerm, entries }
+    return { sequence, hardState: hasNewHardState ? hardState : undefined, prevTerm, entries }
   }
 
   #takeCommitted(): readonly AppliedEntry[] {

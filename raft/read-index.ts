@@ -82,9 +82,8 @@ function answer(state: RaftState, requests: readonly ReadRequest[], index: LogIn
     if (request.kind === 'own') contexts.push(request.context)
     else {
       const { from: to, requestId } = request
-      const progress = state.role.kind === 'leader' ? state.role.progress.get(to) : undefined
       // The read is served once the peer has applied all up to here.
-      if (progress && progress.awaitedIndex < index) progress.awaitedIndex = index
+      if (state.role.kind === 'leader') state.role.pacing.expedite(to, index)
       state.outbox.messages.push({
         type: 'read-index-response',
         from: state.id,

@@ -15,88 +15,17 @@ import type { Progress } from './tracker/progress.ts'
 import type { Entry, LogIndex, MemberId } from './types.ts'
 import { toLogIndex } from './types.ts'
 
-/** What news waits where no append is expected. */
-const idleNewsDelayMs = 1
-/** Entries of more bytes do not wait: what is saved is messages and syncs, not bytes. */
-const newsBytesMax = 16 * 1024
-
-/**
- * Sends to each peer what it may have now. What it need not hear at once is news, and waits a little for more to
- * go with it: entries for a peer that no quorum waits for, and the commit index for all.
- */
+/** Sends each peer the entries and the commit index that it lacks, unless `pacing.ts` defers them. */
 export function sendAppends(state: RaftState, leader: LeaderRole): void {
-  const { nowMs } = state
-  const delayMs = newsDelayMs(state, leader)
-  let firstDueMs = Number.POSITIVE_INFINITY
-  if (nowMs >= (leader.newsDueMs ?? firstDueMs)) leader.prompt = choosePrompt(state, leader)
+  const { log, nowMs } = state
+  const { pacing } = leader
+  if (nowMs >= pacing.dueMs) pacing.chooseQuorum(state.confState, leader.progress)
   for (const [to, progress] of leader.progress) {
-    const isDue = nowMs >= (progress.newsDueMs ?? nowMs + delayMs)
-    if (isDue || !mayLag(leader, to, progress)) {
-      sendAppendsTo(state, to, progress)
-      if (progress.nextIndex > state.log.lastIndex) progress.sentAllBytes = leader.appendedBytes
-    }
-    if (hasCommitNews(state, progress) && (isDue || isAwaited(state, progress)))
+    if (!pacing.defersEntries(to, progress, nowMs)) sendAppendsTo(state, to, progress)
+    if (progress.lacksCommit(log.commitIndex) && !pacing.defersCommit(to, progress, log.commitIndex, nowMs))
       sendAppend(state, { to, progress, isEmpty: true })
-    const hasNews = hasCommitNews(state, progress) || hasEntriesFor(state, progress)
-    progress.newsDueMs = hasNews ? (progress.newsDueMs ?? nowMs + delayMs) : undefined
-    firstDueMs = Math.min(firstDueMs, progress.newsDueMs ?? firstDueMs)
+    pacing.sent(to, progress, log, nowMs)
   }
-  leader.newsDueMs = Number.isFinite(firstDueMs) ? firstDueMs : undefined
-}
-
-/**
- * News waits for an append to carry it, and until what was committed has been applied, so that whoever
- * asked for it is answered first. A client that writes one thing after another costs its peers one message a
- * write then, not two. Where no append is to be expected, followers apply later by `idleNewsDelayMs` only.
- */
-function newsDelayMs({ options }: RaftState, leader: LeaderRole): number {
-  const longestMs = options.newsDelayMs ?? 0
-  return leader.isWritten ? longestMs : Math.min(idleNewsDelayMs, longestMs)
-}
-
-/** Entries for the peer are news: a quorum is made without it, and nobody there waits for one of them. */
-function mayLag(leader: LeaderRole, id: MemberId, progress: Progress): boolean {
-  const { state, isNudged, awaitedIndex, nextIndex, sentAllBytes } = progress
-  const isSmall = leader.appendedBytes - sentAllBytes <= newsBytesMax
-  return !leader.prompt.has(id) && isSmall && state === 'replicate' && !isNudged && awaitedIndex < nextIndex
-}
-
-/**
- * Whom entries reach at once: the peers that are furthest, as many as make a quorum with the leader. The others get
- * them by the piece, which costs them, the leader and the disks less. Chosen anew whenever news is due: when a prompt
- * one hangs, another has more than it after two such delays, and takes its place.
- */
-export function choosePrompt(state: RaftState, leader: LeaderRole): ReadonlySet<MemberId> {
-  const { confState } = state
-  const chosen = new Set<MemberId>([state.id])
-  const furthestFirst = [...leader.progress]
-    .filter(([id, progress]) => progress.state === 'replicate' && joint.isVoter(confState, id))
-    .sort(
-      ([a, { matchIndex: matchA }], [b, { matchIndex: matchB }]) =>
-        matchB - matchA || Number(leader.prompt.has(b)) - Number(leader.prompt.has(a)),
-    )
-  for (const [id] of furthestFirst) {
-    if (joint.hasQuorum(confState, (member) => chosen.has(member))) break
-    chosen.add(id)
-  }
-  return chosen
-}
-
-/** Somebody at the peer waits for just this news: it does not. */
-function isAwaited({ log }: RaftState, { awaitedIndex, sentCommitIndex }: Progress): boolean {
-  return sentCommitIndex < awaitedIndex && awaitedIndex <= log.commitIndex
-}
-
-/** The peer holds committed entries and has not been told that they are. */
-function hasCommitNews({ log }: RaftState, progress: Progress): boolean {
-  return (
-    progress.state === 'replicate' &&
-    progress.sentCommitIndex < Math.min(log.commitIndex, progress.nextIndex - 1)
-  )
-}
-
-function hasEntriesFor({ log }: RaftState, { state, isPaused, nextIndex }: Progress): boolean {
-  return state === 'replicate' && !isPaused && nextIndex <= log.lastIndex
 }
 
 function sendAppendsTo(state: RaftState, to: MemberId, progress: Progress): void {
@@ -116,8 +45,8 @@ function sendAppend(
   const { to, progress } = target
   const prevIndex = toLogIndex(progress.nextIndex - 1)
   const prevTerm = log.termAt(prevIndex)
-  // The first entries mean something only to who began with the first membership, which is in no entry. A
-  // member that was added later has not, so once the membership has changed, who has nothing gets a snapshot.
+  // The first membership is in no entry, and a member that joined later does not know it. So once the
+  // membership has changed, a peer with an empty log gets a snapshot.
   const lacksMembership = prevIndex === 0 && state.confIndex > 0
   if (prevTerm === undefined || lacksMembership) {
     progress.becomeSnapshot(log.appliedIndex)

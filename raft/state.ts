@@ -10,6 +10,7 @@ import { defined } from '../platform/assert.ts'
 import type { Random } from '../platform/random.ts'
 import type { RaftLog } from './log.ts'
 import type { Message } from './message.ts'
+import type { Pacing } from './pacing.ts'
 import * as joint from './quorum/joint.ts'
 import type { LeadershipChange } from './raft-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
@@ -28,11 +29,8 @@ export interface CoreOptions {
   readonly maxUncommittedBytes: number
   /** Committed entries are handed out in portions of about this size. */
   readonly maxApplyBytes: number
-  /**
-   * While appends follow each other within this time, a peer hears so much later what it need not hear at once: the
-   * commit index, and entries that a quorum has without it. That spares it a message per round. Default 0: nothing waits.
-   */
-  readonly newsDelayMs?: number
+  /** The longest that `pacing.ts` defers anything. Default 0: nothing is deferred. */
+  readonly pacingDelayMs?: number
 }
 
 export interface FollowerRole {
@@ -78,17 +76,8 @@ export interface LeaderRole {
   /** Every other member of the configuration, in sorted order. The leader's own match is `log.stableIndex`. */
   progress: Map<MemberId, Progress>
   heartbeatDueMs: number
-  /** Whom entries reach at once (`choosePrompt`); the leader itself is among them. */
-  prompt: ReadonlySet<MemberId>
-  /** The first of the peers' `newsDueMs`. */
-  newsDueMs: number | undefined
-  /** When an entry was last appended, … */
-  lastAppendMs: number
-  /** … and whether that was soon after the one before: then another will follow. */
-  isWritten: boolean
+  readonly pacing: Pacing
   uncommittedBytes: number
-  /** Of all entries appended in this term. */
-  appendedBytes: number
   /** No membership change may be proposed before the entry at this index is applied. */
   pendingConfIndex: LogIndex
   transfer: { readonly to: MemberId; readonly deadlineMs: number; isSent: boolean } | undefined

@@ -34,6 +34,8 @@ export class SimMember {
   /** Why the last start was refused. */
   refusal: Error | undefined
   readonly changes: LeadershipChange[] = []
+  /** Commands that were forwarded to it. */
+  forwardedCount = 0
 
   constructor(cluster: SimCluster, member: RaftMember) {
     this.cluster = cluster
@@ -69,12 +71,18 @@ export class SimMember {
       stateMachine,
       tuning,
       ...levelOf(this.cluster.levels, name),
-    }).then(
-      (node) => {
-        if (process !== this.process) return
-        this.node = node
-        node.onLeadershipChange = (change) => this.changes.push(change)
-      },
+    }).then(async (node) => {
+        await node.start({
+          onLeadershipChange: (change) => this.changes.push(change),
+          onForwarded: (data) => {
+            this.forwardedCount += 1
+            return data
+          },
+          onQuestion: (_from, _data, answer) => answer(new Uint8Array(0)),
+          onRemoved: () => {},
+        })
+        if (process === this.process) this.node = node
+      }).catch(
       (error: unknown) => {
         if (process === this.process) this.refusal = error instanceof Error ? error : new Error(String(error))
       },

@@ -18,7 +18,7 @@ void t.test('an answer that found no connection is given again, for a while, and
     term: () => toTerm(1),
     route: () => ({ to: 'wait', leaderId: undefined }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
-    onPlacedFor: () => {},
+    onAppendedFor: () => {},
     onQuestion: (_from, data, answer) => answer(data),
     onDirty: () => {},
   })

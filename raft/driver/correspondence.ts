@@ -5,7 +5,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
 import type { DriverMessage, Forward, Question, WireMessage } from '../message.ts'
-import type { ProposalPlace, ProposeResult } from '../raft-node.ts'
+import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { LogIndex, MemberId, Term } from '../types.ts'
 import { Forwarding, type ForwardRoute } from './forwarding.ts'
 import { Questions } from './questions.ts'
@@ -23,7 +23,7 @@ export interface CorrespondenceOptions {
   readonly route: () => ForwardRoute
   readonly propose: (data: Uint8Array) => ProposeResult
   /** A command of `id`'s was appended at `index`. */
-  readonly onPlacedFor: (id: MemberId, index: LogIndex) => void
+  readonly onAppendedFor: (id: MemberId, index: LogIndex) => void
   /** Answers a question, now or later, once. */
   readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
   /** Something waits to be flushed. */
@@ -59,7 +59,7 @@ export class Correspondence {
     return this.#outgoing.length > 0 || this.#forwarding.hasQueued
   }
 
-  forward(data: Uint8Array, done: (place: ProposalPlace) => void): void {
+  forward(data: Uint8Array, done: (result: ForwardResult) => void): void {
     this.#forwarding.add(data, done)
     this.#options.onDirty()
   }
@@ -95,11 +95,11 @@ export class Correspondence {
     }
   }
 
-  /** The answer leaves before the entry does, so that the asker knows its place when it is applied there. */
+  /** The answer leaves before the entry does, so that the asker knows its index when it is applied there. */
   #takeForward({ from: to, requestId, data }: Forward): void {
-    const { self, term, propose, onPlacedFor } = this.#options
+    const { self, term, propose, onAppendedFor } = this.#options
     const result = propose(data)
-    if (result.accepted) onPlacedFor(to, result.index)
+    if (result.accepted) onAppendedFor(to, result.index)
     this.#outgoing.push({ type: 'forwarded', from: self, to, term: term(), requestId, result })
   }
 

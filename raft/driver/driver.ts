@@ -10,7 +10,7 @@
  *
  * What fails: a bug or a failed disk goes to `fatal`, after which this member does nothing more.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
@@ -19,19 +19,20 @@ import type { WireMessage } from '../message.ts'
 import type {
   ChangeResult,
   LeadershipChange,
-  ProposalPlace,
+  ForwardResult,
   ProposeResult,
+  RaftHandlers,
   RaftMember,
   RaftNode,
   RaftStatus,
   ReadIndexResult,
-  TimedChange,
 } from '../raft-node.ts'
 import type { DiskWrite, RawNode, Ready } from '../raw-node.ts'
-import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
+import type { StateMachine } from '../state-machine.ts'
 import type { LeaderRole } from '../state.ts'
 import { longestElectionTimeoutMs } from '../state.ts'
-import type { Transport } from '../transport/transport.ts'
+import type { HandshakeRules } from '../transport/handshake.ts'
+import { Transport, type TransportOptions } from '../transport/transport.ts'
 import type { MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder, type RaftActivity } from './activity.ts'
@@ -39,25 +40,16 @@ import { Checkpoints } from './checkpoints.ts'
 import { Correspondence, isDriverMessage } from './correspondence.ts'
 import type { ForwardRoute } from './forwarding.ts'
 import { HeldPromises } from './held-promises.ts'
+import { LeadershipReport } from './leadership-report.ts'
 import { MembershipWatch } from './membership-watch.ts'
-import type { RaftMetrics } from './metrics.ts'
+import { createRoundTripMetric, type RaftMetrics } from './metrics.ts'
 import { Reads } from './reads.ts'
-import { SnapshotReceiver } from './snapshot-receiver.ts'
-import { SnapshotSender } from './snapshot-sender.ts'
+import { Snapshots } from './snapshots.ts'
 import { Transfers } from './transfers.ts'
 import type { RaftTuning } from './tuning.ts'
 import { coreOptions } from './tuning.ts'
 
 export type RaftPowers = Pick<Powers, 'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'fatal'>
-
-type TransportHandlers =
-  | 'receive'
-  | 'peerLost'
-  | 'peerGone'
-  | 'removed'
-  | 'isRemoved'
-  | 'snapshots'
-  | 'levels'
 
 export interface DriverParts {
   readonly powers: RaftPowers
@@ -67,28 +59,20 @@ export interface DriverParts {
   readonly members: readonly RaftMember[]
   readonly stateMachine: StateMachine
   readonly metrics: RaftMetrics
-  /** What this release understands. */
-  readonly level: number
-  /** Built by `openRaftNode`, for it needs the driver's handlers. */
-  readonly transport: (handlers: Pick<Driver, TransportHandlers>) => Transport
+  /** The transport's settings; the driver adds its handlers. */
+  readonly transport: Omit<TransportOptions, `on${string}` | 'rules'>
+  readonly handshake: Omit<HandshakeRules, 'isRemoved' | 'onLevel'>
   /** Frees what `openRaftNode` took. */
   readonly release: () => void
 }
 
 /** The level of the first release that reads what drivers say beside the core. */
 const correspondenceLevel = 2
-/** Changes of role, term or leader that status tells. */
-const historyMax = 16
 
 export class Driver implements RaftNode {
   readonly id: MemberId
-  onLeadershipChange: (change: LeadershipChange) => void = () => {}
-  onQuestion: RaftNode['onQuestion'] = (_from, _data, answer) => answer(new Uint8Array(0))
-  onForwarded: (data: Uint8Array) => Uint8Array = (data) => data
-  onRemoved: (how: string) => void = () => {}
-  readonly snapshots: SnapshotReceiver
   /** What each peer's release understands, as it last said. */
-  readonly levels = new Map<MemberId, number>()
+  readonly #levels = new Map<MemberId, number>()
   readonly #parts: DriverParts
   readonly #core: RawNode
   readonly #transport: Transport
@@ -98,21 +82,21 @@ export class Driver implements RaftNode {
   readonly #correspondence: Correspondence
   readonly #membership: MembershipWatch
   readonly #checkpoints: Checkpoints
-  readonly #sender: SnapshotSender
+  readonly #snapshots: Snapshots
+  readonly #report: LeadershipReport
   readonly #transfers: Transfers
   readonly #tasks: TaskGroup
   #timer: Timer | undefined
-  #newsTimer: Timer | undefined
+  /** When `#timer` fires; infinite while none is set. */
+  #tickMs = Number.POSITIVE_INFINITY
+  #handlers: RaftHandlers | undefined
   /** Proposals accepted since the metric was last told. */
   #accepted = 0
   #isPumping = false
   #isPumpScheduled = false
   #removal: Timer | undefined
-  /** The last changes, newest last. */
-  #history: readonly TimedChange[] = []
   /** What others want done right before the next turn. */
   #beforeTurn: (() => void)[] = []
-  #hadLeader = false
   #state: 'running' | 'ended' = 'running'
   #closing: Promise<void> | undefined
 
@@ -132,9 +116,9 @@ export class Driver implements RaftNode {
       forwardTimeoutMs: tuning.forwardTimeoutMs,
       term: () => core.status().term,
       route: () => this.#forwardRoute(),
-      propose: (data) => this.#append(this.onForwarded(data)),
-      onPlacedFor: (id, index) => core.awaitedBy(id, index),
-      onQuestion: (from, data, answer) => this.onQuestion(from, data, answer),
+      propose: (data) => this.#append(this.#owner.onForwarded(data)),
+      onAppendedFor: (id, index) => core.expedite(id, index),
+      onQuestion: (from, data, answer) => this.#owner.onQuestion(from, data, answer),
       onDirty: () => this.#schedulePump(),
     })
     this.#membership = new MembershipWatch({
@@ -147,7 +131,7 @@ export class Driver implements RaftNode {
       ...tuning,
       log: wal,
       durableIndex: () => stateMachine.durableIndex(),
-      oldestStreamIndex: () => this.#sender.oldestIndex(),
+      oldestStreamIndex: () => this.#snapshots.oldestIndex(),
       checkpoint: (done) => stateMachine.checkpoint((error) => this.#run(() => done(error))),
       release: (index) => {
         core.compactTo(index)
@@ -155,33 +139,45 @@ export class Driver implements RaftNode {
       },
       onError: (error) => log.warn('checkpoint failed; the WAL is kept', { error: error.message }),
     })
-    this.snapshots = new SnapshotReceiver({
-      clock,
-      log,
-      wants: (meta) => core.wantsSnapshot(meta),
-      beginInstall: (meta) => stateMachine.beginInstall(meta),
-      onComplete: ({ from, senderTerm: term, meta }) =>
-        this.#run(() => core.step({ type: 'snapshot', from, to: this.id, term, meta }, clock.monotonicMs())),
-    })
-    this.#transport = parts.transport(this)
-    this.#sender = new SnapshotSender({
-      clock,
-      log,
+    this.#report = new LeadershipReport(powers, parts.metrics)
+    this.#transport = this.#createTransport()
+    this.#snapshots = new Snapshots({
+      ...parts,
+      transport: this.#transport,
       tasks: this.#tasks,
-      random: powers.random.fork('snapshots'),
-      chunkBytes: tuning.snapshotChunkBytes,
-      bytesPerSecond: tuning.snapshotBytesPerSecond,
-      dial: (to, signal) => this.#transport.dialSnapshot(to, signal),
-      onEnd: (to, isOk) => this.#run(() => core.snapshotSent(to, isOk)),
+      run: (work) => this.#run(work),
+      onSending: (to) => this.#activity.countSent(to, [{ type: 'snapshot' }]),
+      onInstalled: () => this.#membership.refresh(core.status().confState),
     })
   }
 
-  /** Listens and begins to take part. @throws NetworkError when the peer address cannot be used */
-  async start(): Promise<void> {
+  #createTransport(): Transport {
+    const { transport, handshake, powers } = this.#parts
+    return new Transport({
+      ...transport,
+      rules: {
+        ...handshake,
+        isRemoved: (peer) => this.#membership.removed.has(peer),
+        onLevel: (peer, level) => this.#levels.set(peer, level),
+      },
+      onMessages: (messages) => this.#receive(messages),
+      onLost: (peer) => this.#peerLost(peer),
+      onRoundTrip: createRoundTripMetric(powers.metrics),
+      onGone: (peer) => this.#run(() => this.#core.leaderGone(peer, this.#nowMs())),
+      onRemoved: (how) => this.#removed(how),
+      onSnapshotConnection: (from, connection) => this.#snapshots.accept(from, connection),
+    })
+  }
+
+  async start(handlers: RaftHandlers): Promise<void> {
+    this.#handlers = handlers
     this.#membership.refresh(this.#core.status().confState)
     await this.#transport.start()
     this.#run(() => this.#core.tick(this.#nowMs()))
-    this.#arm()
+  }
+
+  get #owner(): RaftHandlers {
+    return defined(this.#handlers, 'the handlers of a started node')
   }
 
   propose(data: Uint8Array): ProposeResult {
@@ -201,7 +197,7 @@ export class Driver implements RaftNode {
     return result
   }
 
-  proposeOrForward(data: Uint8Array, done: (place: ProposalPlace) => void): void {
+  proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void {
     const result = this.#append(data)
     if (!result.accepted && (result.reason === 'not-leader' || result.reason === 'transferring')) {
       this.#correspondence.forward(data, done)
@@ -223,21 +219,17 @@ export class Driver implements RaftNode {
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
     done: (answer: Uint8Array | undefined) => void,
   ): void {
-    const isAble = this.#state === 'running' && (this.levels.get(question.to) ?? 0) >= correspondenceLevel
+    const isAble = this.#state === 'running' && (this.#levels.get(question.to) ?? 0) >= correspondenceLevel
     if (isAble) this.#correspondence.ask(question, done)
     else this.#parts.powers.clock.setTimer(0, () => done(undefined))
   }
 
-  isRemoved(id: MemberId): boolean {
-    return this.#membership.removed.has(id)
-  }
-
   /** A peer, or the log, says that this member was removed. What is on its way still leaves. */
-  removed(how: string): void {
+  #removed(how: string): void {
     if (this.#removal || this.#state === 'ended') return
     this.#parts.powers.log.warn('this member was removed from the cluster', { how })
     const delayMs = 2 * this.#parts.tuning.heartbeatMs
-    this.#removal = this.#parts.powers.clock.setTimer(delayMs, () => this.onRemoved(how))
+    this.#removal = this.#parts.powers.clock.setTimer(delayMs, () => this.#owner.onRemoved(how))
   }
 
   readIndex(done: (result: ReadIndexResult) => void): void {
@@ -276,7 +268,7 @@ export class Driver implements RaftNode {
     const { latencies } = this.#parts.wal
     const nowMs = this.#nowMs()
     const connectedMs = () => Object.fromEntries(this.#transport.connectedMs())
-    const peerLevels = () => ({ ...Object.fromEntries(this.levels), [this.id]: this.#parts.level })
+    const peerLevels = () => ({ ...Object.fromEntries(this.#levels), [this.id]: this.#parts.handshake.level })
     return {
       id: this.id,
       role: role.kind,
@@ -287,8 +279,8 @@ export class Driver implements RaftNode {
       lastIndex: log.lastIndex,
       firstIndex: log.firstIndex,
       confState,
-      lastChange: this.#history.at(-1),
-      history: this.#history,
+      lastChange: this.#report.history.at(-1),
+      history: this.#report.history,
       // Asked for by people, not by the hot path that only wants the role.
       get fsyncP99Ms() {
         return latencies.quantile(0.99)
@@ -315,7 +307,7 @@ export class Driver implements RaftNode {
   }
 
   /** All messages of one frame from a peer. */
-  receive(messages: readonly WireMessage[]): void {
+  #receive(messages: readonly WireMessage[]): void {
     const nowMs = this.#nowMs()
     this.#run(() => {
       for (const message of messages) {
@@ -329,24 +321,20 @@ export class Driver implements RaftNode {
     const { role, term, leaderId } = this.#core.status()
     if (role.kind === 'leader') return role.transfer ? { to: 'wait', leaderId } : { to: 'self' }
     if (leaderId === undefined || !this.#transport.isConnected(leaderId)) return { to: 'wait', leaderId }
-    const isAble = (this.levels.get(leaderId) ?? 0) >= correspondenceLevel
+    const isAble = (this.#levels.get(leaderId) ?? 0) >= correspondenceLevel
     return isAble ? { to: 'leader', id: leaderId, term } : { to: 'refuse', leaderId }
   }
 
   /** Messages to the peer were dropped. May be called from within a turn. */
-  peerLost(id: MemberId): void {
+  #peerLost(id: MemberId): void {
     if (this.#state === 'ended') return
     this.#parts.metrics.lostFrames.add(1, { peer: id })
     this.#core.unreachable(id)
   }
 
-  /** The peer's process has ended. */
-  peerGone(id: MemberId): void {
-    this.#run(() => this.#core.leaderGone(id, this.#nowMs()))
-  }
-
   /** Every write up to `sequence` is on this member's disk. */
   durable(sequence: number): void {
+    this.#parts.metrics.fsyncSeconds.observe(this.#parts.wal.latencies.last / 1000)
     this.#run(() => {
       this.#core.appended(sequence, this.#nowMs())
       this.#send(this.#promises.release(sequence))
@@ -409,20 +397,7 @@ export class Driver implements RaftNode {
     } finally {
       this.#isPumping = false
     }
-    this.#armNews()
-  }
-
-  /** What a peer need not hear at once goes out in time, if nothing has carried it meanwhile. */
-  #armNews(): void {
-    const dueMs = this.#core.newsDueMs
-    if (dueMs === undefined || this.#newsTimer) return
-    this.#newsTimer = this.#parts.powers.clock.setTimer(Math.max(1, dueMs - this.#nowMs()), () => {
-      this.#newsTimer = undefined
-      // Mostly an append has carried it by now, and there is later news.
-      const isDue = (this.#core.newsDueMs ?? Number.POSITIVE_INFINITY) <= this.#nowMs()
-      if (isDue) this.#run(() => this.#core.tick(this.#nowMs()))
-      else if (this.#state !== 'ended') this.#armNews()
-    })
+    this.#armTimer()
   }
 
   #handle(ready: Ready): void {
@@ -432,8 +407,8 @@ export class Driver implements RaftNode {
     this.#apply(ready)
     this.#send(this.#promises.hold(ready.promisedAfter, ready.promises))
     for (const { contexts, index } of ready.readStates) this.#reads.confirm(contexts, index)
-    for (const to of ready.snapshotsToSend) this.#sendSnapshot(to)
-    if (ready.install) this.#install(ready.install)
+    for (const to of ready.snapshotsToSend) this.#snapshots.send(to)
+    if (ready.install) this.#snapshots.install(ready.install)
   }
 
   #write(write: DiskWrite): void {
@@ -468,59 +443,11 @@ export class Driver implements RaftNode {
     }
   }
 
-  #sendSnapshot(to: MemberId): void {
-    if (!this.#sender.mayBegin(to)) {
-      this.#core.snapshotSent(to, false)
-      return
-    }
-    const { term, confState } = this.#core.status()
-    const reader = this.#parts.stateMachine.openSnapshot()
-    this.#parts.powers.log.info('sending snapshot', { peer: to, index: reader.meta.index })
-    this.#core.snapshotStarted(to, reader.meta.index)
-    this.#activity.countSent(to, [{ type: 'snapshot' }])
-    this.#sender.begin({ to, term, confState, reader })
-  }
-
-  #install(meta: SnapshotMeta): void {
-    const writer = this.snapshots.takeComplete(meta)
-    if (!writer) {
-      this.#core.snapshotRefused()
-      return
-    }
-    const { wal, powers } = this.#parts
-    wal.mark({ index: meta.index, term: meta.term }, () =>
-      writer.finish((error) =>
-        this.#run(() => {
-          if (error) {
-            powers.log.error('snapshot not installed', { index: meta.index, error: error.message })
-            this.#core.snapshotRefused()
-          } else {
-            this.#core.snapshotInstalled()
-            this.#membership.refresh(this.#core.status().confState)
-            wal.resetTo({ index: meta.index, term: meta.term })
-            powers.log.info('snapshot installed', { index: meta.index, term: meta.term })
-          }
-          this.snapshots.concluded(error)
-        }),
-      ),
-    )
-  }
-
   #noteChange(change: LeadershipChange): void {
-    const { metrics, powers } = this.#parts
-    const { term, leaderId, role, reason } = change
-    this.#history = [...this.#history, { ...change, wallMs: powers.clock.wallMs() }].slice(-historyMax)
-    this.#correspondence.leaderChanged(leaderId)
-    metrics.leadershipChanges.add(1, { role, reason })
-    metrics.term.set(term)
-    metrics.isLeader.set(role === 'leader' ? 1 : 0)
-    metrics.hasLeader.set(leaderId === undefined ? 0 : 1)
-    // Candidacies without end, where a quorum is missing, are no news.
-    const isNews = role === 'leader' || leaderId !== undefined || this.#hadLeader
-    this.#hadLeader = leaderId !== undefined
-    powers.log[isNews ? 'info' : 'debug']('raft leadership changed', { ...change })
-    if (role !== 'leader' && leaderId !== undefined) this.#transfers.moved()
-    this.onLeadershipChange(change)
+    this.#report.add(change)
+    this.#correspondence.leaderChanged(change.leaderId)
+    if (change.role !== 'leader' && change.leaderId !== undefined) this.#transfers.moved()
+    this.#owner.onLeadershipChange(change)
   }
 
   #mostCaughtUp(): MemberId | undefined {
@@ -533,24 +460,27 @@ export class Driver implements RaftNode {
     return voters[0]?.[0]
   }
 
-  #arm(): void {
+  /** The next tick comes at the core's deadline, or after half a heartbeat; an earlier one stays. */
+  #armTimer(): void {
     if (this.#state === 'ended') return
     const nowMs = this.#nowMs()
-    const longestMs = this.#parts.tuning.heartbeatMs / 2
-    const delayMs = Math.max(1, Math.min(longestMs, this.#core.nextDeadlineMs() - nowMs))
-    this.#timer = this.#parts.powers.clock.setTimer(delayMs, () => {
-      this.#run(() => {
-        this.#core.tick(this.#nowMs())
-        const expired = this.#reads.expire(this.#core.status().leaderId !== undefined)
-        this.#correspondence.expire()
-        if (expired.length > 0) this.#core.dropReads(new Set(expired))
-        this.#transport.tick()
-        // A removed leader first hands over.
-        if (this.#membership.isRemoved && this.#core.status().role.kind !== 'leader')
-          this.removed('the log says so')
-      })
-      this.#arm()
-    })
+    const latestMs = nowMs + this.#parts.tuning.heartbeatMs / 2
+    const tickMs = Math.max(nowMs + 1, Math.min(latestMs, this.#core.nextDeadlineMs()))
+    if (tickMs >= this.#tickMs) return
+    this.#tickMs = tickMs
+    this.#timer?.cancel()
+    this.#timer = this.#parts.powers.clock.setTimer(tickMs - nowMs, () => this.#run(() => this.#tick()))
+  }
+
+  #tick(): void {
+    this.#tickMs = Number.POSITIVE_INFINITY
+    this.#core.tick(this.#nowMs())
+    const expired = this.#reads.expire(this.#core.status().leaderId !== undefined)
+    this.#correspondence.expire()
+    if (expired.length > 0) this.#core.dropReads(new Set(expired))
+    this.#transport.tick()
+    // A removed leader first hands over.
+    if (this.#membership.isRemoved && this.#core.status().role.kind !== 'leader') this.#removed('the log says so')
   }
 
   async #close(): Promise<void> {
@@ -566,11 +496,10 @@ export class Driver implements RaftNode {
   async #end(): Promise<void> {
     this.#state = 'ended'
     this.#timer?.cancel()
-    this.#newsTimer?.cancel()
     this.#removal?.cancel()
     this.#reads.close()
     this.#correspondence.close()
-    this.snapshots.close()
+    this.#snapshots.close()
     this.#transfers.close()
     await Promise.all([this.#parts.wal.close(), this.#transport.close(), this.#tasks.close()])
     this.#parts.release()

@@ -1,6 +1,6 @@
 /** Commands proposed on members that do not lead. */
 import t from 'tap'
-import type { ProposalPlace } from '../raft-node.ts'
+import type { ForwardResult } from '../raft-node.ts'
 import { toMemberId, toTerm } from '../types.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
 import { Forwarding, type ForwardRoute } from './forwarding.ts'
@@ -17,22 +17,22 @@ async function withFollower(seed: bigint) {
   return { cluster, leader, follower, other }
 }
 
-function propose(member: SimMember, text: string): ProposalPlace[] {
-  const places: ProposalPlace[] = []
-  member.node?.proposeOrForward(command(text), (place) => places.push(place))
-  return places
+function propose(member: SimMember, text: string): ForwardResult[] {
+  const results: ForwardResult[] = []
+  member.node?.proposeOrForward(command(text), (result) => results.push(result))
+  return results
 }
 
 void t.test(
-  'a follower passes a command to the leader and learns its place before it is applied',
+  'a follower passes a command to the leader and learns its index before it is applied',
   async (t) => {
     const { cluster, leader, follower } = await withFollower(1n)
-    const places = propose(follower, 'forwarded')
-    t.same(places, [], 'never within the call')
-    await cluster.world.runUntil(() => places.length > 0, 100, 0.05)
-    t.match(places, [{ accepted: true, term: leader.node?.status().term }])
-    const [place] = places
-    t.ok(place?.accepted && (follower.node?.status().appliedIndex ?? 0) < place.index)
+    const results = propose(follower, 'forwarded')
+    t.same(results, [], 'never within the call')
+    await cluster.world.runUntil(() => results.length > 0, 100, 0.05)
+    t.match(results, [{ accepted: true, term: leader.node?.status().term }])
+    const [result] = results
+    t.ok(result?.accepted && (follower.node?.status().appliedIndex ?? 0) < result.index)
     await cluster.world.run(100)
     for (const { stateMachine } of cluster.members) t.ok(stateMachine?.commands.includes('forwarded'))
     t.equal(propose(leader, 'own').length, 1, 'the leader answers within the call')
@@ -44,11 +44,11 @@ void t.test(
   async (t) => {
     const { cluster, leader, follower } = await withFollower(2n)
     cluster.world.network.links.cut(leader.member.name, follower.member.name)
-    const places = propose(follower, 'lost')
+    const results = propose(follower, 'lost')
     await cluster.world.run(20)
     leader.kill()
     await cluster.world.run(2000)
-    t.match(places, [{ accepted: false, reason: 'timeout' }])
+    t.match(results, [{ accepted: false, reason: 'timeout' }])
   },
 )
 
@@ -58,9 +58,9 @@ void t.test(
     const { cluster, leader, follower, other } = await withFollower(3n)
     leader.kill()
     await cluster.world.run(20)
-    const places = propose(follower, 'patient')
-    await cluster.world.runUntil(() => places.length > 0, 2000, 1)
-    t.match(places, [{ accepted: true }], 'a new leader came')
+    const results = propose(follower, 'patient')
+    await cluster.world.runUntil(() => results.length > 0, 2000, 1)
+    t.match(results, [{ accepted: true }], 'a new leader came')
     await cluster.world.run(200)
     for (const each of [follower, other]) t.ok(each.stateMachine?.commands.includes('patient'))
     const [last, gone] = follower.isLeader ? [other, follower] : [follower, other]
@@ -79,11 +79,11 @@ void t.test(
   async (t) => {
     const { cluster, leader, follower, other } = await withFollower(4n)
     const transfer = leader.node?.transferLeadership(other.node?.id)
-    const places = [propose(leader, 'from the old leader'), propose(follower, 'from a follower')]
+    const results = [propose(leader, 'from the old leader'), propose(follower, 'from a follower')]
     transfer?.catch(() => {})
     await cluster.world.run(1000)
     t.ok(other.isLeader)
-    t.match(places, [[{ accepted: true }], [{ accepted: true }]])
+    t.match(results, [[{ accepted: true }], [{ accepted: true }]])
     await cluster.settle()
     cluster.check()
     const commands = other.stateMachine?.commands ?? []
@@ -97,9 +97,9 @@ void t.test('a leader of the first release is not sent what it cannot read', asy
   await cluster.world.run(200)
   for (const follower of cluster.members) {
     if (follower === leader) continue
-    const places = propose(follower, 'new')
+    const results = propose(follower, 'new')
     await cluster.world.run(50)
-    t.match(places, [{ accepted: false, reason: 'not-leader', leaderId: leader.node?.id }])
+    t.match(results, [{ accepted: false, reason: 'not-leader', leaderId: leader.node?.id }])
   }
   t.same(
     leader.node?.status().peerLevels,
@@ -109,7 +109,7 @@ void t.test('a leader of the first release is not sent what it cannot read', asy
 })
 
 void t.test(
-  'whatever dies or is cut, a forwarded command is applied at most once, and surely when its place held',
+  'whatever dies or is cut, a forwarded command is applied at most once, and surely when its index held',
   async (t) => {
     for (let seed = 10n; seed < 14n; seed += 1n) {
       const cluster = new SimCluster({ seed, size: 3 })
@@ -122,8 +122,8 @@ void t.test(
         for (let k = 0; k < 30; k += 1) {
           count += 1
           const member = cluster.members[count % 3]
-          member?.node?.proposeOrForward(command(`f${count}`), (place) => {
-            if (place.accepted) accepted += 1
+          member?.node?.proposeOrForward(command(`f${count}`), (result) => {
+            if (result.accepted) accepted += 1
           })
           await cluster.world.run(5)
         }
@@ -151,7 +151,7 @@ void t.test('more commands than can be remembered are refused as busy', async (t
   })
   const outcomes: string[] = []
   const add = (data: Uint8Array) =>
-    forwarding.add(data, (place) => outcomes.push(place.accepted ? 'ok' : place.reason))
+    forwarding.add(data, (result) => outcomes.push(result.accepted ? 'ok' : result.reason))
   for (let i = 0; i < 4; i += 1) add(new Uint8Array(16 * 1024 * 1024))
   add(command('one more'))
   t.same(outcomes, ['busy'])

@@ -2,7 +2,7 @@
  * Commands proposed on a member that does not lead, on their way to the one that does.
  *
  *   follower   queue ─ forward ──────────▶ leader: append
- *              place known ◀── forwarded ── (index, term), or why nothing was appended
+ *              index known ◀── forwarded ── (index, term), or why nothing was appended
  *
  * A command leaves once. Only when the leader says that it has appended nothing, or when the frame could not
  * even be sent, does it go again; an answer that never comes leaves it unknown whether it was appended, and
@@ -10,7 +10,7 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Forward, Forwarded } from '../message.ts'
-import type { ProposalPlace, ProposeResult } from '../raft-node.ts'
+import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { MemberId, Term } from '../types.ts'
 
 /** Commands under way at most; further ones are refused as `busy`. */
@@ -39,7 +39,7 @@ export interface ForwardingOptions {
 interface Waiting {
   readonly data: Uint8Array
   readonly deadlineMs: number
-  readonly done: (place: ProposalPlace) => void
+  readonly done: (result: ForwardResult) => void
 }
 
 interface Sent extends Waiting {
@@ -64,7 +64,7 @@ export class Forwarding {
   }
 
   /** Takes a command; `done` is called once, perhaps within this call. */
-  add(data: Uint8Array, done: (place: ProposalPlace) => void): void {
+  add(data: Uint8Array, done: (result: ForwardResult) => void): void {
     const isFull =
       this.#queue.length + this.#sent.size >= commandsMax || this.#bytes + data.length > commandBytesMax
     if (isFull) {
@@ -155,9 +155,9 @@ export class Forwarding {
     }
   }
 
-  #finish(waiting: Waiting, place: ProposalPlace): void {
+  #finish(waiting: Waiting, result: ForwardResult): void {
     this.#bytes -= waiting.data.length
-    waiting.done(place)
+    waiting.done(result)
   }
 }
 

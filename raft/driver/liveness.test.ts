@@ -86,11 +86,6 @@ void t.test('commands wait for the end of a hand-over instead of going to and fr
   await cluster.world.run(1000)
   const [target, asker] = others(cluster, leader)
   const node = defined(leader.node, 'leader')
-  let arrivals = 0
-  node.onForwarded = (data) => {
-    arrivals += 1
-    return data
-  }
   // It lacks an entry and stands still, so the hand-over waits.
   cluster.world.pause(defined(target?.process, 'target'))
   node.propose(new Uint8Array(10))
@@ -103,7 +98,7 @@ void t.test('commands wait for the end of a hand-over instead of going to and fr
     })
   await cluster.world.run(1000)
   t.equal(placed, 100)
-  t.ok(arrivals < 5000, `they arrived ${arrivals} times`)
+  t.ok(leader.forwardedCount < 5000, `they arrived ${leader.forwardedCount} times`)
 })
 
 void t.test('a snapshot that takes longer than any leadership is installed', async (t) => {

@@ -1,20 +1,20 @@
-/** Raft's way in: builds a member from powers and starts it. */
+/** Raft's way in: builds a member from powers and its directory. */
+import { deferred } from '../../platform/deferred.ts'
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
 import { RawNode } from '../raw-node.ts'
 import type { Restored } from '../raw-node.ts'
 import type { StateMachine } from '../state-machine.ts'
 import { protocolLevel } from '../transport/handshake.ts'
-import { Transport } from '../transport/transport.ts'
 import type { MemberId } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
 import { WalError } from '../wal/recovery.ts'
-import { Wal } from '../wal/wal.ts'
+import { Wal, type WalOptions } from '../wal/wal.ts'
 import { reconcile } from './boot.ts'
 import type { DriverParts, RaftPowers } from './driver.ts'
 import { Driver } from './driver.ts'
 import { Identity } from './identity.ts'
-import { createRaftMetrics, createRoundTripMetric } from './metrics.ts'
+import { createRaftMetrics } from './metrics.ts'
 import type { NewClusterOptions } from './new-cluster.ts'
 import { planNewCluster, withPlan } from './new-cluster.ts'
 import type { RaftTuning } from './tuning.ts'
@@ -53,10 +53,9 @@ export interface RaftNodeOptions {
 }
 
 /**
- * Opens the WAL, checks it against the state machine, listens for peers and takes part. Resolves as soon as the
- * member takes part, whether or not there is a leader yet.
+ * Opens the WAL and checks it against the state machine. The node takes part from `start` on.
  * @throws WalError when the directory is damaged, foreign or does not fit the state machine; DiskError;
- *   NetworkError when the peer address cannot be listened on; RangeError for tuning that cannot work
+ *   RangeError for tuning that cannot work
  */
 export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> {
   const { powers, id, clusterId } = options
@@ -65,24 +64,23 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
   const directory = `${options.directory}/wal`
   disk.makeDirectory(directory)
   const lock = disk.lock(directory)
+  const walFailure = deferred<Error>()
   let wal: Wal | undefined
+  let driver: Driver | undefined
   try {
     const identity = Identity.open({ disk, random, directory, clusterId, memberId: id })
-    const listener: WalListener = { durable: () => {}, failed: (error) => powers.fatal(error) }
-    wal = openWal(options, { directory, tuning, listener })
+    wal = openWal(options, {
+      directory,
+      segmentBytes: tuning.walSegmentBytes,
+      onDurable: (sequence) => driver?.durable(sequence),
+      // Until there is a driver, a failed write is this function's error.
+      onError: (error) => (driver ? driver.walFailed(error) : walFailure.resolve(error)),
+    })
     if (identity.isInitialised && !wal.recovered) throw missingWal(directory)
     const found = restore(options, wal, directory)
-    await initialise(wal, identity, listener)
-    const restored = await startOver(options, { wal, found, listener })
-    const driver = createDriver(options, {
-      tuning,
-      wal,
-      identity,
-      restored,
-      listener,
-      release: () => lock.release(),
-    })
-    await driver.start()
+    const restored = await Promise.race([walFailure.promise, prepare(options, { wal, identity, found })])
+    if (restored instanceof Error) throw restored
+    driver = createDriver(options, { tuning, wal, identity, restored, release: () => lock.release() })
     return driver
   } catch (error) {
     await wal?.close()
@@ -91,28 +89,19 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
   }
 }
 
-/** Who hears of the WAL: at first nobody, then the driver, which needs the WAL to be built. */
-interface WalListener {
-  durable: (sequence: number) => void
-  failed: (error: Error) => void
-}
-
 function openWal(
   options: RaftNodeOptions,
-  parts: { readonly directory: string; readonly tuning: RaftTuning; readonly listener: WalListener },
+  parts: Pick<WalOptions, 'directory' | 'segmentBytes' | 'onDurable' | 'onError'>,
 ): Wal {
-  const { directory, tuning, listener } = parts
+  const { directory } = parts
   const { clock, random, disk, log } = options.powers
   const wal = new Wal({
     disk,
     clock,
     random: random.fork('wal'),
-    directory,
     clusterId: options.clusterId,
     memberId: options.id,
-    segmentBytes: tuning.walSegmentBytes,
-    onDurable: (sequence) => listener.durable(sequence),
-    onError: (error) => listener.failed(error),
+    ...parts,
   })
   const { tornBytes = 0 } = wal.recovered ?? {}
   if (tornBytes > 0)
@@ -137,12 +126,11 @@ function createDriver(
     readonly wal: Wal
     readonly identity: Identity
     readonly restored: Restored
-    readonly listener: WalListener
     readonly release: () => void
   },
 ): Driver {
   const { powers, id, members, stateMachine } = options
-  const { tuning, wal, identity, restored, listener, release } = parts
+  const { tuning, wal, identity, restored, release } = parts
   const core = new RawNode({
     id,
     core: coreOptions(tuning),
@@ -156,93 +144,57 @@ function createDriver(
   })
   wal.takenOver()
   const metrics = createRaftMetrics(powers.metrics)
-  const transport: DriverParts['transport'] = (handlers) => createTransport(options, identity, handlers)
-  const level = options.level ?? protocolLevel
-  const driver = new Driver({
-    powers,
-    tuning,
-    core,
-    wal,
-    members,
-    stateMachine,
-    metrics,
-    level,
-    release,
-    transport,
-  })
-  listener.durable = (sequence) => {
-    metrics.fsyncSeconds.observe(wal.latencies.last / 1000)
-    driver.durable(sequence)
+  const handshake = {
+    clusterId: options.clusterId,
+    id,
+    storeUuid: identity.storeUuid,
+    level: options.level ?? protocolLevel,
+    address: options.advertisePeer ?? options.listenPeer,
+    rememberStore: (peer: MemberId, storeUuid: string) => identity.rememberStore(peer, storeUuid),
   }
-  listener.failed = (error) => driver.walFailed(error)
-  return driver
+  const transport = transportSettings(options, tuning)
+  return new Driver({ powers, tuning, core, wal, members, stateMachine, metrics, release, transport, handshake })
 }
 
-function createTransport(
-  options: RaftNodeOptions,
-  identity: Identity,
-  handlers: Parameters<DriverParts['transport']>[0],
-): Transport {
-  const { powers, id, clusterId, listenPeer, tls } = options
-  const { electionTimeoutMs, heartbeatMs } = completeTuning(options.tuning)
-  const { clock, random, network, log } = powers
-  return new Transport({
+function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): DriverParts['transport'] {
+  const { clock, random, network, log } = options.powers
+  return {
     clock,
     random: random.fork('transport'),
     network,
     log,
-    tls,
-    listenPeer,
+    tls: options.tls,
+    listenPeer: options.listenPeer,
     // What a follower says is answered by the next heartbeat at the latest.
-    silenceMs: Math.max(silenceMsMin, 2 * heartbeatMs),
-    lingerMs: 4 * electionTimeoutMs,
+    silenceMs: Math.max(silenceMsMin, 2 * tuning.heartbeatMs),
+    lingerMs: 4 * tuning.electionTimeoutMs,
     introduction: options.introduction ?? (() => new Uint8Array(0)),
-    rules: {
-      clusterId,
-      id,
-      storeUuid: identity.storeUuid,
-      level: options.level ?? protocolLevel,
-      address: options.advertisePeer ?? listenPeer,
-      isRemoved: (peer) => handlers.isRemoved(peer),
-      onLevel: (peer, level) => handlers.levels.set(peer, level),
-      rememberStore: (peer, storeUuid) => identity.rememberStore(peer, storeUuid),
-    },
-    onMessages: (messages) => handlers.receive(messages),
-    onLost: (peer) => handlers.peerLost(peer),
-    onRoundTrip: createRoundTripMetric(powers.metrics),
-    onGone: (peer) => handlers.peerGone(peer),
-    onRemoved: (how) => handlers.removed(how),
-    onSnapshotConnection: (from, connection) => handlers.snapshots.accept(from, connection),
-  })
+  }
 }
 
-/** With `newCluster`: everyone else is gone from here on; see `new-cluster`. */
-async function startOver(
+/**
+ * Makes durable what the core starts from. A new WAL gets a first frame before the identity says that there is
+ * one. With `newCluster`, entries follow that remove everyone else.
+ */
+async function prepare(
   { id, newCluster }: RaftNodeOptions,
-  parts: { readonly wal: Wal; readonly found: Restored; readonly listener: WalListener },
+  { wal, identity, found }: { readonly wal: Wal; readonly identity: Identity; readonly found: Restored },
 ): Promise<Restored> {
-  const { wal, found, listener } = parts
+  await new Promise<void>((resolve) => {
+    if (wal.recovered) wal.confirm(resolve)
+    else wal.mark({ index: toLogIndex(0), term: toTerm(0) }, resolve)
+  })
+  identity.markInitialised()
   const isFresh = found.entries.length === 0 && found.offset.index === 0
   if (!newCluster || isFresh) return found
   const plan = planNewCluster(found, id, newCluster.contextOf)
   newCluster.onPlan(plan)
   const restored = withPlan(found, plan)
   const prevTerm = found.entries.at(-1)?.term ?? found.offset.term
-  await new Promise<void>((resolve, reject) => {
-    listener.failed = reject
+  await new Promise<void>((resolve) => {
     wal.amend({ hardState: restored.hardState, prevTerm, entries: plan.entries }, resolve)
   })
   return restored
-}
-
-/** A new WAL becomes visible as such: a first frame on the disk, then the mark that there is one. */
-async function initialise(wal: Wal, identity: Identity, listener: WalListener): Promise<void> {
-  await new Promise<void>((resolve, reject) => {
-    listener.failed = reject
-    if (wal.recovered) wal.confirm(resolve)
-    else wal.mark({ index: toLogIndex(0), term: toTerm(0) }, resolve)
-  })
-  identity.markInitialised()
 }
 
 function missingWal(directory: string): WalError {

@@ -18,8 +18,8 @@ export interface RaftTuning {
   readonly maxUncommittedBytes: number
   /** Committed entries are applied in portions of about this size, with other events in between. */
   readonly maxApplyBytes: number
-  /** While one append follows the other, peers hear so much later what they need not hear at once. */
-  readonly newsDelayMs: number
+  /** The longest that `pacing.ts` defers what a peer does not need at once. */
+  readonly pacingDelayMs: number
   /** A checkpoint is asked for whenever so many entries were applied since the last one, … */
   readonly snapshotEntries: number
   /** … or so many bytes of them: a member that was killed applies them again when it starts. */
@@ -48,7 +48,7 @@ export const defaultTuning: RaftTuning = {
   maxMessageBytes: 1024 * 1024,
   maxUncommittedBytes: 64 * 1024 * 1024,
   maxApplyBytes: 256 * 1024,
-  newsDelayMs: 5,
+  pacingDelayMs: 5,
   snapshotEntries: 10_000,
   snapshotBytes: 32 * 1024 * 1024,
   catchUpEntries: 5000,
@@ -87,6 +87,6 @@ export function coreOptions(tuning: RaftTuning): CoreOptions {
     maxInflightBytes,
     maxUncommittedBytes,
     maxApplyBytes,
-    newsDelayMs: tuning.newsDelayMs,
+    pacingDelayMs: tuning.pacingDelayMs,
   }
 }

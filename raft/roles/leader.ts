@@ -12,7 +12,6 @@ import { ackRead, concludeRound } from '../read-index.ts'
 import {
   advanceCommit,
   broadcastHeartbeat,
-  choosePrompt,
   hasCommittedInTerm,
   sendTimeoutNowIfReady,
   stepAppendAccepted,
@@ -95,11 +94,7 @@ export function appendOwn(
   const entry: Entry = { index, term: state.term, kind: command.kind, data: command.data }
   state.log.append([entry])
   leader.uncommittedBytes += command.data.length
-  leader.appendedBytes += command.data.length
-  if (state.nowMs > leader.lastAppendMs) {
-    leader.isWritten = state.nowMs - leader.lastAppendMs <= (state.options.newsDelayMs ?? 0)
-    leader.lastAppendMs = state.nowMs
-  }
+  leader.pacing.appended(command.data, state.nowMs)
   return index
 }
 
@@ -134,7 +129,7 @@ export function membershipChanged(state: RaftState, leader: LeaderRole): void {
     progress.set(id, next)
   }
   leader.progress = progress
-  leader.prompt = choosePrompt(state, leader)
+  leader.pacing.chooseQuorum(state.confState, progress)
   if (leader.transfer && !joint.isVoter(state.confState, leader.transfer.to)) leader.transfer = undefined
   advanceCommit(state, leader)
   // Whoever had not answered yet may be gone.

@@ -37,12 +37,6 @@ export class Progress {
   #snapshotIndex = toLogIndex(0)
   /** The highest commit index sent so far: spares appends that would say nothing new. */
   sentCommitIndex = toLogIndex(0)
-  /** When that which the peer need not hear at once goes out by itself; undefined while there is no such news. */
-  newsDueMs: number | undefined
-  /** The leader's `appendedBytes` when the peer was last sent all that there was. */
-  sentAllBytes = 0
-  /** Somebody at the peer waits until this entry is committed and applied there. */
-  awaitedIndex = toLogIndex(0)
   /** The peer's own commit index, as it last said. */
   knownCommitIndex = toLogIndex(0)
   /** When the last message of this term arrived from the peer (monotonic milliseconds). */
@@ -82,6 +76,11 @@ export class Progress {
     return this.#isNudged && this.#state !== 'snapshot'
   }
 
+  /** Whether the peer was sent committed entries, and not that they are committed. */
+  lacksCommit(commitIndex: LogIndex): boolean {
+    return this.#state === 'replicate' && this.sentCommitIndex < Math.min(commitIndex, this.#nextIndex - 1)
+  }
+
   /** The peer lags although it answers: let one append go, empty if need be; a gap will be rejected and repaired. */
   nudge(): void {
     this.#isProbeSent = false
@@ -106,8 +105,8 @@ export class Progress {
    * `firstIndex` is the leader's: a peer in `snapshot` whose match reaches it needs the snapshot no more.
    */
   accepted(matchIndex: LogIndex, firstIndex: LogIndex): boolean {
-    const isNews = matchIndex > this.#matchIndex
-    if (isNews) this.#matchIndex = matchIndex
+    const hasAdvanced = matchIndex > this.#matchIndex
+    if (hasAdvanced) this.#matchIndex = matchIndex
     this.#nextIndex = toLogIndex(Math.max(this.#nextIndex, matchIndex + 1))
     if (this.#state === 'probe') {
       if (matchIndex === this.#matchIndex) this.#becomeReplicate()
@@ -117,7 +116,7 @@ export class Progress {
       this.#becomeReplicate()
     }
     this.#check()
-    return isNews
+    return hasAdvanced
   }
 
   /**

@@ -73,7 +73,7 @@ function encodeMessage(m: WireMessage): readonly unknown[] {
     case 'forward':
       return [13, m.term, m.requestId, m.data]
     case 'forwarded':
-      return [14, m.term, m.requestId, ...encodePlace(m.result)]
+      return [14, m.term, m.requestId, ...encodeProposeResult(m.result)]
     case 'question':
       return [15, m.term, m.requestId, m.data]
     case 'answer':
@@ -206,7 +206,7 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
     case 13:
       return { type: 'forward', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 14:
-      return { type: 'forwarded', from, to, term: sent, requestId: number(f[2]), result: decodePlace(f) }
+      return { type: 'forwarded', from, to, term: sent, requestId: number(f[2]), result: decodeProposeResult(f) }
     case 15:
       return { type: 'question', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 16:
@@ -234,12 +234,12 @@ function decodeEntries(f: readonly unknown[]): readonly Entry[] {
 
 const refusals = ['not-leader', 'transferring', 'busy', 'closing'] as const
 
-function encodePlace(result: Forwarded['result']): readonly unknown[] {
+function encodeProposeResult(result: Forwarded['result']): readonly unknown[] {
   if (result.accepted) return [true, result.term, result.index]
   return [false, refusals.indexOf(result.reason), result.leaderId ?? '']
 }
 
-function decodePlace(f: readonly unknown[]): Forwarded['result'] {
+function decodeProposeResult(f: readonly unknown[]): Forwarded['result'] {
   if (flag(f[3])) return { accepted: true, term: term(f[4]), index: index(f[5]) }
   const reason = refusals[number(f[4])]
   if (!reason) throw new FrameError('unknown reason of a refusal')

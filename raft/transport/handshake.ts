@@ -51,8 +51,8 @@ export class HandshakeRefused extends Error {
 
 export function encodeHello(hello: Hello): Uint8Array {
   const { clusterId, from, to, storeUuid, channel, level, address } = hello
-  const place = address ? [address.host, address.port] : null
-  return pack(['skedia-raft', protocolVersion, clusterId, from, to, storeUuid, channel, level, place])
+  const hostAndPort = address ? [address.host, address.port] : null
+  return pack(['skedia-raft', protocolVersion, clusterId, from, to, storeUuid, channel, level, hostAndPort])
 }
 
 /** @throws HandshakeRefused, FrameError */

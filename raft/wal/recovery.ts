@@ -21,7 +21,7 @@ import {
   segmentHeaderBytes,
   viewOf,
 } from './frame.ts'
-import type { FramePlace } from './frame-places.ts'
+import type { FrameLocation } from './frame-index.ts'
 import type { WalRecord } from './records.ts'
 import { decodeRecords } from './records.ts'
 
@@ -58,7 +58,7 @@ export interface RecoveredWal {
   readonly markers: readonly LogPosition[]
   readonly segments: readonly RecoveredSegment[]
   /** Those that hold entries, in order. */
-  readonly frames: readonly FramePlace[]
+  readonly frames: readonly FrameLocation[]
   /** Where the next frame goes in the last segment, and what it chains to. */
   readonly tail: {
     readonly position: number
@@ -88,7 +88,7 @@ export function recoverWal(disk: Disk, directory: string, owner: number): Recove
     .map((name) => `${directory}/${name}`)
   const replay = new Replay()
   const segments: RecoveredSegment[] = []
-  const frames: FramePlace[] = []
+  const frames: FrameLocation[] = []
   let end: FramesEnd | undefined
   let tornBytes = 0
   const used = dropUnused(disk, paths)
@@ -201,7 +201,7 @@ function readFrames(segment: {
   readonly before: FramesEnd | undefined
   readonly replay: Replay
   /** Takes what is found. */
-  readonly frames: FramePlace[]
+  readonly frames: FrameLocation[]
 }): { readonly end: FramesEnd; readonly lastIndex: number } {
   const { bytes, path, header, before, replay } = segment
   let crc = before?.crc
@@ -213,13 +213,13 @@ function readFrames(segment: {
     const frame = frameAt(bytes, at, header.salt)
     if (!frame) return { end: { path, position: at, ordinal: count, crc: crc ?? 0, lastFrameAt }, lastIndex }
     if (frame.ordinal !== count || (crc !== undefined && frame.previousCrc !== crc)) {
-      const place =
+      const predecessor =
         count === 0 && before
           ? `what ${before.path} holds up to byte ${before.position}: a frame that stood there is damaged`
           : `frame ${count - 1}`
       throw new WalError(
         'E_WAL_CORRUPT',
-        `cannot read WAL segment ${path}: frame ${frame.ordinal} at byte ${at} does not continue ${place}. ${remedy}`,
+        `cannot read WAL segment ${path}: frame ${frame.ordinal} at byte ${at} does not continue ${predecessor}. ${remedy}`,
       )
     }
     let firstIndex = Number.POSITIVE_INFINITY
@@ -235,8 +235,8 @@ function readFrames(segment: {
       lastIndex = Math.max(lastIndex, record.entries.at(-1)?.index ?? 0)
     }
     if (Number.isFinite(firstIndex)) {
-      const place = { segment: { path, salt: header.salt }, position: at, sizeBytes: frame.end - at }
-      segment.frames.push({ ...place, firstIndex: toLogIndex(firstIndex) })
+      const location = { segment: { path, salt: header.salt }, position: at, sizeBytes: frame.end - at }
+      segment.frames.push({ ...location, firstIndex: toLogIndex(firstIndex) })
     }
     crc = frame.crc
     count += 1

@@ -20,7 +20,7 @@ import type { DiskWrite } from '../raw-node.ts'
 import type { Entry, HardState, LogIndex, LogPosition } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
 import { aligned, frameAt, sealFrame, segmentHeaderBytes } from './frame.ts'
-import { type FramePlace, FramePlaces } from './frame-places.ts'
+import { type FrameLocation, FrameIndex } from './frame-index.ts'
 import { Latencies } from './latencies.ts'
 import { entriesOf, RecordWriter } from './records.ts'
 import type { RecoveredWal } from './recovery.ts'
@@ -88,7 +88,7 @@ export class Wal {
   readonly #options: WalOptions
   readonly #maker: SegmentMaker
   readonly #segments: ReleasableSegment[] = []
-  readonly #places = new FramePlaces()
+  readonly #frames = new FrameIndex()
   #recovered: RecoveredWal | undefined
   #current: Segment | undefined
   #currentRef: ReleasableSegment | undefined
@@ -217,7 +217,7 @@ export class Wal {
     const batch = this.#full.shift()
     if (!batch) return
     this.#underway = batch
-    this.#guard(() => this.#place(batch))
+    this.#guard(() => this.#writeBatch(batch))
   }
 
   /**
@@ -230,19 +230,19 @@ export class Wal {
       const [oldest, next] = this.#segments
       if (!oldest || !next?.standsAlone || oldest.lastIndex > index) return
       this.#segments.shift()
-      this.#places.forget(oldest)
+      this.#frames.forget(oldest)
       this.#maker.retire(oldest)
     }
   }
 
   /** What was ever written here, about. Never falls. */
   get writtenBytes(): number {
-    return this.#places.addedBytes
+    return this.#frames.addedBytes
   }
 
   /** The least index after which about `bytesMax` were written. */
   indexBefore(bytesMax: number): LogIndex {
-    return this.#places.indexBefore(bytesMax) ?? this.#latest.logEnd.index
+    return this.#frames.indexBefore(bytesMax) ?? this.#latest.logEnd.index
   }
 
   /**
@@ -253,10 +253,10 @@ export class Wal {
     const entries: Entry[] = []
     let bytes = 0
     for (let index: number = from; index <= to; ) {
-      const found = this.#places.find(toLogIndex(index))
+      const found = this.#frames.find(toLogIndex(index))
       const end = Math.min(to + 1, found?.nextIndex ?? Number.POSITIVE_INFINITY)
-      const held = found ? this.#entriesAt(found.place).filter((entry) => entry.index >= index) : []
-      if (held[0]?.index !== index) throw this.#missing(index, found?.place)
+      const held = found ? this.#entriesAt(found.location).filter((entry) => entry.index >= index) : []
+      if (held[0]?.index !== index) throw this.#missing(index, found?.location)
       for (const entry of held) {
         if (entry.index >= end) break
         bytes += entry.data.length
@@ -268,7 +268,7 @@ export class Wal {
     return entries
   }
 
-  #entriesAt({ segment, position, sizeBytes }: FramePlace): readonly Entry[] {
+  #entriesAt({ segment, position, sizeBytes }: FrameLocation): readonly Entry[] {
     const file = this.#options.disk.open(segment.path)
     try {
       const frame = frameAt(file.read(position, sizeBytes), 0, segment.salt)
@@ -278,8 +278,8 @@ export class Wal {
     }
   }
 
-  #missing(index: number, place: FramePlace | undefined): WalError {
-    const where = place ? `${place.segment.path} at byte ${place.position}` : this.#options.directory
+  #missing(index: number, location: FrameLocation | undefined): WalError {
+    const where = location ? `${location.segment.path} at byte ${location.position}` : this.#options.directory
     return new WalError(
       'E_WAL_CORRUPT',
       `cannot read entry ${index} back from ${where}: what was written there is not there any more. ${remedy}`,
@@ -312,7 +312,7 @@ export class Wal {
       // What the last one holds may not have been synced; see `confirm`.
       this.#segments.push({ path, salt: header.salt, lastIndex, sizeBytes, standsAlone: segment !== last })
     }
-    for (const frame of frames) this.#places.add(frame)
+    for (const frame of frames) this.#frames.add(frame)
     const file = this.#options.disk.open(last.path)
     this.#current = { path: last.path, header: last.header, file, sizeBytes: file.sizeBytes() }
     this.#currentRef = this.#segments.at(-1)
@@ -331,7 +331,7 @@ export class Wal {
   }
 
   /** Finds room for the frame, in the current segment or the next. */
-  #place(batch: Batch): void {
+  #writeBatch(batch: Batch): void {
     const size = batch.writer.sizeBytes
     if (this.#current && this.#position + size <= this.#current.sizeBytes) {
       this.#write(batch, this.#current, batch.writer)
@@ -373,7 +373,7 @@ export class Wal {
     segment.file.write(frame, position)
     if (batch.firstIndex !== undefined && this.#currentRef) {
       const { firstIndex } = batch
-      this.#places.add({ firstIndex, segment: this.#currentRef, position, sizeBytes: frame.length })
+      this.#frames.add({ firstIndex, segment: this.#currentRef, position, sizeBytes: frame.length })
     }
     this.#position = aligned(position + frame.length)
     this.#ordinal += 1

@@ -3,7 +3,8 @@
  *
  *   lock → identity → state back to its checkpoint → Raft replays its WAL → clients
  */
-import type { Clock } from '../../platform/clock.ts'
+import { deferred } from '../../platform/deferred.ts'
+import { frameAt } from '../command.ts'
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { GrpcHandler } from '../../platform/grpc.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
@@ -221,20 +222,14 @@ async function start(
     leaderlessMs: 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs),
     onWatch: () => chores.pumpSoon(),
   })
-  const ports = await openPorts({ powers, config, service, server, etcd })
-  watchLeadership(raft, {
-    clock: powers.clock,
-    service,
-    server,
-    self: { identity, address: config.advertiseClient ?? ports.address },
-  })
+  const { ports, removal } = await takePart({ powers, config, identity, raft, service, server, etcd })
   chores.start()
   const keeper = service.members.keeper(powers, {
     self: selfOf(config, { identity, client: ports.address }),
     onChanged: () => server.tellLeader(),
   })
   keeper.start()
-  return makeMember({ powers, identity, machine, raft, service, server, etcd, ports, chores, keeper, lock })
+  return makeMember({ powers, identity, machine, raft, service, server, etcd, ports, chores, keeper, lock }, removal)
 }
 
 function hostOf(powers: Powers, { backend, dataDir }: StoreMemberConfig): BackendHost {
@@ -372,30 +367,36 @@ function wireMachine(machine: StoreMachine, wiring: { service?: StoreService; ch
   }
 }
 
-interface LeadershipWatch {
-  readonly clock: Clock
-  readonly service: StoreService
-  readonly server: NativeServer
-  readonly self: { readonly identity: Identity; readonly address: Address }
-}
-
-/** Every change of leader goes to the clients at once; a new leader says in the log where clients find it. */
-function watchLeadership(raft: RaftNode, { clock, service, server, self }: LeadershipWatch): void {
-  const announce = () => {
-    const { memberId: id, name } = self.identity
-    service.command({ kind: 'announce', member: { id, name, ...clientAddress(self.address) } }, () =>
-      server.tellLeader(),
-    )
+/**
+ * Starts Raft, then opens the clients' ports. Every change of leader goes to the clients at once; a new leader says
+ * in the log where clients find it.
+ */
+async function takePart(
+  parts: Pick<Parts, 'powers' | 'identity' | 'raft' | 'service' | 'server' | 'etcd'> & { readonly config: StoreMemberConfig },
+): Promise<{ readonly ports: ClientPorts; readonly removal: Promise<string> }> {
+  const { powers, config, identity, raft, service, server } = parts
+  const listening = deferred<Address>()
+  const removal = deferred<string>()
+  const announce = (address: Address): void => {
+    const member = { id: identity.memberId, name: identity.name, ...clientAddress(address) }
+    service.command({ kind: 'announce', member }, () => server.tellLeader())
   }
-  const onChange = () => {
-    const { role, term } = raft.status()
-    const wasLeading = service.leaseClock.isLeading
-    service.leaseClock.lead(role === 'leader' ? term : undefined)
-    if (role === 'leader' && !wasLeading) clock.setTimer(0, announce)
-    server.tellLeader()
-  }
-  raft.onLeadershipChange = onChange
-  onChange()
+  await raft.start({
+    onLeadershipChange: () => {
+      const { role, term } = raft.status()
+      const wasLeading = service.leaseClock.isLeading
+      service.leaseClock.lead(role === 'leader' ? term : undefined)
+      if (role === 'leader' && !wasLeading) listening.promise.then(announce).catch(powers.fatal)
+      server.tellLeader()
+    },
+    onQuestion: (_from, data, answer) => service.questions.asked(data, answer),
+    // A follower's lease clock stands since the last entry: a lease granted by it could be over at once.
+    onForwarded: (data) => frameAt(data, service.leaseClock.nowMs()),
+    onRemoved: removal.resolve,
+  })
+  const ports = await openPorts(parts)
+  listening.resolve(config.advertiseClient ?? ports.address)
+  return { ports, removal: removal.promise }
 }
 
 interface Parts {
@@ -412,7 +413,7 @@ interface Parts {
   readonly lock: { release(): void }
 }
 
-function makeMember(parts: Parts): StoreMember {
+function makeMember(parts: Parts, removal: Promise<string>): StoreMember {
   const { powers, identity, machine, raft, service, server, etcd, ports, chores, keeper, lock } = parts
   let closing: Promise<void> | undefined
   const close = async () => {
@@ -430,12 +431,11 @@ function makeMember(parts: Parts): StoreMember {
     closing ??= close()
     return closing
   }
-  const removed = new Promise<MemberRemoved>((resolve) => {
-    raft.onRemoved = (how) => {
-      const error = new MemberRemoved({ name: identity.name, id: identity.memberId, how })
-      powers.log.error(error.message)
-      closeOnce().then(() => resolve(error), powers.fatal)
-    }
+  const removed = removal.then(async (how) => {
+    const error = new MemberRemoved({ name: identity.name, id: identity.memberId, how })
+    powers.log.error(error.message)
+    await closeOnce().catch(powers.fatal)
+    return error
   })
   return {
     id: identity.memberId,

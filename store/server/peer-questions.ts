@@ -18,12 +18,11 @@ const failed: PeerCells = ['failed']
 const packr = createPackr()
 
 export class PeerQuestions {
-  readonly #raft: Pick<RaftNode, 'ask' | 'onQuestion'>
+  readonly #raft: Pick<RaftNode, 'ask'>
   readonly #handlers = new Map<string, PeerHandler>()
 
-  constructor(raft: Pick<RaftNode, 'ask' | 'onQuestion'>) {
+  constructor(raft: Pick<RaftNode, 'ask'>) {
     this.#raft = raft
-    raft.onQuestion = (_from, data, answer) => this.#asked(data, (cells) => answer(packr.pack(cells)))
   }
 
   handle(name: string, handler: PeerHandler): void {
@@ -47,7 +46,9 @@ export class PeerQuestions {
     })
   }
 
-  #asked(data: Uint8Array, answer: (cells: PeerCells) => void): void {
+  /** Another member asks. */
+  asked(data: Uint8Array, send: (data: Uint8Array) => void): void {
+    const answer = (cells: PeerCells): void => send(packr.pack(cells))
     const [name, ...cells] = unpacked(data) ?? []
     const handler = typeof name === 'string' ? this.#handlers.get(name) : undefined
     if (handler) handler(cells, (result) => answer(['ok', ...result]))

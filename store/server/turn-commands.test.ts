@@ -10,7 +10,6 @@ function entriesOf(commands: readonly Command[]): readonly number[] {
   const sizes: number[] = []
   const turn = new TurnCommands({
     raft: {
-      onForwarded: (data) => data,
       beforeTurn: (work) => void works.push(work),
       proposeOrForward: (data) => void sizes.push(data.length),
     },

@@ -9,8 +9,8 @@
  *
  * An entry is bounded: commands beyond `entryBytesMax` go into a further one of the same turn.
  */
-import type { ProposalPlace, RaftNode } from '../../raft/raft-node.ts'
-import { type Command, encodeFrame, frameAt } from '../command.ts'
+import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
+import { type Command, encodeFrame } from '../command.ts'
 import type { Answer, Applied } from './verb-host.ts'
 
 /** A frame's commands weigh about so much at most, or are one. */
@@ -26,14 +26,14 @@ export interface GatheredCommand {
 
 /** The commands of one entry, placed in the log. */
 export interface PlacedCommands {
-  readonly place: ProposalPlace & { accepted: true }
+  readonly place: ForwardResult & { accepted: true }
   readonly sizeBytes: number
   readonly answers: readonly Answer<Applied>[]
 }
 
 /** The commands of one entry that the log did not take. */
 export interface RefusedCommands {
-  readonly reason: (ProposalPlace & { accepted: false })['reason']
+  readonly reason: (ForwardResult & { accepted: false })['reason']
   readonly answers: readonly Answer<Applied>[]
 }
 
@@ -46,7 +46,7 @@ export class TurnCommands {
   #bytes = 0
 
   constructor(options: {
-    readonly raft: Pick<RaftNode, 'beforeTurn' | 'onForwarded' | 'proposeOrForward'>
+    readonly raft: Pick<RaftNode, 'beforeTurn' | 'proposeOrForward'>
     readonly leaseClockMs: () => number
     readonly onPlaced: (placed: PlacedCommands) => void
     readonly onRefused: (refused: RefusedCommands) => void
@@ -55,8 +55,6 @@ export class TurnCommands {
     this.#leaseClockMs = options.leaseClockMs
     this.#onPlaced = options.onPlaced
     this.#onRefused = options.onRefused
-    // The clock of who does not lead stands since the last entry: a lease granted by it could be over at once.
-    options.raft.onForwarded = (data) => frameAt(data, options.leaseClockMs())
   }
 
   /** Gathered and not yet proposed. */

@@ -6,7 +6,7 @@ import t from 'tap'
 import { accepted, me, other, Subject, third } from './subject.fixture.ts'
 import { type MemberId, toLogIndex } from './types.ts'
 
-const newsDelayMs = 5
+const pacingDelayMs = 5
 
 interface Written {
   /** An entry is proposed every so many milliseconds. */
@@ -15,21 +15,21 @@ interface Written {
   readonly bytes?: number
   readonly silent?: MemberId
   /** Somebody there waits for each entry. */
-  readonly awaitedBy?: MemberId
+  readonly clientAt?: MemberId
 }
 
 /**
  * Writes for a while, the peers answering at once. Tells who was sent what: `2:7` is entry 7 to member 2, `3:7-9` three
  * entries in one append, `2:` the commit index alone.
  */
-function write(s: Subject, { everyMs, forMs, bytes = 1, silent, awaitedBy }: Written): readonly string[] {
+function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Written): readonly string[] {
   const sent: string[] = []
   for (let ms = 0; ms < forMs; ms += 1) {
     s.nowMs += 1
     s.node.tick(s.nowMs)
     if (ms % everyMs === 0) {
       s.node.propose(new Uint8Array(bytes))
-      if (awaitedBy) s.node.awaitedBy(awaitedBy, toLogIndex(s.node.status().log.lastIndex))
+      if (clientAt) s.node.expedite(clientAt, toLogIndex(s.node.status().log.lastIndex))
     }
     s.sync()
     for (let appends = s.take('append'); appends.length > 0; appends = s.take('append')) {
@@ -46,22 +46,22 @@ function write(s: Subject, { everyMs, forMs, bytes = 1, silent, awaitedBy }: Wri
 
 /** A leader that has been written to every other millisecond, up to entry 21. */
 function steady(): Subject {
-  const s = new Subject({}, { newsDelayMs }).lead().sync()
+  const s = new Subject({}, { pacingDelayMs }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   return s
 }
 
 t.test('a peer without which there is a quorum hears of several entries in one append', async (t) => {
   const sent = write(steady(), { everyMs: 2, forMs: 30 })
-  const [prompt, lagging] = [other, third].map((id) => sent.filter((each) => each.startsWith(`${id}:`)))
-  t.equal(prompt?.length, 15, 'one append an entry, and none for the commit index alone')
+  const [fastest, lagging] = [other, third].map((id) => sent.filter((each) => each.startsWith(`${id}:`)))
+  t.equal(fastest?.length, 15, 'one append an entry, and none for the commit index alone')
   t.match(lagging, { length: 5 })
   t.match(lagging?.[1], /^3:\d+-\d+$/)
 })
 
 t.test('once nothing more is written, all is told by itself', async (t) => {
   const s = steady()
-  const sent = write(s, { everyMs: 100, forMs: 1 + newsDelayMs })
+  const sent = write(s, { everyMs: 100, forMs: 1 + pacingDelayMs })
   t.equal(sent[0], '2:22')
   t.ok(sent.includes('2:'), 'that it is committed')
   for (const { sentCommitIndex, nextIndex } of progressOf(s)) t.same([sentCommitIndex, nextIndex], [22, 23])
@@ -76,9 +76,9 @@ t.test('what is written once in a while is told to all within a millisecond or t
 
 t.test('entries that somebody at a peer waits for reach it at once, and so does their commit', async (t) => {
   const s = steady()
-  write(s, { everyMs: 2, forMs: 6, awaitedBy: third })
+  write(s, { everyMs: 2, forMs: 6, clientAt: third })
   t.same(
-    write(s, { everyMs: 2, forMs: 2, awaitedBy: third }).filter((each) => each.startsWith('3')),
+    write(s, { everyMs: 2, forMs: 2, clientAt: third }).filter((each) => each.startsWith('3')),
     ['3:25', '3:'],
   )
 })
@@ -90,7 +90,7 @@ t.test('entries that weigh much reach every peer at once', async (t) => {
 })
 
 t.test('entries that had to wait for room go on at once, if they weigh much', async (t) => {
-  const s = new Subject({}, { newsDelayMs, maxInflightMessages: 2 }).lead().sync()
+  const s = new Subject({}, { pacingDelayMs, maxInflightMessages: 2 }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   const sent = write(s, { everyMs: 2, forMs: 10, bytes: 20_000, silent: third })
   t.same(

@@ -1,0 +1,35 @@
+/** Tells log, metrics and status of every change of role, term or leader. */
+import type { Powers } from '../../platform/powers.ts'
+import type { LeadershipChange, TimedChange } from '../raft-node.ts'
+import type { RaftMetrics } from './metrics.ts'
+
+const historyMax = 16
+
+export class LeadershipReport {
+  readonly #powers: Pick<Powers, 'clock' | 'log'>
+  readonly #metrics: RaftMetrics
+  #history: readonly TimedChange[] = []
+
+  constructor(powers: Pick<Powers, 'clock' | 'log'>, metrics: RaftMetrics) {
+    this.#powers = powers
+    this.#metrics = metrics
+  }
+
+  /** The last changes, oldest first. */
+  get history(): readonly TimedChange[] {
+    return this.#history
+  }
+
+  add(change: LeadershipChange): void {
+    const { term, leaderId, role, reason } = change
+    const { clock, log } = this.#powers
+    // Without a quorum a member campaigns without end, which would fill the log.
+    const isStillLeaderless = leaderId === undefined && this.#history.at(-1)?.leaderId === undefined
+    log[isStillLeaderless ? 'debug' : 'info']('raft leadership changed', { ...change })
+    this.#history = [...this.#history, { ...change, wallMs: clock.wallMs() }].slice(-historyMax)
+    this.#metrics.leadershipChanges.add(1, { role, reason })
+    this.#metrics.term.set(term)
+    this.#metrics.isLeader.set(role === 'leader' ? 1 : 0)
+    this.#metrics.hasLeader.set(leaderId === undefined ? 0 : 1)
+  }
+}

@@ -1,0 +1,111 @@
+/**
+ * Carries out what a Ready says about snapshots: streams them to peers, and installs one that has arrived whole.
+ * `snapshot-sender.ts` and `snapshot-receiver.ts` move the chunks.
+ */
+import type { FrameConnection } from '../../platform/network.ts'
+import type { Powers } from '../../platform/powers.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import type { RawNode } from '../raw-node.ts'
+import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
+import type { Transport } from '../transport/transport.ts'
+import type { LogIndex, MemberId } from '../types.ts'
+import type { Wal } from '../wal/wal.ts'
+import { SnapshotReceiver } from './snapshot-receiver.ts'
+import { SnapshotSender } from './snapshot-sender.ts'
+import type { RaftTuning } from './tuning.ts'
+
+interface SnapshotParts {
+  readonly powers: Pick<Powers, 'clock' | 'random' | 'log'>
+  readonly tuning: RaftTuning
+  readonly core: RawNode
+  readonly wal: Wal
+  readonly stateMachine: StateMachine
+  readonly transport: Transport
+  readonly tasks: TaskGroup
+  /** Runs an input of the core as a turn of the driver. */
+  readonly run: (work: () => void) => void
+  readonly onSending: (to: MemberId) => void
+  readonly onInstalled: () => void
+}
+
+export class Snapshots {
+  readonly #parts: SnapshotParts
+  readonly #sender: SnapshotSender
+  readonly #receiver: SnapshotReceiver
+
+  constructor(parts: SnapshotParts) {
+    const { tuning, core, stateMachine, transport, tasks, run } = parts
+    const { clock, log, random } = parts.powers
+    this.#parts = parts
+    this.#receiver = new SnapshotReceiver({
+      clock,
+      log,
+      wants: (meta) => core.wantsSnapshot(meta),
+      beginInstall: (meta) => stateMachine.beginInstall(meta),
+      onComplete: ({ from, senderTerm: term, meta }) =>
+        run(() => core.step({ type: 'snapshot', from, to: core.id, term, meta }, clock.monotonicMs())),
+    })
+    this.#sender = new SnapshotSender({
+      clock,
+      log,
+      tasks,
+      random: random.fork('snapshots'),
+      chunkBytes: tuning.snapshotChunkBytes,
+      bytesPerSecond: tuning.snapshotBytesPerSecond,
+      dial: (to, signal) => transport.dialSnapshot(to, signal),
+      onEnd: (to, isOk) => run(() => core.snapshotSent(to, isOk)),
+    })
+  }
+
+  /** Of the snapshots that are being sent; the log after it must be kept. */
+  oldestIndex(): LogIndex {
+    return this.#sender.oldestIndex()
+  }
+
+  /** A peer has connected to send one. */
+  accept(from: MemberId, connection: FrameConnection): void {
+    this.#receiver.accept(from, connection)
+  }
+
+  send(to: MemberId): void {
+    const { core, stateMachine, powers } = this.#parts
+    if (!this.#sender.mayBegin(to)) {
+      core.snapshotSent(to, false)
+      return
+    }
+    const { term, confState } = core.status()
+    const reader = stateMachine.openSnapshot()
+    powers.log.info('sending snapshot', { peer: to, index: reader.meta.index })
+    core.snapshotStarted(to, reader.meta.index)
+    this.#parts.onSending(to)
+    this.#sender.begin({ to, term, confState, reader })
+  }
+
+  /** The WAL's marker is durable before the state machine switches, so a crash leaves a log that fits the state. */
+  install(meta: SnapshotMeta): void {
+    const { core, wal, powers, run, onInstalled } = this.#parts
+    const writer = this.#receiver.takeComplete(meta)
+    if (!writer) {
+      core.snapshotRefused()
+      return
+    }
+    const position = { index: meta.index, term: meta.term }
+    const conclude = (error: Error | undefined): void => {
+      if (error) {
+        powers.log.error('snapshot not installed', { index: meta.index, error: error.message })
+        core.snapshotRefused()
+      } else {
+        core.snapshotInstalled()
+        onInstalled()
+        wal.resetTo(position)
+        powers.log.info('snapshot installed', position)
+      }
+      this.#receiver.concluded(error)
+    }
+    wal.mark(position, () => writer.finish((error) => run(() => conclude(error))))
+  }
+
+  close(): void {
+    this.#receiver.close()
+  }
+}
