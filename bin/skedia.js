@@ -3,9 +3,7 @@
 // hands the process (arguments, environment, output, signals) to `cli/main` as one object, so that
 // nothing below reads them from the air. Runs the bundle; SKEDIA_DIST names a folder of built files instead.
 //
-// The first line keeps a store member small and fast (docs/decisions/store-hot-path.md): one malloc arena that keeps up to
-// 16 MiB for the next frames, a small heap, a collector that waits for no helper threads and never takes what is young
-// for old. `skedia up` starts its processes likewise (cli/supervisor/bring-up.ts, cli/cluster/process-arguments.ts).
+// The reasons for the first line are in cli/cluster/memory-settings.ts.
 import { setMaxListeners } from 'node:events'
 
 const [major, minor] = process.versions.node.split('.').map(Number)

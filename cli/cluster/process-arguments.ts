@@ -4,6 +4,7 @@
  */
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { etcdFlags } from './etcd-engine.ts'
+import { v8Flags } from './memory-settings.ts'
 import { cgroupOf } from '../network/node-cleanup.ts'
 import {
   type ClusterFile,
@@ -33,35 +34,9 @@ export interface ArgumentsInput {
 /** The first descriptor behind standard input, output and error. */
 const firstInherited = 3
 
-/**
- * V8's young generation is kept small where a process allocates little: 13 heaps share two cores' caches, and
- * a semi-space is resident as soon as it has been written once.
- */
-const youngGenerationMb: Readonly<Record<ProcessSpec['kind'], number>> = {
-  store: 4,
-  apiserver: 4,
-  'controller-manager': 4,
-  scheduler: 4,
-  kubelet: 4,
-  proxy: 2,
-  front: 2,
-}
-
-/**
- * For every heap. It may outgrow what lives in it by a quarter, not by half or more: after a minute of load the leader
- * held 56 MB instead of 71, an apiserver 60 instead of 75 (proportional set size). And it is collected by the thread
- * that owns it: V8's helpers get no processor when a dozen processes share two, and the event loop stood still for
- * 60 to 110 ms waiting for them, of which it computed 10. Nor does V8 guess from the past what will live long: under load it
- * takes what is young for old, and a store's leader pays for that with a fifth of its time. Node 20 to 26 know all three
- * flags. A store member under full load pays for the quarter with a fifth more processor time, so `skedia store` by itself lets
- * it grow further (`bin/skedia.js`).
- */
-const heapFlags = ['--heap-growing-percent=25', '--single-threaded-gc', '--no-allocation-site-pretenuring']
-
 /** How to start `spec`. */
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
-  const nodeFlags = [`--max-semi-space-size=${youngGenerationMb[spec.kind]}`, ...heapFlags]
-  const args = [...nodeFlags, input.entry, spec.kind, ...flagsOf(input, spec)]
+  const args = [...v8Flags('supervised'), input.entry, spec.kind, ...flagsOf(input, spec)]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
   if (netns === undefined) return { command: input.nodePath, args }
   // nsenter and not `ip netns exec`: the latter makes a mount namespace too, and mounts made in it would

@@ -6,9 +6,7 @@ import {
   type Network,
   type TlsIdentity,
 } from '../../platform/network.ts'
-import { tuneCollector } from '../../platform/node/collector.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { preferEventLoop } from '../../platform/node/thread-priority.ts'
 import type { Powers } from '../../platform/powers.ts'
 import {
   MemberRemoved,
@@ -59,10 +57,8 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
     start: async (powers) => {
       for (const warning of settings.warnings) powers.log.warn(warning)
       const { name } = settings.config
-      powers.log.info(`the event loop goes before ${await preferEventLoop()}`)
       try {
         const member = await startStoreMember(powers, await configOf(powers, settings))
-        tuneCollector()
         return describe(name, member)
       } catch (error) {
         throw error instanceof MemberRemoved ? removedError(name, error) : error

@@ -20,6 +20,7 @@ import { lockDirectory, prepareDirectory } from '../cluster/directory.ts'
 import { ensureFirstImages } from '../cluster/image-directory.ts'
 import { chooseRuntime, runtimeWishOf } from '../cluster/machine.ts'
 import { rememberCluster } from '../cluster/location.ts'
+import { mallocEnvironment } from '../cluster/memory-settings.ts'
 import { clusterIdentity, ensurePki } from '../cluster/pki.ts'
 import type { Front } from '../front/front.ts'
 import { settleCluster, type UpWish } from '../cluster/wish.ts'
@@ -231,10 +232,7 @@ async function firstImages(options: BringUpOptions): Promise<void> {
 
 /**
  * `SKEDIA_SUPERVISED` tells a process to end when its supervisor does; `NODE_COMPILE_CACHE` lets Node 22 and
- * newer keep compiled code from one start to the next; the others are for glibc's malloc: one arena for all threads, for
- * what each keeps of its own no one gives back; buffers below 2 MiB out of that arena, for those that are mapped cost
- * a page fault per page each time; and what is free at the arena's end given back from 2 MiB on, for a cluster is a
- * dozen processes. A member of its own (`bin/skedia.js`) keeps 16 MiB: docs/decisions/store-hot-path.md has the measurements.
+ * newer keep compiled code from one start to the next.
  */
 function childEnvironment(shell: Shell, dir: string): Readonly<Record<string, string>> {
   const inherited = Object.entries(shell.env).flatMap(([name, value]) =>
@@ -243,9 +241,7 @@ function childEnvironment(shell: Shell, dir: string): Readonly<Record<string, st
   const cache = `${clusterPaths(dir).run}/compile-cache`
   return {
     NODE_COMPILE_CACHE: cache,
-    MALLOC_ARENA_MAX: '1',
-    MALLOC_MMAP_THRESHOLD_: '2097152',
-    MALLOC_TRIM_THRESHOLD_: '2097152',
+    ...mallocEnvironment('supervised'),
     ...Object.fromEntries(inherited),
     SKEDIA_SUPERVISED: '1',
   }

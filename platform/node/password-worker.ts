@@ -1,7 +1,6 @@
 /** The thread that `password-thread` starts: bcrypt, one task after the other. */
 import bcrypt from 'bcryptjs'
 import type { PasswordAnswer, PasswordTask } from './password-thread.ts'
-import { beNormal } from './thread-priority.ts'
 import { serveTasks } from './worker-thread.ts'
 
 /** etcd's `--bcrypt-cost` by default. */
@@ -13,5 +12,4 @@ function answerOf({ password, hash, cost }: PasswordTask): PasswordAnswer {
   return /^\$2[aby]\$\d\d\$[./A-Za-z0-9]{53}$/.test(hash) && bcrypt.compareSync(password, hash)
 }
 
-beNormal()
 serveTasks(answerOf)
