@@ -5,6 +5,7 @@
  *
  * Source: client-go `tools/record/events_cache.go`.
  */
+import { toHex } from '../platform/hex.ts'
 import { events } from '../api/core/event.ts'
 import { ApiError, isNotFound } from '../api/meta/status.ts'
 import type { Event, ObjectReference } from '../api/types.ts'
@@ -82,7 +83,7 @@ export function referenceTo(object: ApiObject): ObjectReference {
 }
 
 function eventName(reference: ObjectReference, random: Random): string {
-  const suffix = Array.from(random.bytes(8), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const suffix = toHex(random.bytes(8))
   return `${(reference.name ?? 'object').slice(0, 230)}.${suffix}`
 }
 

@@ -1,4 +1,5 @@
 /** Starting one container: everything between "its image is here" and "it runs", with the events that people read. */
+import { toHex } from '../platform/hex.ts'
 import type { Container, ObjectReference, Pod } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -37,7 +38,7 @@ export type StartResult =
 /** The same container and attempt always have the same id, so no second one can be made by mistake. */
 export function containerIdOf(context: WorkerContext, podUid: string, name: string, attempt: number): string {
   const bytes = context.powers.crypto.digest(`${podUid}/${name}/${attempt}`)
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return toHex(bytes)
 }
 
 /** Creates, starts, runs the postStart hook; what prevents the container's creation becomes the reason that it waits. */

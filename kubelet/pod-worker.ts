@@ -7,6 +7,7 @@
  *     exit, probe ─┼─► pass: observe → plan              ├─► next pass
  *     timer ───────┘                      └─ status ─────┘
  */
+import { toHex } from '../platform/hex.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
@@ -290,9 +291,7 @@ export class PodWorker {
     const { metadata, spec } = this.#pod
     const nowMs = powers.clock.wallMs()
     const bytes = powers.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
-    const id = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0'))
-      .join('')
-      .slice(0, 40)
+    const id = toHex(bytes).slice(0, 40)
     // Beside the network; whoever starts a container waits for them and hears what went wrong.
     void this.#loadVolumes()
     const group = podGroup(this.#pod, this.#context.config.podPidsLimit)

@@ -3,6 +3,7 @@
  * independent stream whose draws depend only on the parent's seed and the label, never on how many
  * draws others have made. That keeps a simulated run stable while a schedule is shrunk.
  */
+import { toHex } from './hex.ts'
 export interface Random {
   /** An independent stream named by `label`; the same label gives the same stream. */
   fork(label: string): Random
@@ -19,7 +20,7 @@ export function uuid(random: Random): string {
   const bytes = random.bytes(16)
   bytes[6] = ((bytes[6] ?? 0) & 0x0f) | 0x40
   bytes[8] = ((bytes[8] ?? 0) & 0x3f) | 0x80
-  const hex = Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const hex = toHex(bytes)
   return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-${hex.slice(12, 16)}-${hex.slice(16, 20)}-${hex.slice(20)}`
 }
 

@@ -9,6 +9,7 @@
  * does not campaign, and a leader proposes one only after an entry of its own term is committed (Ongaro's
  * erratum of 2015). Source: Raft paper 6, dissertation 4; etcd-io/raft confchange.
  */
+import { toHex } from '../platform/hex.ts'
 import { assert } from '../platform/assert.ts'
 import * as joint from './quorum/joint.ts'
 import type { ConfState, MemberId } from './types.ts'
@@ -113,10 +114,6 @@ export function checkConfState(conf: ConfState): void {
 export function encodeConfChange({ transition, changes, context }: ConfChange): Uint8Array {
   const rest = context ? { context: toHex(context) } : {}
   return new TextEncoder().encode(JSON.stringify({ version: 1, transition, changes, ...rest }))
-}
-
-function toHex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }
 
 function fromHex(text: unknown): Uint8Array {

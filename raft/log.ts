@@ -219,7 +219,9 @@ export class RaftLog {
 
   /** Entries from `from` on, about `bytesMax` in all, but at least one when there is one. */
   slice(from: LogIndex, bytesMax: number): readonly Entry[] {
-    return from > this.#evictedIndex ? this.#slice(from, this.lastIndex, bytesMax) : this.#read(from, bytesMax)
+    return from > this.#evictedIndex
+      ? this.#slice(from, this.lastIndex, bytesMax)
+      : this.#read(from, bytesMax)
   }
 
   /** `index` is known to be committed. Never moves back. */
@@ -280,7 +282,8 @@ export class RaftLog {
     for (const { index, term, data } of this.#entries) {
       // Half of them at a time: each time the rest is copied.
       if (this.#bytes <= this.#storage.heldBytesMax / 2 || index > this.#appliedIndex) break
-      if (term !== (this.#evictedTerms.at(-1)?.term ?? this.#offset.term)) this.#evictedTerms.push({ index, term })
+      if (term !== (this.#evictedTerms.at(-1)?.term ?? this.#offset.term))
+        this.#evictedTerms.push({ index, term })
       this.#bytes -= entryOverheadBytes + data.length
       count += 1
     }
@@ -291,11 +294,7 @@ export class RaftLog {
 
   #read(from: LogIndex, bytesMax: number): readonly Entry[] {
     assert(from > this.#offset.index, () => `entry ${from} is compacted (offset ${this.#offset.index})`)
-    return defined(this.#storage, 'the storage of evicted entries').read(
-      from,
-      this.#evictedIndex,
-      bytesMax,
-    )
+    return defined(this.#storage, 'the storage of evicted entries').read(from, this.#evictedIndex, bytesMax)
   }
 
   /** Forgets entries up to `index`, which must be applied. Nothing happens when they are gone already. */
@@ -348,7 +347,10 @@ export class RaftLog {
 
   /** [from, to], bounded by bytes; at least one entry when the range is not empty. */
   #slice(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
-    assert(from > this.#evictedIndex, () => `entry ${from} is not held (only those after ${this.#evictedIndex})`)
+    assert(
+      from > this.#evictedIndex,
+      () => `entry ${from} is not held (only those after ${this.#evictedIndex})`,
+    )
     const start = from - this.#evictedIndex - 1
     const limit = to - this.#evictedIndex
     let end = start

@@ -96,7 +96,12 @@ export class Pacing {
   }
 
   /** The peer was sent all that is not deferred; the delay of the rest runs from the first such call. */
-  sent(id: MemberId, progress: Progress, log: Readonly<Record<'lastIndex' | 'commitIndex', LogIndex>>, nowMs: number): void {
+  sent(
+    id: MemberId,
+    progress: Progress,
+    log: Readonly<Record<'lastIndex' | 'commitIndex', LogIndex>>,
+    nowMs: number,
+  ): void {
     const peer = this.#peer(id)
     const lacksEntries = progress.nextIndex <= log.lastIndex
     if (!lacksEntries) peer.sentBytes = this.#appendedBytes

@@ -48,7 +48,8 @@ function readPlan(): Plan {
   const steps = [...new Set([...all.map((job) => job.step), 'kernel'])]
   const only = values.only?.split(',') ?? steps
   const unknown = only.filter((step) => !steps.includes(step))
-  if (unknown.length > 0) throw new Error(`unknown step ${unknown.join(', ')}; the steps are ${steps.join(', ')}`)
+  if (unknown.length > 0)
+    throw new Error(`unknown step ${unknown.join(', ')}; the steps are ${steps.join(', ')}`)
   const isNamed = (job: Job): boolean => positionals.some((part) => job.name.includes(part))
   const jobs = all.filter((job) => only.includes(job.step) && (positionals.length === 0 || isNamed(job)))
   if (positionals.length > 0 && jobs.length === 0)

@@ -18,11 +18,11 @@ interface Source {
 
 function readSources(): readonly Source[] {
   return sourcePaths().map((path) => ({
-      path,
-      lines: readFileSync(join(root, path), 'utf8').split('\n'),
-      isTest: /\.(test|conformance)\.ts$/.test(path) || path.includes('/e2e/'),
-      isGenerated: path.includes('/generated/') || path === 'api/types.ts',
-    }))
+    path,
+    lines: readFileSync(join(root, path), 'utf8').split('\n'),
+    isTest: /\.(test|conformance)\.ts$/.test(path) || path.includes('/e2e/'),
+    isGenerated: path.includes('/generated/') || path === 'api/types.ts',
+  }))
 }
 
 interface LineRule {
@@ -158,9 +158,7 @@ function checkCatalogues(sources: readonly Source[]): string[] {
 }
 
 function checkRoomReadmes(): string[] {
-  const missing = rooms().filter(
-    (room) => !existsSync(join(root, room, 'README.md')),
-  )
+  const missing = rooms().filter((room) => !existsSync(join(root, room, 'README.md')))
   return missing.map((room) => `${room}/: no README.md`)
 }
 

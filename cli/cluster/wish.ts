@@ -1,4 +1,5 @@
 /** What `skedia up` was asked for, and the cluster that it becomes together with what is there already. */
+import { toHex } from '../../platform/hex.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { formatTime, sleep } from '../../platform/clock.ts'
 import { CliError } from '../cli-error.ts'
@@ -51,8 +52,8 @@ export async function settleCluster(
         )
   const plan = (basePort: number): PlanWish => ({
     name: existing?.name ?? wish.name,
-    id: existing?.id ?? hex(powers.random.bytes(3)),
-    token: existing?.token ?? hex(powers.random.bytes(16)),
+    id: existing?.id ?? toHex(powers.random.bytes(3)),
+    token: existing?.token ?? toHex(powers.random.bytes(16)),
     createdAt: existing?.createdAt ?? formatTime(powers.clock.wallMs()),
     skediaVersion: version,
     shape: settleShape(wish, existing),
@@ -140,8 +141,4 @@ async function settleNetwork(
 ): Promise<number> {
   if (existing?.network !== undefined) return existing.network.index
   return chooseNetworkIndex(powers, new Set(others.flatMap((cluster) => cluster.network?.index ?? [])))
-}
-
-function hex(bytes: Uint8Array): string {
-  return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
 }

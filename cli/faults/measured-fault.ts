@@ -2,6 +2,7 @@
  * Breaks something while two clients write, and says what they saw: one through the store's own protocol,
  * one through kubectl's address. Afterwards every acknowledged write is read back.
  */
+import { toHex } from '../../platform/hex.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { CliError } from '../cli-error.ts'
@@ -42,7 +43,7 @@ export async function measureFault(
   /** `unmeasured`: the command that does the same without measuring, for who wants it all the same. */
   { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
 ): Promise<FaultReport> {
-  const run = Array.from(powers.random.bytes(4), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const run = toHex(powers.random.bytes(4))
   const track = (target: ProbeTarget): Track => ({
     target,
     probe: new WriteProbe(powers.clock, (sequence, signal) => target.write(sequence, signal)),

@@ -2,6 +2,7 @@
  * From a wish to a running cluster. What does not depend on one another runs at the same time: certificates
  * beside the network, and all processes at once.
  */
+import { toHex } from '../../platform/hex.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Powers } from '../../platform/powers.ts'
 import type { Listener } from '../../platform/network.ts'
@@ -272,7 +273,7 @@ async function openControl(options: BringUpOptions, supervisor: Supervisor): Pro
 }
 
 function tokenText(powers: Powers): string {
-  return Array.from(powers.random.bytes(24), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return toHex(powers.random.bytes(24))
 }
 
 /** Numbers the steps and times each from the end of the one before. */

@@ -10,6 +10,7 @@
  *
  * Invariant: bytes are hashed before they are used; an entry in images/ has all its layers.
  */
+import { toHex } from '../../platform/hex.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
@@ -55,7 +56,7 @@ export interface LayerArchive {
 
 /** `sha256:<hex>` of bytes in memory. */
 export function digestOf(crypto: Crypto, bytes: Uint8Array): string {
-  return `sha256:${Array.from(crypto.digest(bytes), (byte) => byte.toString(16).padStart(2, '0')).join('')}`
+  return `sha256:${toHex(crypto.digest(bytes))}`
 }
 
 export class ImageStore implements ImageService {

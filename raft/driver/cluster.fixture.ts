@@ -71,7 +71,8 @@ export class SimMember {
       stateMachine,
       tuning,
       ...levelOf(this.cluster.levels, name),
-    }).then(async (node) => {
+    })
+      .then(async (node) => {
         await node.start({
           onLeadershipChange: (change) => this.changes.push(change),
           onForwarded: (data) => {
@@ -82,11 +83,10 @@ export class SimMember {
           onRemoved: () => {},
         })
         if (process === this.process) this.node = node
-      }).catch(
-      (error: unknown) => {
+      })
+      .catch((error: unknown) => {
         if (process === this.process) this.refusal = error instanceof Error ? error : new Error(String(error))
-      },
-    )
+      })
   }
 
   /** SIGKILL: what the operating system was given stays. */

@@ -480,7 +480,8 @@ export class Driver implements RaftNode {
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
     this.#transport.tick()
     // A removed leader first hands over.
-    if (this.#membership.isRemoved && this.#core.status().role.kind !== 'leader') this.#removed('the log says so')
+    if (this.#membership.isRemoved && this.#core.status().role.kind !== 'leader')
+      this.#removed('the log says so')
   }
 
   async #close(): Promise<void> {

@@ -153,7 +153,18 @@ function createDriver(
     rememberStore: (peer: MemberId, storeUuid: string) => identity.rememberStore(peer, storeUuid),
   }
   const transport = transportSettings(options, tuning)
-  return new Driver({ powers, tuning, core, wal, members, stateMachine, metrics, release, transport, handshake })
+  return new Driver({
+    powers,
+    tuning,
+    core,
+    wal,
+    members,
+    stateMachine,
+    metrics,
+    release,
+    transport,
+    handshake,
+  })
 }
 
 function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): DriverParts['transport'] {

@@ -206,7 +206,14 @@ function decodeRareMessage(f: readonly unknown[], envelope: Envelope): WireMessa
     case 13:
       return { type: 'forward', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 14:
-      return { type: 'forwarded', from, to, term: sent, requestId: number(f[2]), result: decodeProposeResult(f) }
+      return {
+        type: 'forwarded',
+        from,
+        to,
+        term: sent,
+        requestId: number(f[2]),
+        result: decodeProposeResult(f),
+      }
     case 15:
       return { type: 'question', from, to, term: sent, requestId: number(f[2]), data: bytes(f[3]) }
     case 16:

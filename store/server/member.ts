@@ -229,7 +229,10 @@ async function start(
     onChanged: () => server.tellLeader(),
   })
   keeper.start()
-  return makeMember({ powers, identity, machine, raft, service, server, etcd, ports, chores, keeper, lock }, removal)
+  return makeMember(
+    { powers, identity, machine, raft, service, server, etcd, ports, chores, keeper, lock },
+    removal,
+  )
 }
 
 function hostOf(powers: Powers, { backend, dataDir }: StoreMemberConfig): BackendHost {
@@ -372,7 +375,9 @@ function wireMachine(machine: StoreMachine, wiring: { service?: StoreService; ch
  * in the log where clients find it.
  */
 async function takePart(
-  parts: Pick<Parts, 'powers' | 'identity' | 'raft' | 'service' | 'server' | 'etcd'> & { readonly config: StoreMemberConfig },
+  parts: Pick<Parts, 'powers' | 'identity' | 'raft' | 'service' | 'server' | 'etcd'> & {
+    readonly config: StoreMemberConfig
+  },
 ): Promise<{ readonly ports: ClientPorts; readonly removal: Promise<string> }> {
   const { powers, config, identity, raft, service, server } = parts
   const listening = deferred<Address>()

@@ -5,13 +5,23 @@ import { readTap, withoutPasses } from './tap-output.ts'
 
 t.test('a command has ended although a descendant still holds its output', async (t) => {
   const args = ['-c', 'sleep 3600 & echo done']
-  const outcome = await runCommand({ program: 'sh', args, timeoutSeconds: 3600, logPath: `${t.testdir()}/log` })
+  const outcome = await runCommand({
+    program: 'sh',
+    args,
+    timeoutSeconds: 3600,
+    logPath: `${t.testdir()}/log`,
+  })
   t.match(outcome, { failure: undefined, output: 'done\n' })
 })
 
 t.test('a command that ignores polite signals is killed at its deadline', async (t) => {
   const args = ['-c', 'trap "" TERM ALRM; sleep 3600']
-  const outcome = await runCommand({ program: 'sh', args, timeoutSeconds: 0.2, logPath: `${t.testdir()}/log` })
+  const outcome = await runCommand({
+    program: 'sh',
+    args,
+    timeoutSeconds: 0.2,
+    logPath: `${t.testdir()}/log`,
+  })
   t.equal(outcome.failure, 'killed after 0.2 s')
 })
 
