@@ -95,6 +95,8 @@ for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
     const random = seededRandom(seed)
     const candidates = ['c1', 'c2', 'c3'].map((name) => candidate(world, name))
     let worst = 0
+    let healFromStep = 0
+    let takeovers = 0
     for (let step = 0; step < 300; step += 1) {
       const { links } = world.world.network
       const server = `a${random.int(2) + 1}`
@@ -102,7 +104,14 @@ for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
       const name = `c${index + 1}`
       if (random.int(6) === 0) links.cut(name, server)
       if (random.int(6) === 0) links.cut(server, name)
-      if (random.int(5) === 0) links.healAll()
+      if (random.int(5) === 0 && step >= healFromStep) links.healAll()
+      // Only a cut that outlasts the lease lets another take over from a leader that still runs.
+      const leader = candidates.find(({ isActing }) => isActing)
+      if (step % 50 === 10 && leader) {
+        links.healAll()
+        for (const each of ['a1', 'a2']) links.cut(leader.name, each)
+        healFromStep = step + 25
+      }
       const known = candidates[index]
       if (random.int(40) === 0 && known) {
         world.world.kill(known.process)
@@ -113,7 +122,9 @@ for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
         await world.world.run(random.int(200))
         worst = Math.max(worst, candidates.filter(({ isActing }) => isActing).length)
       }
+      if (step < healFromStep && !leader && candidates.some(({ isActing }) => isActing)) takeovers += 1
     }
+    t.ok(takeovers > 0, 'another took over while the leader was cut off')
     t.ok(worst <= 1, `${worst} acted at once`)
     world.world.network.links.healAll()
     await world.until(() => candidates.some(({ isActing }) => isActing), 'a leader in the end')

@@ -9,7 +9,6 @@ import { assert, defined } from '../platform/assert.ts'
 import { seededRandom } from '../platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
-import * as joint from './quorum/joint.ts'
 import type { DiskWrite, Ready, Restored } from './raw-node.ts'
 import { RawNode } from './raw-node.ts'
 import type { LeadershipChange } from './raft-node.ts'
@@ -89,6 +88,8 @@ export class RawCluster {
   readonly #committed = new Map<LogIndex, Committed>()
   readonly #history = new Map<LogIndex, Entry>()
   readonly #reads = new Map<number, LogIndex>()
+  /** By `voter/term`. */
+  readonly #votes = new Map<string, MemberId>()
   #lastContext = 0
 
   constructor(options: RawClusterOptions) {
@@ -293,7 +294,7 @@ export class RawCluster {
 
   /** Whatever is committed for the first time must lie on the disks of a quorum, and never change. */
   #checkCommitted(member: RawMember): void {
-    const { log, confState } = member.core.status()
+    const { log, confState, role, term } = member.core.status()
     for (let i = log.commitIndex; i >= log.firstIndex; i = toLogIndex(i - 1)) {
       const entry = defined(log.slice(i, 0)[0], `entry ${i}`)
       const known = this.#committed.get(i)
@@ -305,9 +306,13 @@ export class RawCluster {
         )
         return
       }
+      assert(
+        role.kind !== 'leader' || i < log.commitIndex || entry.term === term,
+        () => `${member.id} commits entry ${i} of term ${entry.term} by counting, in term ${term}`,
+      )
       const isDurable = (id: MemberId) => this.members.get(id)?.hasDurably(entry) ?? false
       assert(
-        joint.hasQuorum(confState, isDurable) || log.hasUnappliedConfChange(),
+        isQuorum(confState, isDurable) || log.hasUnappliedConfChange(),
         () => `${member.id} commits entry ${i} of term ${entry.term}, which no quorum has on disk`,
       )
       this.#committed.set(i, { term: entry.term, text: textOf(entry) })
@@ -320,6 +325,8 @@ export class RawCluster {
     assert(known === undefined || known === id, () => `election safety: ${known} and ${id} lead term ${term}`)
     if (known === id) return
     this.#leaders.set(term, id)
+    const hasVoted = (voter: MemberId) => voter === id || this.#votes.get(`${voter}/${term}`) === id
+    assert(isQuorum(this.member(id).core.status().confState, hasVoted), () => `${id} leads term ${term} without a quorum of votes`)
     for (const [index, { term: committedTerm }] of this.#committed) {
       const held = log.termAt(index)
       assert(
@@ -336,7 +343,25 @@ export class RawCluster {
   }
 
   #post(messages: readonly Message[]): void {
+    for (const message of messages) this.#checkPromise(message)
     this.network.push(...messages)
+  }
+
+  /** When a vote or an acknowledgement leaves, the sender's disk holds it, or a later term that has overtaken it. */
+  #checkPromise(message: Message): void {
+    const { from, to, term } = message
+    const { disk, lastDurableIndex } = this.member(from)
+    const assertDurable = (holds: boolean) =>
+      assert(
+        disk.hardState.term > term || (disk.hardState.term === term && holds),
+        () => `${describeMessage(message)} leaves while the disk has ${describeDisk(disk)}`,
+      )
+    if (message.type === 'append-accepted') assertDurable(lastDurableIndex >= message.matchIndex)
+    if (message.type === 'vote' && !message.isPre) assertDurable(disk.hardState.vote === from)
+    if (message.type !== 'vote-response' || message.isPre || !message.isGranted) return
+    assertDurable(disk.hardState.vote === to)
+    assert((this.#votes.get(`${from}/${term}`) ?? to) === to, () => `${from} votes twice in term ${term}`)
+    this.#votes.set(`${from}/${term}`, to)
   }
 
   #write(member: RawMember, write: DiskWrite): void {
@@ -414,6 +439,11 @@ export class RawCluster {
   #trace(line: string): void {
     this.options.trace?.(line)
   }
+}
+
+/** Counted here, so that a mistake in `quorum/` cannot vouch for itself. */
+function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: MemberId) => boolean): boolean {
+  return [voters, votersOutgoing].every((ids) => ids.length === 0 || 2 * ids.filter(counts).length > ids.length)
 }
 
 function applyWrite(disk: DiskState, write: DiskWrite): void {
