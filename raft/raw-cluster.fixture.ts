@@ -326,7 +326,10 @@ export class RawCluster {
     if (known === id) return
     this.#leaders.set(term, id)
     const hasVoted = (voter: MemberId) => voter === id || this.#votes.get(`${voter}/${term}`) === id
-    assert(isQuorum(this.member(id).core.status().confState, hasVoted), () => `${id} leads term ${term} without a quorum of votes`)
+    assert(
+      isQuorum(this.member(id).core.status().confState, hasVoted),
+      () => `${id} leads term ${term} without a quorum of votes`,
+    )
     for (const [index, { term: committedTerm }] of this.#committed) {
       const held = log.termAt(index)
       assert(
@@ -443,7 +446,9 @@ export class RawCluster {
 
 /** Counted here, so that a mistake in `quorum/` cannot vouch for itself. */
 function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: MemberId) => boolean): boolean {
-  return [voters, votersOutgoing].every((ids) => ids.length === 0 || 2 * ids.filter(counts).length > ids.length)
+  return [voters, votersOutgoing].every(
+    (ids) => ids.length === 0 || 2 * ids.filter(counts).length > ids.length,
+  )
 }
 
 function applyWrite(disk: DiskState, write: DiskWrite): void {

@@ -1,6 +1,6 @@
 /**
  * A disk with a memory of what is durable. A process that dies leaves its writes behind (the OS has
- * them); a machine that loses power keeps what was synced and, of the rest, any subset, torn at any byte.
+ * them); a machine that loses power keeps what was synced and, of the rest, any subset of its sectors, torn at any byte.
  * Name changes (create, rename, remove) are journalled: a crash keeps a prefix of those not yet synced.
  */
 import { type Disk, DiskError, type DiskFile } from '../disk.ts'
@@ -53,13 +53,28 @@ class Inode {
       const fate = random.int(3)
       if (fate === 0) continue
       const length = fate === 1 ? write.bytes.length : random.int(write.bytes.length + 1)
-      survived = applied(survived, { position: write.position, bytes: write.bytes.subarray(0, length) })
+      const sectors = sectorsOf({ position: write.position, bytes: write.bytes.subarray(0, length) })
+      const hasHoles = sectors.length > 1 && random.int(2) === 0
+      for (const sector of sectors.toReversed())
+        if (!hasHoles || random.int(2) === 0) survived = applied(survived, sector)
     }
     this.durable = survived
     this.current = survived.slice()
     this.sizeBytes = survived.length
     this.pending = []
   }
+}
+
+const sectorBytes = 512
+
+function sectorsOf({ position, bytes }: PendingWrite): readonly PendingWrite[] {
+  const sectors: PendingWrite[] = []
+  for (let at = 0; at < bytes.length; ) {
+    const end = at + sectorBytes - ((position + at) % sectorBytes)
+    sectors.push({ position: position + at, bytes: bytes.subarray(at, end) })
+    at = end
+  }
+  return sectors
 }
 
 function applied(content: Uint8Array, write: PendingWrite): Uint8Array {
@@ -90,6 +105,8 @@ export class SimDisk {
   readonly faults: SimDiskFaults = { syncUs: [100, 1000], freeBytes: undefined, failsSyncs: false }
   readonly #loop: EventLoop
   readonly #random: Random
+  #requestCount = 0
+  #durableVersion = 0
   #names: Names = new Map()
   #durableNames: Names = new Map()
   /** Name changes not yet durable, oldest first. */
@@ -103,6 +120,7 @@ export class SimDisk {
 
   /** Cuts the power: un-synced bytes and names are lost at random. Every process on it must be dead. */
   crash(): void {
+    this.#durableVersion += 1
     const kept = this.#random.int(this.#journal.length + 1)
     for (const { change } of this.#journal.slice(0, kept)) change(this.#durableNames)
     this.#journal = []
@@ -117,13 +135,33 @@ export class SimDisk {
     this.#journal = []
   }
 
-  /** Flips one bit of a file, on the platter and in what readers see. */
-  flipBit(path: string, position: number): void {
+  /** Flips one bit of a file, on the platter and in what readers see. Returns the function that flips it back. */
+  flipBit(path: string, position: number): () => void {
     const inode = this.#inode(path, 'flip a bit of')
-    for (const bytes of [inode.current, inode.durable]) {
-      const byte = bytes[position]
-      if (byte !== undefined) bytes[position] = byte ^ (1 << this.#random.int(8))
+    const mask = 1 << this.#random.int(8)
+    const flip = (): void => {
+      for (const bytes of [inode.current, inode.durable]) {
+        const byte = bytes[position]
+        if (byte !== undefined) bytes[position] = byte ^ mask
+      }
     }
+    flip()
+    return flip
+  }
+
+  /** What any power cut would leave of a file; undefined while its name is not durable. Not a copy. */
+  durableBytes(path: string): Uint8Array | undefined {
+    return this.#durableNames.get(path)?.durable
+  }
+
+  /** Syncs and changes of names that were asked for so far. */
+  get requestCount(): number {
+    return this.#requestCount
+  }
+
+  /** Rises whenever `durableBytes` may have changed. */
+  get durableVersion(): number {
+    return this.#durableVersion
   }
 
   paths(): readonly string[] {
@@ -223,6 +261,7 @@ export class SimDisk {
         done(new DiskError({ code: 'EIO', path, attempted: 'sync' }))
       } else {
         inode.settle(count)
+        this.#durableVersion += 1
         done(undefined)
       }
     })
@@ -230,6 +269,7 @@ export class SimDisk {
 
   /** After as long as a sync takes. */
   #soon(owner: EventOwner, run: () => void): void {
+    this.#requestCount += 1
     const [leastUs, mostUs] = this.faults.syncUs
     const delayUs = leastUs + this.#random.int(Math.max(1, mostUs - leastUs))
     this.#loop.schedule({ delayUs, label: 'disk sync', owner, run })
@@ -285,6 +325,7 @@ export class SimDisk {
   }
 
   #syncDirectory(directory: string): void {
+    this.#durableVersion += 1
     // One journal: what came before a synced change is durable with it, as on a journalling file system.
     const last = this.#journal.findLastIndex((entry) => entry.directory === directory)
     for (const { change } of this.#journal.splice(0, last + 1)) change(this.#durableNames)

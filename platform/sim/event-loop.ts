@@ -93,6 +93,7 @@ export class EventLoop {
   readonly #heap = new EventHeap()
   readonly #held = new Map<EventOwner, ScheduledEvent[]>()
   readonly #onError: (error: unknown, owner: EventOwner | undefined, label: string) => void
+  readonly #observers: ((owner: EventOwner | undefined) => void)[] = []
   #nowUs = 0
   #sequence = 0
   #eventCount = 0
@@ -149,10 +150,12 @@ export class EventLoop {
   release(owner: EventOwner): void {
     const held = this.#held.get(owner) ?? []
     this.#held.delete(owner)
-    for (const event of held) {
-      if (!event.isCancelled)
-        this.schedule({ delayUs: 0, label: event.label, owner: event.owner, run: event.run })
-    }
+    for (const event of held) this.#heap.push(event)
+  }
+
+  /** Calls `observer` after each event and the promises that it settled. */
+  afterEachEvent(observer: (owner: EventOwner | undefined) => void): void {
+    this.#observers.push(observer)
   }
 
   /** Ends `runUntil` after the present event. */
@@ -176,7 +179,8 @@ export class EventLoop {
             `${label} of ${owner?.name ?? 'nobody'}: something starts a timer of no length again and again`,
         )
       }
-      this.#nowUs = event.timeUs
+      // An event that was held back lies in the past.
+      this.#nowUs = Math.max(this.#nowUs, event.timeUs)
       if (event.owner?.isPaused) {
         const held = this.#held.get(event.owner)
         if (held) held.push(event)
@@ -185,6 +189,7 @@ export class EventLoop {
       }
       this.#execute(event)
       await barrier()
+      for (const observer of this.#observers) observer(event.owner)
     }
     if (!this.#isStopped) this.#nowUs = Math.max(this.#nowUs, timeUs)
   }

@@ -8,12 +8,12 @@
  *     void startStoreMember(process.powers, …)
  *     await world.run(20_000)
  */
-import type { Clock } from '../clock.ts'
 import type { Log } from '../log.ts'
 import { silentMetrics } from '../metrics.ts'
 import type { Powers } from '../powers.ts'
 import { ProcessError, type Processes } from '../processes.ts'
 import { type Random, seededRandom } from '../random.ts'
+import { SimClock } from './clock.ts'
 import { createSimCrypto } from './crypto.ts'
 import { SimDisk } from './disk.ts'
 import { EventLoop, type EventOwner } from './event-loop.ts'
@@ -28,6 +28,7 @@ const logLinesMax = 5000
 export interface SimMachine {
   /** Also its host name on the network. */
   readonly name: string
+  readonly clock: SimClock
   readonly disk: SimDisk
   readonly files: SimFiles
 }
@@ -59,6 +60,7 @@ export class SimWorld {
   readonly logLines: string[] = []
   readonly #machines = new Map<string, SimMachine>()
   readonly #processes = new Set<SimProcess>()
+  readonly #crashHandlers = new WeakMap<EventOwner, (error: unknown) => void>()
   #starts = 0
 
   readonly #startMs: number
@@ -67,9 +69,11 @@ export class SimWorld {
   constructor(seed: bigint, { startMs = epochMs }: { readonly startMs?: number } = {}) {
     this.#startMs = startMs
     this.random = seededRandom(seed)
-    this.loop = new EventLoop((error, owner, label) =>
-      this.violate(`${owner?.name ?? 'world'}: uncaught in "${label}": ${describe(error)}`),
-    )
+    this.loop = new EventLoop((error, owner, label) => {
+      const onCrash = owner && this.#crashHandlers.get(owner)
+      if (onCrash) onCrash(error)
+      else this.violate(`${owner?.name ?? 'world'}: uncaught in "${label}": ${describe(error)}`)
+    })
     this.network = new SimNetwork({
       loop: this.loop,
       random: this.random.fork('network'),
@@ -94,6 +98,7 @@ export class SimWorld {
     if (known) return known
     const machine: SimMachine = {
       name,
+      clock: new SimClock(this.loop, this.#startMs),
       disk: new SimDisk(this.loop, this.random.fork(`disk ${name}`)),
       files: new SimFiles(this.loop),
     }
@@ -102,20 +107,18 @@ export class SimWorld {
   }
 
   /** A new process on a machine, with powers that die with it. */
-  startProcess(options: { readonly name: string; readonly machine: SimMachine }): SimProcess {
-    const { name, machine } = options
+  startProcess(options: {
+    readonly name: string
+    readonly machine: SimMachine
+    /** Hears of a fatal or uncaught error. Without it, such an error is a violation. */
+    readonly onCrash?: (error: unknown) => void
+  }): SimProcess {
+    const { name, machine, onCrash } = options
     this.#starts += 1
     this.network.setHostUp(machine.name, true)
     const random = this.random.fork(`process ${name} ${this.#starts}`)
     const owner: EventOwner = { name, isAlive: true, isPaused: false }
-    const clock: Clock = {
-      wallMs: () => this.#startMs + Math.floor(this.loop.nowUs / 1000),
-      monotonicMs: () => this.loop.nowUs / 1000,
-      setTimer: (delayMs, callback) =>
-        owner.isAlive
-          ? this.loop.schedule({ delayUs: delayMs * 1000, label: 'timer', owner, run: callback })
-          : { cancel: () => {} },
-    }
+    const clock = machine.clock.view(owner)
     const powers: Powers = {
       clock,
       random,
@@ -127,11 +130,14 @@ export class SimWorld {
       log: this.#logOf(owner, {}),
       metrics: silentMetrics,
       fatal: (error) => {
-        if (owner.isAlive) this.violate(`${name}: fatal: ${describe(error)}`)
+        if (!owner.isAlive) return
+        if (onCrash) onCrash(error)
+        else this.violate(`${name}: fatal: ${describe(error)}`)
       },
     }
     const process: SimProcess = Object.assign(owner, { machine, powers })
     this.#processes.add(process)
+    if (onCrash) this.#crashHandlers.set(process, onCrash)
     return process
   }
 
