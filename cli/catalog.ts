@@ -34,6 +34,12 @@ export const catalog: readonly VerbEntry[] = [
     load: async () => (await import('./verbs/logs.ts')).logs,
   },
   {
+    name: 'why',
+    group: 'Look',
+    summary: 'why a pod is on its node, or on none: by plugin and score',
+    load: async () => (await import('./verbs/why.ts')).why,
+  },
+  {
     name: 'kubeconfig',
     group: 'Look',
     summary: 'print the path of the kubeconfig',

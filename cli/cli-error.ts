@@ -35,6 +35,7 @@ export const errorCodes = {
   E_NOT_RUNNING: exitCodes.failed,
   E_NO_CLUSTER: exitCodes.failed,
   E_NO_PROCESS: exitCodes.usage,
+  E_POD: exitCodes.failed,
   E_NO_LEADER: exitCodes.noQuorum,
   E_NO_QUORUM: exitCodes.noQuorum,
   E_NOT_READY: exitCodes.timedOut,

@@ -8,7 +8,7 @@
 import { toHex } from '../platform/hex.ts'
 import { events } from '../api/core/event.ts'
 import { ApiError, isNotFound } from '../api/meta/status.ts'
-import type { Event, ObjectReference } from '../api/types.ts'
+import type { Event, ObjectMeta, ObjectReference } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, formatTime, sleep } from '../platform/clock.ts'
 import { BoundedQueue } from '../platform/queue.ts'
@@ -20,8 +20,14 @@ import { TokenBucket } from './token-bucket.ts'
 export interface EventRecorder {
   /** Records an event about `object`. Returns at once. */
   event(object: ApiObject, type: 'Normal' | 'Warning', reason: string, message: string): void
-  /** The same for a bare reference (with a fieldPath, say). */
-  eventFor(reference: ObjectReference, type: 'Normal' | 'Warning', reason: string, message: string): void
+  /** The same for a bare reference (with a fieldPath, say), and with annotations for programs to read. */
+  eventFor(
+    reference: ObjectReference,
+    type: 'Normal' | 'Warning',
+    reason: string,
+    message: string,
+    annotations?: ObjectMeta['annotations'],
+  ): void
   /** Drops what is queued; resolves when the writer has ended. Idempotent. */
   close(): Promise<void>
 }
@@ -56,7 +62,7 @@ export function createEventRecorder(
       await writeEvent({ powers, client, correlator, signal }, event)
     }
   })
-  const eventFor: EventRecorder['eventFor'] = (reference, type, reason, message) => {
+  const eventFor: EventRecorder['eventFor'] = (reference, type, reason, message, annotations) => {
     const now = formatTime(powers.clock.wallMs())
     const event = newEvent({
       reference,
@@ -65,6 +71,7 @@ export function createEventRecorder(
       message,
       source,
       now,
+      annotations,
       name: eventName(reference, random),
     })
     if (!queue.push(event)) powers.log.debug('event dropped', { reason, message })
@@ -95,12 +102,13 @@ function newEvent(options: {
   source: EventSourceOptions
   now: string
   name: string
+  annotations: ObjectMeta['annotations']
 }): Event {
-  const { reference, type, reason, message, source, now, name } = options
+  const { reference, type, reason, message, source, now, name, annotations } = options
   return {
     apiVersion: 'v1',
     kind: 'Event',
-    metadata: { name, namespace: reference.namespace || 'default' },
+    metadata: { name, namespace: reference.namespace || 'default', ...(annotations && { annotations }) },
     involvedObject: reference,
     reason,
     message: message.slice(0, 1024),
@@ -151,7 +159,8 @@ async function writeDecision(
   if (repeats === undefined) return resource.create(event, { signal })
   const { count, lastTimestamp, message } = event
   try {
-    const patch = { count, lastTimestamp, message }
+    const { annotations } = event.metadata
+    const patch = { count, lastTimestamp, message, ...(annotations && { metadata: { annotations } }) }
     return await resource.patch(repeats, patch, { type: 'strategic', signal })
   } catch (error) {
     if (!isNotFound(error)) throw error
@@ -181,7 +190,7 @@ export class EventCorrelator {
   readonly #clock: Clock
   readonly #buckets = new Map<string, TokenBucket>()
   readonly #similar = new Map<string, SimilarEvents>()
-  readonly #last = new Map<string, Event>()
+  readonly #last = new Map<string, Pick<Event, 'count' | 'firstTimestamp'> & { name: string | undefined }>()
 
   constructor(clock: Clock) {
     this.#clock = clock
@@ -196,17 +205,15 @@ export class EventCorrelator {
     if (!last) return { key, event: combined }
     const repeated = {
       ...combined,
-      metadata: last.metadata,
       firstTimestamp: last.firstTimestamp,
       count: (last.count ?? 1) + 1,
     }
-    const metadata = { name: combined.metadata.name, namespace: combined.metadata.namespace }
-    return { key, event: { ...repeated, metadata }, repeats: last.metadata.name }
+    return { key, event: repeated, repeats: last.name }
   }
 
   /** Remembers what the server has, to count up from. */
-  written(key: string, event: Event): void {
-    bounded(this.#last, key, event)
+  written(key: string, { metadata, count, firstTimestamp }: Event): void {
+    bounded(this.#last, key, { name: metadata.name, count, firstTimestamp })
   }
 
   #mayPass(event: Event): boolean {

@@ -19,6 +19,7 @@ import { isNotFound } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { type Clock, sleep } from '../platform/clock.ts'
 import type { PodInfo } from './cache/pod-info.ts'
+import type { Extenders } from './extenders/extenders.ts'
 import type { CycleState } from './framework/cycle-state.ts'
 import type { Framework } from './framework/framework.ts'
 import type { Rejection } from './framework/rejection.ts'
@@ -33,6 +34,7 @@ export type BindingOutcome =
 
 export interface Binding {
   readonly framework: Framework
+  readonly extenders: Extenders
   readonly state: CycleState
   /** Carries the node's name. */
   readonly pod: PodInfo
@@ -57,7 +59,8 @@ export async function bindPod(binding: Binding, signal: AbortSignal): Promise<Bi
     return { kind: 'failed', error: asError(error) }
   }
   try {
-    await framework.bind(state, pod, nodeName, signal)
+    const binder = binding.extenders.binderOf(pod)
+    await (binder ? binder.bind(pod, nodeName, signal) : framework.bind(state, pod, nodeName, signal))
   } catch (error) {
     signal.throwIfAborted()
     const outcome = await findOut(binding, asError(error), signal)

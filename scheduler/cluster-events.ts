@@ -22,8 +22,8 @@ export interface Sources {
 }
 
 /** Feeds a core until the result is called. Nodes first, so that pods find theirs. */
-export function feedCore(core: SchedulerCore, sources: Sources, schedulerName: string): () => void {
-  const feeder = new CoreFeeder(core, schedulerName)
+export function feedCore(core: SchedulerCore, sources: Sources): () => void {
+  const feeder = new CoreFeeder(core)
   const detachers = [
     sources.nodes.onChange({
       add: (node) => feeder.setNode(undefined, node),
@@ -75,14 +75,12 @@ function feedStorage({ queue }: SchedulerCore, storage: StorageInformers): reado
   ]
 }
 
-/** Turns single changes of nodes and pods into calls of cache and queue. Exported for tests. */
-export class CoreFeeder {
-  readonly #core: Pick<SchedulerCore, 'cache' | 'queue'>
-  readonly #schedulerName: string
+/** Turns single changes of nodes and pods into calls of cache and queue. */
+class CoreFeeder {
+  readonly #core: SchedulerCore
 
-  constructor(core: Pick<SchedulerCore, 'cache' | 'queue'>, schedulerName: string) {
+  constructor(core: SchedulerCore) {
     this.#core = core
-    this.#schedulerName = schedulerName
   }
 
   setNode(previous: Node | undefined, next: Node): void {
@@ -135,12 +133,14 @@ export class CoreFeeder {
   /** Gone, finished, or handed to another scheduler before it had a node. */
   #dropWaiting(uid: string, pod: Pod): void {
     const { cache, queue } = this.#core
+    const wasNominated = queue.nominator.nodeOf(uid) !== undefined
     queue.delete(uid)
-    if (cache.forget(uid)) queue.move({ resource: 'assignedPod', action: 'delete', previous: pod })
+    if (cache.forget(uid) || wasNominated)
+      queue.move({ resource: 'assignedPod', action: 'delete', previous: pod })
   }
 
   #isWaiting(pod: Pod): boolean {
-    return !isPodTerminal(pod) && (pod.spec?.schedulerName ?? 'default-scheduler') === this.#schedulerName
+    return !isPodTerminal(pod) && this.#core.hasProfileFor(pod)
   }
 }
 

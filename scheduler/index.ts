@@ -1,2 +1,21 @@
 /** The front door of the scheduler. */
-export { type Scheduler, type SchedulerConfig, type SchedulerPowers, startScheduler } from './scheduler.ts'
+import type { Files } from '../platform/files.ts'
+import type { SchedulerConfiguration } from './configuration/configuration-file.ts'
+
+export { defaultSettings } from './configuration/plugin-selection.ts'
+export type { Explanation } from './explanation.ts'
+export { type SchedulerConfig, startScheduler } from './scheduler.ts'
+export { decideAgain, findRecordedDecision } from './why.ts'
+export type { SchedulerConfiguration }
+
+/**
+ * Reads a KubeSchedulerConfiguration. The YAML parser and the API's schema are loaded only by this call.
+ * @throws Error that names the field; FilesError
+ */
+export async function readSchedulerConfiguration(
+  files: Files,
+  path: string,
+): Promise<SchedulerConfiguration> {
+  const { parseConfiguration } = await import('./configuration/configuration-file.ts')
+  return parseConfiguration(files.readText(path), files)
+}

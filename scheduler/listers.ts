@@ -5,13 +5,7 @@ import { namespaces } from '../api/core/namespace.ts'
 import { replicationControllers } from '../api/core/replication-controller.ts'
 import { services } from '../api/core/service.ts'
 import { controllerOf } from '../api/meta/owner.ts'
-import {
-  labelSelectorFrom,
-  matchesLabels,
-  nothing,
-  type Selector,
-  selectorFromLabels,
-} from '../api/meta/selector.ts'
+import { labelSelectorFrom, nothing, type Selector, selectorFromLabels } from '../api/meta/selector.ts'
 import { podDisruptionBudgets } from '../api/policy/pod-disruption-budget.ts'
 import type { Namespace } from '../api/types.ts'
 import type { Informer, Informers } from '../client/index.ts'
@@ -50,9 +44,9 @@ export function createListers(informers: Informers): InformedListers {
   const serviceLabels = (pod: PodInfo): Readonly<Record<string, string>> => {
     const labels: Record<string, string> = {}
     for (const { spec } of serviceInformer.list(pod.namespace)) {
-      const selector = spec?.selector
-      if (selector === undefined || Object.keys(selector).length === 0) continue
-      if (matchesLabels(selectorFromLabels(selector), pod.labels)) Object.assign(labels, selector)
+      const selector = spec?.selector ?? {}
+      if (Object.keys(selector).every((key) => pod.labels[key] === selector[key]))
+        Object.assign(labels, selector)
     }
     return labels
   }

@@ -7,14 +7,15 @@ import { Framework } from './framework/framework.ts'
 import { nodeResourcesFit } from './plugins/node-resources-fit.ts'
 import { type Candidate, pickCandidate, selectVictims } from './preemption.ts'
 import { Nominator } from './queue/nominator.ts'
+import { fakeHandle } from './testing/fake-handle.ts'
 import { ManualClock } from './testing/manual-clock.ts'
 import { nodeOf, podOf, type PodShape } from './testing/objects.ts'
 
 const nominator = new Nominator()
 const filters = new Framework({
-  plugins: [{ plugin: nodeResourcesFit(), weight: 1 }],
+  pluginsAt: () => [{ plugin: nodeResourcesFit(fakeHandle()), weight: 1 }],
   clock: new ManualClock(),
-  nominator: () => nominator,
+  nominator,
 })
 
 function victimsFor(

@@ -39,9 +39,9 @@ const plugin = 'DefaultPreemption'
 /** The least set of victims on one node, or why there is none. */
 export function selectVictims(trial: Trial, node: NodeInfo): Candidate | Rejection {
   const { filters, pod } = trial
-  const state = trial.state.clone()
   const lesser = node.pods.filter((other) => other.priority < pod.priority)
   if (lesser.length === 0) return unresolvable(plugin, 'No preemption victims found for incoming pod')
+  const state = trial.state.clone()
   let emptied = node
   for (const other of lesser) {
     emptied = withoutPod(emptied, other.uid)

@@ -19,6 +19,7 @@ export interface EventText {
   readonly type: 'Normal' | 'Warning'
   readonly reason: string
   readonly message: string
+  readonly annotations?: Readonly<Record<string, string>>
 }
 
 /** Every call throws ApiError or NetworkError, or the signal's reason. */

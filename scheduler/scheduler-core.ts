@@ -1,39 +1,50 @@
 /**
- * One term of a leading scheduler: queue, cache and framework, and the loop that takes pods from the first
+ * One term of a leading scheduler: queue, cache and profiles, and the loop that takes pods from the first
  * to a node. Built when leadership is won, from what the informers know then; thrown away when it is lost.
  *
- *   pop → choose a node (synchronous) → assume → reserve → bind (in the background) → next pod at once
+ *   pop → choose a node → assume → reserve → bind (in the background) → next pod at once
  *
- * Invariants: between the snapshot and `assume` nothing else runs, so no two decisions overlook each other; a
- * popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
+ * Invariants: between the snapshot and `assume` no other pod is assumed, so no two decisions overlook each other;
+ * a popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
  */
 import { deepEqual } from '../api/meta/json.ts'
 import type { Pod, PodCondition } from '../api/types.ts'
-import { AssertionFailed, messageOf } from '../platform/assert.ts'
+import { type RateLimit, TokenBucket } from '../client/index.ts'
+import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { formatTime, sleep } from '../platform/clock.ts'
 import type { Powers } from '../platform/powers.ts'
+import type { Random } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { bindPod, type BindingOutcome } from './binding-cycle.ts'
 import { SchedulerCache } from './cache/cache.ts'
 import { type PodInfo, podInfoOf, withNodeName } from './cache/pod-info.ts'
 import { emptySnapshot, type Snapshot } from './cache/snapshot.ts'
+import { type SchedulerSettings, schedulerNameOf } from './configuration/settings.ts'
+import { explainChoice, type Explanation, explanationEvent } from './explanation.ts'
+import { extenderHints, Extenders } from './extenders/extenders.ts'
+import { extenderName, HttpExtender } from './extenders/http-extender.ts'
+import type { QueueingHint } from './framework/cluster-change.ts'
 import { CycleState } from './framework/cycle-state.ts'
 import { type Diagnosis, formatDiagnosis, pendingPlugins, rejectingPlugins } from './framework/diagnosis.ts'
-import { Framework } from './framework/framework.ts'
-import type { CatalogEntry, Handle, Listers } from './framework/handle.ts'
+import type { PostFilterResult } from './framework/extension-points.ts'
+import type { Framework } from './framework/framework.ts'
+import type { Handle, Listers } from './framework/handle.ts'
+import { frameworkOf } from './framework/profile-framework.ts'
 import type { Rejection } from './framework/rejection.ts'
 import { createSchedulerMetrics, type SchedulerMetrics } from './metrics.ts'
 import type { QueuedPod } from './queue/queued-pod.ts'
 import { SchedulingQueue } from './queue/scheduling-queue.ts'
 import type { SchedulerApi } from './scheduler-api.ts'
-import { chooseNode, type Choice, type Rotation } from './scheduling-cycle.ts'
+import { chooseNode, type Choice, type Cycle, type Rotation } from './scheduling-cycle.ts'
 import { StatusWriter } from './status-writer.ts'
 
+export type SchedulerPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'log' | 'metrics' | 'fatal'>
+
 export interface CoreOptions {
-  readonly powers: Pick<Powers, 'clock' | 'random' | 'log' | 'metrics' | 'fatal'>
+  readonly powers: SchedulerPowers
   readonly api: SchedulerApi
   readonly listers: Listers
-  readonly catalog: readonly CatalogEntry[]
+  readonly settings: SchedulerSettings
   /** The pod as the informer has it now. */
   readonly findPod: (namespace: string, name: string) => Pod | undefined
 }
@@ -44,9 +55,18 @@ export const bindingsMax = 256
 const burst = 16
 const expiryCheckMs = 30_000
 const eventMessageMax = 1024
+/** Each explanation is a write to the store; decisions beyond this rate go unexplained. */
+const explanationRate: RateLimit = { perSecond: 5, burst: 100 }
 
 /** Names the plugin that stands for "there is no node at all". */
 const noNodes = 'NoNodes'
+/** For the rejections that come from no plugin. */
+const otherHints = new Map<string, readonly QueueingHint[]>([
+  [noNodes, [{ resource: 'node', actions: ['add'] }]],
+  [extenderName, extenderHints],
+])
+
+type RunningProfile = Pick<Cycle, 'framework' | 'percentageOfNodesToScore'>
 
 /** Why a pod goes back to the queue. */
 interface Failure {
@@ -62,7 +82,10 @@ export class SchedulerCore {
   readonly cache: SchedulerCache
   readonly queue: SchedulingQueue
   readonly #options: CoreOptions
-  readonly #framework: Framework
+  readonly #profiles: ReadonlyMap<string, RunningProfile>
+  readonly #extenders: Extenders
+  readonly #explanations: TokenBucket
+  readonly #random: Random
   readonly #tasks: TaskGroup
   readonly #statuses: StatusWriter
   readonly #metrics: SchedulerMetrics
@@ -72,24 +95,31 @@ export class SchedulerCore {
   #onBindingEnd: (() => void) | undefined
 
   constructor(options: CoreOptions) {
-    const { powers, api, listers } = options
+    const { powers, api, listers, settings } = options
     this.#options = options
     this.#tasks = new TaskGroup((error) => powers.fatal(error))
     this.#statuses = new StatusWriter({ api, tasks: this.#tasks, log: powers.log })
     this.#metrics = createSchedulerMetrics(powers.metrics)
     this.cache = new SchedulerCache(powers.clock)
-    const nominator = () => this.queue.nominator
-    const handle: Handle = {
+    this.#random = powers.random.fork('scheduler')
+    this.#explanations = new TokenBucket(powers.clock, explanationRate)
+    this.#extenders = new Extenders(
+      settings.extenders.map((extender) => new HttpExtender(powers, extender)),
+      powers.log,
+    )
+    this.queue = new SchedulingQueue({
+      ...settings.backoff,
+      clock: powers.clock,
+      // There is one queue-sort plugin and every profile must have it, so all give the same order.
+      less: (a, b) => this.#frameworkOf(a.info).less(a, b),
+      preEnqueue: (pod) => this.#frameworkOf(pod).preEnqueue(pod),
+      hintsOf: (pod, plugin) => this.#frameworkOf(pod).hints.get(plugin) ?? otherHints.get(plugin) ?? [],
+    })
+    const handle: Omit<Handle, 'args' | 'filters'> = {
       snapshot: () => this.#snapshot,
       podNow: (pod) => this.#podNow(pod),
-      filters: {
-        filter: (...call) => this.#framework.filter(...call),
-        filterWithNominated: (...call) => this.#framework.filterWithNominated(...call),
-        adjust: (...call) => this.#framework.adjust(...call),
-      },
-      get nominator() {
-        return nominator()
-      },
+      nominator: this.queue.nominator,
+      extenders: this.#extenders,
       listers,
       api,
       activate: (uid) => this.queue.activate(uid),
@@ -98,20 +128,31 @@ export class SchedulerCore {
       log: powers.log,
       tasks: this.#tasks,
     }
-    const plugins = options.catalog.map(({ create, weight }) => ({ plugin: create(handle), weight }))
-    this.#framework = new Framework({ plugins, clock: powers.clock, nominator })
-    this.queue = new SchedulingQueue({
-      clock: powers.clock,
-      less: (a, b) => this.#framework.less(a, b),
-      preEnqueue: (pod) => this.#framework.preEnqueue(pod),
-      hints: new Map([...this.#framework.hints(), [noNodes, [{ resource: 'node', actions: ['add'] }]]]),
-    })
+    this.#profiles = new Map(
+      settings.profiles.map((profile) => [
+        profile.schedulerName,
+        {
+          framework: frameworkOf(profile, handle),
+          percentageOfNodesToScore: profile.percentageOfNodesToScore,
+        },
+      ]),
+    )
+  }
+
+  /** Whether the pod is this scheduler's to place. */
+  hasProfileFor(pod: Pod): boolean {
+    return this.#profiles.has(schedulerNameOf(pod))
+  }
+
+  /** One cycle without its consequences: nothing is assumed, preempted or written. Not while `run` runs. */
+  async dryRun(pod: PodInfo, signal: AbortSignal): Promise<Explanation> {
+    const choice = await this.#choose(pod, new CycleState(), signal)
+    return explainChoice(choice, this.#snapshot.nodes)
   }
 
   /** Schedules until `signal` aborts; then ends what is under way. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#options.powers
-    const draws = random.fork('scheduler')
+    const { clock } = this.#options.powers
     this.#tasks.run('expire assumed pods', (ending) => this.#expireLoop(ending))
     try {
       for (let inRow = 1; !signal.aborted; inRow += 1) {
@@ -120,7 +161,7 @@ export class SchedulerCore {
           await this.queue.whenReady(signal)
           continue
         }
-        this.#scheduleOne(queued, draws)
+        await this.#scheduleOne(queued, signal)
         if (this.#bindings >= bindingsMax) await this.#bindingEnded(signal)
         if (inRow % burst === 0) await sleep(clock, 0)
       }
@@ -133,9 +174,10 @@ export class SchedulerCore {
   async close(): Promise<void> {
     this.queue.close()
     await this.#tasks.close()
+    this.#extenders.close()
   }
 
-  #scheduleOne(queued: QueuedPod, random: Powers['random']): void {
+  async #scheduleOne(queued: QueuedPod, signal: AbortSignal): Promise<void> {
     const { info } = queued
     if (this.#isNotOurs(info)) {
       this.queue.done(info.uid)
@@ -143,38 +185,59 @@ export class SchedulerCore {
     }
     const startedMs = this.#options.powers.clock.monotonicMs()
     const state = new CycleState()
-    let choice: Choice
-    try {
-      this.#snapshot = this.cache.snapshot()
-      if (this.#snapshot.nodes.length === 0) {
-        this.#park(queued, noNodesFailure)
-        return
-      }
-      const { snapshot, framework, rotation } = {
-        snapshot: this.#snapshot,
-        framework: this.#framework,
-        rotation: this.#rotation,
-      }
-      choice = chooseNode({ framework, state, pod: info, snapshot, rotation, random })
-      if (choice.kind === 'unfit') {
-        this.#park(queued, this.#afterPostFilter(state, info, choice.diagnosis))
-        return
-      }
-    } catch (error) {
-      this.#park(queued, errorFailure(error))
-      return
-    } finally {
-      this.#metrics.cycleMs(this.#options.powers.clock.monotonicMs() - startedMs)
-      this.#metrics.pending(this.queue.lengths)
-    }
-    this.#commit(queued, state, choice.nodeName)
+    const decision = await this.#decide(info, state, signal).catch(errorFailure)
+    this.#metrics.cycleMs(this.#options.powers.clock.monotonicMs() - startedMs)
+    // While extenders answered, the term may have ended, and the pod may have gone or been bound by another.
+    if (signal.aborted || this.#isNotOurs(info)) this.queue.done(info.uid)
+    else if ('nodeName' in decision) this.#commit(queued, state, decision.nodeName)
+    else this.#park(queued, decision)
+    this.#metrics.pending(this.queue.lengths)
+  }
+
+  async #decide(
+    pod: PodInfo,
+    state: CycleState,
+    signal: AbortSignal,
+  ): Promise<{ readonly nodeName: string } | Failure> {
+    if (this.cache.nodesTotal === 0) return noNodesFailure
+    const choice = await this.#choose(pod, state, signal)
+    if (this.#explanations.tryTake())
+      this.#options.api.event(pod, explanationEvent(explainChoice(choice, this.#snapshot.nodes)))
+    const { nodeName, diagnosis } = choice
+    if (nodeName !== undefined) return { nodeName }
+    return unfitFailure(diagnosis, await this.#frameworkOf(pod).postFilter(state, pod, diagnosis, signal))
+  }
+
+  #choose(pod: PodInfo, state: CycleState, signal: AbortSignal): Promise<Choice> {
+    this.#snapshot = this.cache.snapshot()
+    return chooseNode({
+      ...this.#profileOf(pod),
+      extenders: this.#extenders,
+      snapshot: this.#snapshot,
+      rotation: this.#rotation,
+      random: this.#random,
+      state,
+      pod,
+      signal,
+    })
+  }
+
+  #profileOf({ pod, key }: PodInfo): RunningProfile {
+    const profile = this.#profiles.get(schedulerNameOf(pod))
+    assert(profile !== undefined, () => `pod ${key} was queued without a profile`)
+    return profile
+  }
+
+  #frameworkOf(pod: PodInfo): Framework {
+    return this.#profileOf(pod).framework
   }
 
   #commit(queued: QueuedPod, state: CycleState, nodeName: string): void {
     const pod = withNodeName(queued.info, nodeName)
     this.cache.assume(pod)
     this.queue.nominator.remove(pod.uid)
-    const rejection = this.#framework.reserve(state, pod, nodeName)
+    const framework = this.#frameworkOf(pod)
+    const rejection = framework.reserve(state, pod, nodeName)
     if (rejection) {
       this.#giveBack(state, pod)
       this.#park(queued, rejectionFailure(rejection))
@@ -186,7 +249,7 @@ export class SchedulerCore {
       try {
         const { api, powers } = this.#options
         const outcome = await bindPod(
-          { framework: this.#framework, state, pod, nodeName, api, clock: powers.clock },
+          { framework, extenders: this.#extenders, state, pod, nodeName, api, clock: powers.clock },
           signal,
         )
         if (!signal.aborted) this.#settle({ queued, state, pod, nodeName }, outcome)
@@ -221,20 +284,9 @@ export class SchedulerCore {
 
   /** Undoes reserve and assume, and tells waiting pods of the room. */
   #giveBack(state: CycleState, pod: PodInfo): void {
-    this.#framework.unreserve(state, pod, pod.pod.spec?.nodeName ?? '')
+    this.#frameworkOf(pod).unreserve(state, pod, pod.pod.spec?.nodeName ?? '')
     if (!this.cache.forget(pod.uid)) return
     this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })
-  }
-
-  #afterPostFilter(state: CycleState, pod: PodInfo, diagnosis: Diagnosis): Failure {
-    const result = this.#framework.postFilter(state, pod, diagnosis)
-    return {
-      reason: 'Unschedulable',
-      message: formatDiagnosis(diagnosis, result.message),
-      rejectedBy: rejectingPlugins(diagnosis),
-      pendingOn: pendingPlugins(diagnosis),
-      nominatedNodeName: result.nominatedNodeName,
-    }
   }
 
   #park(queued: QueuedPod, failure: Failure): void {
@@ -334,6 +386,16 @@ const noNodesFailure: Failure = {
   message: 'no nodes available to schedule pods',
   rejectedBy: new Set([noNodes]),
   pendingOn: new Set(),
+}
+
+function unfitFailure(diagnosis: Diagnosis, { message, nominatedNodeName }: PostFilterResult): Failure {
+  return {
+    reason: 'Unschedulable',
+    message: formatDiagnosis(diagnosis, message),
+    rejectedBy: rejectingPlugins(diagnosis),
+    pendingOn: pendingPlugins(diagnosis),
+    nominatedNodeName,
+  }
 }
 
 function rejectionFailure(rejection: Rejection): Failure {

@@ -1,88 +1,70 @@
 /**
  * The scheduler as a component: informers always warm, and a `SchedulerCore` for as long as this replica
- * holds the Lease `kube-system/kube-scheduler`. Replicas that do not lead do nothing else.
+ * holds its Lease. Replicas that do not lead do nothing else.
  */
-import { nodes } from '../api/core/node.ts'
-import { pods } from '../api/core/pod.ts'
-import {
-  type ApiClient,
-  createEventRecorder,
-  createInformers,
-  type LeaderElectionTimings,
-  runLeaderElection,
-} from '../client/index.ts'
-import type { Component, Powers } from '../platform/powers.ts'
+import { type ApiClient, type LeaderElectionTimings, runLeaderElection } from '../client/index.ts'
+import type { Component } from '../platform/powers.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { feedCore } from './cluster-events.ts'
-import { createListers } from './listers.ts'
-import { catalog } from './plugins/catalog.ts'
+import { watchCluster } from './cluster-view.ts'
+import { defaultSettings } from './configuration/plugin-selection.ts'
+import type { SchedulerSettings } from './configuration/settings.ts'
+import { PodEvents } from './pod-events.ts'
 import { createSchedulerApi } from './scheduler-api.ts'
-import { SchedulerCore } from './scheduler-core.ts'
+import type { SchedulerPowers } from './scheduler-core.ts'
 
 export interface SchedulerConfig {
   /** Unique among replicas: the Lease names it. */
   readonly identity: string
   readonly client: ApiClient
-  /** Pods that name another scheduler are left alone. Default `default-scheduler`. */
-  readonly schedulerName?: string
-  /** Default 15 s / 10 s / 2 s. */
-  readonly leaderElection?: Partial<LeaderElectionTimings>
+  /** Pods that name none of its profiles are left alone. Default: `defaultSettings()`. */
+  readonly settings?: SchedulerSettings
+  /** Default: enabled, by the Lease `kube-system/kube-scheduler`, 15 s / 10 s / 2 s. */
+  readonly leaderElection?: Partial<LeaderElectionTimings> & {
+    readonly isEnabled?: boolean
+    readonly leaseName?: string | undefined
+    readonly leaseNamespace?: string | undefined
+  }
 }
 
 export interface Scheduler extends Component {
   isLeading(): boolean
 }
 
-export type SchedulerPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'log' | 'metrics' | 'fatal'>
-
 /** Starts to contend for leadership. Needs no reachable apiserver to start; it waits for one. */
 export async function startScheduler(powers: SchedulerPowers, config: SchedulerConfig): Promise<Scheduler> {
-  const { client, identity, schedulerName = 'default-scheduler' } = config
+  const { client, identity, settings = defaultSettings() } = config
+  const {
+    isEnabled = true,
+    leaseName = 'kube-scheduler',
+    leaseNamespace,
+    ...timings
+  } = config.leaderElection ?? {}
   const tasks = new TaskGroup((error) => powers.fatal(error))
-  const informers = createInformers(powers, client, tasks)
-  const nodeInformer = informers.for(nodes)
-  const podInformer = informers.for(pods)
-  const listers = createListers(informers)
-  const recorder = createEventRecorder(powers, client, { component: schedulerName })
-  const api = createSchedulerApi(client, (pod, { type, reason, message }) =>
-    recorder.event(pod, type, reason, message),
-  )
-  informers.start()
-
-  const lead = async (signal: AbortSignal) => {
-    await informers.waitForSync(signal)
-    const findPod = (namespace: string, name: string) => podInformer.get(namespace, name)
-    const core = new SchedulerCore({ powers, api, listers, catalog, findPod })
-    const detach = feedCore(
-      core,
-      {
-        nodes: nodeInformer,
-        pods: podInformer,
-        namespaces: listers.namespaces,
-        storage: listers.storage.informers,
-      },
-      schedulerName,
-    )
-    powers.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
-    try {
-      await core.run(signal)
-    } finally {
-      detach()
-    }
-  }
-  const election = runLeaderElection(powers, {
-    client,
-    leaseName: 'kube-scheduler',
-    identity,
-    timings: config.leaderElection,
-    onStartedLeading: (signal) => lead(signal),
-  })
+  const events = new PodEvents(powers, client, settings)
+  const api = createSchedulerApi(client, (pod, event) => events.record(pod, event))
+  const view = watchCluster(client, tasks, { powers, api, settings })
+  const lead = (signal: AbortSignal): Promise<void> =>
+    view.withCore(signal, (core) => {
+      powers.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
+      return core.run(signal)
+    })
+  const election = isEnabled
+    ? runLeaderElection(powers, {
+        client,
+        leaseName,
+        namespace: leaseNamespace,
+        identity,
+        timings,
+        onStartedLeading: lead,
+      })
+    : undefined
+  if (election === undefined) tasks.run('schedule', lead)
   return {
-    isLeading: () => election.isLeading(),
+    isLeading: () => election?.isLeading() ?? !tasks.isClosed,
     async close() {
-      await election.close()
-      await recorder.close()
+      await election?.close()
       await tasks.close()
+      await events.close()
     },
   }
 }

@@ -9,12 +9,13 @@ import { Framework } from './framework/framework.ts'
 import { unschedulable } from './framework/rejection.ts'
 import { Nominator } from './queue/nominator.ts'
 import { chooseNode, nodesToFind, type Rotation } from './scheduling-cycle.ts'
+import { fakeHandle } from './testing/fake-handle.ts'
 import { ManualClock } from './testing/manual-clock.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
 
 const nominator = new Nominator()
 
-function choose(
+async function choose(
   plugins: readonly Plugin[],
   nodes: number,
   options: { rotation?: Rotation; nominated?: string; seed?: bigint } = {},
@@ -28,12 +29,15 @@ function choose(
     },
   }
   const framework = new Framework({
-    plugins: [watcher, ...plugins].map((plugin) => ({ plugin, weight: 1 })),
+    pluginsAt: () => [watcher, ...plugins].map((plugin) => ({ plugin, weight: 1 })),
     clock: new ManualClock(),
-    nominator: () => nominator,
+    nominator,
   })
   const pod = podOf({ name: 'p' })
-  const choice = chooseNode({
+  const choice = await chooseNode({
+    extenders: fakeHandle().extenders,
+    percentageOfNodesToScore: 0,
+    signal: new AbortController().signal,
     framework,
     state: new CycleState(),
     pod: podInfoOf({ ...pod, status: { nominatedNodeName: options.nominated } }),
@@ -46,60 +50,58 @@ function choose(
   return { choice, looked }
 }
 
-void t.test('of few nodes all are looked at, of many a part', (t) => {
-  t.same([1, 99, 100, 250, 1000, 5000, 20_000].map(nodesToFind), [1, 99, 100, 120, 420, 500, 1000])
-  t.end()
+void t.test('of few nodes all are looked at, of many a part', async (t) => {
+  t.same(
+    [1, 99, 100, 250, 1000, 5000, 20_000].map((nodesTotal) => nodesToFind({ nodesTotal, percentage: 0 })),
+    [1, 99, 100, 120, 420, 500, 1000],
+  )
 })
 
-void t.test('each cycle starts where the last one ended, so that every node gets its turn', (t) => {
+void t.test('each cycle starts where the last one ended, so that every node gets its turn', async (t) => {
   const rotation = { nextIndex: 0 }
   const seen = new Set<string>()
   for (let cycle = 0; cycle < 3; cycle += 1)
-    for (const name of choose([], 240, { rotation }).looked) seen.add(name)
+    for (const name of (await choose([], 240, { rotation })).looked) seen.add(name)
   t.equal(seen.size, 240)
-  t.equal(choose([], 240, { rotation }).looked[0], 'n111')
-  t.end()
+  t.equal((await choose([], 240, { rotation })).looked[0], 'n111')
 })
 
-void t.test('of equally good nodes each has its chance, of unequal ones the best wins', (t) => {
+void t.test('of equally good nodes each has its chance, of unequal ones the best wins', async (t) => {
   const winners = new Map<string, number>()
   for (let seed = 0n; seed < 300n; seed += 1n) {
-    const { choice } = choose([], 3, { seed })
-    const name = choice.kind === 'node' ? choice.nodeName : ''
+    const { choice } = await choose([], 3, { seed })
+    const name = choice.nodeName ?? ''
     winners.set(name, (winners.get(name) ?? 0) + 1)
   }
   t.equal(winners.size, 3)
   for (const count of winners.values()) t.ok(count > 60)
   const best: Plugin = { name: 'best', score: (_state, _pod, node) => (node.name === 'n2' ? 100 : 0) }
-  t.match(choose([best], 3).choice, { kind: 'node', nodeName: 'n2', evaluated: 3, feasible: 3 })
-  t.end()
+  t.match((await choose([best], 3)).choice, { nodeName: 'n2', feasible: { length: 3 } })
 })
 
-void t.test('a nominated node that still fits is taken without looking at others', (t) => {
-  const { choice, looked } = choose([], 5, { nominated: 'n3' })
-  t.match(choice, { kind: 'node', nodeName: 'n3' })
+void t.test('a nominated node that still fits is taken without looking at others', async (t) => {
+  const { choice, looked } = await choose([], 5, { nominated: 'n3' })
+  t.match(choice, { nodeName: 'n3' })
   t.same(looked, ['n3'])
   const closed: Plugin = {
     name: 'closed',
     filter: (_s, _p, node) => (node.name === 'n3' ? unschedulable('closed', 'no') : undefined),
   }
-  t.match(choose([closed], 5, { nominated: 'n3' }).choice, { kind: 'node', nodeName: /n[0124]/ })
-  t.end()
+  t.match((await choose([closed], 5, { nominated: 'n3' })).choice, { nodeName: /n[0124]/ })
 })
 
 void t.test(
   'only nodes that preFilter names are looked at, and the text says who left the others out',
-  (t) => {
+  async (t) => {
     const narrow: Plugin = {
       name: 'only',
       preFilter: () => ({ kind: 'only', nodeNames: new Set(['n1']) }),
       filter: () => unschedulable('only', 'too full'),
     }
-    const { choice, looked } = choose([narrow], 4)
+    const { choice, looked } = await choose([narrow], 4)
     t.same(looked, ['n1'])
-    if (choice.kind !== 'unfit') throw new Error('it fits')
+    t.equal(choice.nodeName, undefined)
     t.equal(choice.diagnosis.rejections.size, 1)
     t.same(choice.diagnosis.absentRejection?.reasons, ["node(s) didn't satisfy plugin(s) [only]"])
-    t.end()
   },
 )

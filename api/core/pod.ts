@@ -6,7 +6,7 @@
 import type { FieldError } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { Container, Pod, PodSpec } from '../types.ts'
+import type { Container, Pod, PodCondition, PodSpec } from '../types.ts'
 import { podColumns } from './pod-columns.ts'
 import { qosClass } from './pod-resources.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
@@ -32,8 +32,17 @@ function setDefaults(pod: Pod): Pod {
   })
 }
 
+/** No scheduler looks at a gated pod, so the API server says why it waits. */
+const gatedCondition: PodCondition = {
+  type: 'PodScheduled',
+  status: 'False',
+  reason: 'SchedulingGated',
+  message: 'Scheduling is blocked due to non-empty scheduling gates',
+}
+
 function prepareForCreate(pod: Pod): Pod {
-  return { ...pod, status: { phase: 'Pending', qosClass: qosClass(pod) } }
+  const gated = pod.spec?.schedulingGates?.length ? { conditions: [gatedCondition] } : {}
+  return { ...pod, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } }
 }
 
 function validate(pod: Pod): readonly FieldError[] {

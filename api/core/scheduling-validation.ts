@@ -107,7 +107,8 @@ function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): FieldErro
   return [...expressions, ...fields]
 }
 
-function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldError[] {
+/** Problems of a node affinity. */
+export function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldError[] {
   const problems: FieldError[] = []
   const requiredTerms = affinity.requiredDuringSchedulingIgnoredDuringExecution
   if (requiredTerms !== undefined) {

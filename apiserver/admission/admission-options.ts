@@ -9,7 +9,8 @@
  * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api. Pure.
  */
 import { parseYaml } from '../../api/meta/yaml.ts'
-import { configurationOf, listAt, objectAt, textAt } from '../configuration-file.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { configurationOf } from '../configuration-file.ts'
 import type { PodSecurityConfig } from './pod-security/pod-security.ts'
 import { policyOf } from './pod-security/policy.ts'
 

@@ -4,7 +4,8 @@
  * hold.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation. Pure.
  */
-import { configurationOf, listAt, objectAt, textAt } from '../configuration-file.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { configurationOf } from '../configuration-file.ts'
 import type { ClaimMappings, ClaimRule, ClaimSource } from './claims.ts'
 import type { IssuerConfig } from './foreign-tokens.ts'
 

@@ -7,7 +7,7 @@
  *
  * Source: k8s.io/kubernetes pkg/auth/authorizer/abac, pkg/apis/abac/v1beta1.
  */
-import { objectAt, textAt } from '../configuration-file.ts'
+import { objectAt, textAt } from '../../api/meta/file-fields.ts'
 import type { AccessAttributes, Authorizer } from './authorizer.ts'
 
 /** `*` for any; '' for none. */

@@ -5,7 +5,8 @@
  */
 import { parseDuration } from '../../api/meta/time.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { configurationOf, listAt, objectAt, textAt } from '../configuration-file.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { configurationOf } from '../configuration-file.ts'
 import { compileCondition, type WebhookRules } from './webhook-authorizer.ts'
 
 export const plainModes = ['Node', 'RBAC', 'AlwaysAllow', 'AlwaysDeny'] as const

@@ -4,7 +4,8 @@
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
  * pkg/server/options/encryptionconfig/config.go. Pure.
  */
-import { configurationOf, listAt, objectAt, textAt } from '../configuration-file.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { configurationOf } from '../configuration-file.ts'
 
 /** One key of one provider, or none: plain text. */
 export type StorageKey =

@@ -102,6 +102,8 @@ export interface ClusterFile {
   readonly etcd?: EtcdEngine | undefined
   /** Name servers for names outside of the cluster, `ip:port`; undefined: the machine's own. */
   readonly dnsUpstreams?: readonly string[] | undefined
+  /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
+  readonly schedulerConfig?: string | undefined
   readonly processes: readonly ProcessSpec[]
 }
 

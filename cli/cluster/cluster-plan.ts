@@ -45,6 +45,7 @@ export interface PlanWish {
   /** The store, where it is not the cluster's own. */
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
+  readonly schedulerConfig?: string | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
   readonly isDualStack?: boolean | undefined
 }
@@ -65,6 +66,7 @@ export function planCluster(wish: PlanWish): ClusterFile {
     runtime: wish.runtime,
     network,
     ...(wish.etcd ? { etcd: wish.etcd } : {}),
+    ...(wish.schedulerConfig ? { schedulerConfig: wish.schedulerConfig } : {}),
     ...(wish.dnsUpstreams ? { dnsUpstreams: wish.dnsUpstreams } : {}),
     processes: planProcesses(wish, network),
   }

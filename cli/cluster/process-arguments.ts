@@ -62,6 +62,10 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
     case 'scheduler':
       return [
         ...clientFlags(input, 'scheduler', apiserverUrls(input.cluster, '127.0.0.1')),
+        // There are two replicas, so they elect whatever the file says.
+        ...(input.cluster.schedulerConfig
+          ? [`--config=${input.cluster.schedulerConfig}`, '--leader-elect=true']
+          : []),
         `--identity=${spec.name}`,
         ...health,
       ]

@@ -3,6 +3,7 @@ import { toHex } from '../../platform/hex.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { formatTime, sleep } from '../../platform/clock.ts'
 import { CliError } from '../cli-error.ts'
+import { schedulerConfigurationAt } from '../components/scheduler-configuration.ts'
 import { chooseNetworkIndex } from '../network/node-network.ts'
 import type { Shell } from '../shell.ts'
 import { version } from '../version.ts'
@@ -21,6 +22,8 @@ export interface UpWish {
   readonly basePort?: number | undefined
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
+  /** A path as it was typed; '' goes back to the defaults. */
+  readonly schedulerConfig?: string | undefined
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
 }
 
@@ -41,6 +44,10 @@ export async function settleCluster(
   },
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
   const { wish, existing, runtime } = options
+  const schedulerConfig = await settleSchedulerConfig(
+    shell,
+    wish.schedulerConfig ?? existing?.schedulerConfig,
+  )
   const others = allClusters(shell, powers.files).filter((found) => found.dir !== options.dir)
   const networkIndex =
     runtime.kind === 'fake'
@@ -62,6 +69,7 @@ export async function settleCluster(
     networkIndex,
     etcd: wish.etcd ?? existing?.etcd,
     dnsUpstreams: wish.dnsUpstreams ?? existing?.dnsUpstreams,
+    schedulerConfig,
     isDualStack:
       wish.ipFamily === undefined ? existing?.network?.ipv6 !== undefined : wish.ipFamily === 'dual',
   })
@@ -97,6 +105,14 @@ async function stillBusy(powers: Powers, ports: readonly NamedPort[]): Promise<N
     if (busy === undefined || powers.clock.monotonicMs() > deadlineMs) return busy
     await sleep(powers.clock, 20)
   }
+}
+
+/** The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts. */
+async function settleSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
+  if (!path) return undefined
+  const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
+  await schedulerConfigurationAt(absolute)
+  return absolute
 }
 
 /** Members are fixed at creation; everything else may grow and shrink from one start to the next. */

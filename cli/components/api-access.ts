@@ -1,11 +1,12 @@
 /** How components reach the API: `--kubeconfig` for who they are, `--master` for where the apiservers are. */
-import { type Command, InvalidArgumentError } from 'commander'
+import { type Command, InvalidArgumentError, Option } from 'commander'
 import {
   type ApiClient,
   createApiClient,
   type KubeconfigContext,
   KubeconfigError,
   parseKubeconfig,
+  type RateLimit,
 } from '../../client/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Powers } from '../../platform/powers.ts'
@@ -18,9 +19,16 @@ export interface ApiAccessFlags {
 }
 
 /** Adds `--kubeconfig` and `--master`. */
-export function addApiAccessFlags(command: Command): Command {
+export function addApiAccessFlags(
+  command: Command,
+  { isRequired }: { isRequired: boolean } = { isRequired: true },
+): Command {
   return command
-    .requiredOption('--kubeconfig <file>', 'credentials, and the address of the API')
+    .addOption(
+      new Option('--kubeconfig <file>', 'credentials, and the address of the API').makeOptionMandatory(
+        isRequired,
+      ),
+    )
     .option(
       '--master <url,…>',
       'apiservers, tried in turn; overrides the address in the kubeconfig',
@@ -32,6 +40,7 @@ export function addApiAccessFlags(command: Command): Command {
 export interface ApiAccess {
   readonly servers: readonly string[]
   readonly context: KubeconfigContext
+  readonly rateLimit?: RateLimit | undefined
 }
 
 /** What the flags name, read. @throws CliError */
@@ -63,11 +72,16 @@ export async function apiClientFrom(
 }
 
 /** The same for what has been read already. */
-export function clientOf(powers: Powers, { servers, context }: ApiAccess, userAgent: string): ApiClient {
+export function clientOf(
+  powers: Powers,
+  { servers, context, rateLimit }: ApiAccess,
+  userAgent: string,
+): ApiClient {
   return createApiClient(powers, {
     servers,
     tls: context.tls,
     userAgent,
+    rateLimit,
     ...(context.token === undefined ? {} : { bearerToken: () => context.token ?? '' }),
   })
 }

@@ -36,6 +36,7 @@ interface UpFlags {
   readonly etcdCertfile?: string
   readonly etcdKeyfile?: string
   readonly dnsUpstream?: readonly Address[]
+  readonly schedulerConfig?: string
   readonly ipFamily?: 'ipv4' | 'dual'
   readonly runtime?: string
   readonly timeout: number
@@ -93,6 +94,7 @@ export const up: Verb = {
           'fake',
         ]),
       )
+      .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
       .option('--detach', 'return when Ready; the cluster goes on in the background')
       .option('--json', 'one JSON object per step')
@@ -163,6 +165,7 @@ async function stayInForeground(
       ...flags,
       name: flags.name ?? defaultName,
       etcd: etcdOf(shell, flags),
+      schedulerConfig: flags.schedulerConfig,
       dnsUpstreams: flags.dnsUpstream?.map(formatAddress),
     },
     runtime: flags.runtime,

@@ -4,6 +4,7 @@
  */
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
+import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { runBareMember } from './store/bare-limit.ts'
 import { withPorts } from './store/processes.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
@@ -101,6 +102,21 @@ program
     }
     await withPorts(flags.port, 300, () => benchStore(options))
   })
+
+program
+  .command('scheduler')
+  .description('what a decision costs as the cluster grows, and pods bound a second')
+  .option('--nodes <list>', 'sizes of the cluster', parseNumbers, [100, 1000, 5000])
+  .option('--pods <n>', 'of each measurement', parseNumber, 2000)
+  .option(
+    '--only <list>',
+    `of ${schedulerBenchParts.join(',')}`,
+    parseSomeOf(schedulerBenchParts),
+    schedulerBenchParts,
+  )
+  .option('--kube-scheduler <file>', "Kubernetes' own scheduler, measured in turns with ours")
+  .option('--port <p>', 'first of 120 ports', parseNumber, 13_800)
+  .action((flags: Omit<SchedulerBenchOptions, 'bin'>) => benchScheduler({ ...flags, bin }))
 
 interface ProfileFlags {
   readonly scenario: (typeof profileScenarios)[number]

@@ -44,6 +44,13 @@ function amountsOfQuantities(resources: Resources): Amounts {
   return { milliCpu, memoryBytes, ephemeralBytes, scalars: scalars ?? noScalars }
 }
 
+/** The amount of one resource, by its name in the API. */
+export function amountOf(amounts: Amounts, name: string): number {
+  if (name === 'cpu') return amounts.milliCpu
+  if (name === 'memory') return amounts.memoryBytes
+  return name === 'ephemeral-storage' ? amounts.ephemeralBytes : (amounts.scalars.get(name) ?? 0)
+}
+
 /** `a + sign·b`. */
 export function combine(a: Amounts, b: Amounts, sign: 1 | -1): Amounts {
   let scalars = a.scalars

@@ -18,6 +18,7 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Node, Pod } from '../../api/types.ts'
+import { LabelIndex } from './label-index.ts'
 import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneOf } from './node-info.ts'
 import { type PodInfo, podInfoOf } from './pod-info.ts'
 import type { Snapshot } from './snapshot.ts'
@@ -39,6 +40,7 @@ export class SchedulerCache {
   readonly #podsByNode = new Map<string, Map<string, PodInfo>>()
   readonly #nodes = new Map<string, NodeInfo>()
   readonly #imageNodes = new Map<string, number>()
+  readonly #labels = new LabelIndex()
   readonly #expiring = new Set<string>()
   /** The nodes in the order of snapshots, and where each stands; undefined when the order is to be found anew. */
   #list: NodeInfo[] = []
@@ -147,12 +149,15 @@ export class SchedulerCache {
     if (this.#positions === undefined) this.#arrange()
     const positions = this.#positions ?? new Map<string, number>()
     const nodes = this.#list.slice()
+    const get = (name: string): NodeInfo | undefined => {
+      const position = positions.get(name)
+      return position === undefined ? undefined : nodes[position]
+    }
     return {
       nodes,
-      get: (name) => {
-        const position = positions.get(name)
-        return position === undefined ? undefined : nodes[position]
-      },
+      get,
+      nodesWithPods: (selectors, pod) =>
+        [...this.#labels.nodesFor(selectors, pod)].map(get).filter((node) => node !== undefined),
       nodesWithImage: (image) => this.#imageNodes.get(image) ?? 0,
     }
   }
@@ -170,6 +175,7 @@ export class SchedulerCache {
   }
 
   #place(nodeName: string, info: PodInfo): void {
+    this.#labels.count(nodeName, info, 1)
     const pods = this.#podsByNode.get(nodeName)
     if (pods) pods.set(info.uid, info)
     else this.#podsByNode.set(nodeName, new Map([[info.uid, info]]))
@@ -180,6 +186,7 @@ export class SchedulerCache {
   #drop(uid: string): void {
     const known = this.#pods.get(uid)
     if (known === undefined) return
+    this.#labels.count(known.nodeName, known.info, -1)
     const pods = this.#podsByNode.get(known.nodeName)
     pods?.delete(uid)
     if (pods?.size === 0) this.#podsByNode.delete(known.nodeName)

@@ -1,5 +1,7 @@
 /** The cluster as one scheduling cycle sees it. */
+import type { Selector } from '../../api/meta/selector.ts'
 import type { NodeInfo } from './node-info.ts'
+import type { PodInfo } from './pod-info.ts'
 
 export interface Snapshot {
   /** Every node, neighbours from different zones where there are several. */
@@ -7,10 +9,15 @@ export interface Snapshot {
   get(nodeName: string): NodeInfo | undefined
   /** On how many nodes an image lies. */
   nodesWithImage(image: string): number
+  /**
+   * At least the nodes with a pod that one of `selectors` matches, or whose affinity terms match `pod`. A pod that has
+   * left since the snapshot was taken may be missed.
+   */
+  nodesWithPods(selectors: readonly Selector[], pod?: PodInfo): readonly NodeInfo[]
 }
 
 /** Nothing scheduled yet, nothing known. */
-export const emptySnapshot: Snapshot = { nodes: [], get: () => undefined, nodesWithImage: () => 0 }
+export const emptySnapshot: Snapshot = snapshotOf([])
 
 /** A snapshot of given nodes, for tests and for trying things out. */
 export function snapshotOf(nodes: readonly NodeInfo[]): Snapshot {
@@ -19,5 +26,6 @@ export function snapshotOf(nodes: readonly NodeInfo[]): Snapshot {
     nodes,
     get: (name) => byName.get(name),
     nodesWithImage: (image) => nodes.filter((node) => node.imageBytes.has(image)).length,
+    nodesWithPods: () => nodes,
   }
 }

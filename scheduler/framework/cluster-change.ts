@@ -12,6 +12,7 @@ export type NodeAction =
   | 'add'
   | 'delete'
   | 'updateAllocatable'
+  | 'updateAnnotation'
   | 'updateLabel'
   | 'updateTaint'
   | 'updateCondition'

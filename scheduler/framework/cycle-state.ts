@@ -3,13 +3,12 @@
  * made when it was built; a slot can only be read with the type it was made for, and no plugin can see
  * another's. Preemption tries things out on a clone.
  */
+import type { Plugin } from './extension-points.ts'
 
 /** One pod's cycle. Holds which slots were written, not their values. */
 export class CycleState {
-  /** Filter plugins that said in preFilter that they have nothing to check. */
-  readonly skippedFilters = new Set<string>()
-  /** Score plugins that said in preScore that they have nothing to say. */
-  readonly skippedScores = new Set<string>()
+  /** The filter plugins that have something to check for this pod; undefined until preFilter has passed. */
+  filters: readonly Plugin[] | undefined
   /** The binding waits for others (a provisioner, say), perhaps for minutes: it holds up no other pod's. */
   waitsForOthers = false
   readonly #slots = new Set<{ copy(from: CycleState, to: CycleState): void }>()
@@ -22,8 +21,7 @@ export class CycleState {
   /** An independent copy: changes of one are not seen by the other. */
   clone(): CycleState {
     const copy = new CycleState()
-    for (const name of this.skippedFilters) copy.skippedFilters.add(name)
-    for (const name of this.skippedScores) copy.skippedScores.add(name)
+    copy.filters = this.filters
     for (const slot of this.#slots) slot.copy(this, copy)
     return copy
   }

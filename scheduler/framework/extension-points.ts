@@ -7,7 +7,7 @@
  *              → preScore → score (per node) → normalizeScore → reserve → permit
  *   binding:   preBind → bind → postBind        (unreserve when anything after reserve fails)
  *
- * Everything in `cycle` is synchronous: a cycle sees one moment of the cluster. Binding is asynchronous.
+ * Cycles run one after the other, each over one snapshot of the cluster. Bindings run side by side.
  *
  * Source: KEP-624 (scheduling framework).
  */
@@ -17,6 +17,21 @@ import type { ClusterChange, QueueingHint } from './cluster-change.ts'
 import type { CycleState } from './cycle-state.ts'
 import type { Diagnosis } from './diagnosis.ts'
 import type { Rejection } from './rejection.ts'
+
+/** The points at which a profile enables plugins. `preFilter` goes with `filter`, and `preScore` with `score`. */
+export const extensionPoints = [
+  'preEnqueue',
+  'queueSort',
+  'filter',
+  'postFilter',
+  'score',
+  'reserve',
+  'permit',
+  'preBind',
+  'bind',
+  'postBind',
+] as const
+export type ExtensionPoint = (typeof extensionPoints)[number]
 
 /** The best score a node can get from one plugin; the worst is 0. */
 export const maxNodeScore = 100
@@ -72,7 +87,12 @@ export interface PostFilterResult {
 }
 
 export interface PostFilterPoint {
-  postFilter(state: CycleState, pod: PodInfo, diagnosis: Diagnosis): PostFilterResult
+  postFilter(
+    state: CycleState,
+    pod: PodInfo,
+    diagnosis: Diagnosis,
+    signal: AbortSignal,
+  ): Promise<PostFilterResult>
 }
 
 export interface PreScorePoint {

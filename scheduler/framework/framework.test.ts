@@ -3,12 +3,13 @@ import { nodeInfoOf } from '../cache/node-info.ts'
 import { podInfoOf } from '../cache/pod-info.ts'
 import { nodeResourcesFit } from '../plugins/node-resources-fit.ts'
 import { Nominator } from '../queue/nominator.ts'
+import { fakeHandle } from '../testing/fake-handle.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 import { CycleState } from './cycle-state.ts'
 import { formatDiagnosis } from './diagnosis.ts'
 import type { Plugin } from './extension-points.ts'
-import { Framework } from './framework.ts'
+import { Framework, totalAt } from './framework.ts'
 import { unresolvable, unschedulable } from './rejection.ts'
 
 const clock = new ManualClock()
@@ -16,7 +17,7 @@ const clock = new ManualClock()
 function frameworkOf(...plugins: readonly Plugin[]): { framework: Framework; nominator: Nominator } {
   const nominator = new Nominator()
   const weighted = plugins.map((plugin, index) => ({ plugin, weight: index + 1 }))
-  return { framework: new Framework({ plugins: weighted, clock, nominator: () => nominator }), nominator }
+  return { framework: new Framework({ pluginsAt: () => weighted, clock, nominator }), nominator }
 }
 
 const pod = podInfoOf(podOf({ name: 'p', cpu: '1', priority: 5 }))
@@ -25,7 +26,7 @@ const node = nodeInfoOf(nodeOf({ name: 'n1', cpu: '1' }))
 void t.test(
   'room that is promised to an equally important pod is not given away, to a lesser one it is',
   (t) => {
-    const { framework, nominator } = frameworkOf(nodeResourcesFit())
+    const { framework, nominator } = frameworkOf(nodeResourcesFit(fakeHandle()))
     nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 5 })), 'n1')
     t.match(framework.filterWithNominated(new CycleState(), pod, node), { reasons: ['Insufficient cpu'] })
     nominator.nominate(podInfoOf(podOf({ name: 'equal', cpu: '1', priority: 4 })), 'n1')
@@ -46,10 +47,7 @@ void t.test('scores are weighted and summed, and a plugin that skips says nothin
     { name: 'skips', preScore: () => 'skip', score: () => 100 },
     { name: 'three', score: () => 20 },
   )
-  t.same(
-    framework.score(new CycleState(), pod, [node]).map(({ total }) => total),
-    [10 * 1 + 20 * 3],
-  )
+  t.same([totalAt(framework.score(new CycleState(), pod, [node]), 0)], [10 * 1 + 20 * 3])
   t.end()
 })
 

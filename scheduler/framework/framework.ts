@@ -1,6 +1,6 @@
 /**
- * Runs the plugins of the catalogue at each extension point, in the catalogue's order. Built once per
- * scheduler; holds no state of its own.
+ * Runs the plugins of one profile at each extension point, in the profile's order. It holds
+ * no state of its own.
  *
  * Invariants: a plugin that skipped in preFilter is not asked to filter in that cycle, one that skipped
  * in preScore not to score; every rejection carries its plugin's name.
@@ -16,6 +16,8 @@ import type { QueueingHint } from './cluster-change.ts'
 import type { CycleState } from './cycle-state.ts'
 import type { Diagnosis } from './diagnosis.ts'
 import {
+  type ExtensionPoint,
+  extensionPoints,
   maxNodeScore,
   type NodeScore,
   type Orderable,
@@ -39,38 +41,53 @@ export type PreFilterOutcome =
     }
   | { readonly kind: 'rejected'; readonly rejection: Rejection }
 
-/** A node's total over all score plugins. */
-export interface TotalScore {
-  readonly node: NodeInfo
-  readonly total: number
+/** What one plugin or extender gave each of the scored nodes, in their order and before its weight. */
+export interface PluginScores {
+  readonly plugin: string
+  readonly weight: number
+  readonly scores: readonly number[]
+}
+
+/** The weighted sum for the node at `index`. */
+export function totalAt(all: readonly PluginScores[], index: number): number {
+  let total = 0
+  for (const { scores, weight } of all) total += (scores[index] ?? 0) * weight
+  return total
 }
 
 export class Framework implements FilterRunner {
-  readonly #plugins: readonly WeightedPlugin[]
+  /** What wakes the pods that each plugin rejected, by its name. */
+  readonly hints: ReadonlyMap<string, readonly QueueingHint[]>
+  readonly #plugins: ReadonlyMap<ExtensionPoint, readonly WeightedPlugin[]>
+  readonly #filters: readonly Plugin[]
   readonly #clock: Clock
-  readonly #nominator: () => Nominator
+  readonly #nominator: Nominator
 
-  /** `nominator` is asked for later: the queue that owns it is built with this framework. */
-  constructor(options: { plugins: readonly WeightedPlugin[]; clock: Clock; nominator: () => Nominator }) {
-    this.#plugins = options.plugins
+  constructor(options: {
+    pluginsAt: (point: ExtensionPoint) => readonly WeightedPlugin[]
+    clock: Clock
+    nominator: Nominator
+  }) {
+    this.#plugins = new Map(extensionPoints.map((point) => [point, options.pluginsAt(point)]))
+    this.#filters = this.#at('filter').map(({ plugin }) => plugin)
     this.#clock = options.clock
     this.#nominator = options.nominator
-    const names = new Set(options.plugins.map(({ plugin }) => plugin.name))
-    assert(names.size === options.plugins.length, 'two scheduler plugins have one name')
+    this.hints = new Map(
+      [...this.#plugins.values()].flat().map(({ plugin }) => [plugin.name, plugin.hints ?? []]),
+    )
   }
 
-  /** What wakes the pods that each plugin rejected. */
-  hints(): ReadonlyMap<string, readonly QueueingHint[]> {
-    return new Map(this.#plugins.map(({ plugin }) => [plugin.name, plugin.hints ?? []]))
+  #at(point: ExtensionPoint): readonly WeightedPlugin[] {
+    return this.#plugins.get(point) ?? []
   }
 
   less(a: Orderable, b: Orderable): boolean {
-    for (const { plugin } of this.#plugins) if (plugin.less) return plugin.less(a, b)
+    for (const { plugin } of this.#at('queueSort')) if (plugin.less) return plugin.less(a, b)
     return a.sequence < b.sequence
   }
 
   preEnqueue(pod: PodInfo): Rejection | undefined {
-    for (const { plugin } of this.#plugins) {
+    for (const { plugin } of this.#at('preEnqueue')) {
       const rejection = plugin.preEnqueue?.(pod)
       if (rejection) return rejection
     }
@@ -80,20 +97,20 @@ export class Framework implements FilterRunner {
   preFilter(state: CycleState, pod: PodInfo, nodes: readonly NodeInfo[]): PreFilterOutcome {
     let nodeNames: ReadonlySet<string> | undefined
     const narrowing: string[] = []
-    for (const { plugin } of this.#plugins) {
+    const filters: Plugin[] = []
+    for (const plugin of this.#filters) {
       const result = plugin.preFilter?.(state, pod, nodes)
+      if (result?.kind === 'skip') continue
+      filters.push(plugin)
       if (result === undefined) continue
       if (result.kind === 'rejected') return result
-      if (result.kind === 'skip') {
-        state.skippedFilters.add(plugin.name)
-        continue
-      }
       narrowing.push(plugin.name)
       nodeNames = intersection(nodeNames, result.nodeNames)
       if (nodeNames.size === 0) {
         return { kind: 'rejected', rejection: noNodeLeft(narrowing) }
       }
     }
+    state.filters = filters
     const [first] = narrowing
     if (first === undefined) return { kind: 'go', nodeNames: undefined, absent: undefined }
     const reason = `node(s) didn't satisfy plugin(s) [${narrowing.sort().join(' ')}]`
@@ -105,16 +122,13 @@ export class Framework implements FilterRunner {
     pod: PodInfo,
     change: { readonly kind: 'added' | 'removed'; readonly other: PodInfo; readonly node: NodeInfo },
   ): void {
-    for (const { plugin } of this.#plugins) {
-      if (!state.skippedFilters.has(plugin.name)) plugin.adjust?.(state, pod, change)
-    }
+    for (const plugin of state.filters ?? this.#filters) plugin.adjust?.(state, pod, change)
   }
 
-  /** The first rejection, by the catalogue's order. */
+  /** The first rejection, by the profile's order. */
   filter(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
-    for (const { plugin } of this.#plugins) {
-      if (plugin.filter === undefined || state.skippedFilters.has(plugin.name)) continue
-      const rejection = plugin.filter(state, pod, node)
+    for (const plugin of state.filters ?? this.#filters) {
+      const rejection = plugin.filter?.(state, pod, node)
       if (rejection) return rejection
     }
     return undefined
@@ -125,7 +139,7 @@ export class Framework implements FilterRunner {
    * (they may not, and the pod may need what they would take along, such as affinity to them).
    */
   filterWithNominated(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
-    const nominated = this.#nominator()
+    const nominated = this.#nominator
       .podsOn(node.name)
       .filter((other) => other.uid !== pod.uid && other.priority >= pod.priority)
     if (nominated.length > 0) {
@@ -142,11 +156,16 @@ export class Framework implements FilterRunner {
   }
 
   /** The first plugin that nominates a node wins; messages are joined. */
-  postFilter(state: CycleState, pod: PodInfo, diagnosis: Diagnosis): PostFilterResult {
+  async postFilter(
+    state: CycleState,
+    pod: PodInfo,
+    diagnosis: Diagnosis,
+    signal: AbortSignal,
+  ): Promise<PostFilterResult> {
     let nominatedNodeName: string | undefined
     const messages: string[] = []
-    for (const { plugin } of this.#plugins) {
-      const result = plugin.postFilter?.(state, pod, diagnosis)
+    for (const { plugin } of this.#at('postFilter')) {
+      const result = await plugin.postFilter?.(state, pod, diagnosis, signal)
       if (result === undefined) continue
       if (result.nominatedNodeName !== undefined) nominatedNodeName = result.nominatedNodeName
       if (result.nominatedNodeName) return { nominatedNodeName, message: '' }
@@ -155,27 +174,23 @@ export class Framework implements FilterRunner {
     return { nominatedNodeName, message: messages.join(', ') }
   }
 
-  /** Scores every node with every score plugin, normalized, weighted and summed. */
-  score(state: CycleState, pod: PodInfo, nodes: readonly NodeInfo[]): readonly TotalScore[] {
-    for (const { plugin } of this.#plugins) {
-      if (plugin.preScore?.(state, pod, nodes) === 'skip') state.skippedScores.add(plugin.name)
-    }
-    const totals = nodes.map(() => 0)
-    for (const { plugin, weight } of this.#plugins) {
-      if (plugin.score === undefined || state.skippedScores.has(plugin.name)) continue
+  /** Scores every node with every score plugin that has something to say, normalized. */
+  score(state: CycleState, pod: PodInfo, nodes: readonly NodeInfo[]): readonly PluginScores[] {
+    const all: PluginScores[] = []
+    for (const { plugin, weight } of this.#at('score')) {
+      if (plugin.score === undefined || plugin.preScore?.(state, pod, nodes) === 'skip') continue
       const scores: NodeScore[] = []
       for (const node of nodes) scores.push({ node, score: plugin.score(state, pod, node) })
       plugin.normalizeScore?.(state, pod, scores)
-      scores.forEach(({ node, score }, index) => {
-        assert(score >= 0 && score <= maxNodeScore, () => `${plugin.name} scored ${node.name} with ${score}`)
-        totals[index] = (totals[index] ?? 0) + score * weight
-      })
+      const wrong = scores.find(({ score }) => !(score >= 0 && score <= maxNodeScore))
+      assert(wrong === undefined, () => `${plugin.name} scored ${wrong?.node.name} with ${wrong?.score}`)
+      all.push({ plugin: plugin.name, weight, scores: scores.map(({ score }) => score) })
     }
-    return nodes.map((node, index) => ({ node, total: totals[index] ?? 0 }))
+    return all
   }
 
   reserve(state: CycleState, pod: PodInfo, nodeName: string): Rejection | undefined {
-    for (const { plugin } of this.#plugins) {
+    for (const { plugin } of this.#at('reserve')) {
       const rejection = plugin.reserve?.(state, pod, nodeName)
       if (rejection) return rejection
     }
@@ -184,7 +199,7 @@ export class Framework implements FilterRunner {
 
   /** In reverse order: what was reserved last is given back first. */
   unreserve(state: CycleState, pod: PodInfo, nodeName: string): void {
-    for (const { plugin } of this.#plugins.toReversed()) plugin.unreserve?.(state, pod, nodeName)
+    for (const { plugin } of this.#at('reserve').toReversed()) plugin.unreserve?.(state, pod, nodeName)
   }
 
   /** Resolves when every plugin permits; a plugin whose time is over rejects. */
@@ -194,7 +209,7 @@ export class Framework implements FilterRunner {
     nodeName: string,
     signal: AbortSignal,
   ): Promise<Rejection | undefined> {
-    for (const { plugin } of this.#plugins) {
+    for (const { plugin } of this.#at('permit')) {
       const result = plugin.permit?.(state, pod, nodeName)
       if (result === undefined) continue
       if (!('wait' in result)) return result
@@ -217,7 +232,7 @@ export class Framework implements FilterRunner {
     nodeName: string,
     signal: AbortSignal,
   ): Promise<Rejection | undefined> {
-    for (const { plugin } of this.#plugins) {
+    for (const { plugin } of this.#at('preBind')) {
       const rejection = await plugin.preBind?.(state, pod, nodeName, signal)
       if (rejection) return rejection
     }
@@ -226,14 +241,14 @@ export class Framework implements FilterRunner {
 
   /** @throws what the bind plugin threw; or when no plugin binds */
   async bind(state: CycleState, pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void> {
-    for (const { plugin } of this.#plugins) {
+    for (const { plugin } of this.#at('bind')) {
       if ((await plugin.bind?.(state, pod, nodeName, signal)) === 'bound') return
     }
     throw new Error(`bind pod ${pod.key} to ${nodeName}: no bind plugin took it`)
   }
 
   postBind(state: CycleState, pod: PodInfo, nodeName: string): void {
-    for (const { plugin } of this.#plugins) plugin.postBind?.(state, pod, nodeName)
+    for (const { plugin } of this.#at('postBind')) plugin.postBind?.(state, pod, nodeName)
   }
 }
 

@@ -8,11 +8,13 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
+import type { PluginArguments } from '../configuration/settings.ts'
+import type { Extenders } from '../extenders/extenders.ts'
 import type { Nominator } from '../queue/nominator.ts'
 import type { SchedulerApi } from '../scheduler-api.ts'
 import type { StorageView } from '../storage-view.ts'
 import type { CycleState } from './cycle-state.ts'
-import type { Plugin } from './extension-points.ts'
+import type { ExtensionPoint, Plugin } from './extension-points.ts'
 import type { Rejection } from './rejection.ts'
 
 /** The API objects, besides pods and nodes, that plugins look at. Read from informers. */
@@ -37,6 +39,9 @@ export interface FilterRunner {
 }
 
 export interface Handle {
+  /** Of the profile that the plugin belongs to. */
+  readonly args: PluginArguments
+  readonly extenders: Extenders
   /** The snapshot of the cycle at hand. */
   snapshot(): Snapshot
   /** The pod as the informer has it now, if it still is the same one. */
@@ -55,7 +60,10 @@ export interface Handle {
 
 /** One line of the plugin catalogue. */
 export interface CatalogEntry {
+  readonly name: string
   readonly create: (handle: Handle) => Plugin
-  /** How much its score counts; 0 where it has none. */
-  readonly weight: number
+  /** Where a profile can enable it. */
+  readonly points: readonly ExtensionPoint[]
+  /** How much its score counts, unless a profile says otherwise. Default 1. */
+  readonly weight?: number
 }

@@ -10,6 +10,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
+import { schedulerNameOf } from '../configuration/settings.ts'
 import type { CycleState } from '../framework/cycle-state.ts'
 import { type Diagnosis, formatDiagnosis } from '../framework/diagnosis.ts'
 import type { Plugin, PostFilterResult } from '../framework/extension-points.ts'
@@ -19,9 +20,6 @@ import { type Candidate, pickCandidate, selectVictims } from '../preemption.ts'
 
 const name = 'DefaultPreemption'
 const disruptionReason = 'PreemptionByScheduler'
-/** Candidates looked at: a tenth of the nodes that could do, and at least so many. */
-const candidatesMin = 100
-const candidatesPercent = 10
 
 /** A pod's victims; it is gated until the informer has seen each of them go, or on its way out. */
 interface Preemption {
@@ -58,13 +56,21 @@ export function defaultPreemption(handle: Handle): Plugin {
       preemptions.delete(uid)
       return undefined
     },
-    postFilter(state, pod, diagnosis) {
+    async postFilter(state, pod, diagnosis, signal) {
       const obstacle = whyNotEligible(handle, pod, diagnosis)
       if (obstacle !== undefined) return { nominatedNodeName: undefined, message: `preemption: ${obstacle}` }
       const found = findCandidates(handle, { state, pod, diagnosis })
-      const best = pickCandidate(found.candidates)
+      const best = pickCandidate(
+        await handle.extenders.preempt(
+          { pod, candidates: found.candidates, snapshot: handle.snapshot() },
+          signal,
+        ),
+      )
+      signal.throwIfAborted()
       if (best === undefined) return nothingFound(handle, found.rejections)
-      start(pod, best)
+      // Nobody is evicted for a pod that was deleted or bound while extenders answered.
+      const now = handle.podNow(pod)
+      if (now && !now.spec?.nodeName) start(pod, best)
       return { nominatedNodeName: best.nodeName, message: '' }
     },
   }
@@ -95,7 +101,9 @@ function findCandidates(
   const couldHelp = ({ name: nodeName }: NodeInfo) =>
     (diagnosis.rejections.get(nodeName) ?? diagnosis.absentRejection)?.code === 'unschedulable'
   const potential = nodes.filter(couldHelp)
-  const wanted = Math.max(Math.floor((potential.length * candidatesPercent) / 100), candidatesMin)
+  const { minCandidateNodesPercentage: percent, minCandidateNodesAbsolute: least } =
+    handle.args.DefaultPreemption
+  const wanted = Math.max(Math.floor((potential.length * percent) / 100), least, 1)
   const budgets = handle.listers.disruptionBudgets()
   const trial = { filters: handle.filters, state, pod, budgets }
   const candidates: Candidate[] = []
@@ -170,7 +178,7 @@ async function quietly(
 }
 
 function disruptionCondition(handle: Handle, pod: PodInfo) {
-  const schedulerName = pod.pod.spec?.schedulerName ?? 'default-scheduler'
+  const schedulerName = schedulerNameOf(pod.pod)
   return {
     type: 'DisruptionTarget',
     status: 'True',

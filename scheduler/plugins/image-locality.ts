@@ -2,9 +2,9 @@
  * Prefers nodes that hold the pod's images already. An image counts by its size times the share of nodes
  * that have it, so that one that lies nearly nowhere does not draw every pod to one node.
  */
-import type { Container } from '../../api/types.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
+import { StateSlot } from '../framework/cycle-state.ts'
 import { maxNodeScore, type Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
 
@@ -14,13 +14,22 @@ const thresholdBytes = 23 * mebibyte
 const perContainerMaxBytes = 1000 * mebibyte
 
 export function imageLocality(handle: Handle): Plugin {
+  const imageNames = new StateSlot<readonly string[]>()
   return {
     name: 'ImageLocality',
-    score(_state, { pod }, node) {
+    preScore(state, { pod }) {
       const containers = [...(pod.spec?.initContainers ?? []), ...(pod.spec?.containers ?? [])]
+      imageNames.write(
+        state,
+        containers.map(({ image = '' }) => normalizedImageName(image)),
+      )
+      return undefined
+    },
+    score(state, _pod, node) {
+      const images = imageNames.read(state) ?? []
       const snapshot = handle.snapshot()
-      const sum = containers.reduce((bytes, container) => bytes + spreadBytes(container, node, snapshot), 0)
-      const max = perContainerMaxBytes * containers.length
+      const sum = images.reduce((bytes, image) => bytes + spreadBytes(image, node, snapshot), 0)
+      const max = perContainerMaxBytes * images.length
       const bounded = Math.min(Math.max(sum, thresholdBytes), max)
       return max <= thresholdBytes
         ? 0
@@ -29,8 +38,7 @@ export function imageLocality(handle: Handle): Plugin {
   }
 }
 
-function spreadBytes({ image = '' }: Container, node: NodeInfo, snapshot: Snapshot): number {
-  const name = normalizedImageName(image)
+function spreadBytes(name: string, node: NodeInfo, snapshot: Snapshot): number {
   const bytes = node.imageBytes.get(name)
   if (bytes === undefined || snapshot.nodes.length === 0) return 0
   return Math.floor(bytes * (snapshot.nodesWithImage(name) / snapshot.nodes.length))

@@ -23,11 +23,9 @@ import type { Handle } from '../framework/handle.ts'
 import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
 
 const name = 'InterPodAffinity'
-/** What a required affinity of a pod that is there counts for when nodes are scored. */
-const requiredWeight = 1
 
-/** Counts by domain, written `key=value`. */
-type Counts = Map<string, number>
+/** Counts by topology key and then by its value. Nothing is kept for a count of zero. */
+type Counts = Map<string, Map<string, number>>
 
 interface FilterState {
   readonly wanted: Counts
@@ -39,11 +37,11 @@ export function interPodAffinity(handle: Handle): Plugin {
   const { namespaceLabels } = handle.listers
   const means = (term: AffinityTerm, other: PodInfo) => meansPod(term, other, namespaceLabels)
   const filterState = new StateSlot<FilterState>((state) => ({
-    wanted: new Map(state.wanted),
-    shunned: new Map(state.shunned),
-    shunning: new Map(state.shunning),
+    wanted: copyOf(state.wanted),
+    shunned: copyOf(state.shunned),
+    shunning: copyOf(state.shunning),
   }))
-  const scores = new StateSlot<ReadonlyMap<string, number>>()
+  const scores = new StateSlot<Counts>()
   const isWorthTrying = (pod: PodInfo, change: ClusterChange) => concerns(pod, change, means)
   return {
     name,
@@ -53,10 +51,11 @@ export function interPodAffinity(handle: Handle): Plugin {
       { resource: 'ownPod', actions: ['updateLabel'] },
       { resource: 'namespace', actions: ['add', 'update'] },
     ],
-    preFilter(state, pod, nodes) {
+    preFilter(state, pod) {
       const found: FilterState = { wanted: new Map(), shunned: new Map(), shunning: new Map() }
-      for (const node of nodes) count(found, { pod, node, means })
       const { required, requiredAnti } = pod.affinity
+      const selectors = [...required, ...requiredAnti].map(({ selector }) => selector)
+      for (const node of handle.snapshot().nodesWithPods(selectors, pod)) count(found, { pod, node, means })
       if (required.length + requiredAnti.length + found.shunning.size === 0) return { kind: 'skip' }
       filterState.write(state, found)
       return undefined
@@ -70,17 +69,12 @@ export function interPodAffinity(handle: Handle): Plugin {
       return current && check(current, pod, node, means)
     },
     preScore(state, pod) {
-      const { nodes } = handle.snapshot()
-      const found = scoreDomains(pod, nodes, means)
+      const found = scoreDomains(pod, handle, means)
       if (found.size === 0) return 'skip'
       scores.write(state, found)
       return undefined
     },
-    score(state, _pod, node) {
-      let sum = 0
-      for (const [domain, score] of scores.read(state) ?? []) if (isIn(node, domain)) sum += score
-      return sum
-    },
+    score: (state, _pod, node) => sumAt(scores.read(state), node),
     normalizeScore: (_state, _pod, list) => spreadOut(list),
   }
 }
@@ -111,19 +105,19 @@ function countPod(
   const { pod, other, node, means, delta } = change
   const { required, requiredAnti } = pod.affinity
   if (required.length > 0 && required.every((term) => means(term, other))) {
-    for (const term of required) add(state.wanted, domainOf(node, term), delta)
+    for (const term of required) add(state.wanted, node, term, delta)
   }
-  for (const term of requiredAnti) if (means(term, other)) add(state.shunned, domainOf(node, term), delta)
+  for (const term of requiredAnti) if (means(term, other)) add(state.shunned, node, term, delta)
   for (const term of other.affinity.requiredAnti) {
-    if (means(term, pod)) add(state.shunning, domainOf(node, term), delta)
+    if (means(term, pod)) add(state.shunning, node, term, delta)
   }
 }
 
 function check(state: FilterState, pod: PodInfo, node: NodeInfo, means: Means): Rejection | undefined {
   const { required, requiredAnti } = pod.affinity
-  const has = (counts: Counts, term: AffinityTerm) => {
-    const domain = domainOf(node, term)
-    return domain !== undefined && counts.has(domain)
+  const has = (counts: Counts, { topologyKey }: AffinityTerm) => {
+    const value = node.labels[topologyKey]
+    return value !== undefined && counts.get(topologyKey)?.has(value) === true
   }
   if (required.some((term) => node.labels[term.topologyKey] === undefined)) return affinityUnmet()
   // The first of a group that wants to be together has nobody to be with: it may go anywhere.
@@ -132,9 +126,8 @@ function check(state: FilterState, pod: PodInfo, node: NodeInfo, means: Means): 
   if (requiredAnti.some((term) => has(state.shunned, term))) {
     return unschedulable(name, "node(s) didn't match pod anti-affinity rules")
   }
-  for (const domain of state.shunning.keys()) {
-    if (isIn(node, domain))
-      return unschedulable(name, "node(s) didn't satisfy existing pods anti-affinity rules")
+  if (sumAt(state.shunning, node) > 0) {
+    return unschedulable(name, "node(s) didn't satisfy existing pods anti-affinity rules")
   }
   return undefined
 }
@@ -144,18 +137,20 @@ function affinityUnmet(): Rejection {
 }
 
 /** What each domain is worth, by the preferences of the pod and of those that are there. */
-function scoreDomains(pod: PodInfo, nodes: readonly NodeInfo[], means: Means): ReadonlyMap<string, number> {
+function scoreDomains(pod: PodInfo, handle: Handle, means: Means): Counts {
   const scores: Counts = new Map()
   const { preferred } = pod.affinity
-  for (const node of nodes) {
+  const { hardPodAffinityWeight, ignorePreferredTermsOfExistingPods } = handle.args.InterPodAffinity
+  if (ignorePreferredTermsOfExistingPods && preferred.length === 0) return scores
+  const selectors = preferred.map(({ term }) => term.selector)
+  for (const node of handle.snapshot().nodesWithPods(selectors, pod)) {
     for (const other of preferred.length > 0 ? node.pods : node.podsWithAffinity) {
-      for (const { term, weight } of preferred)
-        if (means(term, other)) add(scores, domainOf(node, term), weight)
+      for (const { term, weight } of preferred) if (means(term, other)) add(scores, node, term, weight)
       for (const term of other.affinity.required) {
-        if (means(term, pod)) add(scores, domainOf(node, term), requiredWeight)
+        if (means(term, pod)) add(scores, node, term, hardPodAffinityWeight)
       }
       for (const { term, weight } of other.affinity.preferred) {
-        if (means(term, pod)) add(scores, domainOf(node, term), weight)
+        if (means(term, pod)) add(scores, node, term, weight)
       }
     }
   }
@@ -186,19 +181,27 @@ function concerns(pod: PodInfo, change: ClusterChange, means: Means): boolean {
   )
 }
 
-function domainOf(node: NodeInfo, { topologyKey }: AffinityTerm): string | undefined {
+/** The sum over the domains that the node is in. */
+function sumAt(counts: Counts | undefined, node: NodeInfo): number {
+  let sum = 0
+  for (const [topologyKey, byValue] of counts ?? []) {
+    const value = node.labels[topologyKey]
+    if (value !== undefined) sum += byValue.get(value) ?? 0
+  }
+  return sum
+}
+
+function add(counts: Counts, node: NodeInfo, { topologyKey }: AffinityTerm, delta: number): void {
   const value = node.labels[topologyKey]
-  return value === undefined ? undefined : `${topologyKey}=${value}`
+  if (value === undefined) return
+  const byValue = counts.get(topologyKey) ?? new Map<string, number>()
+  const sum = (byValue.get(value) ?? 0) + delta
+  if (sum === 0) byValue.delete(value)
+  else byValue.set(value, sum)
+  if (byValue.size === 0) counts.delete(topologyKey)
+  else counts.set(topologyKey, byValue)
 }
 
-function isIn(node: NodeInfo, domain: string): boolean {
-  const at = domain.indexOf('=')
-  return node.labels[domain.slice(0, at)] === domain.slice(at + 1)
-}
-
-function add(counts: Counts, domain: string | undefined, delta: number): void {
-  if (domain === undefined) return
-  const sum = (counts.get(domain) ?? 0) + delta
-  if (sum === 0) counts.delete(domain)
-  else counts.set(domain, sum)
+function copyOf(counts: Counts): Counts {
+  return new Map(Array.from(counts, ([topologyKey, byValue]) => [topologyKey, new Map(byValue)]))
 }

@@ -1,17 +1,27 @@
 /**
  * `nodeSelector` and node affinity: required terms filter, preferred terms score by their weights. A pod
- * whose every required term names its node (as DaemonSets' do) is looked at only there.
+ * whose every required term names its node (as DaemonSets' do) is looked at only there. A profile's
+ * `addedAffinity` holds for all its pods, besides their own.
  */
-import { matchesRequiredNodeAffinity, preferredNodeWeight } from '../../api/core/node-affinity.ts'
+import {
+  matchesNodeSelector,
+  matchesRequiredNodeAffinity,
+  preferredNodeWeight,
+} from '../../api/core/node-affinity.ts'
 import type { NodeSelectorTerm } from '../../api/types.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
+import type { Handle } from '../framework/handle.ts'
 import { unresolvable } from '../framework/rejection.ts'
 import { stretchScores } from '../framework/stretch-scores.ts'
 
 const name = 'NodeAffinity'
 
-export function nodeAffinity(): Plugin {
+export function nodeAffinity({ args }: Handle): Plugin {
+  const {
+    requiredDuringSchedulingIgnoredDuringExecution: enforced,
+    preferredDuringSchedulingIgnoredDuringExecution: added = [],
+  } = args.NodeAffinity.addedAffinity
   return {
     name,
     hints: [
@@ -26,7 +36,7 @@ export function nodeAffinity(): Plugin {
     ],
     preFilter(_state, pod) {
       const required = requiredTerms(pod)
-      if (required === undefined && Object.keys(pod.pod.spec?.nodeSelector ?? {}).length === 0) {
+      if (!enforced && !required && Object.keys(pod.pod.spec?.nodeSelector ?? {}).length === 0) {
         return { kind: 'skip' }
       }
       const names = namedNodes(required ?? [])
@@ -35,11 +45,14 @@ export function nodeAffinity(): Plugin {
       return { kind: 'rejected', rejection: unresolvable(name, 'pod affinity terms conflict') }
     },
     filter(_state, pod, { node }) {
+      if (enforced && !matchesNodeSelector(enforced, node))
+        return unresolvable(name, "node(s) didn't match scheduler-enforced node affinity")
       if (matchesRequiredNodeAffinity(pod.pod, node)) return undefined
       return unresolvable(name, "node(s) didn't match Pod's node affinity/selector")
     },
-    preScore: (_state, pod) => (preferredTerms(pod).length === 0 ? 'skip' : undefined),
-    score: (_state, pod, { node }) => preferredNodeWeight(preferredTerms(pod), node),
+    preScore: (_state, pod) => (preferredTerms(pod).length + added.length === 0 ? 'skip' : undefined),
+    score: (_state, pod, { node }) =>
+      preferredNodeWeight(preferredTerms(pod), node) + preferredNodeWeight(added, node),
     normalizeScore: (_state, _pod, scores) => stretchScores(scores, false),
   }
 }

@@ -1,24 +1,33 @@
 /**
- * Prefers nodes on which, with the pod, CPU and memory are used to the same degree. Silent about pods
- * that request neither, which would otherwise heap up on one node.
+ * Prefers nodes on which, with the pod, the resources (CPU and memory by default) are used to the same degree. Silent
+ * about pods that request none of them, which would otherwise heap up on one node.
  */
+import { amountOf } from '../cache/amounts.ts'
 import { maxNodeScore, type Plugin } from '../framework/extension-points.ts'
+import type { Handle } from '../framework/handle.ts'
+import { scoredCapacity } from './resources/scoring.ts'
 
-export function nodeResourcesBalancedAllocation(): Plugin {
+export function nodeResourcesBalancedAllocation({ args }: Handle): Plugin {
+  const names = args.NodeResourcesBalancedAllocation.resources.map(({ name }) => name)
   return {
     name: 'NodeResourcesBalancedAllocation',
     preScore: (_state, { requests }) =>
-      requests.milliCpu === 0 && requests.memoryBytes === 0 ? 'skip' : undefined,
-    score(_state, pod, { requested, allocatable }) {
-      const cpu = usedFraction(requested.milliCpu + pod.requests.milliCpu, allocatable.milliCpu)
-      const memory = usedFraction(requested.memoryBytes + pod.requests.memoryBytes, allocatable.memoryBytes)
-      // The standard deviation of two numbers is half their difference.
-      const deviation = cpu === undefined || memory === undefined ? 0 : Math.abs(cpu - memory) / 2
-      return Math.floor((1 - deviation) * maxNodeScore)
+      names.every((name) => amountOf(requests, name) === 0) ? 'skip' : undefined,
+    score(_state, pod, node) {
+      const fractions: number[] = []
+      for (const name of names) {
+        const capacity = scoredCapacity(name, pod, node)
+        const used = amountOf(node.requested, name) + amountOf(pod.requests, name)
+        if (capacity > 0) fractions.push(Math.min(1, used / capacity))
+      }
+      return Math.floor((1 - standardDeviation(fractions)) * maxNodeScore)
     },
   }
 }
 
-function usedFraction(requested: number, capacity: number): number | undefined {
-  return capacity === 0 ? undefined : Math.min(1, requested / capacity)
+function standardDeviation(values: readonly number[]): number {
+  // The general formula rounds differently, which would move some scores by one from kube-scheduler's.
+  if (values.length <= 2) return Math.abs((values[0] ?? 0) - (values.at(-1) ?? 0)) / 2
+  const mean = values.reduce((sum, value) => sum + value) / values.length
+  return Math.sqrt(values.reduce((sum, value) => sum + (value - mean) ** 2, 0) / values.length)
 }

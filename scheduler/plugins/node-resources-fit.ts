@@ -1,13 +1,14 @@
 /**
- * A node must have room for what a pod requests; among those that have, the emptier is better
- * (LeastAllocated: the share of CPU and memory that is left, both counted alike).
+ * A node must have room for what a pod requests. Those that have are scored by the profile's strategy:
+ * by default the emptier is better (LeastAllocated, CPU and memory counted alike).
  */
 import { type Amounts, amountsOf } from '../cache/amounts.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import type { ClusterChange, Plugin } from '../framework/extension-points.ts'
-import { maxNodeScore } from '../framework/extension-points.ts'
+import type { Handle } from '../framework/handle.ts'
 import type { Rejection } from '../framework/rejection.ts'
+import { allocationScore } from './resources/scoring.ts'
 
 const name = 'NodeResourcesFit'
 
@@ -17,32 +18,37 @@ interface Shortage {
   readonly isHopeless: boolean
 }
 
-export function nodeResourcesFit(): Plugin {
+/** Whether an extended resource is left for somebody else to count. */
+type IsIgnored = (resource: string) => boolean
+
+export function nodeResourcesFit(handle: Handle): Plugin {
+  const args = handle.args.NodeResourcesFit
+  const isIgnored: IsIgnored = (resource) =>
+    args.ignoredResources.includes(resource) ||
+    args.ignoredResourceGroups.some((group) => resource.startsWith(`${group}/`))
   return {
     name,
     hints: [
       { resource: 'assignedPod', actions: ['delete', 'updateScaleDown'], isWorthTrying: isRoomMade },
       { resource: 'ownPod', actions: ['updateScaleDown'] },
-      { resource: 'node', actions: ['add', 'updateAllocatable'], isWorthTrying: couldFitEmptyNode },
+      {
+        resource: 'node',
+        actions: ['add', 'updateAllocatable'],
+        isWorthTrying: (pod, change) => couldFitEmptyNode(pod, change, isIgnored),
+      },
     ],
     filter(_state, pod, node) {
-      const shortages = findShortages(pod, node)
+      const shortages = findShortages(pod, node, isIgnored)
       if (shortages.length === 0) return undefined
       const code = shortages.some(({ isHopeless }) => isHopeless) ? 'unresolvable' : 'unschedulable'
       return { code, plugin: name, reasons: shortages.map(({ reason }) => reason) } satisfies Rejection
     },
-    score(_state, pod, node) {
-      const cpu = freeShare(node.scoredMilliCpu + pod.scoredMilliCpu, node.allocatable.milliCpu)
-      const memory = freeShare(node.scoredMemoryBytes + pod.scoredMemoryBytes, node.allocatable.memoryBytes)
-      const shares = [cpu, memory].filter((share) => share !== undefined)
-      if (shares.length === 0) return 0
-      return Math.floor(shares.reduce((sum, share) => sum + share, 0) / shares.length)
-    },
+    score: (_state, pod, node) => allocationScore(args, pod, node),
   }
 }
 
 /** What `node` is short of for `pod`, in the order in which users see it. */
-export function findShortages(pod: PodInfo, node: NodeInfo): readonly Shortage[] {
+function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): readonly Shortage[] {
   const shortages: Shortage[] = []
   if (node.pods.length + 1 > node.podsMax) shortages.push({ reason: 'Too many pods', isHopeless: false })
   const { requests } = pod
@@ -55,14 +61,10 @@ export function findShortages(pod: PodInfo, node: NodeInfo): readonly Shortage[]
   check('memory', requests.memoryBytes, allocatable.memoryBytes, requested.memoryBytes)
   check('ephemeral-storage', requests.ephemeralBytes, allocatable.ephemeralBytes, requested.ephemeralBytes)
   for (const [resource, wanted] of requests.scalars) {
+    if (isIgnored(resource)) continue
     check(resource, wanted, allocatable.scalars.get(resource) ?? 0, requested.scalars.get(resource) ?? 0)
   }
   return shortages
-}
-
-function freeShare(requested: number, capacity: number): number | undefined {
-  if (capacity === 0) return undefined
-  return requested > capacity ? 0 : Math.floor(((capacity - requested) * maxNodeScore) / capacity)
 }
 
 /** A pod that went or shrank helps when it held something that the waiting pod wants; its slot always helps. */
@@ -85,12 +87,12 @@ function overlaps(wanted: Amounts, before: Amounts, after: Amounts): boolean {
 }
 
 /** Whether the pod would fit the changed node if that were empty. */
-function couldFitEmptyNode({ requests }: PodInfo, change: ClusterChange): boolean {
+function couldFitEmptyNode({ requests }: PodInfo, change: ClusterChange, isIgnored: IsIgnored): boolean {
   if (change.resource !== 'node' || change.next === undefined) return true
   const has = amountsOf(change.next.status?.allocatable)
   if (requests.milliCpu > has.milliCpu || requests.memoryBytes > has.memoryBytes) return false
   if (requests.ephemeralBytes > has.ephemeralBytes) return false
   for (const [resource, wanted] of requests.scalars)
-    if (wanted > (has.scalars.get(resource) ?? 0)) return false
+    if (!isIgnored(resource) && wanted > (has.scalars.get(resource) ?? 0)) return false
   return true
 }

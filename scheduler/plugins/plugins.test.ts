@@ -4,7 +4,7 @@ import { nodeInfoOf, type NodeInfo } from '../cache/node-info.ts'
 import { type PodInfo, podInfoOf } from '../cache/pod-info.ts'
 import { snapshotOf } from '../cache/snapshot.ts'
 import { CycleState } from '../framework/cycle-state.ts'
-import { Framework } from '../framework/framework.ts'
+import { Framework, totalAt } from '../framework/framework.ts'
 import type { Handle } from '../framework/handle.ts'
 import { Nominator } from '../queue/nominator.ts'
 import { ManualClock } from '../testing/manual-clock.ts'
@@ -36,7 +36,7 @@ function frameworkOf(create: Create, nodes: readonly NodeInfo[], handle: Partial
   const clock = new ManualClock()
   const nominator = new Nominator()
   const plugin = create(fakeHandle({ snapshot: () => snapshotOf(nodes), ...handle }))
-  return new Framework({ plugins: [{ plugin, weight: 1 }], clock, nominator: () => nominator })
+  return new Framework({ pluginsAt: () => [{ plugin, weight: 1 }], clock, nominator })
 }
 
 /** `fits`, or what the plugin says about each node. */
@@ -58,9 +58,8 @@ function scores(
   nodes: readonly NodeInfo[],
   handle: Partial<Handle> = {},
 ): readonly number[] {
-  return frameworkOf(create, nodes, handle)
-    .score(new CycleState(), pod, nodes)
-    .map(({ total }) => total)
+  const all = frameworkOf(create, nodes, handle).score(new CycleState(), pod, nodes)
+  return nodes.map((_, index) => totalAt(all, index))
 }
 
 function pod(shape: Partial<PodShape> & { spec?: Partial<PodSpec> } = {}): PodInfo {

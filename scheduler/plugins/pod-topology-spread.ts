@@ -7,9 +7,10 @@
  *
  * Source: KEP-895, KEP-3022 (minDomains), KEP-3094 (node inclusion policies), KEP-3243 (matchLabelKeys).
  */
-import { isEverything, matchesLabels } from '../../api/meta/selector.ts'
+import { matchesLabels } from '../../api/meta/selector.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
+import type { Snapshot } from '../cache/snapshot.ts'
 import { type CycleState, StateSlot } from '../framework/cycle-state.ts'
 import {
   type ClusterChange,
@@ -26,7 +27,6 @@ import {
   countsNode,
   hasAllKeys,
   hostnameKey,
-  systemDefaultConstraints,
 } from './topology/constraint.ts'
 
 const name = 'PodTopologySpread'
@@ -44,7 +44,7 @@ interface HardState {
 interface SoftState {
   readonly constraints: readonly Constraint[]
   readonly ignored: ReadonlySet<string>
-  /** By domain; empty for the hostname, which is counted per node. */
+  /** By domain; for the hostname by the node's name. */
   readonly counts: readonly ReadonlyMap<string, number>[]
   /** Grows with the number of domains, so that small topologies are not drowned by large ones. */
   readonly weights: readonly number[]
@@ -63,15 +63,15 @@ export function podTopologySpread(handle: Handle): Plugin {
       {
         resource: 'assignedPod',
         actions: ['add', 'delete', 'updateLabel'],
-        isWorthTrying: concernsConstraints,
+        isWorthTrying: (pod, change) => concernsConstraints(pod, change, handle),
       },
       { resource: 'node', actions: ['add', 'delete', 'updateLabel', 'updateTaint'] },
-      { resource: 'ownPod', actions: ['updateLabel'] },
+      { resource: 'ownPod', actions: ['updateLabel', 'updateTolerations'] },
     ],
-    preFilter(state, pod, nodes) {
-      const constraints = constraintsOf(pod, 'DoNotSchedule')
+    preFilter(state, pod) {
+      const constraints = constraintsOf(pod, 'DoNotSchedule', handle)
       if (constraints.length === 0) return { kind: 'skip' }
-      hard.write(state, countHard(constraints, pod, nodes))
+      hard.write(state, countHard(constraints, pod, handle.snapshot()))
       return undefined
     },
     adjust(state, pod, { kind, other, node }) {
@@ -83,40 +83,46 @@ export function podTopologySpread(handle: Handle): Plugin {
       return current ? checkSkew(current, pod, node) : undefined
     },
     preScore(state, pod, feasible) {
-      const found = softConstraints(pod, handle)
-      if (found.constraints.length === 0) return 'skip'
-      soft.write(state, countSoft({ ...found, pod, feasible, all: handle.snapshot().nodes }))
+      const constraints = constraintsOf(pod, 'ScheduleAnyway', handle)
+      if (constraints.length === 0) return 'skip'
+      // Only the system's defaults also score nodes that lack a topology key.
+      const needsAllKeys =
+        (pod.pod.spec?.topologySpreadConstraints?.length ?? 0) > 0 ||
+        handle.args.PodTopologySpread.defaultConstraints !== 'System'
+      soft.write(state, countSoft({ constraints, needsAllKeys, pod, feasible, snapshot: handle.snapshot() }))
       return undefined
     },
-    score: (state, pod, node) => rawScore(soft.read(state), pod, node),
+    score: (state, _pod, node) => rawScore(soft.read(state), node),
     normalizeScore: (state, _pod, scores) => normalize(soft, state, scores),
   }
 }
 
-function concernsConstraints(pod: PodInfo, change: ClusterChange): boolean {
+function concernsConstraints(pod: PodInfo, change: ClusterChange, handle: Handle): boolean {
   if (change.resource !== 'assignedPod') return true
   const other = change.next ?? change.previous
   if (other?.metadata.namespace !== pod.namespace) return false
-  return constraintsOf(pod, 'DoNotSchedule').some(
+  return constraintsOf(pod, 'DoNotSchedule', handle).some(
     ({ selector }) =>
       matchesLabels(selector, change.previous?.metadata.labels) ||
       matchesLabels(selector, change.next?.metadata.labels),
   )
 }
 
-function countHard(constraints: readonly Constraint[], pod: PodInfo, nodes: readonly NodeInfo[]): HardState {
-  const counts = constraints.map(() => new Map<string, number>())
-  for (const node of nodes) {
-    if (!hasAllKeys(node, constraints)) continue
-    constraints.forEach((constraint, index) => {
-      if (!countsNode(constraint, pod, node)) return
-      addTo(
-        counts[index],
-        node.labels[constraint.topologyKey],
-        countMatching(node, constraint.selector, pod.namespace),
-      )
-    })
-  }
+function countHard(constraints: readonly Constraint[], pod: PodInfo, snapshot: Snapshot): HardState {
+  const counts = constraints.map((constraint) => {
+    const { topologyKey, selector } = constraint
+    const isEligible = (node: NodeInfo) => hasAllKeys(node, constraints) && countsNode(constraint, pod, node)
+    const byDomain = new Map<string, number>()
+    for (const node of snapshot.nodesWithPods([selector])) {
+      if (isEligible(node))
+        addTo(byDomain, node.labels[topologyKey], countMatching(node, selector, pod.namespace))
+    }
+    for (const node of snapshot.nodes) {
+      const domain = node.labels[topologyKey]
+      if (domain !== undefined && !byDomain.has(domain) && isEligible(node)) byDomain.set(domain, 0)
+    }
+    return byDomain
+  })
   return { constraints, counts, least: leastCounts(constraints, counts) }
 }
 
@@ -142,8 +148,8 @@ function adjustHard(
   constraints.forEach((constraint, index) => {
     if (!matchesLabels(constraint.selector, other.labels) || !countsNode(constraint, pod, node)) return
     addTo(counts[index], node.labels[constraint.topologyKey], delta)
+    state.least = leastCounts(constraints, counts)
   })
-  state.least = leastCounts(constraints, counts)
 }
 
 function addTo(counts: Map<string, number> | undefined, domain: string | undefined, value: number): void {
@@ -165,61 +171,47 @@ function checkSkew(
   return undefined
 }
 
-/** `needsAllKeys`: nodes without some topology key are not scored; not so for the system's defaults. */
-function softConstraints(
-  pod: PodInfo,
-  handle: Handle,
-): { constraints: readonly Constraint[]; needsAllKeys: boolean } {
-  if ((pod.pod.spec?.topologySpreadConstraints?.length ?? 0) > 0) {
-    return { constraints: constraintsOf(pod, 'ScheduleAnyway'), needsAllKeys: true }
-  }
-  const selector = handle.listers.defaultSelector(pod)
-  const isEmpty = selector.nothing === true || isEverything(selector)
-  return { constraints: isEmpty ? [] : systemDefaultConstraints(selector), needsAllKeys: false }
-}
-
 function countSoft(options: {
   readonly constraints: readonly Constraint[]
   readonly needsAllKeys: boolean
   readonly pod: PodInfo
   readonly feasible: readonly NodeInfo[]
-  readonly all: readonly NodeInfo[]
+  readonly snapshot: Snapshot
 }): SoftState {
-  const { constraints, needsAllKeys, pod, feasible, all } = options
+  const { constraints, needsAllKeys, pod, feasible, snapshot } = options
   const isIgnored = (node: NodeInfo) => needsAllKeys && !hasAllKeys(node, constraints)
   const ignored = new Set(feasible.filter(isIgnored).map((node) => node.name))
-  const counts = constraints.map(({ topologyKey }) => {
-    const domains = new Map<string, number>()
-    if (topologyKey === hostnameKey) return domains
-    for (const node of feasible) if (!ignored.has(node.name)) domains.set(node.labels[topologyKey] ?? '', 0)
-    return domains
+  const counts = constraints.map((constraint) => {
+    const byDomain = new Map<string, number>()
+    for (const node of snapshot.nodesWithPods([constraint.selector])) {
+      if (isIgnored(node) || !countsNode(constraint, pod, node)) continue
+      addTo(byDomain, softDomainOf(node, constraint), countMatching(node, constraint.selector, pod.namespace))
+    }
+    return byDomain
   })
-  for (const node of all) {
-    if (isIgnored(node)) continue
-    constraints.forEach((constraint, index) => {
-      const domain = node.labels[constraint.topologyKey] ?? ''
-      const byDomain = counts[index]
-      if (!byDomain?.has(domain) || !countsNode(constraint, pod, node)) return
-      addTo(byDomain, domain, countMatching(node, constraint.selector, pod.namespace))
-    })
-  }
-  const weights = constraints.map(({ topologyKey }, index) => {
-    const domains = topologyKey === hostnameKey ? feasible.length - ignored.size : (counts[index]?.size ?? 0)
+  const scored = feasible.filter((node) => !isIgnored(node))
+  const weights = constraints.map(({ topologyKey }) => {
+    const domains =
+      topologyKey === hostnameKey
+        ? scored.length
+        : new Set(scored.map(({ labels }) => labels[topologyKey] ?? '')).size
     return Math.log(domains + 2)
   })
   return { constraints, ignored, counts, weights }
 }
 
-function rawScore(state: SoftState | undefined, pod: PodInfo, node: NodeInfo): number {
+function softDomainOf(node: NodeInfo, { topologyKey }: Constraint): string | undefined {
+  const value = node.labels[topologyKey]
+  return value !== undefined && topologyKey === hostnameKey ? node.name : value
+}
+
+function rawScore(state: SoftState | undefined, node: NodeInfo): number {
   if (state === undefined || state.ignored.has(node.name)) return 0
   let score = 0
   state.constraints.forEach((constraint, index) => {
-    const domain = node.labels[constraint.topologyKey]
+    const domain = softDomainOf(node, constraint)
     if (domain === undefined) return
-    const count =
-      constraint.topologyKey === hostnameKey
-        ? countMatching(node, constraint.selector, pod.namespace)
-        : (state.counts[index]?.get(domain) ?? 0)
+    const count = state.counts[index]?.get(domain) ?? 0
     score += count * (state.weights[index] ?? 0) + (constraint.maxSkew - 1)
   })
   return Math.round(score)

@@ -27,8 +27,6 @@ import type { StorageView } from '../storage-view.ts'
 import { type NodeVolumes, type PodClaims, podClaims, volumesOnNode } from './volumes/pod-claims.ts'
 
 const name = 'VolumeBinding'
-/** How long volumes may take to be made and bound. */
-export const bindTimeoutMs = 600_000
 const lookMinMs = 20
 const lookMaxMs = 1000
 
@@ -104,7 +102,8 @@ export function volumeBinding(handle: Handle): Plugin {
       try {
         await write(handle, assumed, signal)
         const attempted = `bind the volumes of pod ${pod.key}`
-        const options = { clock: handle.clock, timeoutMs: bindTimeoutMs, attempted, parent: signal }
+        const timeoutMs = handle.args.VolumeBinding.bindTimeoutSeconds * 1000
+        const options = { clock: handle.clock, timeoutMs, attempted, parent: signal }
         await withDeadline(options, (ending) => untilBound(handle, { pod, nodeName, assumed }, ending))
       } catch (error) {
         signal.throwIfAborted()

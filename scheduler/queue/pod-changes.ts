@@ -41,6 +41,7 @@ export function nodeChanges(previous: Node, next: Node): readonly ClusterChange[
   const differs = (of: (node: Node) => unknown) => !deepEqual(of(previous), of(next))
   const actions: NodeAction[] = []
   if (differs((node) => node.status?.allocatable)) actions.push('updateAllocatable')
+  if (differs((node) => node.metadata.annotations)) actions.push('updateAnnotation')
   if (differs((node) => node.metadata.labels)) actions.push('updateLabel')
   if (differs((node) => node.spec?.taints) || differs((node) => node.spec?.unschedulable ?? false)) {
     actions.push('updateTaint')

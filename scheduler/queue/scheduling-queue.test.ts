@@ -37,7 +37,7 @@ function setup(
     clock,
     less: (a, b) => less?.(a, b) ?? false,
     preEnqueue: options.preEnqueue ?? (() => undefined),
-    hints: new Map(hints),
+    hintsOf: (_pod, plugin) => new Map(hints).get(plugin) ?? [],
     ...(options.changesInFlightMax === undefined ? {} : { changesInFlightMax: options.changesInFlightMax }),
   })
   return { clock, queue }

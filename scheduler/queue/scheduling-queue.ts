@@ -27,6 +27,7 @@ import type { Rejection } from '../framework/rejection.ts'
 import { KeyedHeap } from './heap.ts'
 import { InFlight } from './in-flight.ts'
 import { Nominator } from './nominator.ts'
+import { ParkedPods } from './parked-pods.ts'
 import { ownPodChanges } from './pod-changes.ts'
 import type { QueuedPod } from './queued-pod.ts'
 
@@ -34,8 +35,8 @@ export interface QueueOptions {
   readonly clock: Clock
   readonly less: (a: Orderable, b: Orderable) => boolean
   readonly preEnqueue: (pod: PodInfo) => Rejection | undefined
-  /** By plugin name. */
-  readonly hints: ReadonlyMap<string, readonly QueueingHint[]>
+  /** The hints of a plugin in the pod's profile. */
+  readonly hintsOf: (pod: PodInfo, plugin: string) => readonly QueueingHint[]
   readonly initialBackoffMs?: number
   readonly maxBackoffMs?: number
   readonly unschedulableMaxMs?: number
@@ -64,7 +65,7 @@ export class SchedulingQueue {
   readonly #active: KeyedHeap<QueuedPod>
   readonly #backoff: KeyedHeap<QueuedPod>
   readonly #errorBackoff: KeyedHeap<QueuedPod>
-  readonly #unschedulable = new Map<string, QueuedPod>()
+  readonly #unschedulable = new ParkedPods()
   readonly #inFlight: InFlight
   /** Pods that were asked for by name while in flight. */
   readonly #activateWhenBack = new Set<string>()
@@ -93,8 +94,7 @@ export class SchedulingQueue {
   }
 
   get lengths(): QueueLengths {
-    let gated = 0
-    for (const pod of this.#unschedulable.values()) if (pod.isGated) gated += 1
+    const gated = this.#unschedulable.gatedSize
     return {
       active: this.#active.size,
       backoff: this.#backoff.size + this.#errorBackoff.size,
@@ -144,7 +144,7 @@ export class SchedulingQueue {
     }
     pod.info = next
     if (this.#active.get(next.uid)) this.#active.set(pod)
-    else if (this.#unschedulable.has(next.uid)) {
+    else if (this.#unschedulable.get(next.uid)) {
       for (const change of changes) {
         if (this.#moveIfWorthTrying(pod, change)) break
       }
@@ -159,7 +159,7 @@ export class SchedulingQueue {
 
   /** The next pod to schedule, which is then in flight until `done` or `requeue`. */
   pop(): QueuedPod | undefined {
-    this.#flush()
+    this.#flushBackoff()
     const pod = this.#active.pop() ?? this.#backoff.pop()
     if (pod === undefined) return undefined
     pod.attempts += 1
@@ -169,7 +169,7 @@ export class SchedulingQueue {
 
   /** Resolves when `pop` may give a pod, or when the queue was closed. */
   whenReady(signal: AbortSignal): Promise<void> {
-    this.#flush()
+    this.#flushBackoff()
     if (this.#isReady() || this.#isClosed || signal.aborted) return Promise.resolve()
     return new Promise((resolve) => {
       const wake = () => {
@@ -219,7 +219,7 @@ export class SchedulingQueue {
   /** Something happened in the cluster: wakes the pods that it concerns. */
   move(change: ClusterChange): void {
     this.#inFlight.record(change)
-    for (const pod of Array.from(this.#unschedulable.values())) this.#moveIfWorthTrying(pod, change)
+    for (const pod of this.#unschedulable.waitingFor(change)) this.#moveIfWorthTrying(pod, change)
   }
 
   /** Tries a pod at once, whatever it waits for (but not through a gate). */
@@ -253,7 +253,7 @@ export class SchedulingQueue {
     if (change.resource === '*') return 'after back-off'
     let verdict: 'skip' | 'after back-off' = 'skip'
     for (const plugin of pod.rejectedBy) {
-      for (const hint of this.#options.hints.get(plugin) ?? []) {
+      for (const hint of this.#options.hintsOf(pod.info, plugin)) {
         if (!hintCovers(hint, change) || hint.isWorthTrying?.(pod.info, change) === false) continue
         if (pod.pendingOn.has(plugin)) return 'at once'
         verdict = 'after back-off'
@@ -283,7 +283,8 @@ export class SchedulingQueue {
   }
 
   #park(pod: QueuedPod): void {
-    this.#unschedulable.set(pod.info.uid, pod)
+    const hints = [...pod.rejectedBy].flatMap((plugin) => this.#options.hintsOf(pod.info, plugin))
+    this.#unschedulable.add(pod, hints)
     this.#arm()
   }
 
@@ -296,7 +297,7 @@ export class SchedulingQueue {
     return false
   }
 
-  #flush(): void {
+  #flushBackoff(): void {
     const nowMs = this.#nowMs()
     for (const heap of [this.#backoff, this.#errorBackoff]) {
       for (let head = heap.peek(); head && head.backoffUntilMs <= nowMs; head = heap.peek()) {
@@ -304,7 +305,11 @@ export class SchedulingQueue {
         this.#activate(head)
       }
     }
-    for (const pod of Array.from(this.#unschedulable.values())) {
+  }
+
+  #flushUnschedulable(): void {
+    const nowMs = this.#nowMs()
+    for (const pod of this.#unschedulable.all()) {
       if (pod.isGated || pod.queuedAtMs + this.#options.unschedulableMaxMs > nowMs) continue
       this.#unschedulable.delete(pod.info.uid)
       pod.queuedAtMs = nowMs
@@ -321,7 +326,7 @@ export class SchedulingQueue {
     for (const wake of Array.from(this.#waiting)) wake()
   }
 
-  /** Sees to it that `#flush` runs when the next pod is due. */
+  /** Sees to it that the flushes run when the next pod is due. */
   #arm(): void {
     if (this.#isClosed) return
     const nowMs = this.#nowMs()
@@ -334,7 +339,8 @@ export class SchedulingQueue {
     this.#timerAtMs = due
     this.#timer = this.#options.clock.setTimer(Math.max(0, due - nowMs), () => {
       this.#timerAtMs = Number.POSITIVE_INFINITY
-      this.#flush()
+      this.#flushBackoff()
+      this.#flushUnschedulable()
       this.#arm()
     })
   }
@@ -354,8 +360,7 @@ export class SchedulingQueue {
   }
 
   #takeOut(uid: string): QueuedPod | undefined {
-    const parked = this.#unschedulable.get(uid)
-    this.#unschedulable.delete(uid)
+    const parked = this.#unschedulable.delete(uid)
     return parked ?? this.#active.delete(uid) ?? this.#backoff.delete(uid) ?? this.#errorBackoff.delete(uid)
   }
 

@@ -11,7 +11,8 @@ import type { Powers } from '../../platform/powers.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { feedCore } from '../cluster-events.ts'
-import { catalog } from '../plugins/catalog.ts'
+import { defaultSettings } from '../configuration/plugin-selection.ts'
+import type { SchedulerSettings } from '../configuration/settings.ts'
 import type { EventText, SchedulerApi, StatusChange } from '../scheduler-api.ts'
 import { SchedulerCore } from '../scheduler-core.ts'
 import { StorageView } from '../storage-view.ts'
@@ -48,13 +49,17 @@ export class FakeCluster {
   readonly #run: (durationMs: number) => Promise<void>
 
   /** `run` lets virtual time pass. */
-  constructor(options: { readonly powers: Powers; readonly run: (durationMs: number) => Promise<void> }) {
+  constructor(options: {
+    readonly powers: Powers
+    readonly run: (durationMs: number) => Promise<void>
+    readonly settings?: SchedulerSettings
+  }) {
     this.powers = options.powers
     this.#run = options.run
     this.core = new SchedulerCore({
       powers: this.powers,
       api: this.#api(),
-      catalog,
+      settings: options.settings ?? defaultSettings(),
       listers: {
         disruptionBudgets: () => this.budgets,
         defaultSelector: (pod) => this.selectorOf(pod),
@@ -63,11 +68,7 @@ export class FakeCluster {
       },
       findPod: (namespace, name) => this.podCache.get(namespace, name),
     })
-    feedCore(
-      this.core,
-      { nodes: this.nodeCache, pods: this.podCache, storage: this.storage },
-      'default-scheduler',
-    )
+    feedCore(this.core, { nodes: this.nodeCache, pods: this.podCache, storage: this.storage })
     void this.core.run(this.#stop.signal).then(() => {
       this.hasEnded = true
     })

@@ -4,14 +4,18 @@ import { silentLog } from '../../platform/log.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { emptySnapshot } from '../cache/snapshot.ts'
+import { defaultArguments } from '../configuration/settings.ts'
+import { Extenders } from '../extenders/extenders.ts'
 import type { Handle } from '../framework/handle.ts'
 import { Nominator } from '../queue/nominator.ts'
 import { StorageView } from '../storage-view.ts'
 import { emptyStorage } from './empty-storage.ts'
 import { ManualClock } from './manual-clock.ts'
 
-export function fakeHandle(parts: Partial<Handle>): Handle {
+export function fakeHandle(parts: Partial<Handle> = {}): Handle {
   return {
+    args: defaultArguments,
+    extenders: new Extenders([], silentLog),
     snapshot: () => emptySnapshot,
     podNow: (pod) => pod.pod,
     filters: { filter: () => undefined, filterWithNominated: () => undefined, adjust: () => {} },

@@ -13,6 +13,7 @@ import {
 import type { TopologySpreadConstraint } from '../../../api/types.ts'
 import type { NodeInfo } from '../../cache/node-info.ts'
 import type { PodInfo } from '../../cache/pod-info.ts'
+import type { Handle } from '../../framework/handle.ts'
 
 export const hostnameKey = 'kubernetes.io/hostname'
 const zoneKey = 'topology.kubernetes.io/zone'
@@ -28,30 +29,41 @@ export interface Constraint {
   readonly honorsTaints: boolean
 }
 
-/** The pod's own constraints of one strictness. */
+/** Replicas of one owner spread over nodes and zones. */
+const systemDefaults: readonly TopologySpreadConstraint[] = [
+  { maxSkew: 3, topologyKey: hostnameKey, whenUnsatisfiable: 'ScheduleAnyway' },
+  { maxSkew: 5, topologyKey: zoneKey, whenUnsatisfiable: 'ScheduleAnyway' },
+]
+
+/**
+ * The pod's constraints of one strictness. A pod without any gets those of its profile, which count the pods of its
+ * Services and its controller.
+ */
 export function constraintsOf(
   pod: PodInfo,
   whenUnsatisfiable: 'DoNotSchedule' | 'ScheduleAnyway',
+  { args, listers }: Handle,
 ): readonly Constraint[] {
-  return (pod.pod.spec?.topologySpreadConstraints ?? [])
-    .filter((constraint) => constraint.whenUnsatisfiable === whenUnsatisfiable)
-    .map((constraint) => ({
-      maxSkew: constraint.maxSkew,
-      topologyKey: constraint.topologyKey,
-      selector: selectorOf(constraint, pod),
-      minDomains: constraint.minDomains ?? 1,
-      honorsAffinity: constraint.nodeAffinityPolicy !== 'Ignore',
-      honorsTaints: constraint.nodeTaintsPolicy === 'Honor',
-    }))
+  const own = pod.pod.spec?.topologySpreadConstraints ?? []
+  const isMeant = (constraint: TopologySpreadConstraint) => constraint.whenUnsatisfiable === whenUnsatisfiable
+  if (own.length > 0)
+    return own.filter(isMeant).map((constraint) => parsed(constraint, selectorOf(constraint, pod)))
+  const { defaultConstraints } = args.PodTopologySpread
+  const defaults = (defaultConstraints === 'System' ? systemDefaults : defaultConstraints).filter(isMeant)
+  if (defaults.length === 0) return []
+  const selector = listers.defaultSelector(pod)
+  return selector.requirements.length === 0 ? [] : defaults.map((constraint) => parsed(constraint, selector))
 }
 
-/** What holds for pods without constraints of their own: replicas of one owner spread over nodes and zones. */
-export function systemDefaultConstraints(selector: Selector): readonly Constraint[] {
-  const shared = { selector, minDomains: 1, honorsAffinity: true, honorsTaints: false }
-  return [
-    { ...shared, maxSkew: 3, topologyKey: hostnameKey },
-    { ...shared, maxSkew: 5, topologyKey: zoneKey },
-  ]
+function parsed(constraint: TopologySpreadConstraint, selector: Selector): Constraint {
+  return {
+    maxSkew: constraint.maxSkew,
+    topologyKey: constraint.topologyKey,
+    selector,
+    minDomains: constraint.minDomains ?? 1,
+    honorsAffinity: constraint.nodeAffinityPolicy !== 'Ignore',
+    honorsTaints: constraint.nodeTaintsPolicy === 'Honor',
+  }
 }
 
 /** Whether the node has every topology key. */

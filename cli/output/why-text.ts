@@ -1,0 +1,68 @@
+/** What `skedia why` prints. Pure. */
+import type { Explanation } from '../../scheduler/index.ts'
+import { renderTable } from './table.ts'
+
+/** Also the JSON of `skedia why --json`. */
+export interface WhyReport {
+  /** `namespace/name` */
+  readonly pod: string
+  readonly node: string | undefined
+  readonly nominatedNode: string | undefined
+  readonly gates: readonly string[]
+  /** Of the condition PodScheduled. */
+  readonly message: string | undefined
+  readonly schedulerName: string | undefined
+  /** Undefined: the explanation comes from a dry run. */
+  readonly recordedAt: string | undefined
+  /** Undefined: no known profile has the pod's scheduler name. */
+  readonly explanation: Explanation | undefined
+}
+
+/** Where the pod is, a table of the nodes that fit, and one of those that were refused. */
+export function renderWhy(report: WhyReport): string {
+  const { pod, schedulerName, recordedAt, explanation } = report
+  const head = `${pod} ${stateOf(report)}\n`
+  if (explanation === undefined)
+    return `${head}It asks for the scheduler "${schedulerName}", which is no known profile. Start that scheduler, or name its file with --config.\n`
+  const { counts, fitting, refused } = explanation
+  const source = recordedAt
+    ? `Decided by ${schedulerName} at ${recordedAt}`
+    : 'A dry run on the cluster as it is now, without extenders'
+  const unseen = counts.all - counts.fitting - counts.refused
+  const unlisted = counts.all - fitting.length - refused.length
+  const parts = [
+    `${head}${source}: ${counts.fitting} of ${counts.all} nodes fit${unseen > 0 ? `, ${unseen} were not looked at` : ''}.\n`,
+  ]
+  if (fitting.length > 0) parts.push(renderScores(explanation, recordedAt !== undefined))
+  if (refused.length > 0)
+    parts.push(
+      renderTable(
+        [
+          ['node', 'refused by', 'reason'],
+          ...refused.map(({ node, plugin, reason }) => [node, plugin, reason]),
+        ],
+        '  ',
+      ),
+    )
+  if (unlisted > 0) parts.push(`${unlisted} more nodes are not in the record; --now shows every node.\n`)
+  return parts.join('\n')
+}
+
+function stateOf({ node, nominatedNode, gates, message }: WhyReport): string {
+  if (node !== undefined) return `is on ${node}.`
+  if (gates.length > 0) return `waits for its scheduling gates: ${gates.join(', ')}.`
+  if (nominatedNode !== undefined) return `waits for preempted pods to leave ${nominatedNode}.`
+  return message ? `has no node: ${message}` : 'has no node yet.'
+}
+
+function renderScores({ chosen, plugins, fitting }: Explanation, isRecorded: boolean): string {
+  if (plugins.length === 0)
+    return fitting.map(({ node }) => `  ${node} fits; no scores were needed\n`).join('')
+  const rows = fitting.map(({ node, total, scores }) => {
+    // A dry run draws its own lot among equals, which says nothing about the real one.
+    const verdict = isRecorded && node === chosen ? 'chosen' : total === fitting[0]?.total ? 'best' : 'fits'
+    return [node, verdict, `${total}`, ...scores.map(String)]
+  })
+  const headings = plugins.map(({ name, weight }) => (weight === 1 ? name : `${name}×${weight}`))
+  return renderTable([['node', '', 'total', ...headings], ...rows], '  ')
+}

@@ -1,0 +1,133 @@
+/**
+ * Pods bound a second by a scheduler process, through a real API server and store. Nodes are objects without kubelets.
+ * All pods wait before the scheduler starts, and the time runs from the first binding that a watch sees to the last.
+ */
+import { writeFileSync } from 'node:fs'
+import { nodes } from '../../../api/core/node.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { serviceAccounts } from '../../../api/core/service-account.ts'
+import type { Pod } from '../../../api/types.ts'
+import type { ApiClient, WatchStream } from '../../../client/index.ts'
+import { E2eCluster } from '../../e2e/cluster.ts'
+import { User } from '../../e2e/user.ts'
+import { type Command, cpuMicroseconds, end, pidOf, start } from '../store/processes.ts'
+import { benchNode, benchPod } from './workloads.ts'
+
+export interface BindingOptions {
+  readonly nodes: readonly number[]
+  readonly pods: number
+  readonly kubeScheduler?: string
+  readonly port: number
+  /** The `skedia` command. */
+  readonly bin: string
+}
+
+interface Rate {
+  readonly podsPerSecond: number
+  readonly cpuMsPerPod: number
+}
+
+const writers = 32
+const timeoutSeconds = 300
+/** Without a kubelet, a node keeps the taint that it is created with. */
+const tolerations = [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }]
+
+/** A row for each size and scheduler. */
+export async function* measureBindings(
+  options: BindingOptions,
+): AsyncGenerator<Rate & { nodes: number; scheduler: string }> {
+  if (options.pods < 2) throw new Error('a rate needs --pods of 2 or more')
+  const cluster = new E2eCluster('bench-scheduler', options.port)
+  const user = new User(cluster)
+  try {
+    await cluster.create('--members=1', '--apiservers=1', '--nodes=0', '--runtime=fake')
+    const { client } = user
+    await cluster.waitFor('the default account', 60_000, () =>
+      client.resource(serviceAccounts, 'default').get('default'),
+    )
+    for (const name of ['c1', 'c2', 's1', 's2']) await cluster.mustSkedia('kill', name, '--no-measure')
+    let present = 0
+    for (const size of options.nodes.toSorted((a, b) => a - b)) {
+      await forEachIndex(size - present, (index) => client.resource(nodes).create(benchNode(present + index)))
+      present = size
+      for (const command of schedulerCommands(cluster, options))
+        yield { nodes: size, scheduler: command.name, ...(await measure(client, command, options.pods)) }
+    }
+  } finally {
+    user.close()
+    await cluster.purge()
+  }
+}
+
+/** Both read one configuration, which lifts kube-scheduler's limit of 50 requests a second. */
+function schedulerCommands(
+  { dir, kubeconfig }: E2eCluster,
+  { bin, kubeScheduler }: BindingOptions,
+): readonly Command[] {
+  const path = `${dir}/bench-scheduler.json`
+  const configuration = {
+    apiVersion: 'kubescheduler.config.k8s.io/v1',
+    kind: 'KubeSchedulerConfiguration',
+    clientConnection: { kubeconfig, qps: -1 },
+    leaderElection: { leaderElect: false },
+  }
+  writeFileSync(path, JSON.stringify(configuration))
+  const ours = {
+    name: 'skedia',
+    path: process.execPath,
+    args: [bin, 'scheduler', `--config=${path}`],
+    directory: dir,
+  }
+  if (kubeScheduler === undefined) return [ours]
+  return [
+    ours,
+    {
+      name: 'kube-scheduler',
+      path: kubeScheduler,
+      args: [`--config=${path}`, '--secure-port=0'],
+      directory: dir,
+    },
+  ]
+}
+
+async function measure(client: ApiClient, command: Command, count: number): Promise<Rate> {
+  const resource = client.resource(pods, 'default')
+  await forEachIndex(count, (index) => resource.create(benchPod(index, {}, { tolerations })))
+  const bound = await resource.watch({ fieldSelector: 'spec.nodeName!=', timeoutSeconds })
+  const child = start(command)
+  const rate = await timeBindings(bound, { pid: pidOf(child), count }).finally(() => {
+    bound.cancel()
+    return end(child)
+  })
+  await forEachIndex(count, (index) => resource.delete(`pod-${index}`, { gracePeriodSeconds: 0 }))
+  return rate
+}
+
+async function timeBindings(
+  bound: WatchStream<Pod>,
+  { pid, count }: { pid: number; count: number },
+): Promise<Rate> {
+  let seen = 0
+  const reach = async (wanted: number) => {
+    while (seen < wanted) {
+      const event = await bound.read()
+      if (event === undefined)
+        throw new Error(`only ${seen} of ${count} pods were bound when the watch ended`)
+      if (event.type === 'ADDED') seen += 1
+    }
+    return { wallMs: performance.now(), cpuMs: cpuMicroseconds(pid) / 1000 }
+  }
+  const first = await reach(1)
+  const last = await reach(count)
+  return {
+    podsPerSecond: (1000 * (count - 1)) / (last.wallMs - first.wallMs),
+    cpuMsPerPod: (last.cpuMs - first.cpuMs) / (count - 1),
+  }
+}
+
+async function forEachIndex(count: number, write: (index: number) => Promise<unknown>): Promise<void> {
+  const writer = async (_: unknown, first: number) => {
+    for (let index = first; index < count; index += writers) await write(index)
+  }
+  await Promise.all(Array.from({ length: writers }, writer))
+}

@@ -1,0 +1,73 @@
+/** The nodes and pods of the scheduler's benchmark. Pods come as applications of 50 replicas. */
+import type { LabelSelector, Node, Pod, PodSpec } from '../../../api/types.ts'
+import { nodeOf, podOf } from '../../../scheduler/testing/objects.ts'
+
+export interface Workload {
+  readonly name: string
+  /** What a pod asks for; `labelSelector` selects the replicas of its application. */
+  readonly spec?: (labelSelector: LabelSelector) => Partial<PodSpec>
+  /** Pods that wait behind a scheduling gate all the while, for each node. */
+  readonly waitingPerNode?: number
+}
+
+const replicas = 50
+const hostname = 'kubernetes.io/hostname'
+const zone = 'topology.kubernetes.io/zone'
+
+export const workloads: readonly Workload[] = [
+  { name: 'replicas with default spreading' },
+  { name: 'the same beside a waiting pod per node', waitingPerNode: 1 },
+  {
+    name: 'required spreading over zones',
+    spec: (labelSelector) => ({
+      topologySpreadConstraints: [
+        { maxSkew: 1, topologyKey: zone, whenUnsatisfiable: 'DoNotSchedule', labelSelector },
+      ],
+    }),
+  },
+  {
+    name: 'required anti-affinity',
+    spec: (labelSelector) => ({
+      affinity: {
+        podAntiAffinity: {
+          requiredDuringSchedulingIgnoredDuringExecution: [{ topologyKey: hostname, labelSelector }],
+        },
+      },
+    }),
+  },
+  {
+    name: 'preferred anti-affinity',
+    spec: (labelSelector) => ({
+      affinity: {
+        podAntiAffinity: {
+          preferredDuringSchedulingIgnoredDuringExecution: [
+            { weight: 1, podAffinityTerm: { topologyKey: hostname, labelSelector } },
+          ],
+        },
+      },
+    }),
+  },
+]
+
+/** The node `node-<index>`, in one of three zones, with room for a thousand pods. */
+export function benchNode(index: number): Node {
+  return nodeOf({
+    name: `node-${index}`,
+    cpu: '128',
+    memory: '512Gi',
+    pods: 1000,
+    labels: { [zone]: `zone-${index % 3}` },
+  })
+}
+
+/** The pod `pod-<index>`, with `more` in its spec. */
+export function benchPod(index: number, workload: Pick<Workload, 'spec'>, more: Partial<PodSpec> = {}): Pod {
+  const labels = { app: `app-${Math.floor(index / replicas)}` }
+  return podOf({
+    name: `pod-${index}`,
+    cpu: '100m',
+    memory: '128Mi',
+    labels,
+    spec: { ...workload.spec?.({ matchLabels: labels }), ...more },
+  })
+}

@@ -1,0 +1,97 @@
+/** Typed reading of one object of a configuration file. Every error starts with the path of its field. */
+import type { FieldError } from '../../api/meta/field-error.ts'
+import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import type { JsonObject } from '../../api/meta/json.ts'
+import { parseDuration } from '../../api/meta/time.ts'
+
+/** A field that is absent, null or an empty text reads as undefined. Each reader throws Error for a wrong value. */
+export class Section<Field extends string> {
+  readonly #fields: JsonObject
+  readonly #path: string
+
+  /** @throws Error when `value` has a field that is not allowed */
+  constructor(value: unknown, path: string, allowed: readonly Field[]) {
+    this.#fields = objectAt(value ?? {}, path, allowed)
+    this.#path = path
+  }
+
+  pathOf(field: Field): string {
+    return this.#path === '' ? field : `${this.#path}.${field}`
+  }
+
+  refuse(field: Field, problem: string): never {
+    throw new Error(`${this.pathOf(field)}: ${problem}`)
+  }
+
+  value(field: Field): unknown {
+    return this.#fields[field]
+  }
+
+  section<Inner extends string>(field: Field, allowed: readonly Inner[]): Section<Inner> {
+    return new Section(this.value(field), this.pathOf(field), allowed)
+  }
+
+  sections<Inner extends string>(field: Field, allowed: readonly Inner[]): readonly Section<Inner>[] {
+    return this.list(field, (item, path) => new Section(item, path, allowed))
+  }
+
+  list<T>(field: Field, read: (item: unknown, path: string) => T): readonly T[] {
+    const path = this.pathOf(field)
+    return listAt(this.value(field), path).map((item, index) => read(item, `${path}[${index}]`))
+  }
+
+  text(field: Field): string | undefined {
+    return textAt(this.value(field) ?? '', this.pathOf(field), true) || undefined
+  }
+
+  requiredText(field: Field): string {
+    return this.text(field) ?? this.refuse(field, 'is required')
+  }
+
+  choice<T extends string>(field: Field, choices: readonly T[]): T | undefined {
+    const text = this.text(field)
+    if (text === undefined) return undefined
+    const found = choices.find((choice) => choice === text)
+    return found ?? this.refuse(field, `found "${text}", expected one of ${choices.join(', ')}`)
+  }
+
+  flag(field: Field): boolean | undefined {
+    const value = this.value(field)
+    return value === undefined || typeof value === 'boolean'
+      ? value
+      : this.refuse(field, 'must be true or false')
+  }
+
+  number(field: Field): number | undefined {
+    const value = this.value(field)
+    return value === undefined || typeof value === 'number' ? value : this.refuse(field, 'must be a number')
+  }
+
+  /** Both bounds are allowed. */
+  integer(
+    field: Field,
+    { min = 0, max = 2 ** 31 - 1 }: { min?: number; max?: number } = {},
+  ): number | undefined {
+    const value = this.number(field)
+    if (value === undefined || (Number.isInteger(value) && value >= min && value <= max)) return value
+    return this.refuse(field, `found ${value}, expected a whole number from ${min} to ${max}`)
+  }
+
+  /** A duration of zero stands for the default, as in Go. */
+  durationMs(field: Field): number | undefined {
+    const text = this.text(field) ?? '0'
+    const ms = parseDuration(text) ?? -1
+    return ms < 0 ? this.refuse(field, `found "${text}", expected a duration such as 15s`) : ms || undefined
+  }
+
+  /** @throws Error when a name, read from the list `field`, stands there twice */
+  checkDistinct(field: Field, names: readonly string[]): void {
+    const repeated = names.find((name, index) => names.indexOf(name) !== index)
+    if (repeated !== undefined) this.refuse(field, `"${repeated}" is listed twice`)
+  }
+}
+
+/** @throws Error with the first of the problems that the API's own validation has found */
+export function checkValid([problem]: readonly FieldError[]): void {
+  if (problem) throw new Error(`${problem.field}: ${problem.message}`)
+}

@@ -1,0 +1,150 @@
+/**
+ * Why each node was taken for a pod or not, by plugin and score. The scheduler records it as an event of the pod:
+ * a sentence for `kubectl describe pod`, and the same as JSON in an annotation for `skedia why`. Pure.
+ */
+import { fieldOf, isArray } from '../api/meta/json.ts'
+import type { Event } from '../api/types.ts'
+import type { NodeInfo } from './cache/node-info.ts'
+import { totalAt } from './framework/framework.ts'
+import type { Rejection } from './framework/rejection.ts'
+import type { EventText } from './scheduler-api.ts'
+import type { Choice } from './scheduling-cycle.ts'
+
+export interface Explanation {
+  /** Absent when no node fits. */
+  readonly chosen?: string | undefined
+  /** Nodes of the cluster. Those that neither fit nor were refused were not looked at. */
+  readonly counts: { readonly all: number; readonly fitting: number; readonly refused: number }
+  /** The plugins that scored; none unless several nodes fit. */
+  readonly plugins: readonly { readonly name: string; readonly weight: number }[]
+  /** The chosen one first, then by falling total. May be shorter than its count. */
+  readonly fitting: readonly FittingNode[]
+  /** May be shorter than its count. */
+  readonly refused: readonly RefusedNode[]
+}
+
+interface FittingNode {
+  readonly node: string
+  readonly total: number
+  /** One for each of `plugins`, before its weight. */
+  readonly scores: readonly number[]
+}
+
+interface RefusedNode {
+  readonly node: string
+  /** The first that refused it. */
+  readonly plugin: string
+  readonly reason: string
+}
+
+export const explanationReason = 'NodesConsidered'
+const annotation = 'skedia.dev/nodes-considered'
+/** An event lists this many fitting nodes, and as many refused ones. */
+const recordedNodesMax = 20
+/** Leaves room for the closing sentence within an event's 1,024 characters. */
+const sentencesLengthMax = 900
+
+/** Explains a cycle that ran over `nodes`. */
+export function explainChoice(choice: Choice, nodes: readonly NodeInfo[]): Explanation {
+  const { nodeName: chosen, feasible, scores, diagnosis } = choice
+  const fitting = feasible
+    .map(({ name }, index) => ({
+      node: name,
+      total: totalAt(scores, index),
+      scores: scores.map((plugin) => plugin.scores[index] ?? 0),
+    }))
+    .sort(
+      (a, b) => Number(b.node === chosen) - Number(a.node === chosen) || b.total - a.total || byNode(a, b),
+    )
+  const { rejections, absentRejection } = diagnosis
+  const fits = new Set(feasible)
+  const refusedAs = (node: string, { plugin, reasons }: Rejection): RefusedNode => ({
+    node,
+    plugin,
+    reason: reasons.join(', '),
+  })
+  const filtered = Array.from(rejections, ([name, rejection]) => refusedAs(name, rejection)).sort(byNode)
+  const excluded = absentRejection
+    ? nodes
+        .filter((node) => !fits.has(node) && !rejections.has(node.name))
+        .map(({ name }) => refusedAs(name, absentRejection))
+    : []
+  const refused = [...filtered, ...excluded]
+  return {
+    chosen,
+    counts: { all: nodes.length, fitting: fitting.length, refused: refused.length },
+    plugins: scores.map(({ plugin, weight }) => ({ name: plugin, weight })),
+    fitting,
+    refused,
+  }
+}
+
+/** The event that records an explanation. */
+export function explanationEvent(whole: Explanation): EventText {
+  const explanation = {
+    ...whole,
+    fitting: whole.fitting.slice(0, recordedNodesMax),
+    refused: whole.refused.slice(0, recordedNodesMax),
+  }
+  return {
+    type: 'Normal',
+    reason: explanationReason,
+    message: summaryOf(explanation),
+    annotations: { [annotation]: JSON.stringify(explanation) },
+  }
+}
+
+/** The explanation that an event holds. Others may write events too: what is malformed counts as none. */
+export function recordedExplanation({ metadata }: Pick<Event, 'metadata'>): Explanation | undefined {
+  try {
+    const value: unknown = JSON.parse(metadata.annotations?.[annotation] ?? 'null')
+    return isExplanation(value) ? value : undefined
+  } catch {
+    return undefined // it is no JSON
+  }
+}
+
+function isExplanation(value: unknown): value is Explanation {
+  const has = (item: unknown, type: string, ...fields: readonly string[]) =>
+    fields.every((field) => typeof fieldOf(item, field) === type)
+  const isListOf = (field: string, isItem: (item: unknown) => boolean) => {
+    const list = fieldOf(value, field)
+    return isArray(list) && list.every(isItem)
+  }
+  return (
+    has(fieldOf(value, 'counts'), 'number', 'all', 'fitting', 'refused') &&
+    isListOf('plugins', (item) => has(item, 'string', 'name') && has(item, 'number', 'weight')) &&
+    isListOf(
+      'fitting',
+      (item) =>
+        has(item, 'string', 'node') && has(item, 'number', 'total') && isArray(fieldOf(item, 'scores')),
+    ) &&
+    isListOf('refused', (item) => has(item, 'string', 'node', 'plugin', 'reason'))
+  )
+}
+
+/** A sentence for each node while there is room. A plugin that gave every node the same score is left out. */
+function summaryOf({ chosen, counts, plugins, fitting, refused }: Explanation): string {
+  const differs = plugins.map((_, index) =>
+    fitting.some(({ scores }) => scores[index] !== fitting[0]?.scores[index]),
+  )
+  const scored = ({ node, total, scores }: FittingNode): string => {
+    const verdict = `${node} ${node === chosen ? 'was chosen' : 'fits'}`
+    if (plugins.length === 0) return `${verdict} without scoring.`
+    const parts = plugins.flatMap(({ name, weight }, index) =>
+      differs[index] ? [`${name} ${scores[index]}x${weight}`] : [],
+    )
+    return `${verdict} with score ${total} (${parts.join(', ') || 'a tie'}).`
+  }
+  const sentences = [
+    ...fitting.map(scored),
+    ...refused.map(({ node, plugin, reason }) => `${node} was refused by ${plugin}: ${reason}.`),
+  ]
+  while (sentences.join(' ').length > sentencesLengthMax) sentences.pop()
+  const more = counts.all - sentences.length
+  return [...sentences, ...(more > 0 ? [`For ${more} more node(s) see "skedia why".`] : [])].join(' ')
+}
+
+function byNode(a: { readonly node: string }, b: { readonly node: string }): number {
+  return a.node < b.node ? -1 : 1
+}

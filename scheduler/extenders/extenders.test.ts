@@ -1,0 +1,137 @@
+import t, { type Test } from 'tap'
+import { readAll } from '../../client/byte-source.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
+import { configuredCluster } from '../testing/configured-cluster.ts'
+import { nodeOf, podOf } from '../testing/objects.ts'
+
+const answerDelayMs = 200
+
+/** Three nodes and an extender that gives `answers` by verb, and 500 for a verb without one. */
+async function setup(t: Test, fields: string, answers: Record<string, unknown>) {
+  const world = new SimWorld(1n)
+  const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).powers
+  const calls: unknown[] = []
+  const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
+    calls.push(JSON.parse(new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1e6, signal }))))
+    await sleep(clock, answerDelayMs)
+    const answer = answers[url.replace('/api/', '')]
+    return { status: answer === undefined ? 500 : 200, headers: {}, body: JSON.stringify(answer ?? null) }
+  }
+  await network.listenHttp({ address: { host: 'x', port: 8888 }, tls: undefined, handler: { request } })
+  const cluster = configuredCluster(t, `extenders: [{urlPrefix: "http://x:8888/api/", ${fields}}]`, world)
+  for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name }))
+  return { cluster, calls }
+}
+
+void t.test('an extender filters, scores and binds', async (t) => {
+  const { cluster, calls } = await setup(
+    t,
+    'filterVerb: f, prioritizeVerb: p, bindVerb: b, weight: 2, nodeCacheCapable: true',
+    {
+      f: { nodenames: ['n2', 'n3', 'unknown'], failedNodes: { n1: 'no licence' }, error: '' },
+      p: [{ host: 'n3', score: 7 }],
+      b: {},
+    },
+  )
+  cluster.setPod(podOf({ name: 'p' }))
+  await cluster.runUntilAtRest()
+  t.match(calls, [
+    { Pod: { metadata: { name: 'p' } }, NodeNames: ['n1', 'n2', 'n3'] },
+    { NodeNames: ['n2', 'n3'] },
+    { PodName: 'p', PodNamespace: 'default', PodUID: 'uid-p', Node: 'n3' },
+  ])
+  t.same(cluster.bindings, [], 'the default binder stays out of it')
+  t.match(cluster.messagesOf('p', 'NodesConsidered'), [
+    /n3 was chosen .*Extender1 70x2.* n1 was refused by Extender: no licence/,
+  ])
+})
+
+void t.test(
+  'only pods with a managed resource are sent, and a refused one returns when a node changes',
+  async (t) => {
+    const answers: Record<string, unknown> = {
+      f: { FailedAndUnresolvableNodes: { n1: 'cold', n2: 'cold', n3: 'cold' } },
+    }
+    const { cluster, calls } = await setup(
+      t,
+      'filterVerb: f, managedResources: [{name: x.test/gpu, ignoredByScheduler: true}]',
+      answers,
+    )
+    cluster.setPod(podOf({ name: 'plain' }))
+    cluster.setPod(
+      podOf({
+        name: 'gpu',
+        spec: { containers: [{ name: 'c', resources: { requests: { 'x.test/gpu': '1' } } }] },
+      }),
+    )
+    await cluster.runUntilAtRest()
+    t.match(calls, [{ Pod: { metadata: { name: 'gpu' } }, Nodes: { items: { length: 3 } } }])
+    t.match(cluster.messagesOf('gpu'), [/3 cold\. .* 3 Preemption is not helpful/])
+    const node = nodeOf({ name: 'n2' })
+    answers['f'] = { Nodes: { items: [node] } }
+    cluster.setNode({ ...node, metadata: { ...node.metadata, annotations: { warm: 'yes' } } })
+    await cluster.runUntilAtRest()
+    t.equal(cluster.nodeOf('gpu'), 'n2')
+  },
+)
+
+void t.test('the search goes on when an extender refuses all of the first sample', async (t) => {
+  const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n250'] } })
+  for (let index = 4; index <= 250; index += 1) cluster.setNode(nodeOf({ name: `n${index}` }))
+  cluster.setPod(podOf({ name: 'p' }))
+  await cluster.runUntilAtRest()
+  t.equal(cluster.nodeOf('p'), 'n250')
+})
+
+void t.test('a failing extender holds the pod back with the reason, unless it is ignorable', async (t) => {
+  const failures: readonly (readonly [string, unknown, RegExp])[] = [
+    ['filterVerb: f', undefined, /^extender http:\/\/x:8888\/api\/f: .* 500/],
+    ['filterVerb: f', { Error: 'not today' }, /not today/],
+    ['filterVerb: f', { NodeNames: 3 }, /3 in place of a list/],
+    ['filterVerb: f, httpTimeout: 100ms', {}, /no answer within 100 ms/],
+  ]
+  for (const [fields, f, message] of failures) {
+    for (const isIgnorable of [false, true]) {
+      const { cluster } = await setup(
+        t,
+        `${fields}, ignorable: ${isIgnorable}, prioritizeVerb: broken, weight: 1`,
+        { f },
+      )
+      cluster.setPod(podOf({ name: 'p' }))
+      await cluster.run(900)
+      t.equal(cluster.nodeOf('p') !== undefined, isIgnorable)
+      if (!isIgnorable) t.match(cluster.pod('p')?.status?.conditions, [{ reason: 'SchedulerError', message }])
+    }
+  }
+})
+
+void t.test(
+  'an extender chooses the victims, and nobody goes for a pod that was deleted meanwhile',
+  async (t) => {
+    const { cluster, calls } = await setup(t, 'preemptVerb: e', {
+      e: { NodeNameToMetaVictims: { n3: { Pods: [{ UID: 'uid-on-n3' }] } } },
+    })
+    for (const priority of [1, 2, 3])
+      cluster.setPod(podOf({ name: `on-n${priority}`, nodeName: `n${priority}`, cpu: '4', priority }))
+    cluster.setPod(podOf({ name: 'brief', cpu: '4', priority: 9 }))
+    await cluster.run(answerDelayMs / 2)
+    cluster.removePod('default', 'brief')
+    await cluster.runUntilAtRest()
+    t.match(calls, [{ NodeNameToVictims: { n1: { Pods: [{ metadata: { name: 'on-n1' } }] } } }])
+    t.equal(cluster.pods().length, 3)
+    cluster.setPod(podOf({ name: 'p', cpu: '4', priority: 9 }))
+    await cluster.runUntilAtRest()
+    t.equal(cluster.nodeOf('p'), 'n3')
+  },
+)
+
+void t.test('a pod that another binds while the extender answers is left there', async (t) => {
+  const { cluster } = await setup(t, 'filterVerb: f', { f: { NodeNames: ['n1'] } })
+  cluster.setPod(podOf({ name: 'p' }))
+  await cluster.run(answerDelayMs / 2)
+  cluster.setPod(podOf({ name: 'p', nodeName: 'n2' }))
+  await cluster.runUntilAtRest()
+  t.same([cluster.core.cache.nodeOf('uid-p'), cluster.bindings], ['n2', []])
+})

@@ -1,0 +1,199 @@
+/**
+ * The four calls of kube-scheduler's extender protocol: JSON by POST to `<urlPrefix>/<verb>`. Field names of answers
+ * are matched without regard to case, as Go's decoder does and as extenders rely on.
+ *
+ * Source: k8s.io/kube-scheduler/extender/v1.
+ */
+import { isArray, isObject } from '../../api/meta/json.ts'
+import { readAll } from '../../client/byte-source.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { type Clock, withDeadline } from '../../platform/clock.ts'
+import type { HttpClient } from '../../platform/network.ts'
+import type { Powers } from '../../platform/powers.ts'
+import type { NodeInfo } from '../cache/node-info.ts'
+import type { PodInfo } from '../cache/pod-info.ts'
+import type { Snapshot } from '../cache/snapshot.ts'
+import type { ExtenderSettings } from '../configuration/settings.ts'
+import { type Rejection, unresolvable, unschedulable } from '../framework/rejection.ts'
+import { byImportance, type Candidate } from '../preemption.ts'
+
+/** Stands in place of a plugin's name in the rejections of extenders. */
+export const extenderName = 'Extender'
+
+export type ExtenderVerb = 'filterVerb' | 'prioritizeVerb' | 'preemptVerb' | 'bindVerb'
+
+/** An answer to `filter` can repeat thousands of whole nodes. */
+const answerBytesMax = 128 * 1024 * 1024
+
+/** Each call throws an Error that names the URL. */
+export class HttpExtender {
+  readonly settings: ExtenderSettings
+  readonly #clock: Clock
+  readonly #http: HttpClient
+
+  constructor({ clock, network }: Pick<Powers, 'clock' | 'network'>, settings: ExtenderSettings) {
+    this.settings = settings
+    this.#clock = clock
+    this.#http = network.httpClient({ tls: settings.tls, connectTimeoutMs: settings.timeoutMs })
+  }
+
+  /** Whether it has the verb and wants to be asked about the pod. */
+  handles(verb: ExtenderVerb, { requests }: PodInfo): boolean {
+    const { managedResources } = this.settings
+    if (this.settings[verb] === undefined) return false
+    return managedResources.length === 0 || managedResources.some(({ name }) => requests.scalars.has(name))
+  }
+
+  /** The nodes that it refuses, by name. It cannot add a node that was not offered. */
+  filter(
+    pod: PodInfo,
+    nodes: readonly NodeInfo[],
+    signal: AbortSignal,
+  ): Promise<ReadonlyMap<string, Rejection>> {
+    return this.#call('filterVerb', this.#offer(pod, nodes), signal, (answer) => {
+      const kept = new Set([
+        ...listOf(field(answer, 'NodeNames')),
+        ...listOf(field(answer, 'Nodes', 'items')).map((node) => field(node, 'metadata', 'name')),
+      ])
+      const failed = mapOf(field(answer, 'FailedNodes'))
+      const hopeless = mapOf(field(answer, 'FailedAndUnresolvableNodes'))
+      const rejectionOf = (name: string): Rejection =>
+        hopeless.has(name)
+          ? unresolvable(extenderName, String(hopeless.get(name)))
+          : unschedulable(extenderName, String(failed.get(name) ?? 'node(s) were refused by an extender'))
+      return new Map(nodes.filter(({ name }) => !kept.has(name)).map(({ name }) => [name, rejectionOf(name)]))
+    })
+  }
+
+  /** Its score for each of `nodes`, nominally from 0 to 10. */
+  prioritize(pod: PodInfo, nodes: readonly NodeInfo[], signal: AbortSignal): Promise<readonly number[]> {
+    return this.#call('prioritizeVerb', this.#offer(pod, nodes), signal, (answer) => {
+      const scores = new Map(
+        listOf(answer).map((entry) => [field(entry, 'Host'), integerOf(field(entry, 'Score'))]),
+      )
+      return nodes.map(({ name }) => scores.get(name) ?? 0)
+    })
+  }
+
+  /** The candidates that it keeps, with the victims that it wants there. */
+  preempt(offer: PreemptionOffer, signal: AbortSignal): Promise<readonly Candidate[]> {
+    const { pod, candidates, snapshot } = offer
+    const victimsAs = (form: (victim: PodInfo) => object) =>
+      Object.fromEntries(
+        candidates.map(({ nodeName, victims, budgetViolations }) => [
+          nodeName,
+          { Pods: victims.map(form), NumPDBViolations: budgetViolations },
+        ]),
+      )
+    const body = this.settings.isNodeCacheCapable
+      ? {
+          Pod: pod.pod,
+          NodeNameToVictims: null,
+          NodeNameToMetaVictims: victimsAs(({ uid }) => ({ UID: uid })),
+        }
+      : { Pod: pod.pod, NodeNameToVictims: victimsAs((victim) => victim.pod), NodeNameToMetaVictims: null }
+    return this.#call('preemptVerb', body, signal, (answer) => {
+      const kept = mapOf(field(answer, 'NodeNameToMetaVictims'))
+      return candidates
+        .filter(({ nodeName }) => kept.has(nodeName))
+        .map(({ nodeName }) => candidateOf(kept.get(nodeName), nodeName, snapshot))
+    })
+  }
+
+  bind(pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void> {
+    const body = { PodName: pod.name, PodNamespace: pod.namespace, PodUID: pod.uid, Node: nodeName }
+    return this.#call('bindVerb', body, signal, () => undefined)
+  }
+
+  close(): void {
+    this.#http.close()
+  }
+
+  #offer({ pod }: PodInfo, nodes: readonly NodeInfo[]): object {
+    return this.settings.isNodeCacheCapable
+      ? { Pod: pod, Nodes: null, NodeNames: nodes.map(({ name }) => name) }
+      : { Pod: pod, Nodes: { metadata: {}, items: nodes.map(({ node }) => node) }, NodeNames: null }
+  }
+
+  async #call<T>(
+    verb: ExtenderVerb,
+    body: object,
+    parent: AbortSignal,
+    read: (answer: unknown) => T,
+  ): Promise<T> {
+    const { urlPrefix, timeoutMs } = this.settings
+    const url = `${urlPrefix}/${this.settings[verb]}`
+    try {
+      const deadline = { clock: this.#clock, timeoutMs, attempted: 'POST', parent }
+      const answer = await withDeadline(deadline, (signal) => this.#post(url, body, signal))
+      const problem = field(answer, 'Error')
+      if (problem) throw new Error(String(problem))
+      return read(answer)
+    } catch (cause) {
+      throw new Error(`extender ${url}: ${messageOf(cause)}`, { cause })
+    }
+  }
+
+  async #post(url: string, body: object, signal: AbortSignal): Promise<unknown> {
+    const headers = { 'content-type': 'application/json' }
+    const response = await this.#http.request({
+      method: 'POST',
+      url,
+      headers,
+      body: JSON.stringify(body),
+      signal,
+    })
+    const bytes = await readAll(response.body, { sizeBytesMax: answerBytesMax, signal })
+    if (response.status !== 200) throw new Error(`it answered with status ${response.status}`)
+    return JSON.parse(new TextDecoder().decode(bytes))
+  }
+}
+
+/** Where preemption could make room for a pod. */
+export interface PreemptionOffer {
+  readonly pod: PodInfo
+  readonly candidates: readonly Candidate[]
+  readonly snapshot: Snapshot
+}
+
+function candidateOf(answer: unknown, nodeName: string, snapshot: Snapshot): Candidate {
+  const victims = listOf(field(answer, 'Pods')).map((entry) => {
+    const uid = field(entry, 'UID')
+    const victim = snapshot.get(nodeName)?.pods.find((pod) => pod.uid === uid)
+    if (victim === undefined) throw new Error(`it names the victim ${uid}, which is not on node ${nodeName}`)
+    return victim
+  })
+  if (victims.length === 0) throw new Error(`it names no victim on node ${nodeName}`)
+  return {
+    nodeName,
+    victims: victims.sort(byImportance),
+    budgetViolations: integerOf(field(answer, 'NumPDBViolations')),
+  }
+}
+
+/** Undefined where the field is absent or null. */
+function field(value: unknown, ...[name, ...rest]: readonly string[]): unknown {
+  if (name === undefined) return value ?? undefined
+  if (!isObject(value)) return undefined
+  const key = Object.keys(value).find((one) => one.toLowerCase() === name.toLowerCase())
+  return key === undefined ? undefined : field(value[key], ...rest)
+}
+
+function listOf(value: unknown): readonly unknown[] {
+  const list = value ?? []
+  return isArray(list) ? list : unexpected(list, 'a list')
+}
+
+function mapOf(value: unknown = {}): ReadonlyMap<string, unknown> {
+  return isObject(value) ? new Map(Object.entries(value)) : unexpected(value, 'an object')
+}
+
+function integerOf(value: unknown = 0): number {
+  return typeof value === 'number' && Number.isSafeInteger(value)
+    ? value
+    : unexpected(value, 'a whole number')
+}
+
+function unexpected(value: unknown, expected: string): never {
+  throw new Error(`its answer has ${JSON.stringify(value).slice(0, 60)} in place of ${expected}`)
+}

@@ -1,0 +1,48 @@
+/**
+ * Records the scheduler's events under the name of each pod's profile. Explanations have recorders of their own,
+ * so they never use up the queue or the allowance of `Scheduled` and `FailedScheduling`.
+ */
+import type { Pod } from '../api/types.ts'
+import {
+  type ApiClient,
+  type ClientPowers,
+  createEventRecorder,
+  type EventRecorder,
+  referenceTo,
+} from '../client/index.ts'
+import { type SchedulerSettings, schedulerNameOf } from './configuration/settings.ts'
+import { explanationReason } from './explanation.ts'
+import type { EventText } from './scheduler-api.ts'
+
+interface Recorders {
+  readonly component: string
+  readonly outcomes: EventRecorder
+  readonly explanations: EventRecorder
+}
+
+export class PodEvents {
+  readonly #recorders: readonly Recorders[]
+
+  constructor(powers: ClientPowers, client: ApiClient, { profiles }: SchedulerSettings) {
+    const explaining = { ...powers, random: powers.random.fork('explanations') }
+    this.#recorders = profiles.map(({ schedulerName: component }) => ({
+      component,
+      outcomes: createEventRecorder(powers, client, { component }),
+      explanations: createEventRecorder(explaining, client, { component }),
+    }))
+  }
+
+  record(pod: Pod, { type, reason, message, annotations }: EventText): void {
+    // A victim of preemption may belong to another scheduler.
+    const own =
+      this.#recorders.find(({ component }) => component === schedulerNameOf(pod)) ?? this.#recorders[0]
+    const recorder = reason === explanationReason ? own?.explanations : own?.outcomes
+    recorder?.eventFor(referenceTo(pod), type, reason, message, annotations)
+  }
+
+  async close(): Promise<void> {
+    await Promise.all(
+      this.#recorders.flatMap(({ outcomes, explanations }) => [outcomes.close(), explanations.close()]),
+    )
+  }
+}

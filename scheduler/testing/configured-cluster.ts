@@ -1,0 +1,26 @@
+/** A `FakeCluster` whose scheduler has read a configuration file. */
+import type { Test } from 'tap'
+import { SimWorld } from '../../platform/sim/index.ts'
+import { parseConfiguration, type SchedulerConfiguration } from '../configuration/configuration-file.ts'
+import { FakeCluster } from './fake-cluster.ts'
+
+/** `body` is the file's YAML without `apiVersion` and `kind`. Each file that it names holds its own path. */
+export function configurationOf(body: string): SchedulerConfiguration {
+  const text = `apiVersion: kubescheduler.config.k8s.io/v1\nkind: KubeSchedulerConfiguration\n${body}`
+  return parseConfiguration(text, { readText: (path) => path })
+}
+
+/** The cluster ends with the test, which fails if the scheduler has crashed. */
+export function configuredCluster(t: Test, body: string, world: SimWorld = new SimWorld(1n)): FakeCluster {
+  const { powers } = world.startProcess({ name: 's1', machine: world.machine('s1') })
+  const cluster = new FakeCluster({
+    powers,
+    run: (durationMs) => world.run(durationMs),
+    settings: configurationOf(body).settings,
+  })
+  t.teardown(async () => {
+    await cluster.close()
+    if (world.violations.length > 0) throw new Error(JSON.stringify(world.violations))
+  })
+  return cluster
+}
