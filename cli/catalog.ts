@@ -52,6 +52,24 @@ export const catalog: readonly VerbEntry[] = [
     load: async () => (await import('./verbs/ls.ts')).ls,
   },
   {
+    name: 'doctor',
+    group: 'Look',
+    summary: 'what this machine lacks, and the command that mends it',
+    load: async () => (await import('./verbs/doctor.ts')).doctor,
+  },
+  {
+    name: 'export',
+    group: 'Look',
+    summary: 'logs, states and versions in one archive, for a bug report',
+    load: async () => (await import('./verbs/export.ts')).exportReport,
+  },
+  {
+    name: 'completion',
+    group: 'Look',
+    summary: 'complete verbs, flags and names in bash, zsh or fish',
+    load: async () => (await import('./verbs/completion.ts')).completion(catalog),
+  },
+  {
     name: 'kill',
     group: 'Break and mend',
     summary: 'kill -9 the leader or a process; it stays down',

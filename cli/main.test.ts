@@ -2,6 +2,8 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { catalog } from './catalog.ts'
 import { CliError, errorCodes, errorObject, formatError } from './cli-error.ts'
+import { commandOf } from './command-line.ts'
+import { examples } from './examples.ts'
 import { main } from './main.ts'
 import { fakeShell } from './testing/fakes.ts'
 import { version } from './version.ts'
@@ -70,4 +72,45 @@ void t.test('docs/errors.md explains every code', async (t) => {
 
 void t.test('the version is that of package.json', async (t) => {
   t.equal(JSON.parse(readFileSync('package.json', 'utf8')).version, version)
+})
+
+void t.test('every example stands in the help of its verb, and the verb accepts it', async (t) => {
+  for (const [line] of examples) {
+    const [, verb, ...args] = line.replace(/ [|>].*/, '').split(' ')
+    const entry = catalog.find(({ name }) => name === verb)
+    const shell = fakeShell()
+    const command = entry && (await commandOf(entry, shell.stdout, () => {}))
+    t.doesNotThrow(() => command?.parse(args, { from: 'user' }), line)
+    command?.outputHelp()
+    t.match(shell.out.join(''), line)
+  }
+})
+
+void t.test('a verb that lacks its second word shows which there are', async (t) => {
+  const shell = fakeShell({ args: ['completion'] })
+  t.equal(await main(shell), 64)
+  t.match(shell.out.join(''), /bash[^]*fish[^]*zsh/)
+})
+
+void t.test('completion offers verbs, second words, flags, choices and targets', async (t) => {
+  const offers = {
+    sta: 'status start',
+    'image lo': 'load',
+    'image load --ta': '--tag',
+    'up --runtime f': 'fake',
+    'up --dir ': '',
+    'kill le': 'leader',
+    'nonsense --': '',
+  }
+  for (const [typed, offered] of Object.entries(offers)) {
+    const shell = fakeShell({ args: ['completion', 'words', '--', ...typed.split(' ')] })
+    t.equal(await main(shell), 0)
+    t.equal(shell.out.join('').trim().replaceAll('\n', ' '), offered, typed)
+  }
+})
+
+void t.test('a fix means the cluster that the failed command meant', async (t) => {
+  const shell = fakeShell({ args: ['status', '--dir=/no where'] })
+  await main(shell)
+  t.match(shell.err.join(''), "skedia up --dir '/no where'")
 })

@@ -2,10 +2,12 @@
  * The `skedia` command. Finds the verb, loads its file and no other, parses its flags and runs it. Every
  * error ends here and is shown in four parts (see `cli-error`); the exit code is what `main` gives back.
  */
-import { Command, CommanderError } from 'commander'
+import { type Command, CommanderError } from 'commander'
 import { messageOf } from '../platform/assert.ts'
 import { catalog } from './catalog.ts'
 import { CliError, errorObject, exitCodes, formatError } from './cli-error.ts'
+import { forSameCluster } from './cluster/hints.ts'
+import { commandOf } from './command-line.ts'
 import type { Shell } from './shell.ts'
 import type { Run, VerbEntry } from './verb.ts'
 import { version } from './version.ts'
@@ -45,26 +47,19 @@ function verbNamed(name: string): VerbEntry {
 }
 
 async function runVerb(shell: Shell, entry: VerbEntry, args: readonly string[]): Promise<number> {
-  const verb = await entry.load()
   let chosen: Run | undefined
-  const command = new Command(`skedia ${entry.name}`)
-    .description(entry.summary)
-    .exitOverride()
-    .allowExcessArguments(false)
-    .showSuggestionAfterError(true)
-    .configureHelp({ helpWidth: 110 })
-    .configureOutput({ writeOut: (text) => shell.stdout.write(text), writeErr: () => {} })
-  verb.define(command, (run) => {
+  const command = await commandOf(entry, shell.stdout, (run) => {
     chosen = run
   })
-  for (const child of command.commands) child.exitOverride().copyInheritedSettings(command)
   try {
     command.parse([...args], { from: 'user' })
   } catch (error) {
-    return usage(error, entry.name, unknownFlag(command, args))
+    const lacksSubverb =
+      error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0
+    if (!lacksSubverb) return usage(error, entry.name, unknownFlag(command, args))
   }
   if (chosen === undefined) {
-    shell.stdout.write(command.helpInformation())
+    command.outputHelp()
     return exitCodes.usage
   }
   return await chosen(shell)
@@ -95,7 +90,7 @@ function usage(error: unknown, verb: string, unknown: string | undefined): numbe
 }
 
 function report(shell: Shell, error: unknown): number {
-  const shown =
+  const { code, message, found, fixes, exitCode } =
     error instanceof CliError
       ? error
       : new CliError({
@@ -105,6 +100,7 @@ function report(shell: Shell, error: unknown): number {
           fixes: [{ command: 'skedia logs', why: 'what the processes said' }],
           cause: error,
         })
+  const shown = new CliError({ code, message, found, exitCode, fixes: forSameCluster(fixes, shell.args) })
   const isJson = shell.args.includes('--json')
   if (isJson) shell.stdout.write(`${JSON.stringify(errorObject(shown))}\n`)
   else shell.stderr.write(formatError(shown))
@@ -123,5 +119,7 @@ function overview(): string {
 
 Usage: skedia <verb> [flags]      skedia <verb> --help      skedia --version
 
-${sections.join('\n')}`
+${sections.join('\n')}
+Begin with: skedia up --detach · skedia status · skedia kill leader · skedia down
+`
 }

@@ -121,6 +121,8 @@ export function clusterPaths(dir: string) {
     run: `${dir}/run`,
     cloudConfig: `${dir}/run/cloud.json`,
     control: `${dir}/run/supervisor.json`,
+    /** Holds the path of the user's kubeconfig, once the cluster has a context there. */
+    mergedInto: `${dir}/run/merged-into`,
     children: `${dir}/run/processes.json`,
   }
 }
@@ -168,7 +170,7 @@ export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
     code: 'E_NO_PROCESS',
     message: `cluster ${cluster.name} has no process "${name}"`,
     found: `it has ${cluster.processes.map((spec) => spec.name).join(' ')}`,
-    fixes: [{ command: `skedia status --name ${cluster.name}`, why: 'each process and its state' }],
+    fixes: [{ command: 'skedia status', why: 'each process and its state' }],
   })
 }
 

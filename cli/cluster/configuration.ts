@@ -9,6 +9,11 @@ export function endpointOf(cluster: ClusterFile): string {
   return `https://${front.host}:${portOf(front, 'secure')}`
 }
 
+/** The cluster's name in a kubeconfig. */
+export function contextNameOf({ name }: ClusterFile): string {
+  return name === 'skedia' ? name : `skedia-${name}`
+}
+
 /** Writes what is missing or changed. The certificates must be there. */
 export function writeConfiguration(
   files: Files,
@@ -51,7 +56,7 @@ function cloudConfigOf({ id, network }: ClusterFile) {
 function adminKubeconfig(files: Files, dir: string, cluster: ClusterFile): string {
   const { pki } = clusterPaths(dir)
   return kubeconfigText({
-    name: cluster.name === 'skedia' ? 'skedia' : `skedia-${cluster.name}`,
+    name: contextNameOf(cluster),
     server: endpointOf(cluster),
     credentials: {
       type: 'embedded',

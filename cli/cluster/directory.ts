@@ -46,14 +46,13 @@ export function lockDirectory(
 }
 
 function alreadyRunning(name: string, found: string): CliError {
-  const flag = name === 'skedia' ? '' : ` --name ${name}`
   return new CliError({
     code: 'E_ALREADY_RUNNING',
     message: `cluster ${name} runs already`,
     found,
     fixes: [
-      { command: `skedia status${flag}`, why: 'how it is' },
-      { command: `skedia down${flag}`, why: 'stops it' },
+      { command: 'skedia status', why: 'how it is' },
+      { command: 'skedia down', why: 'stops it' },
       { command: 'skedia up --name other', why: 'a second cluster beside it' },
     ],
   })

@@ -14,7 +14,8 @@ export function kubeconfigText(wish: KubeconfigWish, form: 'yaml' | 'json' = 'ya
   return form === 'json' ? `${JSON.stringify(kubeconfigObject(wish), undefined, 2)}\n` : kubeconfigYaml(wish)
 }
 
-function kubeconfigObject({ name, server, credentials }: KubeconfigWish) {
+/** The file's content as data. */
+export function kubeconfigObject({ name, server, credentials }: KubeconfigWish) {
   const field = (key: string, value: string) =>
     credentials.type === 'embedded' ? { [`${key}-data`]: encodeBase64(value) } : { [key]: value }
   const user = {

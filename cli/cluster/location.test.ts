@@ -36,6 +36,11 @@ void t.test('a cluster made with --dir is found by its name, and alone without o
   t.equal(findCluster(shell, files, {}).dir, dir, 'the only one there is')
   t.equal(dirForUp(shell, files, { name: 'blue' }), dir)
   t.equal(dirForUp(shell, files, {}), `${home}/skedia/skedia`, 'up without a name makes the usual one')
+  const namesake = { dir: `${home}/somewhere`, cluster: { ...cluster, id: '123456' } }
+  writeClusterFile(files, namesake.dir, namesake.cluster)
+  rememberCluster(shell, files, namesake)
+  t.throws(() => findCluster(shell, files, { name: 'blue' }), /cannot tell which cluster/)
+  forgetCluster(shell, files, namesake)
   forgetCluster(shell, files, { dir, cluster })
   t.same(allClusters(shell, files), [])
 })

@@ -3,6 +3,7 @@ import type { Files } from '../../platform/files.ts'
 import { CliError } from '../cli-error.ts'
 import type { Shell } from '../shell.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from './cluster-file.ts'
+import { quoted } from './hints.ts'
 
 export const defaultName = 'skedia'
 
@@ -35,7 +36,7 @@ export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundClus
   files.remove(`${elsewhere(shell)}/${cluster.id}`)
 }
 
-/** The directory for `up`: that of the cluster of this name, wherever it lies, or a new one. @throws CliError */
+/** The directory for `up`: that of the one cluster of this name, wherever it lies, or a new one. @throws CliError */
 export function dirForUp(
   shell: Shell,
   files: Files,
@@ -43,11 +44,12 @@ export function dirForUp(
 ): string {
   const dir = clusterDir(shell, flags)
   if (flags.dir !== undefined || files.exists(clusterPaths(dir).clusterFile)) return dir
-  return named(allClusters(shell, files), flags.name ?? defaultName)?.dir ?? dir
+  const [only, second] = named(allClusters(shell, files), flags.name ?? defaultName)
+  return only && !second ? only.dir : dir
 }
 
-function named(clusters: readonly FoundCluster[], name: string): FoundCluster | undefined {
-  return clusters.find(({ cluster }) => cluster.name === name)
+function named(clusters: readonly FoundCluster[], name: string): readonly FoundCluster[] {
+  return clusters.filter(({ cluster }) => cluster.name === name)
 }
 
 /** The directory of the cluster that the flags name, whether it exists or not. @throws CliError on a bad name */
@@ -70,7 +72,7 @@ export function clusterDir(
 
 /**
  * The cluster that the flags name; without flags the one called skedia, or the only one that there is.
- * @throws CliError E_NO_CLUSTER when there is none
+ * @throws CliError E_NO_CLUSTER when there is none, or several have the name
  */
 export function findCluster(
   shell: Shell,
@@ -82,7 +84,16 @@ export function findCluster(
   if (cluster !== undefined) return { dir, cluster }
   const all = flags.dir === undefined ? allClusters(shell, files) : []
   const only = flags.name === undefined && all.length === 1 ? all[0] : undefined
-  const found = named(all, flags.name ?? defaultName) ?? only
+  const namesakes = named(all, flags.name ?? defaultName)
+  if (namesakes.length > 1) {
+    throw new CliError({
+      code: 'E_NO_CLUSTER',
+      message: 'cannot tell which cluster is meant',
+      found: `${namesakes.length} clusters are called ${flags.name ?? defaultName}`,
+      fixes: namesakes.map((one) => ({ command: `… --dir ${quoted(one.dir)}` })),
+    })
+  }
+  const found = namesakes[0] ?? only
   if (found !== undefined) return found
   const others = all.map((other) => other.cluster.name)
   throw new CliError({
@@ -91,7 +102,7 @@ export function findCluster(
     found: `nothing in ${clusterPaths(dir).clusterFile}`,
     fixes: [
       {
-        command: `skedia up${flags.name === undefined ? '' : ` --name ${flags.name}`}`,
+        command: 'skedia up',
         why: 'makes and starts one',
       },
       ...(others.length > 0

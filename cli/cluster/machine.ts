@@ -12,6 +12,12 @@ const programs: readonly (readonly [string, string])[] = [
   ['nsenter', 'util-linux'],
   ['mount', 'mount'],
 ]
+/** Pods start without these, but lack the first images or parts of their network. */
+const helpers: typeof programs = [
+  ['busybox', 'busybox-static'],
+  ['conntrack', 'conntrack'],
+  ['iptables', 'iptables'],
+]
 const pluginDirs = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni']
 
 const askedForFake = 'asked for with --runtime fake'
@@ -49,13 +55,23 @@ export function hasProgram(shell: Shell, files: Files, name: string): boolean {
   return path.split(':').some((directory) => directory !== '' && files.exists(`${directory}/${name}`))
 }
 
+/** The Debian packages that real pods need and this machine lacks. */
+export function missingPackages(shell: Shell, files: Files): readonly string[] {
+  const missing = [...programs, ...helpers].filter(([name]) => !hasProgram(shell, files, name))
+  return [...missing.map(([, name]) => name), ...(hasPlugins(files) ? [] : ['containernetworking-plugins'])]
+}
+
+function hasPlugins(files: Files): boolean {
+  return pluginDirs.some((directory) => files.exists(`${directory}/bridge`))
+}
+
 function missingForRunc(shell: Shell, files: Files): readonly string[] {
+  if (!shell.platform.startsWith('linux')) return ['Linux']
   const tools = programs.filter(([name]) => !hasProgram(shell, files, name)).map(([name]) => name)
-  const hasPlugins = pluginDirs.some((directory) => files.exists(`${directory}/bridge`))
   return [
     ...(shell.uid === 0 ? [] : ['root']),
     ...tools,
-    ...(hasPlugins ? [] : ['the CNI plugins (containernetworking-plugins)']),
+    ...(hasPlugins(files) ? [] : ['the CNI plugins (containernetworking-plugins)']),
     ...(files.exists('/sys/fs/cgroup') ? [] : ['cgroups']),
   ]
 }

@@ -38,7 +38,6 @@ void t.test('the default is taken when it is free', async (t) => {
     wished: undefined,
     reserved: new Set(),
     plan,
-    name: 'blue',
   })
   t.same(chosen, { basePort: defaultBasePort, conflict: undefined })
 })
@@ -48,7 +47,6 @@ void t.test('a busy port moves the cluster to the next range and is named', asyn
     wished: undefined,
     reserved: new Set(),
     plan,
-    name: 'blue',
   })
   t.same(chosen, { basePort: 6563, conflict: { name: 'm1', port: 6454, holder: 'another process' } })
 })
@@ -58,7 +56,6 @@ void t.test('ports of a stopped cluster stay its own', async (t) => {
     wished: undefined,
     reserved: new Set([6443]),
     plan,
-    name: 'blue',
   })
   t.match(chosen, { basePort: 6563, conflict: { name: 'f1', holder: 'another cluster of this machine' } })
 })
@@ -68,7 +65,6 @@ void t.test('a busy port in a range that was asked for is an error', async (t) =
     wished: 9000,
     reserved: new Set(),
     plan,
-    name: 'blue',
   })
   const error = await choosing.catch((caught: unknown) => caught)
   t.ok(error instanceof CliError)

@@ -87,7 +87,6 @@ export async function settleCluster(
   function searchOptions(wished: number | undefined) {
     return {
       wished,
-      name: existing?.name ?? wish.name,
       reserved: new Set(others.flatMap((found) => hostPorts(found.cluster).map((named) => named.port))),
       plan: (basePort: number) => hostPorts(planCluster(plan(basePort))),
     }
@@ -132,7 +131,7 @@ function settleShape(wish: UpWish, existing: ClusterFile | undefined): ClusterSh
     message: `cluster ${existing.name} cannot become one of ${shape.members} members`,
     found: `it was made with ${existing.shape.members}, and its data is spread over those`,
     fixes: [
-      { command: `skedia up --name ${existing.name}`, why: `with its ${existing.shape.members} members` },
+      { command: 'skedia up', why: `with its ${existing.shape.members} members` },
       { command: `skedia up --name other --members ${shape.members}`, why: 'a new cluster' },
     ],
   })
@@ -144,7 +143,7 @@ function hasOwnStore(existing: ClusterFile): CliError {
     message: `cluster ${existing.name} cannot move to an etcd`,
     found: `its data is in its own ${existing.shape.members} members`,
     fixes: [
-      { command: `skedia up --name ${existing.name}`, why: 'with its own store' },
+      { command: 'skedia up', why: 'with its own store' },
       { command: 'skedia up --name other --etcd-servers …', why: 'a new cluster on that etcd' },
     ],
   })

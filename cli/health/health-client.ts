@@ -46,7 +46,8 @@ export async function actOn(
   }
 }
 
-function healthUrl(spec: ProcessSpec): string {
+/** Without a path. */
+export function healthUrl(spec: ProcessSpec): string {
   return `http://${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`
 }
 

@@ -6,6 +6,7 @@ import {
   type RuntimeChoice,
 } from '../cluster/cluster-file.ts'
 import { endpointOf } from '../cluster/configuration.ts'
+import { clusterFlag, quoted } from '../cluster/hints.ts'
 import { type OutputForm, paint } from './steps.ts'
 
 /** The last object of `skedia up --json`, and all that the banner is made of. */
@@ -63,7 +64,7 @@ export function renderBanner(form: OutputForm, event: ReadyEvent): string {
 
 function bannerText(form: OutputForm, event: ReadyEvent): string {
   const strong = (text: string) => (form === 'colour' ? paint('bold', text) : text)
-  const flag = event.name === 'skedia' ? '' : ` --name ${event.name}`
+  const flag = clusterFlag(event)
   const missing = event.missing.map((name) =>
     row(
       form === 'colour' ? paint('red', 'Missing') : 'Missing',
@@ -95,11 +96,6 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     '',
   ]
   return `${lines.join('\n')}\n`
-}
-
-/** Fit for a shell. */
-function quoted(path: string): string {
-  return /^[\w./~-]+$/.test(path) ? path : `'${path.replaceAll("'", "'\\''")}'`
 }
 
 /** A member that is missing is one that may not be lost any more. */

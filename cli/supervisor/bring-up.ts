@@ -261,7 +261,7 @@ async function openControl(options: BringUpOptions, supervisor: Supervisor): Pro
   const { pid } = powers.processes
   const startTicks = powers.processes.find(pid)?.startTicks
   if (startTicks === undefined) {
-    throw new CliError({ code: 'E_BUG', message: 'cannot find my own process in /proc', found: `pid ${pid}` })
+    throw new CliError({ code: 'E_BUG', message: 'cannot find my own process', found: `pid ${pid}` })
   }
   writeControlFile(powers.files, clusterPaths(dir).control, {
     pid,

@@ -3,6 +3,7 @@ import type { HttpClient } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
+import { clusterFlag } from '../cluster/hints.ts'
 import type { FoundCluster } from '../cluster/location.ts'
 import { fetchText } from '../health/http-text.ts'
 import type { ClusterStatus } from './cluster-status.ts'
@@ -59,7 +60,7 @@ export function notRunning(found: FoundCluster): CliError {
     found: `no supervisor holds ${clusterPaths(found.dir).control}`,
     fixes: [
       {
-        command: name === 'skedia' ? 'skedia up' : `skedia up --name ${name}`,
+        command: `skedia up${clusterFlag({ name, dir: found.dir })}`,
         why: 'starts it with all its data',
       },
     ],

@@ -14,6 +14,7 @@ import {
   type ProcessKind,
 } from '../cluster/cluster-file.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../cluster/etcd-engine.ts'
+import { clusterFlag } from '../cluster/hints.ts'
 import { endpointOf } from '../cluster/configuration.ts'
 import { commandLineOf } from '../cluster/process-arguments.ts'
 import { actOn, askHealth } from '../health/health-client.ts'
@@ -271,8 +272,7 @@ export class Supervisor {
   /** A process that ends over and over is news the first few times only. */
   #tell(name: string, reason: string, restartMs: number): void {
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
-    const { name: cluster } = this.#options.cluster
-    const flag = cluster === 'skedia' ? '' : ` --name ${cluster}`
+    const flag = clusterFlag({ name: this.#options.cluster.name, dir: this.#options.dir })
     this.#options.onNote(
       `${name} ended (${reason}), started again in ${restartMs} ms · skedia logs ${name}${flag}`,
     )

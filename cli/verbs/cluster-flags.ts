@@ -2,6 +2,7 @@
 import type { Command } from 'commander'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import type { Powers } from '../../platform/powers.ts'
+import { clusterFlag } from '../cluster/hints.ts'
 import { type FoundCluster, findCluster } from '../cluster/location.ts'
 import type { Shell } from '../shell.ts'
 
@@ -26,7 +27,7 @@ export function openCluster(
   return { powers, found: findCluster(shell, powers.files, flags) }
 }
 
-/** ` --name x`, or nothing for the default cluster: to make commands that can be pasted. */
+/** The flag that makes a printed command mean this cluster. */
 export function nameFlag(found: FoundCluster): string {
-  return found.cluster.name === 'skedia' ? '' : ` --name ${found.cluster.name}`
+  return clusterFlag({ name: found.cluster.name, dir: found.dir })
 }

@@ -90,6 +90,12 @@ async function purge(powers: Powers, shell: Shell, found: FoundCluster): Promise
     })
   }
   await removeNodes(powers, found)
+  const { mergedInto } = clusterPaths(found.dir)
+  if (powers.files.exists(mergedInto)) {
+    const { removeContext } = await import('../cluster/user-kubeconfig.ts')
+    const problem = removeContext(powers.files, found, powers.files.readText(mergedInto))
+    if (problem !== undefined) shell.stderr.write(` ! ${problem}\n`)
+  }
   powers.files.remove(found.dir)
   forgetCluster(shell, powers.files, found)
 }

@@ -10,7 +10,7 @@ import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
 import { CliError, exitCodes } from '../cli-error.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../cluster/cluster-plan.ts'
-import type { EtcdEngine } from '../cluster/cluster-file.ts'
+import { clusterPaths, type EtcdEngine } from '../cluster/cluster-file.ts'
 import { parseUpstreams } from '../components/dns-flags.ts'
 import { describeStore, parseServers, type StoreServers } from '../components/store-access.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
@@ -40,6 +40,7 @@ interface UpFlags {
   readonly ipFamily?: 'ipv4' | 'dual'
   readonly runtime?: string
   readonly timeout: number
+  readonly mergeKubeconfig?: boolean
   readonly detach?: boolean
   readonly json?: boolean
   readonly plain?: boolean
@@ -97,6 +98,7 @@ export const up: Verb = {
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
       .option('--detach', 'return when Ready; the cluster goes on in the background')
+      .option('--merge-kubeconfig', 'keep a context in your own kubeconfig, until down --purge')
       .option('--json', 'one JSON object per step')
       .option('--plain', 'no colours')
       .option('--no-color', 'no colours')
@@ -176,6 +178,8 @@ async function stayInForeground(
     signal: stopping.signal,
   })
   started.cluster = running
+  const merged = await keepContext(shell, running, flags)
+  if (merged !== undefined) write(renderNote(form, merged))
   const code = announce(shell, running, form)
   await asked
   if (form !== 'json') write('\nstopping: processes, then pods (Ctrl-C again kills at once)\n')
@@ -188,6 +192,23 @@ async function stayInForeground(
       : ` stopped in ${stopMs} ms · all data kept in ${dir}\n`,
   )
   return code
+}
+
+/** A context that was asked for once is renewed at every start, because the cluster's port may have changed. */
+async function keepContext(
+  shell: Shell,
+  running: RunningCluster,
+  flags: UpFlags,
+): Promise<string | undefined> {
+  const files = createNodeFiles()
+  const { mergedInto } = clusterPaths(running.dir)
+  if (!flags.mergeKubeconfig && !files.exists(mergedInto)) return undefined
+  const { mergeContext, userKubeconfigPath } = await import('../cluster/user-kubeconfig.ts')
+  return mergeContext(
+    files,
+    running,
+    flags.mergeKubeconfig ? userKubeconfigPath(shell, files) : files.readText(mergedInto),
+  )
 }
 
 /** Relative paths are meant from here; the apiservers may run elsewhere. */

@@ -1,8 +1,14 @@
-/** Reads the kernel's process table (`/proc`, see proc(5)). */
+/** Reads the process table: from `/proc` on Linux (proc(5)), and through ps(1) elsewhere. */
+import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
-/** When the process started, in clock ticks since boot (field 22 of `stat`); undefined when there is none or it is a zombie. */
-export function processStartTicks(pid: number): number | undefined {
+/** When the process started, in a unit that serves only to compare; undefined when there is none or it is a zombie. */
+export function processStartTicks(pid: number, platform: string = process.platform): number | undefined {
+  return platform === 'linux' ? startByProc(pid) : startByPs(pid)
+}
+
+/** Clock ticks since boot: field 22 of `stat`. */
+function startByProc(pid: number): number | undefined {
   try {
     const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
     // The command may hold spaces and parentheses: fields are counted after the last ')'.
@@ -11,4 +17,13 @@ export function processStartTicks(pid: number): number | undefined {
   } catch {
     return undefined // no such process
   }
+}
+
+/** Seconds since the epoch. @throws when ps cannot be run: a lock's holder must not be taken for dead */
+function startByPs(pid: number): number | undefined {
+  const args = ['-o', 'stat=', '-o', 'lstart=', '-p', String(pid)]
+  const { stdout, error } = spawnSync('/bin/ps', args, { encoding: 'utf8', env: { LC_ALL: 'C', TZ: 'UTC' } })
+  if (error !== undefined) throw error
+  const [state = '', ...date] = stdout.trim().split(/\s+/)
+  return state === '' || state.startsWith('Z') ? undefined : Date.parse(`${date.join(' ')} UTC`) / 1000
 }

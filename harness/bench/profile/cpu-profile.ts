@@ -2,9 +2,10 @@
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** The parts of the format that are used (DevTools protocol, Profiler.Profile). Times are microseconds. */
-interface CpuProfile {
+export interface CpuProfile {
   readonly nodes: readonly {
     readonly id: number
+    readonly children?: readonly number[] | undefined
     readonly callFrame: { readonly functionName: string; readonly url: string; readonly lineNumber: number }
   }[]
   readonly samples: readonly number[]
@@ -24,13 +25,13 @@ export interface ProfileSummary {
   readonly top: readonly HotFunction[]
 }
 
-/** Of the newest profile in a directory; undefined when there is none. */
-export function readNewestProfile(directory: string, topCount: number): ProfileSummary | undefined {
-  const names = readdirSync(directory).filter((name) => name.endsWith('.cpuprofile'))
+/** The newest profile of a main thread in a directory; undefined when there is none. */
+export function readNewestProfile(directory: string): CpuProfile | undefined {
+  const names = readdirSync(directory).filter((name) => /\.0\.\d+\.cpuprofile$/.test(name))
   const newest = names.sort().at(-1)
   if (newest === undefined) return undefined
   const parsed: unknown = JSON.parse(readFileSync(`${directory}/${newest}`, 'utf8'))
-  return summarize(parsed as CpuProfile, topCount) // unsafe: written by node itself
+  return parsed as CpuProfile // unsafe: written by node itself
 }
 
 /** Time by function, its callees not counted. */
@@ -56,7 +57,8 @@ export function summarize(profile: CpuProfile, topCount: number): ProfileSummary
   }
 }
 
-function nameOf(frame: { functionName: string; url: string; lineNumber: number }): string {
+/** `apply store/apply.js:7`. */
+export function nameOf(frame: { functionName: string; url: string; lineNumber: number }): string {
   const file = frame.url.replace(/^.*\/(dist|node_modules)\//, '')
   return `${frame.functionName || '(anonymous)'}${file === '' ? '' : ` ${file}:${frame.lineNumber + 1}`}`
 }

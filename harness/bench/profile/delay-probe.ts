@@ -29,6 +29,7 @@ const mainThread = `/proc/self/task/${process.pid}`
  * it needed a page of memory that had to be read from the disk (proc(5): majflt, the tenth field after the name).
  */
 function scheduled(): Pick<Stall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
+  if (process.platform !== 'linux') return { ranMs: 0, waitedMs: 0, pagesRead: 0 } // no other kernel tells
   const [ranNs, waitedNs] = readFileSync(`${mainThread}/schedstat`, 'utf8').split(' ')
   const stat = readFileSync(`${mainThread}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')

@@ -1,18 +1,20 @@
 /**
  * `npm run profile -- --scenario put`: a cluster of three under a workload that ends by itself, each member under
- * `node --cpu-prof` (or a clinic tool), and what was found as text: the top functions of leader, follower
+ * `node --cpu-prof` (or a clinic tool), and what was found as text and as a page: the top functions of leader, follower
  * and client, the garbage collector's share, event-loop delay and fsyncs per request.
  */
-import { existsSync, mkdirSync, readdirSync } from 'node:fs'
+import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { tmpdir } from 'node:os'
+import { pathToFileURL } from 'node:url'
 import type { LoadResult } from '../store/closed-loop.ts'
 import { fill, listedKey, listedKeys, type LoadKind, loadSubject } from '../store/scenarios.ts'
 import { SkediaCluster } from '../store/skedia-cluster.ts'
 import type { MemberProcess } from '../store/subject.ts'
-import { readNewestProfile, summarize, type ProfileSummary } from './cpu-profile.ts'
+import { type CpuProfile, readNewestProfile, summarize, type ProfileSummary } from './cpu-profile.ts'
 import { describeLongest, isLong, readDelays } from './delays.ts'
+import { flamePage } from './flame-page.ts'
 
 export const profileTools = ['cpu-prof', 'doctor', 'flame', 'heapprofiler', 'bubbleprof'] as const
 export type ProfileTool = (typeof profileTools)[number]
@@ -81,7 +83,7 @@ function clinic(tool: ProfileTool, directory: string): readonly string[] {
 
 async function profiledLoad(load: () => Promise<LoadResult>): Promise<{
   readonly result: LoadResult
-  readonly client: ProfileSummary & { readonly delayP99Ms: number }
+  readonly client: CpuProfile & { readonly delayP99Ms: number }
 }> {
   const session = new Session()
   session.connect()
@@ -96,7 +98,7 @@ async function profiledLoad(load: () => Promise<LoadResult>): Promise<{
   const { nodes, samples = [], timeDeltas = [] } = found
   return {
     result,
-    client: { ...summarize({ nodes, samples, timeDeltas }, 25), delayP99Ms: delay.percentile(99) / 1e6 },
+    client: { nodes, samples, timeDeltas, delayP99Ms: delay.percentile(99) / 1e6 },
   }
 }
 
@@ -108,15 +110,46 @@ async function fsyncs(cluster: SkediaCluster, member: MemberProcess): Promise<nu
 
 interface Found {
   readonly result: LoadResult
-  readonly client: ProfileSummary & { readonly delayP99Ms: number }
+  readonly client: CpuProfile & { readonly delayP99Ms: number }
   readonly fsyncCount: number
   readonly leader: MemberProcess
   readonly members: readonly MemberProcess[]
 }
 
 function print(options: ProfileOptions, found: Found): void {
+  const { directory, top, tool } = options
+  const figures = figuresOf(options, found)
+  process.stdout.write(`${figures}\n`)
+  if (tool === 'cpu-prof') {
+    const members = found.members.flatMap(({ name }) => {
+      const profile = existsSync(`${directory}/${name}`)
+        ? readNewestProfile(`${directory}/${name}`)
+        : undefined
+      return profile
+        ? { title: `${name === found.leader.name ? 'leader' : 'follower'} ${name}`, profile }
+        : []
+    })
+    const processes = [...members, { title: 'client', profile: found.client }].map((one) => ({
+      ...one,
+      hottest: hottestOf(summarize(one.profile, top)),
+    }))
+    for (const { title, hottest } of processes) process.stdout.write(`\n${title}: ${hottest}\n`)
+    writeFileSync(`${directory}/profile.html`, flamePage(figures, processes))
+  }
+  const pages = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
+    name.endsWith('.html'),
+  )
+  if (pages.length === 0) throw new Error(`clinic ${tool} has left no page in ${directory}`)
+  process.stdout.write(
+    `\n${pages.map((name) => `page: ${pathToFileURL(`${directory}/${name}`).href}\n`).join('')}`,
+  )
+}
+
+function figuresOf(options: ProfileOptions, found: Found): string {
+  const lines: string[] = []
+  const say = (line: string) => lines.push(line)
   const { result, client, fsyncCount, leader, members } = found
-  const { scenario, clients, seconds, directory, top, tool } = options
+  const { scenario, clients, seconds, directory, tool } = options
   const requests = result.perSecond * seconds
   say(`${scenario}, ${clients} clients: ${Math.round(result.perSecond)} per second while profiled`)
   say(
@@ -136,26 +169,13 @@ function print(options: ProfileOptions, found: Found): void {
     for (const stall of describeLongest(stalls.filter(isLong), 3)) say(`  stalled for ${stall}`)
   }
   say(`client: event-loop delay p99 ${client.delayP99Ms.toFixed(1)} ms`)
-  if (tool === 'cpu-prof') {
-    for (const { name } of members) {
-      const summary = existsSync(`${directory}/${name}`)
-        ? readNewestProfile(`${directory}/${name}`, top)
-        : undefined
-      if (summary) printSummary(name === leader.name ? `leader ${name}` : `follower ${name}`, summary)
-    }
-    printSummary('client', client)
-  }
-  say(`\nprofiles: ${directory} (${readdirSync(directory).join(', ')})`)
+  return lines.join('\n')
 }
 
-function printSummary(title: string, { busyMs, idleMs, gcShare, top }: ProfileSummary): void {
+function hottestOf({ busyMs, idleMs, gcShare, top }: ProfileSummary): string {
   const busy = Math.round((100 * busyMs) / (busyMs + idleMs))
-  say(
-    `\n${title}: busy ${Math.round(busyMs)} ms (${busy} %), garbage collector ${(100 * gcShare).toFixed(1)} %`,
-  )
-  for (const { name, share } of top) say(`  ${(100 * share).toFixed(1).padStart(5)} %  ${name}`)
-}
-
-function say(line: string): void {
-  process.stdout.write(`${line}\n`)
+  return [
+    `busy ${Math.round(busyMs)} ms (${busy} %), garbage collector ${(100 * gcShare).toFixed(1)} %`,
+    ...top.map(({ name, share }) => `  ${(100 * share).toFixed(1).padStart(5)} %  ${name}`),
+  ].join('\n')
 }

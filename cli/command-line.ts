@@ -1,0 +1,27 @@
+/** The parser of one verb's command line, for running it, for its help and for completion. */
+import { Command } from 'commander'
+import { examples } from './examples.ts'
+import type { Output } from './shell.ts'
+import type { Run, VerbEntry } from './verb.ts'
+
+/** Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on success. */
+export async function commandOf(
+  entry: VerbEntry,
+  stdout: Output,
+  choose: (run: Run) => void,
+): Promise<Command> {
+  const command = new Command(`skedia ${entry.name}`)
+    .description(entry.summary)
+    .exitOverride()
+    .allowExcessArguments(false)
+    .showSuggestionAfterError(true)
+    .configureHelp({ helpWidth: 110 })
+    .configureOutput({ writeOut: (text) => stdout.write(text), writeErr: () => {} })
+  const verb = await entry.load()
+  verb.define(command, choose)
+  for (const child of command.commands) child.exitOverride().copyInheritedSettings(command)
+  const own = examples.filter(([line]) => line.split(' ')[1] === entry.name)
+  const texts = own.map(([line, meaning]) => `  # ${meaning}\n  ${line}`)
+  if (own.length > 0) command.addHelpText('afterAll', `\nExamples:\n${texts.join('\n\n')}`)
+  return command
+}

@@ -1,0 +1,125 @@
+/**
+ * The files of `skedia export`. A report is meant to be passed on, so it holds no key, no token and no stored data.
+ * Objects appear only as the tables that `kubectl get -o wide` prints, which show neither Secrets nor environments.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import type { Files } from '../../platform/files.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { clusterPaths } from '../cluster/cluster-file.ts'
+import { endpointOf } from '../cluster/configuration.ts'
+import type { FoundCluster } from '../cluster/location.ts'
+import { clusterIdentity } from '../cluster/pki.ts'
+import { healthUrl } from '../health/health-client.ts'
+import { fetchText } from '../health/http-text.ts'
+import { renderTable } from '../output/table.ts'
+import type { Shell } from '../shell.ts'
+import { connectControl, type ControlClient } from '../supervisor/control-client.ts'
+import { logBytesMax } from '../supervisor/log-files.ts'
+import { checkMachine, renderFindings } from './machine-checks.ts'
+
+/** A source that fails gives a file whose name ends in `.error`: a report is wanted most when things are broken. */
+export interface ReportFile {
+  readonly name: string
+  readonly text: string
+}
+
+const timeoutMs = 5_000
+const collections = [
+  'api/v1/events',
+  'api/v1/nodes',
+  'api/v1/pods',
+  'api/v1/services',
+  'apis/apps/v1/daemonsets',
+  'apis/apps/v1/deployments',
+  'apis/apps/v1/statefulsets',
+  'apis/batch/v1/jobs',
+  'apis/coordination.k8s.io/v1/leases',
+]
+
+/** Of a cluster that runs or is stopped. */
+export async function collectReport(
+  shell: Shell,
+  powers: Powers,
+  found: FoundCluster,
+): Promise<readonly ReportFile[]> {
+  const { logs } = clusterPaths(found.dir)
+  const control = connectControl(powers, found)
+  const live = control === undefined ? [] : await askCluster(powers, found, control)
+  const logNames = powers.files.exists(logs)
+    ? powers.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
+    : []
+  const stored = await Promise.all([
+    attempt('machine.txt', async () => renderFindings(await checkMachine(shell, powers))),
+    attempt('cluster.json', async () => JSON.stringify(found.cluster, undefined, 2)),
+    ...logNames.map((name) => attempt(`logs/${name}`, async () => endOf(powers.files, `${logs}/${name}`))),
+  ])
+  return [...stored, ...live].map(({ name, text }) => ({
+    name,
+    text: text.replaceAll(found.cluster.token, 'REDACTED').replace(/#token=\w+/g, '#token=REDACTED'),
+  }))
+}
+
+async function askCluster(
+  powers: Powers,
+  { cluster, dir }: FoundCluster,
+  control: ControlClient,
+): Promise<readonly ReportFile[]> {
+  const client = powers.network.httpClient({
+    tls: clusterIdentity(powers.files, dir, 'admin'),
+    connectTimeoutMs: timeoutMs,
+  })
+  const get = async (url: string, accept = '*/*') => {
+    const { status, text } = await fetchText(powers, client, { url, headers: { accept }, timeoutMs })
+    if (status !== 200) throw new Error(`GET ${url}: ${status} ${text}`)
+    return text
+  }
+  // From the apiserver's cache, which answers without a quorum too.
+  const table = async (path: string) =>
+    tableText(
+      await get(
+        `${endpointOf(cluster)}/${path}?resourceVersion=0`,
+        'application/json;as=Table;v=v1;g=meta.k8s.io',
+      ),
+    )
+  const files = await Promise.all([
+    attempt('status.json', async () => JSON.stringify(await control.status(), undefined, 2)),
+    ...cluster.processes.flatMap((spec) => [
+      attempt(`processes/${spec.name}.json`, () => get(`${healthUrl(spec)}/status`)),
+      attempt(`processes/${spec.name}.metrics`, () => get(`${healthUrl(spec)}/metrics`)),
+    ]),
+    ...collections.map((path) => attempt(`objects/${path.split('/').at(-1)}.txt`, () => table(path))),
+  ])
+  client.close()
+  control.close()
+  return files
+}
+
+interface Table {
+  readonly columnDefinitions: readonly { readonly name: string }[]
+  readonly rows?: readonly {
+    readonly cells: readonly unknown[]
+    readonly object?: { readonly metadata?: { readonly namespace?: string } }
+  }[]
+}
+
+function tableText(json: string): string {
+  const { columnDefinitions, rows }: Table = JSON.parse(json)
+  return renderTable([
+    ['Namespace', ...columnDefinitions.map(({ name }) => name)],
+    ...(rows ?? []).map(({ cells, object }) => [object?.metadata?.namespace ?? '', ...cells.map(String)]),
+  ])
+}
+
+function endOf(files: Files, path: string): string {
+  const sizeBytes = files.stat(path)?.sizeBytes ?? 0
+  const length = Math.min(sizeBytes, logBytesMax)
+  return new TextDecoder().decode(files.readBytes(path, { position: sizeBytes - length, length }))
+}
+
+async function attempt(name: string, read: () => Promise<string>): Promise<ReportFile> {
+  try {
+    return { name, text: await read() }
+  } catch (error) {
+    return { name: `${name}.error`, text: `${messageOf(error)}\n` }
+  }
+}

@@ -1,0 +1,12 @@
+import { spawnSync } from 'node:child_process'
+import t from 'tap'
+import { processStartTicks } from './process-table.ts'
+
+for (const platform of new Set([process.platform, 'darwin'])) {
+  void t.test(`the way of ${platform} tells a living process from one that has ended`, async (t) => {
+    const start = processStartTicks(process.pid, platform)
+    t.ok(Number.isInteger(start))
+    t.equal(processStartTicks(process.pid, platform), start)
+    t.equal(processStartTicks(spawnSync('true').pid, platform), undefined)
+  })
+}
