@@ -11,18 +11,17 @@ import type { AppliedEntry } from '../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../raft/types.ts'
 import { type Alarm, AlarmTable } from './alarm/alarm-table.ts'
 import { AuthState } from './auth/auth-state.ts'
-import { checkCommand } from './auth/check.ts'
+import type { Caller } from './auth/actions.ts'
+import { checkCommand, checkTxnAccess } from './auth/check.ts'
+import type { TxnRequest } from './client/store-client.ts'
 import { type Command, decodeFrame, type MemberAttributes, type PlainCommand } from './command.ts'
 import { Refusal } from './errors.ts'
 import { type Lease, LeaseTable } from './lease/lease-table.ts'
 import { MemberTable } from './members/member-table.ts'
 import { Mvcc, type RecordSource, type RevisionChanges } from './mvcc/mvcc.ts'
-import { applyLonePut } from './txn/lone-put.ts'
-import { LonePut } from './txn/lone-put-codec.ts'
-import { applyTxn, deleteKeys, type OperationOutcome, type TxnOutcome } from './txn/txn.ts'
+import { applyTxn, deleteKeys, type TxnOutcome } from './txn/txn.ts'
 import { decodeTxn } from './txn/txn-codec.ts'
-import { defaultTxnLimits, hasPut } from './txn/validate.ts'
-import { readTxnFrame } from './txn-frame.ts'
+import { hasPut } from './txn/validate.ts'
 
 /** What one command came to. */
 export type CommandOutcome =
@@ -51,15 +50,11 @@ export interface EntryOutcome {
 /** Takes a revision's changes before the next command is applied: that one may read them. */
 export type ChangeSink = (changes: RevisionChanges) => void
 
-/** Who hears of what the commands of an entry do. */
-interface Hearers {
+interface ApplyOptions {
   readonly sink: ChangeSink
   /** Somebody waits for the outcomes. */
   readonly wantsResults: boolean
 }
-
-/** Filled anew for each transaction. */
-const lonePut = new LonePut()
 
 export class StoreState {
   readonly mvcc: Mvcc
@@ -99,31 +94,24 @@ export class StoreState {
     return { index: entry.index, term: entry.term, outcomes }
   }
 
-  #applyFrame(data: Uint8Array, hearers: Hearers): CommandOutcome[] {
-    const outcomes: CommandOutcome[] = []
-    const keep = (outcome: CommandOutcome | undefined) => {
-      if (hearers.wantsResults && outcome) outcomes.push(outcome)
-    }
-    const txns = readTxnFrame(data)
-    if (txns) {
-      const { leaseClockMs, places } = txns
-      this.leases.advance(leaseClockMs)
-      for (let i = 0; i < places.length; i += 2) {
-        keep(this.#applyTxn(data, places[i] ?? 0, places[i + 1] ?? 0, hearers))
-      }
-      return outcomes
-    }
+  #applyFrame(data: Uint8Array, options: ApplyOptions): CommandOutcome[] {
     const { leaseClockMs, commands } = decodeFrame(data)
     this.leases.advance(leaseClockMs)
-    for (const command of commands) keep(this.#applyOne(command, hearers))
+    const outcomes: CommandOutcome[] = []
+    for (const command of commands) {
+      const outcome = this.#applyCommand(command, options)
+      if (options.wantsResults) outcomes.push(outcome)
+    }
     return outcomes
   }
 
-  #applyOne(command: Command, hearers: Hearers): CommandOutcome {
+  #applyCommand(command: Command, options: ApplyOptions): CommandOutcome {
     try {
-      const [caller, plain] = command.kind === 'as' ? [command.caller, command.command] : [undefined, command]
+      const caller = command.kind === 'as' ? command.caller : undefined
+      const plain = command.kind === 'as' ? command.command : command
+      if (plain.kind === 'txn') return this.#applyTxn(decodeTxn(plain.request), caller, options)
       checkCommand(this, caller, plain)
-      const effects = this.#execute(plain, hearers)
+      const effects = this.#execute(plain, options.sink)
       return { ok: true, revision: this.mvcc.revision, ...effects }
     } catch (error) {
       if (error instanceof Refusal) return { ok: false, refusal: error }
@@ -131,11 +119,20 @@ export class StoreState {
     }
   }
 
-  #execute(command: PlainCommand, hearers: Hearers): Effects {
-    const { sink } = hearers
+  #applyTxn(
+    request: TxnRequest,
+    caller: Caller | undefined,
+    { sink, wantsResults }: ApplyOptions,
+  ): CommandOutcome {
+    checkTxnAccess(this, caller, request)
+    if (this.alarms.has('nospace') && hasPut(request)) throw noSpace()
+    const txn = applyTxn(this, request, wantsResults)
+    if (txn.changes) sink(txn.changes)
+    return { ok: true, revision: txn.revision, txn }
+  }
+
+  #execute(command: Exclude<PlainCommand, { kind: 'txn' }>, sink: ChangeSink): Effects {
     switch (command.kind) {
-      case 'txn':
-        return { txn: this.#txn(command.request, hearers) }
       case 'lease-grant':
         if (this.alarms.has('nospace')) throw noSpace()
         this.leases.grant(command.id, command.ttlMs)
@@ -172,42 +169,6 @@ export class StoreState {
     }
   }
 
-  /** The transaction in [from, to) of a frame that holds nothing else. Undefined when nobody waits for the outcome. */
-  #applyTxn(data: Uint8Array, from: number, to: number, hearers: Hearers): CommandOutcome | undefined {
-    // While auth is on, a transaction without a caller is to be refused.
-    const changes = this.auth.isEnabled ? undefined : this.#lonePut(data, from, to, hearers)
-    if (!changes) return this.#applyOne({ kind: 'txn', request: data.subarray(from, to) }, hearers)
-    const { revision } = changes
-    return hearers.wantsResults ? { ok: true, revision, txn: lonePutOutcome(revision) } : undefined
-  }
-
-  /** Undefined: nothing was done, it is a transaction for the general way. */
-  #lonePut(
-    bytes: Uint8Array,
-    from: number,
-    to: number,
-    { sink, wantsResults }: Hearers,
-  ): RevisionChanges | undefined {
-    if (this.alarms.has('nospace') || !lonePut.read(bytes, from, to)) return undefined
-    const changes = applyLonePut(this, lonePut, wantsResults)
-    if (changes) sink(changes)
-    return changes
-  }
-
-  #txn(bytes: Uint8Array, hearers: Hearers): TxnOutcome {
-    const alone = this.#lonePut(bytes, 0, bytes.length, hearers)
-    if (alone) return lonePutOutcome(alone.revision)
-    const { sink, wantsResults } = hearers
-    const request = decodeTxn(bytes)
-    if (this.alarms.has('nospace') && hasPut(request)) throw noSpace()
-    const { mvcc, leases } = this
-    // At the door a member may be told to take more (--max-txn-ops); release 0.1.0 takes no more than these.
-    const operationsMax = this.level < 2 ? defaultTxnLimits.operationsMax : Number.POSITIVE_INFINITY
-    const txn = applyTxn({ mvcc, hasLease: (id) => leases.has(id), operationsMax }, request, wantsResults)
-    if (txn.changes) sink(txn.changes)
-    return txn
-  }
-
   #alarm(command: Extract<Command, { kind: 'alarm' }>): readonly Alarm[] {
     const { action, memberId, alarm, isAutomatic } = command
     const changed =
@@ -240,12 +201,6 @@ export class StoreState {
     mvcc.compact(revision)
     this.compactIndex = this.index
   }
-}
-
-const lonePutResults: readonly OperationOutcome[] = [{ type: 'put', previous: undefined }]
-
-function lonePutOutcome(revision: number): TxnOutcome {
-  return { revision, succeeded: true, results: lonePutResults, hasChanged: true }
 }
 
 function noSpace(): Refusal {

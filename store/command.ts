@@ -4,7 +4,7 @@
  * Format 1 (msgpack, no records): [1, leaseClockMs, [command, …]].
  */
 import { unreachable } from '../platform/assert.ts'
-import { createPackr, showValue } from '../platform/msgpack.ts'
+import { showValue } from '../platform/msgpack.ts'
 import type { Alarm } from './alarm/alarm-table.ts'
 import {
   actionCells,
@@ -18,8 +18,8 @@ import {
 } from './auth/actions.ts'
 import { Refusal } from './errors.ts'
 import { type MemberAction, memberActionCells, memberCommands, parseMemberAction } from './members/actions.ts'
-import { encodeTxnFrame } from './txn-frame.ts'
 import { parseBytes, parseCount, parseFlag, parseLeaseId, parseList, parseMs, parseText } from './parse.ts'
+import { packCells, unpackCells } from './cells.ts'
 
 const format = 1
 
@@ -38,7 +38,7 @@ export type Command =
   | { readonly kind: 'as'; readonly caller: Caller; readonly command: PlainCommand }
 
 export type PlainCommand =
-  /** The client's own bytes (`txn-codec`). */
+  /** `request` is encoded by `txn/txn-codec`. */
   | { readonly kind: 'txn'; readonly request: Uint8Array }
   | { readonly kind: 'lease-grant'; readonly id: string; readonly ttlMs: number }
   | { readonly kind: 'lease-keep-alive'; readonly id: string }
@@ -70,10 +70,9 @@ export interface CommandFrame {
 const alarmActions = ['activate', 'deactivate'] as const
 const alarmTypes = ['nospace', 'corrupt'] as const
 
-const packr = createPackr()
-
-export function encodeFrame(frame: CommandFrame): Uint8Array {
-  return encodeTxnFrame(frame) ?? packr.pack([format, frame.leaseClockMs, frame.commands.map(commandCells)])
+/** Encodes the data of a log entry. `sizeBytes` is an estimate of its size. */
+export function encodeFrame({ leaseClockMs, commands }: CommandFrame, sizeBytes = 0): Uint8Array {
+  return packCells([format, leaseClockMs, commands.map(commandCells)], sizeBytes)
 }
 
 /** Bytes of a msgpack number by its first; of any other it is the number. */
@@ -127,7 +126,7 @@ function commandCells(command: Command): readonly unknown[] {
 
 /** @throws Refusal when the bytes are no frame of a known format: never for frames made by `encodeFrame` */
 export function decodeFrame(bytes: Uint8Array): CommandFrame {
-  const cells = parseList(packr.unpack(bytes), 'command frame')
+  const cells = unpackCells(bytes, 'a command frame')
   if (cells[0] !== format) {
     throw new Refusal(
       'invalid-argument',

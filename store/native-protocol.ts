@@ -24,11 +24,11 @@
  *
  * After its hello a member tells of each change of leader or of members at once, so that clients need not ask.
  */
-import { messageOf } from '../platform/assert.ts'
-import { createPackr, showValue } from '../platform/msgpack.ts'
+import { showValue } from '../platform/msgpack.ts'
 import type { MemberStatus, StoreErrorCode } from './client/store-client.ts'
 import { Refusal } from './errors.ts'
 import { parseCount, parseFlag, parseList, parseMs, parseOptionalText, parseText } from './parse.ts'
+import { packCells, unpackCells } from './cells.ts'
 
 export const protocolVersion = 1
 
@@ -42,36 +42,14 @@ export type Message = readonly unknown[]
 /** `not-leader` never leaves the client: it asks the leader instead. */
 export type WireErrorCode = StoreErrorCode | 'not-leader'
 
-const packr = createPackr()
-
-/** Room that msgpackr has for small frames. */
-const smallRoomBytes = 8 * 1024
-
-/**
- * `sizeBytes`: about what they hold. msgpackr finds the room for a large frame by trying: each time it does not suffice, all is
- * copied into four times as much, which was a third of what a list cost.
- */
+/** Encodes a frame. `sizeBytes` is an estimate of its size. */
 export function encodeMessages(messages: readonly Message[], sizeBytes = 0): Uint8Array {
-  if (sizeBytes < smallRoomBytes) return packr.pack(messages)
-  // An eighth more: each value has a head of its own.
-  packr.useBuffer(Buffer.allocUnsafeSlow(Math.ceil(sizeBytes * 1.125) + smallRoomBytes))
-  const frame = packr.pack(messages)
-  packr.useBuffer(Buffer.allocUnsafeSlow(smallRoomBytes))
-  return frame
+  return packCells(messages, sizeBytes)
 }
 
 /** @throws Refusal `invalid-argument` when the frame is no list of lists */
 export function decodeMessages(frame: Uint8Array): readonly Message[] {
-  let decoded: unknown
-  try {
-    decoded = packr.unpack(frame)
-  } catch (error) {
-    throw new Refusal(
-      'invalid-argument',
-      `a frame of ${frame.length} bytes is no msgpack: ${messageOf(error)}`,
-    )
-  }
-  return parseList(decoded, 'frame').map((message) => parseList(message, 'message'))
+  return unpackCells(frame, 'a frame').map((message) => parseList(message, 'message'))
 }
 
 export interface LeaderHint {

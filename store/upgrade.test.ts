@@ -193,22 +193,6 @@ const nested = {
 }
 
 void t.test(
-  'while one member is of 0.1.0, nothing is written that it could not read, and nothing is half done',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 8n, levels: { m3: 1 } })
-    await cluster.start()
-    const client = cluster.client()
-    await cluster.settle(client.txn(putOf('a', '1')))
-    await cluster.world.run(3000)
-    await t.rejects(cluster.settle(client.txn(nested)), { code: 'unavailable' })
-    const { kvs } = await cluster.settle(client.range(everything))
-    t.same(kvs.length, 1)
-    for (const member of cluster.members) t.equal(await formatOf(cluster, member), 1, member.name)
-    t.same(cluster.world.violations, [])
-  },
-)
-
-void t.test(
   'once all members are of this release, 0.1.0 would refuse their data by the format’s number',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 9n })

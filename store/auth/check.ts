@@ -8,9 +8,8 @@
  * maintenance calls, compaction and leases without a user) are tests here.
  */
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
-import type { Command } from '../command.ts'
+import type { PlainCommand } from '../command.ts'
 import { type KeyRange, toKeyRange } from '../mvcc/key.ts'
-import { decodeTxn } from '../txn/txn-codec.ts'
 import type { Caller } from './actions.ts'
 import type { AuthState } from './auth-state.ts'
 
@@ -21,7 +20,7 @@ export interface CheckedState {
 }
 
 /** @throws Refusal */
-export function checkTxn(state: CheckedState, caller: Caller | undefined, request: TxnRequest): void {
+export function checkTxnAccess(state: CheckedState, caller: Caller | undefined, request: TxnRequest): void {
   if (!state.auth.isEnabled) return
   // A transaction without keys in it must still be somebody's.
   state.auth.checkUser(caller)
@@ -37,7 +36,7 @@ function checkCompare({ auth }: CheckedState, caller: Caller | undefined, compar
 function checkOperation(state: CheckedState, caller: Caller | undefined, operation: Operation): void {
   const { auth } = state
   if (operation.type === 'txn') {
-    checkTxn(state, caller, operation.request)
+    checkTxnAccess(state, caller, operation.request)
     return
   }
   const range = toKeyRange(operation.key, operation.type === 'put' ? undefined : operation.rangeEnd)
@@ -93,11 +92,13 @@ export function checkRead(
  * clock, expiry, compaction by the clock, alarms), or was proposed while auth was off: then what belongs to a
  * user is refused. @throws Refusal
  */
-export function checkCommand(state: CheckedState, caller: Caller | undefined, command: Command): void {
+export function checkCommand(
+  state: CheckedState,
+  caller: Caller | undefined,
+  command: Exclude<PlainCommand, { kind: 'txn' }>,
+): void {
   if (!state.auth.isEnabled) return
   switch (command.kind) {
-    case 'txn':
-      return checkTxn(state, caller, decodeTxn(command.request))
     case 'lease-revoke':
       return checkLeaseWrite(state, caller, command.id)
     case 'auth':

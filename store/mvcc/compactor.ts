@@ -70,12 +70,6 @@ export class Compactor {
     this.#buried.push(this.#table.main(slot) + 1, slot)
   }
 
-  /** The hash of a record of the newest revision, known only once its revision has ended. */
-  setHash(place: RecordPlace, hash: number): void {
-    this.#superseded.setHash(place, hash)
-    this.#buried.setHash(place, hash)
-  }
-
   /** A checkpoint begins: removals issued before are covered once the checkpoint has succeeded. */
   checkpointBegun(): number {
     this.#checkpointsBegun += 1

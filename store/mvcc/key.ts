@@ -11,7 +11,12 @@ export interface KeyRange {
 
 /** The text of a key: one character per byte. */
 export function toKeyText(key: Uint8Array): string {
-  return Buffer.from(key.buffer, key.byteOffset, key.byteLength).toString('latin1')
+  return asBuffer(key).toString('latin1')
+}
+
+/** The same memory as a Buffer. */
+export function asBuffer(bytes: Uint8Array): Buffer {
+  return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
 /** The bytes of a key's text. A buffer of its own. */

@@ -1,7 +1,7 @@
 /**
  * The multi-version key space: which keys exist at which revision, answered from memory; what their values
  * are, read from the backend. One writer, no time, no I/O of its own: records are read through the
- * `RecordSource` handed in and written by whoever calls `beginWrite`.
+ * `RecordSource` handed in and written by whoever calls `commit`.
  *
  * The main revision grows by one with each transaction that changes something; within a transaction the
  * sub-revision counts its records from 0. Revision 1 is the empty store.
@@ -15,7 +15,7 @@
 import { assert, defined } from '../../platform/assert.ts'
 import { BirthLog } from './birth-log.ts'
 import { Compactor } from './compactor.ts'
-import { isInRange, type KeyRange, toKeyText } from './key.ts'
+import { isInRange, type KeyRange } from './key.ts'
 import { LeaseKeys } from './lease-keys.ts'
 import { OrderedIndex } from './ordered-index.ts'
 import { PlaceList } from './place-list.ts'
@@ -32,7 +32,6 @@ import {
   withoutValue,
 } from './record.ts'
 import { RevisionTable } from './revision-table.ts'
-import { SlotHints } from './slot-hints.ts'
 import { scrambled, SpaceHash } from './space-hash.ts'
 
 /** Reads a stored record, verified. @throws BackendError when it is missing or harmed */
@@ -83,21 +82,24 @@ export interface KeyHead {
   readonly lease: string | undefined
 }
 
+const noValue = new Uint8Array(0)
+
 export class Mvcc {
   readonly #index = new OrderedIndex()
   readonly #table = new RevisionTable()
-  readonly #hints = new SlotHints({ index: this.#index, table: this.#table })
   readonly #read: RecordSource
   readonly #leases = new LeaseKeys()
   readonly #compactor: Compactor
   readonly #hash = new SpaceHash()
   readonly #births = new BirthLog()
-  readonly #writeHost = this.#hostOfWrites()
   #revision = 1
   #compactRevision = 0
   #left: { readonly revision: number; readonly subs: readonly number[] } | undefined
   #sizeBytes = 0
-  #write: MvccWrite | undefined
+  /** The changes since the last `commit`. All but the last one are sealed. */
+  #uncommitted: Change[] = []
+  /** The slot of the last of them. */
+  #lastSlot = -1
 
   constructor(read: RecordSource) {
     this.#read = read
@@ -153,17 +155,18 @@ export class Mvcc {
   /** The record of a live key now. */
   get(key: string): Uint8Array | undefined {
     const slot = this.#index.find(key)
-    return slot < 0 || this.#table.version(slot) === 0 ? undefined : this.readAt(this.#table.newest(slot))
+    return this.#isLive(slot) ? this.readAt(this.#table.newest(slot)) : undefined
   }
 
   /** A record by its place, also one of the write under way. */
   readAt(place: RecordPlace): Uint8Array {
-    return this.#write?.recordAt(place) ?? this.#read(place)
+    const change = place.main > this.#revision ? this.#uncommitted[place.sub] : undefined
+    return change?.record ?? this.#read(place)
   }
 
   range(query: RangeQuery): RangeResult {
     // Within a write the newest state is ahead of `#revision`.
-    const isNow = query.revision === 0 || (query.revision === this.#revision && this.#write === undefined)
+    const isNow = query.revision === 0 || (query.revision === this.#revision && !this.hasUncommitted)
     return isNow ? this.#rangeNow(query) : this.#rangeAt(query)
   }
 
@@ -244,73 +247,74 @@ export class Mvcc {
     return placed === undefined || placed.isTombstone ? undefined : { main: placed.main, sub: placed.sub }
   }
 
-  /** Starts the changes of one transaction. One at a time; ends with `commit`. */
-  beginWrite(): MvccWrite {
-    assert(this.#write === undefined, 'a write is under way already')
-    this.#write = new MvccWrite(this.#revision + 1, this.#writeHost)
-    return this.#write
+  /** Puts a key at the next revision. Reads of the newest state see it at once; `commit` ends the revision. */
+  put(key: string, value: Uint8Array, lease: string | undefined): void {
+    const slot = this.#index.find(key)
+    const modRevision = this.#revision + 1
+    const before = slot < 0 ? 0 : this.#table.version(slot)
+    const createRevision = before === 0 ? modRevision : this.#table.createRevision(slot)
+    const fields = { modRevision, createRevision, version: before + 1, lease, isTombstone: false }
+    this.#change(key, slot, fields, value)
   }
 
-  #hostOfWrites(): WriteHost {
-    return {
-      slotOf: (key) => this.#index.find(key),
-      table: this.#table,
-      apply: (change, slot, fields) => this.#apply(change, slot, fields),
-      sealed: (change, slot) => this.#sealed(change, slot),
-      end: (revision, bytes) => {
-        this.#write = undefined
-        if (bytes === 0) return
-        this.#revision = revision
-        this.#hash.endRevision(revision)
-        this.#sizeBytes += bytes
-      },
-    }
+  /** Deletes a key at the next revision; nothing happens when it does not exist. */
+  delete(key: string): void {
+    const slot = this.#index.find(key)
+    if (!this.#isLive(slot)) return
+    const modRevision = this.#revision + 1
+    const fields = { modRevision, createRevision: 0, version: 0, lease: undefined, isTombstone: true }
+    this.#change(key, slot, fields, noValue)
   }
 
-  /** The slot of the key in [from, to) of `bytes`, -1 when it is not known. It holds until the next change. */
-  slotOf(bytes: Uint8Array, from: number, to: number): number {
-    return this.#hints.find(bytes, from, to)
+  /** Whether something was put or deleted since the last `commit`. */
+  get hasUncommitted(): boolean {
+    return this.#uncommitted.length > 0
   }
 
-  /** A number that compares look at, of the key whose slot it is; 0 when the key does not exist. */
-  numberAt(slot: number, target: 'mod' | 'create' | 'version'): number {
-    const version = slot < 0 ? 0 : this.#table.version(slot)
-    if (version === 0 || target === 'version') return version
-    return target === 'mod' ? this.#table.main(slot) : this.#table.createRevision(slot)
+  /** Ends a transaction. Undefined when it changed nothing: the revision stays. */
+  commit(): RevisionChanges | undefined {
+    if (!this.hasUncommitted) return undefined
+    this.#sealPrevious({ isLast: true })
+    const changes = this.#uncommitted
+    this.#uncommitted = []
+    this.#endRevision(this.#revision + 1)
+    return { revision: this.#revision, changes }
   }
 
-  /**
-   * A transaction that puts one key and nothing else: the same as a write with that put, but the record's place is
-   * known from the start, so that it is made, sealed and entered in one go. `slot`: `slotOf` its key.
-   */
-  putAlone(slot: number, { bytes, keyAt, keyEnd, valueAt, valueEnd, lease }: PutInBytes): RevisionChanges {
-    assert(this.#write === undefined, 'a write is under way already')
-    const revision = this.#revision + 1
-    const key = slot < 0 ? toKeyText(bytes.subarray(keyAt, keyEnd)) : this.#table.keyOf(slot)
-    const previous = livePlace(this.#table, slot)
-    const fields = putFields(this.#table, slot, { modRevision: revision, lease })
-    const record = encodeRecord(fields, key, bytes.subarray(valueAt, valueEnd))
-    sealRecord(record, { sub: 0, isLast: true })
-    const change = { main: revision, sub: 0, key, record, previous }
-    this.#enter(change, slot, fields)
-    return { revision, changes: [change] }
+  #isLive(slot: number): boolean {
+    return slot >= 0 && this.#table.version(slot) > 0
+  }
+
+  #change(key: string, slot: number, fields: RecordFields, value: Uint8Array): void {
+    if (this.hasUncommitted) this.#sealPrevious({ isLast: false })
+    const previous = this.#isLive(slot)
+      ? { main: this.#table.main(slot), sub: this.#table.sub(slot) }
+      : undefined
+    const record = encodeRecord(fields, key, value)
+    const change = { main: fields.modRevision, sub: this.#uncommitted.length, key, record, previous }
+    this.#lastSlot = this.#addToIndex(change, slot, fields)
+    this.#uncommitted.push(change)
+  }
+
+  /** A record says whether it ends its revision, so it is sealed by the next change or by `commit`. */
+  #sealPrevious({ isLast }: { readonly isLast: boolean }): void {
+    const { record, sub } = defined(this.#uncommitted.at(-1), 'the change to seal')
+    sealRecord(record, { sub, isLast })
+    this.#account(record, this.#lastSlot)
+  }
+
+  #endRevision(revision: number): void {
+    this.#revision = revision
+    this.#hash.endRevision(revision)
   }
 
   /** Takes a stored record at boot or from a snapshot, in revision order. */
-  load(place: RecordPlace, record: Uint8Array): void {
-    assert(place.main >= this.#revision, () => `revision ${place.main} is loaded after ${this.#revision}`)
+  load({ main, sub }: RecordPlace, record: Uint8Array): void {
+    assert(main >= this.#revision, () => `revision ${main} is loaded after ${this.#revision}`)
     const key = recordKeyText(record)
-    const { main, sub } = place
-    this.#enter({ main, sub, key, record }, this.#index.find(key), recordFields(record))
-  }
-
-  /** A record that is complete already. */
-  #enter(change: KeyRecord, found: number, fields: RecordFields): void {
-    const slot = this.#apply(change, found, fields)
-    this.#sealed(change, slot)
-    this.#revision = change.main
-    this.#hash.endRevision(change.main)
-    this.#sizeBytes += change.record.length
+    const slot = this.#addToIndex({ main, sub, key, record }, this.#index.find(key), recordFields(record))
+    this.#account(record, slot)
+    this.#endRevision(main)
   }
 
   /** After all `load`s: the revisions as they were stored. */
@@ -319,8 +323,7 @@ export class Mvcc {
       options.revision >= this.#revision,
       () => `loaded up to ${this.#revision}, not ${options.revision}`,
     )
-    this.#revision = options.revision
-    this.#hash.endRevision(options.revision)
+    this.#endRevision(options.revision)
     this.compact(options.compactRevision)
   }
 
@@ -356,7 +359,7 @@ export class Mvcc {
   }
 
   /** `found`: the key's slot in the index, -1 when it is not there. Gives the one that it has now. */
-  #apply(change: KeyRecord, found: number, fields: RecordFields): number {
+  #addToIndex(change: KeyRecord, found: number, fields: RecordFields): number {
     const { key } = change
     const slot = found < 0 ? this.#table.allocate(key) : found
     const wasLive = this.#table.version(slot) > 0
@@ -366,20 +369,17 @@ export class Mvcc {
     const isMarkedLive = found < 0 || wasLive
     if (isMarkedLive === fields.isTombstone) this.#index.setLive(key, !fields.isTombstone)
     if (wasLive === fields.isTombstone) this.#births.push(fields.modRevision, slot, !wasLive)
-    if (fields.isTombstone) this.#compactor.bury(slot)
     this.#leases.set(key, fields.lease)
     return slot
   }
 
-  /** The record has its checksum: it enters the hash, and is known by it when it becomes garbage. */
-  #sealed(change: KeyRecord, slot: number): void {
-    const hash = scrambled(recordChecksum(change.record))
+  /** Counts the newest record of a slot, which is sealed, in the size and the hash of the key space. */
+  #account(record: Uint8Array, slot: number): void {
+    const hash = scrambled(recordChecksum(record))
     this.#hash.add(hash)
-    const table = this.#table
-    const isNewest = table.main(slot) === change.main && table.sub(slot) === change.sub
-    if (isNewest) table.setHash(slot, hash)
-    // A tombstone waits for its compaction already, and so does what its own transaction has superseded.
-    if (!isNewest || table.version(slot) === 0) this.#compactor.setHash(change, hash)
+    this.#table.setHash(slot, hash)
+    this.#sizeBytes += record.length
+    if (!this.#isLive(slot)) this.#compactor.bury(slot)
   }
 }
 
@@ -401,104 +401,5 @@ class Page {
   add(record: Uint8Array): void {
     this.records.push(record)
     this.#bytes += record.length
-  }
-}
-
-/** What is put, by where it lies in bytes that stay whose they are. */
-export interface PutInBytes {
-  readonly bytes: Uint8Array
-  readonly keyAt: number
-  readonly keyEnd: number
-  readonly valueAt: number
-  readonly valueEnd: number
-  readonly lease: string | undefined
-}
-
-interface WriteHost {
-  readonly slotOf: (key: string) => number
-  readonly table: RevisionTable
-  /** Gives the key's slot. */
-  readonly apply: (change: KeyRecord, found: number, fields: RecordFields) => number
-  readonly sealed: (change: KeyRecord, slot: number) => void
-  readonly end: (revision: number, bytes: number) => void
-}
-
-/** Where the record of a live key lies; undefined when the key does not exist. */
-function livePlace(table: RevisionTable, slot: number): RecordPlace | undefined {
-  if (slot < 0 || table.version(slot) === 0) return undefined
-  return { main: table.main(slot), sub: table.sub(slot) }
-}
-
-/** What a put makes of what its key's slot holds. */
-function putFields(
-  table: RevisionTable,
-  slot: number,
-  { modRevision, lease }: Pick<RecordFields, 'modRevision' | 'lease'>,
-): RecordFields {
-  const before = slot < 0 ? 0 : table.version(slot)
-  const createRevision = before === 0 ? modRevision : table.createRevision(slot)
-  return { modRevision, createRevision, version: before + 1, lease, isTombstone: false }
-}
-
-const noValue = new Uint8Array(0)
-
-/** The changes of one transaction, visible to reads of the same transaction at once. */
-export class MvccWrite {
-  readonly revision: number
-  readonly #host: WriteHost
-  readonly #changes: Change[] = []
-  /** Of the changes' keys. */
-  readonly #slots: number[] = []
-
-  constructor(revision: number, host: WriteHost) {
-    this.revision = revision
-    this.#host = host
-  }
-
-  /** Whether something has been changed so far. */
-  get hasChanges(): boolean {
-    return this.#changes.length > 0
-  }
-
-  recordAt(place: RecordPlace): Uint8Array | undefined {
-    return place.main === this.revision ? this.#changes[place.sub]?.record : undefined
-  }
-
-  put(key: string, value: Uint8Array, lease: string | undefined): void {
-    const slot = this.#host.slotOf(key)
-    const { table } = this.#host
-    const previous = livePlace(table, slot)
-    const fields = putFields(table, slot, { modRevision: this.revision, lease })
-    this.#add({ key, record: encodeRecord(fields, key, value), previous }, slot, fields)
-  }
-
-  /** Deletes a key; nothing happens when it does not exist. */
-  delete(key: string): void {
-    const slot = this.#host.slotOf(key)
-    const previous = livePlace(this.#host.table, slot)
-    if (!previous) return
-    const modRevision = this.revision
-    const fields = { modRevision, createRevision: 0, version: 0, lease: undefined, isTombstone: true }
-    this.#add({ key, record: encodeRecord(fields, key, noValue), previous }, slot, fields)
-  }
-
-  #add(made: Omit<Change, keyof RecordPlace>, slot: number, fields: RecordFields): void {
-    const change = { main: this.revision, sub: this.#changes.length, ...made }
-    this.#slots.push(this.#host.apply(change, slot, fields))
-    this.#changes.push(change)
-  }
-
-  /** Ends the write. Undefined when nothing changed: the revision stays. */
-  commit(): RevisionChanges | undefined {
-    let bytes = 0
-    const last = this.#changes.length - 1
-    for (let sub = 0; sub <= last; sub += 1) {
-      const change = defined(this.#changes[sub], 'a change of this write')
-      sealRecord(change.record, { sub, isLast: sub === last })
-      bytes += change.record.length
-      this.#host.sealed(change, this.#slots[sub] ?? 0)
-    }
-    this.#host.end(this.revision, bytes)
-    return bytes === 0 ? undefined : { revision: this.revision, changes: this.#changes }
   }
 }

@@ -14,9 +14,8 @@
  */
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
-import { SlabSource } from '../../platform/slab.ts'
 import type { KeyValue } from '../client/store-client.ts'
-import { fromKeyText, toKeyText } from './key.ts'
+import { asBuffer, fromKeyText, toKeyText } from './key.ts'
 
 const format = 1
 const headerBytes = 42
@@ -45,28 +44,21 @@ export interface RecordFields {
   readonly isTombstone: boolean
 }
 
-/** Records of neighbouring revisions leave memory together: the watch ring and LevelDB's queue let go of them in order. */
-const slabs = new SlabSource()
-
 /** A record without checksum; `sealRecord` completes it once its place in the revision is known. */
 export function encodeRecord(fields: RecordFields, key: string, value: Uint8Array): Uint8Array {
-  const length = headerBytes + key.length + value.length
-  const into = slabs.withRoom(length)
-  const { bytes, view, used: at } = into
-  into.used += length
-  view.setUint32(at, 0)
-  bytes[at + 4] = (format << 4) | (fields.isTombstone ? flagTombstone : 0)
-  bytes[at + 5] = 0
-  view.setFloat64(at + 6, fields.modRevision)
-  view.setFloat64(at + 14, fields.createRevision)
-  view.setFloat64(at + 22, fields.version)
-  view.setFloat64(at + 30, 0)
-  if (fields.lease !== undefined) view.setBigUint64(at + 30, BigInt(`0x${fields.lease}`))
-  view.setUint32(at + 38, key.length)
-  const keyAt = at + headerBytes
-  for (let i = 0; i < key.length; i += 1) bytes[keyAt + i] = key.charCodeAt(i)
-  bytes.set(value, keyAt + key.length)
-  return bytes.subarray(at, at + length)
+  const bytes = Buffer.allocUnsafe(headerBytes + key.length + value.length)
+  setUint32(bytes, 0, 0)
+  bytes[4] = (format << 4) | (fields.isTombstone ? flagTombstone : 0)
+  bytes[5] = 0
+  bytes.writeDoubleBE(fields.modRevision, 6)
+  bytes.writeDoubleBE(fields.createRevision, 14)
+  bytes.writeDoubleBE(fields.version, 22)
+  if (fields.lease === undefined) bytes.writeDoubleBE(0, 30)
+  else bytes.writeBigUInt64BE(BigInt(`0x${fields.lease}`), 30)
+  setUint32(bytes, 38, key.length)
+  for (let i = 0; i < key.length; i += 1) bytes[headerBytes + i] = key.charCodeAt(i)
+  bytes.set(value, headerBytes + key.length)
+  return bytes
 }
 
 /** Sets the last-of-revision mark and the checksum. The record is not changed afterwards. */
@@ -208,13 +200,8 @@ function uint32At(bytes: Uint8Array, at: number): number {
   )
 }
 
-const cell = new DataView(new ArrayBuffer(8))
-
-/** Big-endian, through a cell of which there is one: a DataView of its own for each record takes longer than its checksum. */
 function float64At(bytes: Uint8Array, at: number): number {
-  cell.setUint32(0, uint32At(bytes, at))
-  cell.setUint32(4, uint32At(bytes, at + 4))
-  return cell.getFloat64(0)
+  return asBuffer(bytes).readDoubleBE(at)
 }
 
 /** The place of a backend key, or undefined when it is no record's key. */

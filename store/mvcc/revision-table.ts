@@ -3,20 +3,18 @@
  * not been compacted yet. A key owns a slot; columns are typed arrays, so a million keys are a few large
  * buffers rather than a million objects.
  *
- * A history is one flat array per key that has one, oldest first: main, sub, size, main, sub, size, …; a
- * tombstone's sub is stored as `-1 - sub`, a size with a half added: V8 holds an array with fractions as plain doubles, and
- * its collector has nothing to look at in there. Under load these are most of the heap.
+ * A history is one flat array per key that has one, oldest first: main, sub, main, sub, … The sub of a
+ * tombstone is stored as `-1 - sub`.
  */
 import { assert, AssertionFailed, defined } from '../../platform/assert.ts'
 import type { PlacedRecord, RecordFields, RecordPlace } from './record.ts'
 
 export interface PlacedRevision extends RecordPlace {
   readonly isTombstone: boolean
-  readonly sizeBytes: number
 }
 
 const slotsAtFirst = 1024
-const cellsPerRevision = 3
+const cellsPerRevision = 2
 
 function grown<T extends Float64Array | Int32Array | Uint32Array>(from: T, to: T): T {
   to.set(from)
@@ -65,15 +63,6 @@ export class RevisionTable {
     return defined(this.#keys[slot], 'key of slot', slot)
   }
 
-  /** Whether the slot is that of the key in [from, to) of `bytes`. */
-  hasKey(slot: number, bytes: Uint8Array, from: number, to: number): boolean {
-    const held = this.#keys[slot]
-    if (held === undefined || held.length !== to - from) return false
-    // Keys differ at their ends more often than at their beginnings.
-    for (let i = held.length - 1; i >= 0; i -= 1) if (held.charCodeAt(i) !== bytes[from + i]) return false
-    return true
-  }
-
   /** Revision of the newest record; 0 in a fresh slot. */
   main(slot: number): number {
     return this.#main[slot] ?? 0
@@ -98,7 +87,7 @@ export class RevisionTable {
     return this.#size[slot] ?? 0
   }
 
-  /** The newest record's part of the key space's hash; 0 until its revision has ended. */
+  /** The newest record's part of the key space's hash; 0 until the record is sealed. */
   hash(slot: number): number {
     return this.#hash[slot] ?? 0
   }
@@ -107,7 +96,6 @@ export class RevisionTable {
     return {
       main: this.main(slot),
       sub: this.sub(slot),
-      sizeBytes: this.sizeBytes(slot),
       isTombstone: this.version(slot) === 0,
     }
   }
@@ -124,16 +112,14 @@ export class RevisionTable {
     fields: Pick<RecordFields, 'createRevision' | 'version'>,
   ): void {
     const main = this.main(slot)
-    // No `assert` with a function where every write comes by: making one costs more than the look.
     if (main > newest.main)
       throw new AssertionFailed(`revision ${newest.main} follows ${main} of the same key`)
     if (main > 0) {
       const sub = this.sub(slot)
       const markedSub = this.version(slot) === 0 ? -1 - sub : sub
-      const markedSize = this.sizeBytes(slot) + 0.5
       const history = this.#history[slot]
-      if (history) history.push(main, markedSub, markedSize)
-      else this.#history[slot] = [main, markedSub, markedSize]
+      if (history) history.push(main, markedSub)
+      else this.#history[slot] = [main, markedSub]
     }
     this.#main[slot] = newest.main
     this.#sub[slot] = newest.sub
@@ -198,8 +184,5 @@ export class RevisionTable {
 function placedAt(history: readonly number[], item: number): PlacedRevision {
   const main = history[item * cellsPerRevision] ?? 0
   const sub = history[item * cellsPerRevision + 1] ?? 0
-  const sizeBytes = Math.floor(history[item * cellsPerRevision + 2] ?? 0)
-  return sub < 0
-    ? { main, sub: -1 - sub, sizeBytes, isTombstone: true }
-    : { main, sub, sizeBytes, isTombstone: false }
+  return sub < 0 ? { main, sub: -1 - sub, isTombstone: true } : { main, sub, isTombstone: false }
 }

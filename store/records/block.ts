@@ -14,7 +14,6 @@
  * record lies in it follows from its place alone, also after others have been taken out.
  */
 import { crc32c } from '../../platform/crc32c.ts'
-import { SlabSource } from '../../platform/slab.ts'
 import { isLastOfRevision, type PlacedRecord, type RecordPlace } from '../mvcc/record.ts'
 
 const format = 2
@@ -80,30 +79,24 @@ export function packBlocks(records: Iterable<PlacedRecord>, logIndex: number): r
   return blocks
 }
 
-/** Blocks leave memory in about the order in which they are made, once LevelDB has them. */
-const slabs = new SlabSource()
-
 export function encodeBlock({ first, isWithinRevision, logIndex, records }: Block): Uint8Array {
   const recordsAt = headerBytes + 4 * records.length
   let length = recordsAt
   for (const record of records) length += record?.length ?? 0
-  const slab = slabs.withRoom(length)
-  const { view, used: start } = slab
-  slab.used += length
-  const bytes = slab.bytes.subarray(start, start + length)
+  const bytes = Buffer.allocUnsafe(length)
   bytes[4] = (format << 4) | (isWithinRevision ? flagWithin : 0)
   bytes[5] = records.length
-  view.setFloat64(start + 6, logIndex)
-  view.setFloat64(start + 14, first.main)
+  bytes.writeDoubleBE(logIndex, 6)
+  bytes.writeDoubleBE(first.main, 14)
   let at = recordsAt
   for (let i = 0; i < records.length; i += 1) {
     const record = records[i]
-    view.setUint32(start + headerBytes + 4 * i, record?.length ?? 0)
+    bytes.writeUInt32BE(record?.length ?? 0, headerBytes + 4 * i)
     if (record === undefined) continue
     bytes.set(record, at)
     at += record.length
   }
-  view.setUint32(start, headerChecksum(bytes, records.length, first.sub))
+  bytes.writeUInt32BE(headerChecksum(bytes, records.length, first.sub), 0)
   return bytes
 }
 

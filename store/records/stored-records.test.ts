@@ -407,7 +407,7 @@ void t.test('a block with any bit flipped is refused, or its records are', (t) =
   t.ok(isWhole(decodeBlock(bytes, block.first)))
   const missed: number[] = []
   for (let bit = 0; bit < bytes.length * 8; bit += 1) {
-    const flipped = bytes.slice()
+    const flipped = Uint8Array.from(bytes)
     flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7))
     if (isWhole(decodeBlock(flipped, block.first))) missed.push(bit)
   }

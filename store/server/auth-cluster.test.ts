@@ -3,7 +3,6 @@ import { defined } from '../../platform/assert.ts'
 import type { Caller } from '../auth/actions.ts'
 import { permit } from '../auth/auth.fixture.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
-import { encodeTxn } from '../txn/txn-codec.ts'
 import type { AuthVerbs } from './auth.ts'
 import type { StoreService } from './service.ts'
 
@@ -90,8 +89,8 @@ void t.test(
     const outcomes = new Map<string, number>()
     const load = async (at: FixtureMember, name: string) => {
       for (let index = 0; index < 40; index += 1) {
-        const bytes = encodeTxn(putOf(`${name}${index}`, 'v'))
-        const result = await new Promise((resolve) => serviceOf(at).verbsOf(undefined).txn(bytes, resolve))
+        const request = putOf(`${name}${index}`, 'v')
+        const result = await new Promise((resolve) => serviceOf(at).verbsOf(undefined).txn(request, resolve))
         const code = result instanceof Error && 'code' in result ? String(result.code) : 'ok'
         outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
       }
@@ -126,8 +125,8 @@ void t.test('a member that was given a snapshot knows the users, and issues and 
   for (let index = 0; index < 60; index += 1) {
     const found = await world.callerOf(leader, root)
     const caller = found instanceof Error ? undefined : found.caller
-    const bytes = encodeTxn(putOf(`k${index}`, 'v'))
-    await world.ask((answer) => serviceOf(leader).verbsOf(caller).txn(bytes, answer))
+    const request = putOf(`k${index}`, 'v')
+    await world.ask((answer) => serviceOf(leader).verbsOf(caller).txn(request, answer))
   }
   await cluster.restart(behind)
   await world.converge()
@@ -152,11 +151,7 @@ void t.test(
     const found = await world.callerOf(first, joe)
     const before = found instanceof Error ? undefined : found.caller
     const put = (caller: Caller | undefined) =>
-      world.ask((answer) =>
-        serviceOf(first)
-          .verbsOf(caller)
-          .txn(encodeTxn(putOf('k', 'v')), answer),
-      )
+      world.ask((answer) => serviceOf(first).verbsOf(caller).txn(putOf('k', 'v'), answer))
     t.notOk((await put(before)) instanceof Error)
     const root = { user: 'root', authRevision: Number.MAX_SAFE_INTEGER }
     const revoke = { role: 'keys', key: 'k', rangeEnd: 'l' }

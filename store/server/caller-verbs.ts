@@ -4,12 +4,11 @@
  * applied (`auth/check`), under the caller's name.
  */
 import type { Caller } from '../auth/actions.ts'
-import { checkLeaseRead, checkLeaseWrite, checkRead, checkTxn } from '../auth/check.ts'
-import { StoreError } from '../client/store-client.ts'
-import { decodeTxn } from '../txn/txn-codec.ts'
+import { checkLeaseRead, checkLeaseWrite, checkRead, checkTxnAccess } from '../auth/check.ts'
+import type { TxnRequest } from '../client/store-client.ts'
 import type { TxnOutcome } from '../txn/txn.ts'
 import { isReadOnly } from '../txn/validate.ts'
-import type { TxnManner } from './key-values.ts'
+import type { TxnOptions } from './key-values.ts'
 import type { StoreService } from './service.ts'
 import type { Answer } from './verb-host.ts'
 
@@ -63,16 +62,11 @@ export class CallerVerbs implements ServiceVerbs {
     if (this.#may(answer, check)) this.#service.range(request, this.#checked(answer, check))
   }
 
-  txn(bytes: Uint8Array, answer: Answer<TxnOutcome>, manner?: TxnManner): void {
-    const request = this.#service.guard(() => decodeTxn(bytes))
-    if (request instanceof StoreError) {
-      answer(request)
-      return
-    }
-    const check = () => checkTxn(this.#state, this.#caller, request)
+  txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
+    const check = () => checkTxnAccess(this.#state, this.#caller, request)
     if (!this.#may(answer, check)) return
-    if (isReadOnly(request)) this.#service.txn(bytes, this.#checked(answer, check), manner)
-    else this.#service.txn(bytes, answer, { caller: this.#caller })
+    if (isReadOnly(request)) this.#service.txn(request, this.#checked(answer, check), options)
+    else this.#service.txn(request, answer, { caller: this.#caller })
   }
 
   /** Any user: Kubernetes compacts, and is not root. */

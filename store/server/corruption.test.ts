@@ -5,7 +5,6 @@ import { toMemberId } from '../../raft/index.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import { SpaceHash } from '../mvcc/space-hash.ts'
-import { encodeTxn } from '../txn/txn-codec.ts'
 import { CorruptionCheck, whoDiffers } from './corruption.ts'
 import type { KeySpaceHash } from './hashes.ts'
 import type { Answer } from './verb-host.ts'
@@ -34,7 +33,7 @@ async function started(seed: bigint): Promise<{ cluster: ClusterFixture; followe
 }
 
 const put = (cluster: ClusterFixture, at: FixtureMember, key: string, value: string) =>
-  ask(cluster, (answer) => serviceOf(at).txn(encodeTxn(putOf(key, value)), answer))
+  ask(cluster, (answer) => serviceOf(at).txn(putOf(key, value), answer))
 
 /** As if a record of this member were another than its peers have. */
 function spoil(at: FixtureMember): void {

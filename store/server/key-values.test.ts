@@ -3,11 +3,11 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { encodeTxn } from '../txn/txn-codec.ts'
 import { KeyValueVerbs, type RangeAnswer } from './key-values.ts'
 import { defaultLimits } from './service.ts'
 import { Space } from './space.ts'
 import type { Answer, VerbHost } from './verb-host.ts'
+import type { TxnRequest } from '../client/store-client.ts'
 
 /** The verbs over a key space that is changed by hand; reads are fresh at once. */
 async function bench() {
@@ -37,7 +37,7 @@ async function bench() {
       }
     },
   }
-  const limits = { ...defaultLimits, pageKeysMax: 10 }
+  const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
   const verbs = new KeyValueVerbs(host, { space: new Space(machine, limits, 'm1'), limits })
   return { world, real, verbs }
 }
@@ -81,20 +81,20 @@ void t.test(
   },
 )
 
-void t.test('what release 0.1.0 does not know is refused until every member does', async (t) => {
-  const { real, verbs } = await bench()
-  const nested = { compare: [], success: [{ type: 'txn' as const, request: putOf('a', '1') }], failure: [] }
+void t.test('a limit of operations below the default holds, for nested transactions too', async (t) => {
+  const { verbs } = await bench()
+  const nest = (request: TxnRequest): TxnRequest => ({
+    compare: [],
+    success: [{ type: 'txn', request }],
+    failure: [],
+  })
   const answers: unknown[] = []
-  verbs.txn(encodeTxn(nested), (result) => answers.push(result))
-  real.command({ kind: 'raise-level', level: 2 })
-  verbs.txn(encodeTxn(nested), (result) => answers.push(result))
+  const empty = { compare: [], success: [], failure: [] }
+  for (const request of [nest(putOf('a', '1')), nest(nest(putOf('a', '2'))), nest(empty)])
+    verbs.txn(request, (result) => answers.push(result))
   t.match(answers, [
-    { code: 'unavailable', message: /level 2/ },
     { revision: 2, succeeded: true },
+    { code: 'too-many-operations' },
+    { revision: 2, results: [{ type: 'txn', succeeded: true }] },
   ])
-  verbs.txn(
-    encodeTxn({ compare: [], success: [{ type: 'txn', request: { ...nested, success: [] } }], failure: [] }),
-    (result) => answers.push(result),
-  )
-  t.match(answers[2], { results: [{ type: 'txn', succeeded: true }] }, 'a nested one that only reads')
 })

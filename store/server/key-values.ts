@@ -1,7 +1,6 @@
 /**
- * Ranges and transactions. A page of a range is read in one go; a whole one, page by page at one revision with
- * other events in between, so that a hundred thousand keys hold up nobody. A write's bytes go into the log as
- * the client encoded them.
+ * Ranges and transactions. A page of a range is read at once. A whole range is read page by page at one
+ * revision, with other events in between, so that a hundred thousand keys do not block the event loop.
  */
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
@@ -10,20 +9,11 @@ import { fromKeyText } from '../mvcc/key.ts'
 import type { RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
 import { arrangeRange, checkRevision, readRange } from '../txn/read-range.ts'
-import { LonePut } from '../txn/lone-put-codec.ts'
 import { readTxn, type TxnOutcome } from '../txn/txn.ts'
-import { decodeTxnWithFormat, encodeTxn, isRichRange, type PagedRange } from '../txn/txn-codec.ts'
-import {
-  checkRange,
-  checkRequestSize,
-  checkTxn,
-  defaultTxnLimits,
-  hasPut,
-  isReadOnly,
-  mostOperations,
-} from '../txn/validate.ts'
+import { encodeTxn, isRichRange, type PagedRange } from '../txn/txn-codec.ts'
+import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { Space } from './space.ts'
-import { type Answer, type Applied, type NotLeader, tooOld, type VerbHost } from './verb-host.ts'
+import type { Answer, Applied, NotLeader, VerbHost } from './verb-host.ts'
 
 export type RangeAnswer = RangeResult & { readonly revision: number }
 
@@ -31,7 +21,7 @@ export type RangeAnswer = RangeResult & { readonly revision: number }
 export type ServiceRange = PagedRange & { readonly isWhole?: boolean }
 
 /** How a transaction is carried out, beside what it says. */
-export interface TxnManner {
+export interface TxnOptions {
   /** Whose write it is: checked when it is applied. */
   readonly caller?: Caller | undefined
   /** If it only reads, it may do so from this member's state as that is. */
@@ -48,11 +38,6 @@ export interface KeyValueLimits {
   readonly txnOperationsMax: number
   readonly requestBytesMax: number
 }
-
-const plainManner: TxnManner = {}
-
-/** Filled anew for each transaction. */
-const lonePut = new LonePut()
 
 /** Compactions that may overtake a whole range before it is read in one go. */
 const restartsMax = 3
@@ -143,63 +128,32 @@ export class KeyValueVerbs {
     )
   }
 
-  /** `bytes`: the client's encoding, which goes into the log as it is if it is that of one put. */
-  txn(bytes: Uint8Array, answer: Answer<TxnOutcome>, manner = plainManner): void {
-    if (lonePut.read(bytes)) this.#put(bytes, answer, manner)
-    else this.#general(bytes, answer, manner)
-  }
-
-  /** Nearly every write. Nothing is made of it here but the command, and nothing held that is not needed until it is applied. */
-  #put(bytes: Uint8Array, answer: Answer<TxnOutcome>, { caller }: TxnManner): void {
-    const refusal = this.#refusalOfPut(bytes.length)
-    if (refusal) answer(refusal)
-    else this.#host.propose(commandAs(caller, { kind: 'txn', request: bytes }), answerWithTxn(answer))
-  }
-
-  #refusalOfPut(requestBytes: number): StoreError | undefined {
-    try {
-      checkRequestSize(requestBytes, this.#limits.requestBytesMax)
-      this.#space.check(requestBytes)
-      return undefined
-    } catch (error) {
-      if (error instanceof StoreError) return error
-      throw error
-    }
-  }
-
-  #general(
-    bytes: Uint8Array,
-    answer: Answer<TxnOutcome>,
-    { caller, isSerializable = false }: TxnManner,
-  ): void {
-    const { state } = this.#host.machine
-    const txn = this.#host.guard(() => this.#admit(bytes))
-    if (txn instanceof StoreError) {
-      answer(txn)
-    } else if (isReadOnly(txn.request)) {
-      const { wholeBytesMax } = this.#limits
-      this.#host.read(isSerializable, answer, () =>
-        readTxn(this.#host.machine.state.mvcc, txn.request, wholeBytesMax),
+  /** Every write of a key comes through here: a put is a transaction of one operation. */
+  txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
+    const bytes = this.#host.guard(() => this.#admit(request))
+    if (bytes instanceof StoreError) {
+      answer(bytes)
+    } else if (isReadOnly(request)) {
+      this.#host.read(options?.isSerializable ?? false, answer, () =>
+        readTxn(this.#host.machine.state.mvcc, request, this.#limits.wholeBytesMax),
       )
-    } else if (txn.level > state.level) {
-      answer(tooOld(txn.level))
     } else {
-      // Encoded anew: what nobody asked for in the client's bytes could be read by one member and be too much for another.
-      const command = { kind: 'txn', request: encodeTxn(txn.request) } as const
-      this.#host.propose(commandAs(caller, command), answerWithTxn(answer))
+      this.#host.propose(commandAs(options?.caller, { kind: 'txn', request: bytes }), answerWithTxn(answer))
     }
   }
 
-  /** @throws StoreError for what must not enter the log */
-  #admit(bytes: Uint8Array): { readonly request: TxnRequest; readonly level: number } {
+  /**
+   * Checks a request and encodes it. The log never gets a client's own bytes: cells that no reader looks at
+   * could be decoded by one member and overflow the stack of another.
+   * @throws StoreError for what must not enter the log
+   */
+  #admit(request: TxnRequest): Uint8Array {
     const { requestBytesMax, txnOperationsMax } = this.#limits
+    checkTxn(request, txnLimitsOf(txnOperationsMax))
+    const bytes = encodeTxn(request)
     checkRequestSize(bytes.length, requestBytesMax)
-    const { request, format } = decodeTxnWithFormat(bytes)
-    const isLarge = txnOperationsMax > defaultTxnLimits.operationsMax
-    checkTxn(request, isLarge ? largeLimits(txnOperationsMax) : defaultTxnLimits)
     if (hasPut(request)) this.#space.check(bytes.length)
-    const needsNew = format === 2 || (isLarge && mostOperations(request) > defaultTxnLimits.operationsMax)
-    return { request, level: needsNew ? 2 : 1 }
+    return bytes
   }
 }
 
@@ -236,12 +190,5 @@ function plainOf(request: ServiceRange): PagedRange {
     ...(rangeEnd && { rangeEnd }),
     ...(revision && { revision }),
     ...(countOnly && { countOnly }),
-  }
-}
-
-function largeLimits(operationsMax: number): typeof defaultTxnLimits {
-  return {
-    operationsMax,
-    operationsInAllMax: 2 * Math.max(operationsMax, defaultTxnLimits.operationsInAllMax),
   }
 }

@@ -2,10 +2,9 @@
  * Questions that members ask each other beside the log, by name: msgpack lists over Raft's own links
  * (`RaftNode.ask`), so no second connection, identity or address is needed.
  */
-import { createPackr } from '../../platform/msgpack.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
-import { parseList } from '../parse.ts'
+import { packCells, unpackCells } from '../cells.ts'
 
 export type PeerCells = readonly unknown[]
 
@@ -14,8 +13,6 @@ export type PeerHandler = (cells: PeerCells, answer: (cells: PeerCells) => void)
 
 /** Errors while a question is parsed or answered, as told to who asked. */
 const failed: PeerCells = ['failed']
-
-const packr = createPackr()
 
 export class PeerQuestions {
   readonly #raft: Pick<RaftNode, 'ask'>
@@ -40,7 +37,7 @@ export class PeerQuestions {
     done: (cells: PeerCells | undefined) => void,
   ): void {
     const { to, name, cells, timeoutMs } = question
-    this.#raft.ask({ to, data: packr.pack([name, ...cells]), timeoutMs }, (data) => {
+    this.#raft.ask({ to, data: packCells([name, ...cells]), timeoutMs }, (data) => {
       const answer = data === undefined ? undefined : unpacked(data)
       done(answer?.[0] === 'ok' ? answer.slice(1) : undefined)
     })
@@ -48,7 +45,7 @@ export class PeerQuestions {
 
   /** Another member asks. */
   asked(data: Uint8Array, send: (data: Uint8Array) => void): void {
-    const answer = (cells: PeerCells): void => send(packr.pack(cells))
+    const answer = (cells: PeerCells): void => send(packCells(cells))
     const [name, ...cells] = unpacked(data) ?? []
     const handler = typeof name === 'string' ? this.#handlers.get(name) : undefined
     if (handler) handler(cells, (result) => answer(['ok', ...result]))
@@ -58,7 +55,7 @@ export class PeerQuestions {
 
 function unpacked(data: Uint8Array): PeerCells | undefined {
   try {
-    return parseList(packr.unpack(data), 'question')
+    return unpackCells(data, 'a question')
   } catch {
     return undefined
   }

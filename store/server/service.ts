@@ -10,7 +10,7 @@ import type { RaftNode } from '../../raft/raft-node.ts'
 import { toMemberId } from '../../raft/types.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import type { EntryOutcome } from '../apply.ts'
-import { type MemberStatus, StoreError } from '../client/store-client.ts'
+import { type MemberStatus, StoreError, type TxnRequest } from '../client/store-client.ts'
 import { type Command, encodeFrame, type MemberAttributes, whyUnreadable } from '../command.ts'
 import { BackendError } from '../errors.ts'
 import type { MemberRecord } from '../members/actions.ts'
@@ -37,7 +37,7 @@ import {
   KeyValueVerbs,
   type RangeAnswer,
   type ServiceRange,
-  type TxnManner,
+  type TxnOptions,
 } from './key-values.ts'
 import { LeaseClock } from './lease-clock.ts'
 import { type LeaseGranted, LeaseVerbs, type LeaseTimeToLive } from './leases.ts'
@@ -420,9 +420,8 @@ export class StoreService implements VerbHost {
     if (this.#isSound(answer)) this.#keyValues.range(request, answer)
   }
 
-  /** `bytes`: `encodeTxn`'s. */
-  txn(bytes: Uint8Array, answer: Answer<TxnOutcome>, manner?: TxnManner): void {
-    if (this.#isSound(answer)) this.#keyValues.txn(bytes, answer, manner)
+  txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
+    if (this.#isSound(answer)) this.#keyValues.txn(request, answer, options)
   }
 
   /** `isPhysical`: answered when what it freed has been removed here. */

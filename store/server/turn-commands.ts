@@ -77,10 +77,10 @@ export class TurnCommands {
   #propose(): void {
     const gathered = this.#gathered
     if (gathered.length === 0) return
+    const leaseClockMs = this.#leaseClockMs()
+    const data = encodeFrame({ leaseClockMs, commands: gathered.map(({ command }) => command) }, this.#bytes)
     this.#gathered = []
     this.#bytes = 0
-    const leaseClockMs = this.#leaseClockMs()
-    const data = encodeFrame({ leaseClockMs, commands: gathered.map(({ command }) => command) })
     this.#raft.proposeOrForward(data, (place) => {
       const answers = gathered.map(({ answer }) => answer)
       if (place.accepted) this.#onPlaced({ place, sizeBytes: data.length, answers })

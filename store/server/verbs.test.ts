@@ -3,7 +3,6 @@ import { defined } from '../../platform/assert.ts'
 import type { StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, type FixtureMember, putOf, text } from '../cluster.fixture.ts'
 import { toKeyValue } from '../mvcc/record.ts'
-import { encodeTxn } from '../txn/txn-codec.ts'
 import type { RangeAnswer, StoreService } from './service.ts'
 import type { Answer, NotLeader } from './verb-host.ts'
 
@@ -58,7 +57,7 @@ void t.test('a lease has the id and the time that were asked for, on any member'
     'too short a time is made two seconds',
   )
   const key = putOf('a', '1', { lease: id })
-  await ask(cluster, (answer) => follower.txn(encodeTxn(key), answer))
+  await ask(cluster, (answer) => follower.txn(key, answer))
   t.match(await ask(cluster, (answer) => follower.leaseTimeToLive({ id, withKeys: true }, answer)), {
     grantedTtlSeconds: 10,
     ttlSeconds: 9,
@@ -86,8 +85,7 @@ void t.test('renew after revoke: a revoked lease is told as gone, whoever asks',
 
 void t.test('a physical compaction answers once what it freed is gone', async (t) => {
   const { cluster, leader } = await started({}, 34n)
-  for (let i = 0; i < 50; i += 1)
-    await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('a', `${i}`)), answer))
+  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
   const before = defined(cluster.leader()?.member, 'leader').inspect.machine.state.mvcc.sizeBytes
   t.match(await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: true }, answer)), {
     revision: 51,
@@ -101,8 +99,7 @@ void t.test('a physical compaction answers once what it freed is gone', async (t
 
 void t.test('what a compaction frees is removed by one member after the other', async (t) => {
   const { cluster, leader } = await started({}, 41n)
-  for (let i = 0; i < 50; i += 1)
-    await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('a', `${i}`)), answer))
+  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
   const startMs = cluster.world.nowMs
   await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: false }, answer))
   const tookSeconds: number[] = []
@@ -125,13 +122,11 @@ void t.test(
         const name = String(i * 100 + j).padStart(4, '0')
         return { type: 'put' as const, key: bytes(`k${name}`), value: bytes(`${9999 - (i * 100 + j)}`) }
       })
-      await ask(cluster, (answer) =>
-        leader.txn(encodeTxn({ compare: [], success: puts, failure: [] }), answer),
-      )
+      await ask(cluster, (answer) => leader.txn({ compare: [], success: puts, failure: [] }, answer))
     }
     const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
     const whole = ask(cluster, (answer) => leader.range(all, answer))
-    await ask(cluster, (answer) => leader.txn(encodeTxn(deleteOf('k', 'l')), answer))
+    await ask(cluster, (answer) => leader.txn(deleteOf('k', 'l'), answer))
     t.match(await whole, { revision: 26, count: 2500, more: false, records: { length: 2500 } })
     const sorted = await ask<RangeAnswer>(cluster, (answer) =>
       leader.range(
@@ -155,13 +150,13 @@ void t.test(
       { ...alarm, isAutomatic: false },
     ])
     const before = leader.status().appliedIndex
-    t.match(await ask(cluster, (answer) => follower.txn(encodeTxn(putOf('a', '1')), answer)), {
+    t.match(await ask(cluster, (answer) => follower.txn(putOf('a', '1'), answer)), {
       code: 'no-space',
     })
     t.match(await ask(cluster, (answer) => leader.leaseGrant({ ttlSeconds: 5 }, answer)), {
       code: 'no-space',
     })
-    t.match(await ask(cluster, (answer) => leader.txn(encodeTxn(deleteOf('a')), answer)), { succeeded: true })
+    t.match(await ask(cluster, (answer) => leader.txn(deleteOf('a'), answer)), { succeeded: true })
     await cluster.world.run(500)
     for (const { member } of cluster.members) t.ok((member?.status().appliedIndex ?? 0) >= before + 3)
     t.match(leader.status().alarms, [`nospace ${memberId}`])
@@ -170,7 +165,7 @@ void t.test(
       [alarm],
     )
     t.match(await ask(cluster, (answer) => leader.alarm({ action: 'deactivate', ...alarm }, answer)), [alarm])
-    t.match(await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('a', '1')), answer)), {
+    t.match(await ask(cluster, (answer) => leader.txn(putOf('a', '1'), answer)), {
       succeeded: true,
     })
   },
@@ -178,18 +173,17 @@ void t.test(
 
 void t.test('a store at its quota raises the alarm, and takes it back below nine tenths', async (t) => {
   const { cluster, leader } = await started({ config: { quotaBackendBytes: 20_000 } }, 38n)
-  const put = (key: string) =>
-    ask(cluster, (answer) => leader.txn(encodeTxn(putOf(key, 'x'.repeat(4_000))), answer))
+  const put = (key: string) => ask(cluster, (answer) => leader.txn(putOf(key, 'x'.repeat(4_000)), answer))
   for (const key of ['a', 'b', 'c', 'd']) t.match(await put(key), { succeeded: true })
   t.match(await put('e'), { code: 'no-space', message: /quota/ })
   await cluster.world.run(1_000)
   t.match(leader.status().alarms, [/^nospace /])
   t.match(
-    await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('small', 'x')), answer)),
+    await ask(cluster, (answer) => leader.txn(putOf('small', 'x'), answer)),
     { code: 'no-space' },
     'the alarm holds for what would fit, too',
   )
-  await ask(cluster, (answer) => leader.txn(encodeTxn(deleteOf('a')), answer))
+  await ask(cluster, (answer) => leader.txn(deleteOf('a'), answer))
   const { revision } = leader.status()
   await ask(cluster, (answer) => leader.compact({ revision, isPhysical: true }, answer))
   await cluster.world.run(15_000)
@@ -205,10 +199,10 @@ void t.test('a member that an alarm calls corrupt refuses, the others go on', as
   await cluster.world.run(500)
   const get = { key: bytes('a'), serializable: true }
   t.match(await ask(cluster, (answer) => follower.range(get, answer)), { code: 'corrupt' })
-  t.match(await ask(cluster, (answer) => follower.txn(encodeTxn(putOf('a', '1')), answer)), {
+  t.match(await ask(cluster, (answer) => follower.txn(putOf('a', '1'), answer)), {
     code: 'corrupt',
   })
-  t.match(await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('a', '1')), answer)), { succeeded: true })
+  t.match(await ask(cluster, (answer) => leader.txn(putOf('a', '1'), answer)), { succeeded: true })
   await ask(cluster, (answer) => leader.alarm({ action: 'deactivate', ...alarm }, answer))
   await cluster.world.run(500)
   t.match(await ask(cluster, (answer) => follower.range(get, answer)), { count: 1 })
@@ -218,8 +212,7 @@ void t.test(
   'defragmentation is answered when it is done, and whoever asks meanwhile shares the next run',
   async (t) => {
     const { cluster, leader } = await started({ members: 1 }, 40n)
-    for (let i = 0; i < 5; i += 1)
-      await ask(cluster, (answer) => leader.txn(encodeTxn(putOf('a', `${i}`)), answer))
+    for (let i = 0; i < 5; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
     const all = Promise.all([1, 2, 3].map(() => ask(cluster, (answer) => leader.defragment(answer))))
     t.match(await all, [{ sizeBytesBefore: Number }, { sizeBytesBefore: Number }, { sizeBytesAfter: Number }])
     t.match(await ask(cluster, (answer) => leader.range({ key: bytes('a') }, answer)), { count: 1 })

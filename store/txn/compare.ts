@@ -69,7 +69,7 @@ function leaseNumber(lease: string | undefined): bigint {
   return lease === undefined ? 0n : BigInt.asIntN(64, BigInt(`0x${lease}`))
 }
 
-export function holds(difference: number, operator: Compare['operator']): boolean {
+function holds(difference: number, operator: Compare['operator']): boolean {
   switch (operator) {
     case '=':
       return difference === 0

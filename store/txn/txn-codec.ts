@@ -1,25 +1,19 @@
 /**
- * A transaction as bytes. The client encodes it once; the same bytes travel in the socket, in the log
- * entry and to the followers. Msgpack, no records; format 1, which release 0.1.0 reads, whenever it suffices:
+ * A transaction as bytes, in the native protocol and in the log. Cells in brackets may be missing.
  *
- *   [1, compares, success, failure]
- *   compare = [key, operator, target, value]
- *   put     = [0, key, value, lease | nil, prevKv]
- *   delete  = [1, key, rangeEnd | nil, prevKv]
- *   range   = [2, key, rangeEnd | nil, limit, revision, keysOnly, countOnly, skipsCount]
+ *   2, compares, success, failure
+ *   compare = key, operator, target, value, [rangeEnd]
+ *   put     = 0, key, value, lease | nil, prevKv, [ignoreValue, ignoreLease]
+ *   delete  = 1, key, rangeEnd | nil, prevKv
+ *   range   = 2, key, rangeEnd | nil, limit, revision, keysOnly, countOnly, skipsCount,
+ *             [order | nil, target, minMod, maxMod, minCreate, maxCreate]
+ *   txn     = 3, compares, success, failure
  *
- * Format 2 appends cells, which may be missing, and nests:
- *
- *   compare = […, rangeEnd | nil]      target 4 (lease); numbers below 0
- *   put     = […, ignoreValue, ignoreLease]
- *   range   = […, order | nil, target, minMod, maxMod, minCreate, maxCreate]
- *   txn     = [3, compares, success, failure]
+ * The first cell is the format. Format 1 is a subset of format 2 and is read in the same way.
  */
-import { messageOf } from '../../platform/assert.ts'
-import { createPackr, showValue } from '../../platform/msgpack.ts'
+import { showValue } from '../../platform/msgpack.ts'
 import type { Compare, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
-import { encodeLonePut } from './lone-put-codec.ts'
 import {
   parseBytes,
   parseCount,
@@ -29,10 +23,9 @@ import {
   parseList,
   parseOptionalBytes,
 } from '../parse.ts'
+import { packCells, unpackCells } from '../cells.ts'
 
-/** Of the bytes of a transaction: 2 needs a cluster of level 2. */
-export type TxnFormat = 1 | 2
-
+const format = 2
 const operators = ['=', '!=', '<', '>'] as const
 const targets = ['mod', 'create', 'version', 'value', 'lease'] as const
 const sortOrders = ['ascend', 'descend'] as const
@@ -40,15 +33,13 @@ const sortTargets = ['key', 'version', 'create', 'mod', 'value'] as const
 /** Transactions within transactions, at most; every level costs an operation, so no more can be said anyway. */
 const depthMax = 128
 
-const packr = createPackr()
-
 /** Encodes a request. The bytes are the caller's. */
 export function encodeTxn(request: TxnRequest): Uint8Array {
-  return encodeLonePut(request) ?? packr.pack([formatFor(request), ...txnCells(request)])
+  return packCells(txnCells(format, request))
 }
 
-function txnCells({ compare, success, failure }: TxnRequest): readonly unknown[] {
-  return [compare.map(compareCells), success.map(operationCells), failure.map(operationCells)]
+function txnCells(first: number, { compare, success, failure }: TxnRequest): readonly unknown[] {
+  return [first, compare.map(compareCells), success.map(operationCells), failure.map(operationCells)]
 }
 
 function compareCells(compare: Compare): readonly unknown[] {
@@ -69,24 +60,8 @@ function operationCells(operation: Operation): readonly unknown[] {
     case 'range':
       return [2, ...rangeCells(operation)]
     case 'txn':
-      return [3, ...txnCells(operation.request)]
+      return txnCells(3, operation.request)
   }
-}
-
-/** The oldest format that can say all of `request`. */
-export function formatFor(request: TxnRequest): TxnFormat {
-  const isOld = request.compare.every(isOldCompare)
-  return isOld && request.success.every(isOldOperation) && request.failure.every(isOldOperation) ? 1 : 2
-}
-
-function isOldCompare(compare: Compare): boolean {
-  if (compare.rangeEnd !== undefined || compare.target === 'lease') return false
-  return compare.target === 'value' || compare.value >= 0
-}
-
-function isOldOperation(operation: Operation): boolean {
-  if (operation.type === 'put') return !operation.ignoreValue && !operation.ignoreLease
-  return operation.type === 'delete' || (operation.type === 'range' && !isRichRange(operation))
 }
 
 /** Whether a range is sorted or bounded by revisions. */
@@ -125,69 +100,42 @@ function richCells(request: RangeRequest): readonly unknown[] {
 /** A range, or a later page of one. */
 export type PagedRange = RangeRequest & { readonly skipsCount?: boolean }
 
-export interface DecodedTxn {
-  readonly format: TxnFormat
-  readonly request: TxnRequest
-}
-
-/** @throws Refusal `invalid-argument` */
+/** Reads a request in place: its keys and values are views of `bytes`. @throws Refusal `invalid-argument` */
 export function decodeTxn(bytes: Uint8Array): TxnRequest {
-  return decodeTxnWithFormat(bytes).request
-}
-
-/** @throws Refusal `invalid-argument` */
-export function decodeTxnWithFormat(bytes: Uint8Array): DecodedTxn {
-  const cells = parseList(unpack(bytes), 'transaction')
-  const format = cells[0]
-  if (format !== 1 && format !== 2) {
-    throw new Refusal('invalid-argument', `transaction format ${showValue(format)} is not known here`)
+  const cells = unpackCells(bytes, 'a transaction')
+  if (cells[0] !== format && cells[0] !== 1) {
+    throw new Refusal('invalid-argument', `transaction format ${showValue(cells[0])} is not known here`)
   }
-  return { format, request: parseTxn(cells.slice(1), format, 0) }
+  return parseTxn(cells, 0)
 }
 
-function unpack(bytes: Uint8Array): unknown {
-  try {
-    return packr.unpack(bytes)
-  } catch (cause) {
-    throw new Refusal('invalid-argument', `transaction is no msgpack: ${messageOf(cause)}`)
-  }
-}
-
-function parseTxn(cells: readonly unknown[], format: TxnFormat, depth: number): TxnRequest {
+function parseTxn(cells: readonly unknown[], depth: number): TxnRequest {
   if (depth > depthMax) {
     throw new Refusal('too-many-operations', `transactions are nested deeper than ${depthMax}`)
   }
-  const operation = (value: unknown) => parseOperation(value, format, depth)
+  const operation = (value: unknown) => parseOperation(value, depth)
   return {
-    compare: parseList(cells[0], 'compares').map((value) => parseCompare(value, format)),
-    success: parseList(cells[1], 'success operations').map(operation),
-    failure: parseList(cells[2], 'failure operations').map(operation),
+    compare: parseList(cells[1], 'compares').map(parseCompare),
+    success: parseList(cells[2], 'success operations').map(operation),
+    failure: parseList(cells[3], 'failure operations').map(operation),
   }
 }
 
-function parseCompare(value: unknown, format: TxnFormat): Compare {
+function parseCompare(value: unknown): Compare {
   const cells = parseList(value, 'compare')
   const operator = operators[parseCount(cells[1], 'compare.operator')]
   const target = targets[parseCount(cells[2], 'compare.target')]
   if (operator === undefined) throw new Refusal('invalid-argument', 'compare.operator is not known')
-  if (target === undefined || (target === 'lease' && format === 1))
-    throw new Refusal('invalid-argument', 'compare.target is not known')
-  const place = {
-    key: parseBytes(cells[0], 'compare.key'),
-    operator,
-    ...(format === 1 ? {} : withRangeEnd(cells[4])),
-  }
+  if (target === undefined) throw new Refusal('invalid-argument', 'compare.target is not known')
+  const key = parseBytes(cells[0], 'compare.key')
+  const rangeEnd = parseOptionalBytes(cells[4], 'compare.rangeEnd')
   switch (target) {
     case 'value':
-      return { ...place, target, value: parseBytes(cells[3], 'compare.value') }
+      return { key, rangeEnd, operator, target, value: parseBytes(cells[3], 'compare.value') }
     case 'lease':
-      return { ...place, target, value: parseLeaseOrNone(cells[3]) }
+      return { key, rangeEnd, operator, target, value: parseLeaseOrNone(cells[3]) }
     default:
-      return {
-        ...place,
-        target,
-        value: (format === 1 ? parseCount : parseInteger)(cells[3], 'compare.value'),
-      }
+      return { key, rangeEnd, operator, target, value: parseInteger(cells[3], 'compare.value') }
   }
 }
 
@@ -195,7 +143,7 @@ function parseLeaseOrNone(value: unknown): string {
   return value === '0000000000000000' ? value : parseLeaseId(value, 'compare.value')
 }
 
-function parseOperation(value: unknown, format: TxnFormat, depth: number): Operation {
+function parseOperation(value: unknown, depth: number): Operation {
   const cells = parseList(value, 'operation')
   switch (cells[0]) {
     case 0:
@@ -205,28 +153,31 @@ function parseOperation(value: unknown, format: TxnFormat, depth: number): Opera
         value: parseBytes(cells[2], 'put.value'),
         lease: cells[3] === null ? undefined : parseLeaseId(cells[3], 'put.lease'),
         prevKv: parseFlag(cells[4]),
-        ...(format === 1 ? {} : { ignoreValue: parseFlag(cells[5]), ignoreLease: parseFlag(cells[6]) }),
+        ignoreValue: parseFlag(cells[5]),
+        ignoreLease: parseFlag(cells[6]),
       }
     case 1:
       return {
         type: 'delete',
         key: parseBytes(cells[1], 'delete.key'),
-        ...withRangeEnd(cells[2]),
+        rangeEnd: parseOptionalBytes(cells[2], 'delete.rangeEnd'),
         prevKv: parseFlag(cells[3]),
       }
     case 2:
-      return { type: 'range', ...parseRange(format === 1 ? cells.slice(1, 8) : cells.slice(1)) }
+      return parseRange(cells.slice(1))
     case 3:
-      if (format === 2) return { type: 'txn', request: parseTxn(cells.slice(1), format, depth + 1) }
+      return { type: 'txn', request: parseTxn(cells, depth + 1) }
+    default:
+      throw new Refusal('invalid-argument', `operation ${showValue(cells[0])} is not known`)
   }
-  throw new Refusal('invalid-argument', `operation ${showValue(cells[0])} is not known`)
 }
 
 /** The inverse of `rangeCells`. @throws Refusal `invalid-argument` */
-export function parseRange(cells: readonly unknown[]): PagedRange {
+export function parseRange(cells: readonly unknown[]): PagedRange & { readonly type: 'range' } {
   const range = {
+    type: 'range' as const,
     key: parseBytes(cells[0], 'range.key'),
-    ...withRangeEnd(cells[1]),
+    rangeEnd: parseOptionalBytes(cells[1], 'range.rangeEnd'),
     limit: parseCount(cells[2], 'range.limit'),
     revision: parseCount(cells[3], 'range.revision'),
     keysOnly: parseFlag(cells[4]),
@@ -250,9 +201,4 @@ function parseRich(cells: readonly unknown[]): Partial<RangeRequest> {
     throw new Refusal('invalid-sort-option', 'the order or the target of a sorted range is not known')
   }
   return { ...bounds, sort: { order, target } }
-}
-
-function withRangeEnd(value: unknown): { readonly rangeEnd?: Uint8Array } {
-  const rangeEnd = parseOptionalBytes(value, 'rangeEnd')
-  return rangeEnd === undefined ? {} : { rangeEnd }
 }

@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { decodeTxn, encodeTxn, formatFor } from './txn-codec.ts'
+import { decodeTxn, encodeTxn } from './txn-codec.ts'
 import { readTxn } from './txn.ts'
 import { checkRequestSize, checkTxn, isReadOnly, requestBytesMax } from './validate.ts'
 
@@ -74,7 +74,7 @@ void t.test('bytes that are no transaction are refused, each with the field that
   t.throws(() => decodeTxn(new Uint8Array(0)), { code: 'invalid-argument' })
   const spoilt = encodeTxn(putOf('k', 'v'))
   for (let at = 0; at < spoilt.length; at += 1) {
-    const copy = spoilt.slice()
+    const copy = Uint8Array.from(spoilt)
     copy[at] = 0xc1 // never used in msgpack
     try {
       decodeTxn(copy)
@@ -195,12 +195,11 @@ void t.test(
   },
 )
 
-void t.test('format 1 is written whenever it suffices, and read as release 0.1.0 reads it', (t) => {
-  const old = success(put('a'), del('b', 'c'), { type: 'range', key: bytes('a'), limit: 3 })
-  t.equal(formatFor(old), 1)
+void t.test('a transaction is read as it was written, and refused when it is cut', (t) => {
+  const plain = success(put('a'), del('b', 'c'), { type: 'range', key: bytes('a'), limit: 3 })
   const key = bytes('a')
-  const later: readonly TxnRequest[] = [
-    success(nested(old)),
+  const requests: readonly TxnRequest[] = [
+    success(nested(plain)),
     success({ type: 'put', key, value: bytes(''), ignoreValue: true }),
     success({ type: 'range', key, sort: { order: 'descend', target: 'key' } }),
     success({ type: 'range', key, maxModRevision: 4 }),
@@ -216,9 +215,11 @@ void t.test('format 1 is written whenever it suffices, and read as release 0.1.0
       failure: [],
     },
   ]
-  for (const request of later) {
-    t.equal(formatFor(request), 2)
-    t.match(decodeTxn(encodeTxn(request)), request)
+  for (const request of requests) {
+    const whole = encodeTxn(request)
+    t.match(decodeTxn(whole), request)
+    for (let end = 0; end < whole.length; end += 1)
+      t.throws(() => decodeTxn(whole.subarray(0, end)), { code: 'invalid-argument' })
   }
   t.end()
 })

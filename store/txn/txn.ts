@@ -7,11 +7,11 @@ import { defined, unreachable } from '../../platform/assert.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toKeyRange, toKeyText } from '../mvcc/key.ts'
-import type { Mvcc, MvccWrite, RangeResult, RevisionChanges } from '../mvcc/mvcc.ts'
+import type { Mvcc, RangeResult, RevisionChanges } from '../mvcc/mvcc.ts'
 import { describeKey, recordValue } from '../mvcc/record.ts'
 import { type Branch, chooseBranch } from './compare.ts'
 import { checkRevision, readRange } from './read-range.ts'
-import { checkTxn } from './validate.ts'
+import { checkTxn, type TxnLimits } from './validate.ts'
 
 /** Results as stored records; the server's boundary turns them into messages. */
 export type OperationOutcome =
@@ -35,21 +35,24 @@ export type AppliedTxn = TxnOutcome & { readonly changes: RevisionChanges | unde
 
 export interface TxnState {
   readonly mvcc: Mvcc
-  readonly hasLease: (lease: string) => boolean
-  /** Operations of one list that every member takes: as many as the door let in, once none is of release 0.1.0. */
-  readonly operationsMax: number
+  readonly leases: { has(id: string): boolean }
+}
+
+/** Limits are settings of the member that took the request, so they cannot decide what all members apply. */
+const noLimits: TxnLimits = {
+  operationsMax: Number.POSITIVE_INFINITY,
+  operationsInAllMax: Number.POSITIVE_INFINITY,
 }
 
 /** Applies `request`. `wantsResults` false skips reads whose answers nobody waits for. @throws Refusal */
 export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boolean): AppliedTxn {
-  const { mvcc, operationsMax } = state
-  checkTxn(request, { operationsMax, operationsInAllMax: Number.POSITIVE_INFINITY })
+  const { mvcc } = state
+  checkTxn(request, noLimits)
   const branch = chooseBranch(mvcc, request)
   checkBranch(state, branch)
-  const write = mvcc.beginWrite()
   const results: OperationOutcome[] = []
-  runBranch({ mvcc, write, wantsResults }, branch, results)
-  const changes = write.commit()
+  runBranch({ mvcc, wantsResults }, branch, results)
+  const changes = mvcc.commit()
   const hasChanged = changes !== undefined
   return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged, changes }
 }
@@ -60,7 +63,7 @@ export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boo
  */
 export function readTxn(mvcc: Mvcc, request: TxnRequest, bytesMax: number): TxnOutcome {
   const branch = chooseBranch(mvcc, request)
-  checkBranch({ mvcc, hasLease: () => false }, branch)
+  checkBranch({ mvcc, leases: new Set() }, branch)
   const results = readBranch(mvcc, branch, { bytesLeft: bytesMax })
   return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged: false }
 }
@@ -83,7 +86,7 @@ function readBranch(mvcc: Mvcc, branch: Branch, room: { bytesLeft: number }): re
 }
 
 /** Refuses what cannot be carried out, in the branches that will run. */
-function checkBranch(state: Pick<TxnState, 'mvcc' | 'hasLease'>, branch: Branch): void {
+function checkBranch(state: TxnState, branch: Branch): void {
   for (const operation of branch.operations) {
     if (operation.type === 'put') checkPut(state, operation)
     if (operation.type === 'range') checkRevision(state.mvcc, operation.revision ?? 0)
@@ -93,11 +96,8 @@ function checkBranch(state: Pick<TxnState, 'mvcc' | 'hasLease'>, branch: Branch)
 
 type Put = Extract<Operation, { type: 'put' }>
 
-function checkPut(
-  { mvcc, hasLease }: Pick<TxnState, 'mvcc' | 'hasLease'>,
-  { key, lease, ignoreValue, ignoreLease }: Put,
-): void {
-  if (lease !== undefined && !hasLease(lease)) {
+function checkPut({ mvcc, leases }: TxnState, { key, lease, ignoreValue, ignoreLease }: Put): void {
+  if (lease !== undefined && !leases.has(lease)) {
     throw new Refusal('lease-not-found', `lease ${lease} does not exist; it may have expired`)
   }
   if (!ignoreValue && !ignoreLease) return
@@ -112,7 +112,6 @@ function checkPut(
 
 interface Run {
   readonly mvcc: Mvcc
-  readonly write: MvccWrite
   readonly wantsResults: boolean
 }
 
@@ -133,7 +132,7 @@ function runBranch(run: Run, branch: Branch, results: OperationOutcome[]): void 
 }
 
 function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>): OperationOutcome {
-  const { mvcc, write, wantsResults } = run
+  const { mvcc, wantsResults } = run
   switch (operation.type) {
     case 'put':
       return { type: 'put', previous: runPut(run, operation) }
@@ -141,12 +140,12 @@ function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>):
       const range = toKeyRange(operation.key, operation.rangeEnd)
       const keys = mvcc.keysIn(range)
       const previous = wantsResults && operation.prevKv ? keys.flatMap((key) => mvcc.get(key) ?? []) : []
-      for (const key of keys) write.delete(key)
+      for (const key of keys) mvcc.delete(key)
       return { type: 'delete', deleted: keys.length, previous }
     }
     case 'range': {
       const skip = { records: [], more: false, count: 0 }
-      const revision = write.hasChanges ? write.revision : mvcc.revision
+      const revision = mvcc.hasUncommitted ? mvcc.revision + 1 : mvcc.revision
       return { type: 'range', revision, ...(wantsResults ? readRange(mvcc, operation) : skip) }
     }
     default:
@@ -155,19 +154,18 @@ function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>):
 }
 
 /** Gives the record before when somebody wants it. */
-function runPut({ mvcc, write, wantsResults }: Run, operation: Put): Uint8Array | undefined {
+function runPut({ mvcc, wantsResults }: Run, operation: Put): Uint8Array | undefined {
   const key = toKeyText(operation.key)
   const wantsPrevious = wantsResults && operation.prevKv
   const previous = wantsPrevious || operation.ignoreValue ? mvcc.get(key) : undefined
   const lease = operation.ignoreLease ? mvcc.head(key).lease : operation.lease
   const value = operation.ignoreValue ? recordValue(defined(previous, 'value to keep')) : operation.value
-  write.put(key, value, lease)
+  mvcc.put(key, value, lease)
   return wantsPrevious ? previous : undefined
 }
 
 /** Deletes all keys of an ended lease at one revision. */
 export function deleteKeys(mvcc: Mvcc, keys: readonly string[]): RevisionChanges | undefined {
-  const write = mvcc.beginWrite()
-  for (const key of keys) write.delete(key)
-  return write.commit()
+  for (const key of keys) mvcc.delete(key)
+  return mvcc.commit()
 }

@@ -17,6 +17,13 @@ export interface TxnLimits {
 
 export const defaultTxnLimits: TxnLimits = { operationsMax: 128, operationsInAllMax: 2_048 }
 
+/** The limits of a member that was started with `--max-txn-ops`. */
+export function txnLimitsOf(operationsMax: number): TxnLimits {
+  const { operationsInAllMax } = defaultTxnLimits
+  if (operationsMax <= defaultTxnLimits.operationsMax) return { operationsMax, operationsInAllMax }
+  return { operationsMax, operationsInAllMax: 2 * Math.max(operationsMax, operationsInAllMax) }
+}
+
 /** Bytes of a request at most: 1.5 MiB, etcd's `--max-request-bytes`. */
 export const requestBytesMax = 1.5 * 1024 * 1024
 
@@ -32,7 +39,7 @@ export function checkRequestSize(sizeBytes: number, bytesMax = requestBytesMax):
 
 /** @throws Refusal `too-many-operations`, `key-not-provided`, `value-provided`, `lease-provided`, `duplicate-key` */
 export function checkTxn(request: TxnRequest, limits = defaultTxnLimits): void {
-  checkLevel(request, limits.operationsMax, { left: limits.operationsInAllMax })
+  checkLists(request, limits.operationsMax, { left: limits.operationsInAllMax })
   if (mayWriteTwice(request.success)) checkWrites(request.success)
   if (mayWriteTwice(request.failure)) checkWrites(request.failure)
 }
@@ -41,7 +48,7 @@ function mayWriteTwice(operations: readonly Operation[]): boolean {
   return operations.length > 1 || operations[0]?.type === 'txn'
 }
 
-function checkLevel(request: TxnRequest, limit: number, all: { left: number }): void {
+function checkLists(request: TxnRequest, limit: number, all: { left: number }): void {
   const { compare, success, failure } = request
   const most = Math.max(compare.length, success.length, failure.length)
   all.left -= success.length + failure.length
@@ -59,18 +66,9 @@ function checkLevel(request: TxnRequest, limit: number, all: { left: number }): 
   for (const operation of failure) checkOperation(operation, limit - most, all)
 }
 
-/** The longest list of operations, nested ones too: what the limit is about. */
-export function mostOperations({ compare, success, failure }: TxnRequest): number {
-  const own = Math.max(compare.length, success.length, failure.length)
-  const inner = [...success, ...failure].map((each) =>
-    each.type === 'txn' ? own + mostOperations(each.request) : own,
-  )
-  return Math.max(own, ...inner)
-}
-
 function checkOperation(operation: Operation, limit: number, all: { left: number }): void {
   if (operation.type === 'txn') {
-    checkLevel(operation.request, limit, all)
+    checkLists(operation.request, limit, all)
     return
   }
   checkKey(operation.key)

@@ -134,7 +134,7 @@ export class MemoryBackendHost implements BackendHost {
       const key = keys[keys.length === 0 ? 0 : random.int(keys.length)]
       const value = key === undefined ? undefined : generation.durable.get(key)
       if (key === undefined || value === undefined || value.length === 0) continue
-      const harmed = value.slice()
+      const harmed = Uint8Array.from(value)
       const at = random.int(harmed.length)
       harmed[at] = (harmed[at] ?? 0) ^ (1 << random.int(8))
       generation.durable.set(key, harmed)

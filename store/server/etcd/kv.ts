@@ -8,7 +8,6 @@ import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import { recordKey } from '../../mvcc/record.ts'
 import type { OperationOutcome } from '../../txn/txn.ts'
-import { encodeTxn } from '../../txn/txn-codec.ts'
 import type { ServiceRange } from '../key-values.ts'
 import { NotLeader, type RangeAnswer } from '../service.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
@@ -46,7 +45,7 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
       const nestedMax = messagesPerOperation * Math.max(context.service.txnOperationsMax, operationsLeast)
       const request = toTxn(kv.TxnRequest.decode(message, nestedMax))
       reply.verbs.txn(
-        encodeTxn(request),
+        request,
         reply.onResult((outcome) => reply.send(context.replies.txn(outcome))),
         { isSerializable: isSerializable(request) },
       )
@@ -69,7 +68,7 @@ function one(
 ): void {
   const request: TxnRequest = { compare: [], success: [operation], failure: [] }
   reply.verbs.txn(
-    encodeTxn(request),
+    request,
     reply.onResult(({ results, revision }) => {
       const [result] = results
       if (result) reply.send(encode(result, revision))

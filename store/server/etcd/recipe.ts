@@ -14,7 +14,6 @@ import { noId } from '../../etcd-protocol/proto-field.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import { isTombstone, recordFields, recordKey } from '../../mvcc/record.ts'
 import type { TxnOutcome } from '../../txn/txn.ts'
-import { encodeTxn } from '../../txn/txn-codec.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'
 import type { Credentials } from '../auth.ts'
 import type { ServiceVerbs } from '../caller-verbs.ts'
@@ -77,7 +76,7 @@ export class Recipe {
   }
 
   txn(request: TxnRequest): Promise<TxnOutcome> {
-    return this.#ask((verbs, answer) => verbs.txn(encodeTxn(request), answer))
+    return this.#ask((verbs, answer) => verbs.txn(request, answer))
   }
 
   range(request: Parameters<StoreService['range']>[0]): Promise<RangeAnswer> {

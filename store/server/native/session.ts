@@ -153,7 +153,10 @@ export class Session {
           this.#answer(id, rangeMessage, sizeOfRange),
         )
       case 'txn':
-        return verbs.txn(parseBytes(message[2], 'transaction'), this.#answer(id, txnMessage, sizeOfTxn))
+        return verbs.txn(
+          decodeTxn(parseBytes(message[2], 'transaction')),
+          this.#answer(id, txnMessage, sizeOfTxn),
+        )
       case 'lease-grant':
         return verbs.leaseGrant(
           { ttlSeconds: parseMs(message[2], 'ttl') / 1000 },
