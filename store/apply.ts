@@ -14,7 +14,7 @@ import { AuthState } from './auth/auth-state.ts'
 import type { Caller } from './auth/actions.ts'
 import { checkCommand, checkTxnAccess } from './auth/check.ts'
 import type { TxnRequest } from './client/store-client.ts'
-import { type Command, decodeFrame, type MemberAttributes, type PlainCommand } from './command.ts'
+import { type Command, decodeFrame, type PlainCommand } from './command.ts'
 import { Refusal } from './errors.ts'
 import { type Lease, LeaseTable } from './lease/lease-table.ts'
 import { MemberTable } from './members/member-table.ts'
@@ -22,6 +22,7 @@ import { Mvcc, type RecordSource, type RevisionChanges } from './mvcc/mvcc.ts'
 import { applyTxn, deleteKeys, type TxnOutcome } from './txn/txn.ts'
 import { decodeTxn } from './txn/txn-codec.ts'
 import { hasPut } from './txn/validate.ts'
+import { initialLevel, knownLevel } from './cluster-level.ts'
 
 /** What one command came to. */
 export type CommandOutcome =
@@ -61,12 +62,10 @@ export class StoreState {
   readonly leases = new LeaseTable()
   readonly auth = new AuthState()
   /** Who the members are and where; whether they vote is in `confState`. */
-  readonly memberTable = new MemberTable()
+  readonly members = new MemberTable()
   readonly alarms = new AlarmTable()
-  /** What every member understands: 1, release 0.1.0's commands and formats; 2, this one's. */
-  level = 1
-  /** As each announced itself when it last became leader, by id: all that releases of level 1 know. */
-  readonly members = new Map<string, MemberAttributes>()
+  /** See `cluster-level.ts`. */
+  level = initialLevel
   index: LogIndex = toLogIndex(0)
   term: Term = toTerm(0)
   confState: ConfState | undefined
@@ -150,19 +149,16 @@ export class StoreState {
         return nothing
       case 'tick':
         return nothing
-      case 'announce':
-        this.members.set(command.member.id, command.member)
-        return nothing
       case 'auth':
         this.auth.apply(command.action)
         return { auth: { index: this.index, revision: this.auth.revision } }
       case 'member':
-        this.memberTable.apply(command.action)
+        this.members.apply(command.action)
         return nothing
       case 'alarm':
         return { alarms: this.#alarm(command) }
       case 'raise-level':
-        this.level = Math.max(this.level, command.level)
+        this.level = Math.max(this.level, knownLevel(command.level))
         return nothing
       default:
         return unreachable(command)

@@ -3,9 +3,8 @@
  * it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
  * atomically; a snapshot install switches generations by it. JSON with a checksum.
  *
- * Format 1, of release 0.1.0, leaves the state to the backend (`checkpointKey`). There it would be the one key that is
- * written again and again far from the newest records: every table of LevelDB would then span all others, and be
- * merged with them instead of being moved.
+ * The metadata lie here and not in the backend. There they would be a key that is rewritten far from the newest
+ * records: every table of LevelDB would overlap all others, and be merged with them instead of moved.
  */
 import { messageOf } from '../platform/assert.ts'
 import { type Disk, DiskError } from '../platform/disk.ts'
@@ -17,16 +16,19 @@ export interface CheckpointFile {
   readonly generation: string
   /** Log index of the checkpoint; 0: the empty state. */
   readonly index: number
-  /** The state's point (`state-codec`); undefined: it lies in the backend. */
-  readonly point: Uint8Array | undefined
+  /** Encoded by `state-codec`; empty at index 0. */
+  readonly point: Uint8Array
 }
+
+/** A file of format 1 has no metadata (`level-1.ts`). */
+export type FoundCheckpoint = Omit<CheckpointFile, 'point'> & { readonly point: Uint8Array | undefined }
 
 export function checkpointPath(directory: string): string {
   return `${directory}/checkpoint`
 }
 
 /** Undefined when there is none. @throws BackendError `corrupt`; DiskError */
-export function readCheckpointFile(disk: Disk, directory: string): CheckpointFile | undefined {
+export function readCheckpointFile(disk: Disk, directory: string): FoundCheckpoint | undefined {
   const path = checkpointPath(directory)
   let bytes: Uint8Array
   try {
@@ -46,7 +48,7 @@ export function readCheckpointFile(disk: Disk, directory: string): CheckpointFil
   }
 }
 
-function parse(value: unknown): CheckpointFile {
+function parse(value: unknown): FoundCheckpoint {
   if (typeof value !== 'object' || value === null) throw new Error('it holds no object')
   const { format, generation, index, point } = {
     format: undefined,
@@ -107,9 +109,5 @@ export function writeCheckpointFileSoon(
 
 function encode(file: CheckpointFile): Uint8Array {
   const { generation, index, point } = file
-  const fields =
-    point === undefined
-      ? { format: 1, generation, index }
-      : { format: 2, generation, index, point: Buffer.from(point).toString('base64') }
-  return sealJson(fields)
+  return sealJson({ format: 2, generation, index, point: Buffer.from(point).toString('base64') })
 }

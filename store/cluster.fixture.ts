@@ -6,8 +6,7 @@ import { type SimProcess, SimWorld, simIdentity } from '../platform/sim/index.ts
 import type { BackendHost } from './backend/backend.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { createStoreClient, type StoreClient } from './client/index.ts'
-import { openRaftNode } from '../raft/index.ts'
-import { type OpenRaft, type StoreMember, type StoreMemberConfig, startMemberWith } from './server/member.ts'
+import { type StoreMember, type StoreMemberConfig, startStoreMember } from './server/member.ts'
 
 export interface FixtureMember {
   readonly name: string
@@ -22,8 +21,6 @@ export interface FixtureOptions {
   readonly seed: bigint
   readonly members?: number
   readonly config?: Partial<StoreMemberConfig>
-  /** What members announce to their peers, by name, where it is not this release's level. */
-  readonly levels?: Readonly<Record<string, number>>
   /** Stands before each member's backend, at each start. */
   readonly backend?: (host: MemoryBackendHost, name: string) => BackendHost
   /** Replaces some of each member's powers, at each start. */
@@ -75,10 +72,7 @@ export class ClusterFixture {
 
   async startMember(at: FixtureMember): Promise<void> {
     const { powers } = at.process
-    const level = this.#options.levels?.[at.name]
-    const openRaft: OpenRaft = (options) =>
-      openRaftNode(level === undefined ? options : { ...options, level })
-    const starting = startMemberWith(openRaft, this.#options.powers?.(powers, at.name) ?? powers, {
+    const starting = startStoreMember(this.#options.powers?.(powers, at.name) ?? powers, {
       name: at.name,
       dataDir: '/data',
       initialCluster: this.#names.map((name) => ({ name, address: { host: name, port: 2380 } })),
@@ -131,11 +125,14 @@ export class ClusterFixture {
     return defined(this.leader(), 'leader')
   }
 
-  /** Runs the world until every running member knows that all are of a release. */
-  async waitForLevel(level: number): Promise<void> {
-    const isThere = ({ member }: FixtureMember) => !member || member.status().level >= level
+  /** Runs the world until every running member knows the leader and has published its name. */
+  async waitUntilFormed(): Promise<void> {
+    const isThere = ({ member, name }: FixtureMember) =>
+      !member ||
+      (member.status().leaderId !== undefined &&
+        member.inspect.machine.state.members.get(member.id)?.name === name)
     const inTime = await this.world.runUntil(() => this.members.every(isThere), 10_000)
-    if (!inTime) throw new Error(`the cluster never came to level ${level}`)
+    if (!inTime) throw new Error('the cluster never formed')
   }
 
   /** Runs the world until a promise has settled. */

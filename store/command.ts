@@ -23,15 +23,6 @@ import { packCells, unpackCells } from './cells.ts'
 
 const format = 1
 
-/** A member as it announced itself when it last became leader. */
-export interface MemberAttributes {
-  readonly id: string
-  readonly name: string
-  /** Where clients find it: host:port. */
-  readonly clientHost: string
-  readonly clientPort: number
-}
-
 /** A command as it goes into the log: for a user, checked against his rights when it is applied, or not. */
 export type Command =
   | PlainCommand
@@ -48,7 +39,6 @@ export type PlainCommand =
   | { readonly kind: 'compact'; readonly revision: number }
   /** Nothing but the lease clock. */
   | { readonly kind: 'tick' }
-  | { readonly kind: 'announce'; readonly member: MemberAttributes }
   /** Users, roles, and whether they matter. */
   | { readonly kind: 'auth'; readonly action: AuthAction }
   /** Names, addresses, and what goes with a change of the membership. */
@@ -105,10 +95,6 @@ function commandCells(command: Command): readonly unknown[] {
       return [5, command.revision]
     case 'tick':
       return [6]
-    case 'announce': {
-      const { id, name, clientHost, clientPort } = command.member
-      return [7, id, name, clientHost, clientPort]
-    }
     case 'as':
       return [callerCommand, callerCells(command.caller), commandCells(command.command)]
     case 'auth':
@@ -192,10 +178,10 @@ function parsePlain(cells: readonly unknown[]): PlainCommand {
       }
     case 5:
       return { kind: 'compact', revision: parseCount(cells[1], 'revision') }
+    // 7 is retired. Old logs hold it, and it changes nothing but the lease clock.
     case 6:
-      return { kind: 'tick' }
     case 7:
-      return { kind: 'announce', member: parseMember(cells.slice(1)) }
+      return { kind: 'tick' }
     case 8: {
       const action = alarmActions[parseCount(cells[1], 'alarm action')]
       if (action === undefined) throw new Refusal('invalid-argument', 'the action on an alarm is not known')
@@ -218,14 +204,4 @@ export function parseAlarm(cells: readonly unknown[]): Alarm {
   const alarm = alarmTypes[parseCount(cells[1], 'alarm type')]
   if (alarm === undefined) throw new Refusal('invalid-argument', 'the type of an alarm is not known')
   return { memberId: parseText(cells[0], 'member id'), alarm, isAutomatic: parseFlag(cells[2]) }
-}
-
-/** The cells of a member: id, name, host, port. @throws Refusal */
-export function parseMember(cells: readonly unknown[]): MemberAttributes {
-  return {
-    id: parseText(cells[0], 'member id'),
-    name: parseText(cells[1], 'member name'),
-    clientHost: parseText(cells[2], 'client host'),
-    clientPort: parseCount(cells[3], 'client port'),
-  }
 }

@@ -23,7 +23,7 @@ function crashingBackend(
     get: (key) => backend.get(key),
     fetch: (keys, done) => backend.fetch(keys, done),
     write: (batch) => {
-      const isRemoval = batch.every(({ value }) => value === undefined)
+      const isRemoval = batch.length > 0 && batch.every(({ value }) => value === undefined)
       if (points.allows(`${isRemoval ? 'removal from' : 'batch to'} ${generation}`)) backend.write(batch)
     },
     checkpoint: (done) => {

@@ -16,7 +16,7 @@ import { toKeyValue } from './mvcc/record.ts'
 t.setTimeout(240_000)
 
 /** As long as the chores of a store take: checkpoints, the removal of what was compacted. */
-const choresMs = 120
+const choresMs = 400
 /** So many commands are under way at once. */
 const togetherMax = 3
 
@@ -36,22 +36,19 @@ const story: readonly Step[] = [
   ...puts(1, 40),
 ]
 
-/** One member in a world of its own, whose power may fail at an effect. `level`: the release whose formats it writes. */
+/** One member in a world of its own, whose power may fail at an effect. */
 class Life {
   readonly points: CrashPoints
   readonly cluster: ClusterFixture
   client: StoreClient
   #points: CrashPoints
-  readonly #level: number
 
-  constructor(level: number, crashAt: number | undefined) {
-    this.#level = level
+  constructor(crashAt: number | undefined) {
     this.points = new CrashPoints(crashAt, () => this.cluster.cutPower(this.#member, BigInt(crashAt ?? 0)))
     this.#points = this.points
     this.cluster = new ClusterFixture({
       seed: 1n,
       members: 1,
-      levels: { m1: level },
       config: { raftTuning: { snapshotEntries: 3, catchUpEntries: 1, walSegmentBytes: 768 } },
       powers: (powers) => ({ ...powers, disk: this.#points.disk(powers.disk) }),
       backend: (host) => crashingHost(host, this.#points),
@@ -80,8 +77,8 @@ class Life {
   /** Does the steps from `from` on, some at once; how many were acknowledged before the crash, and the revision seen then. */
   async live(from: number): Promise<{ readonly done: number; readonly revision: number }> {
     const { world } = this.cluster
-    const hasLevel = () => this.#member.member?.inspect.machine.state.level === this.#level
-    await world.runUntil(() => hasLevel() || this.#points.isDown, 20_000, 1)
+    const hasLeader = () => this.cluster.leader() !== undefined
+    await world.runUntil(() => hasLeader() || this.#points.isDown, 20_000, 1)
     let done = from
     let revision = 0
     const heard = () => {
@@ -131,8 +128,8 @@ class Life {
 }
 
 /** What a member that never crashes shows after each step. */
-async function picturesOf(level: number): Promise<readonly string[]> {
-  const life = new Life(level, undefined)
+async function picturesOf(): Promise<readonly string[]> {
+  const life = new Life(undefined)
   await life.start()
   await life.cluster.waitForLeader()
   const pictures = [life.picture()]
@@ -143,20 +140,16 @@ async function picturesOf(level: number): Promise<readonly string[]> {
   return pictures
 }
 
-async function effectsOf(level: number): Promise<readonly string[]> {
-  const life = new Life(level, undefined)
+async function effectsOf(): Promise<readonly string[]> {
+  const life = new Life(undefined)
   life.points.arm()
   await life.start()
   await life.live(0)
   return life.points.effects
 }
 
-async function crashAt(
-  level: number,
-  step: number,
-  pictures: readonly string[],
-): Promise<string | undefined> {
-  const life = new Life(level, step)
+async function crashAt(step: number, pictures: readonly string[]): Promise<string | undefined> {
+  const life = new Life(step)
   life.points.arm()
   await life.start()
   const { done, revision } = life.points.isDown ? { done: 0, revision: 0 } : await life.live(0)
@@ -172,32 +165,31 @@ async function crashAt(
   return life.cluster.world.violations.length > 0 ? JSON.stringify(life.cluster.world.violations) : undefined
 }
 
-for (const level of [1, 2])
-  void t.test(
-    `etcd 13766, 14685, 17780: whatever effect a power cut comes before, no acknowledged write is lost and no revision shrinks (formats of level ${level})`,
-    async (t) => {
-      const pictures = await picturesOf(level)
-      const effects = await effectsOf(level)
-      t.comment(`${effects.length} effects`)
-      for (const [i, effect] of effects.entries()) {
-        const problem = await crashAt(level, i + 1, pictures)
-        if (problem !== undefined) t.fail(`before effect ${i + 1}, ${effect}: ${problem}`)
-      }
-      for (const [what, pattern] of [
-        ['WAL append', /write .*wal$/],
-        ['WAL sync', /^sync .*wal$/],
-        ['new WAL segment', /rename .*spare$/],
-        ['release of WAL segments', /rename .*wal$/],
-        ['apply', /^batch to/],
-        ['removal of what was compacted', /^removal from/],
-        ['checkpoint', /^checkpoint of/],
-        ['checkpoint file', /rename .*checkpoint\.(new|next)/],
-        ['identity', /rename .*identity.new/],
-      ] as const) {
-        t.ok(
-          effects.some((effect) => pattern.test(effect)),
-          `${what} was among them`,
-        )
-      }
-    },
-  )
+void t.test(
+  'etcd 13766, 14685, 17780: whatever effect a power cut comes before, no acknowledged write is lost and no revision shrinks',
+  async (t) => {
+    const pictures = await picturesOf()
+    const effects = await effectsOf()
+    t.comment(`${effects.length} effects`)
+    for (const [i, effect] of effects.entries()) {
+      const problem = await crashAt(i + 1, pictures)
+      if (problem !== undefined) t.fail(`before effect ${i + 1}, ${effect}: ${problem}`)
+    }
+    for (const [what, pattern] of [
+      ['WAL append', /write .*wal$/],
+      ['WAL sync', /^sync .*wal$/],
+      ['new WAL segment', /rename .*spare$/],
+      ['release of WAL segments', /rename .*wal$/],
+      ['apply', /^batch to/],
+      ['removal of what was compacted', /^removal from/],
+      ['checkpoint', /^checkpoint of/],
+      ['checkpoint file', /rename .*checkpoint\.(new|next)/],
+      ['identity', /rename .*identity.new/],
+    ] as const) {
+      t.ok(
+        effects.some((effect) => pattern.test(effect)),
+        `${what} was among them`,
+      )
+    }
+  },
+)

@@ -116,47 +116,46 @@ function picture({ state }: StoreMachine): string {
   return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
 }
 
-for (const level of [1, 2])
-  void t.test(
-    `LevelDB’s own files, flipped here and there, give the checkpoint’s state or a refusal (formats of level ${level})`,
-    async (t) => {
-      const root = mkdtempSync(`${tmpdir()}/skedia-harmed-`)
-      t.teardown(() => rmSync(root, { recursive: true, force: true }))
-      const sound = `${root}/sound`
-      mkdirSync(sound)
-      const machine = await openMachine(sound)
-      const apply = (i: number, command: Command) => {
-        const data = encodeFrame({ leaseClockMs: i, commands: [command] })
-        machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
-      }
-      apply(1, { kind: 'raise-level', level })
-      for (let i = 2; i <= 21; i += 1)
-        apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
-      const wanted = picture(machine)
-      await machine.close()
-      let refused = 0
-      let harmed = 0
-      for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
-        const content = readFileSync(`${sound}/db-1/${name}`)
-        for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
-          harmed += 1
-          const copy = `${root}/${name}-${at}`
-          cpSync(sound, copy, { recursive: true })
-          const flipped = Buffer.from(content)
-          flipped[at] = (flipped[at] ?? 0) ^ 0x10
-          writeFileSync(`${copy}/db-1/${name}`, flipped)
-          try {
-            const opened = await openMachine(copy)
-            if (picture(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${picture(opened)}`)
-            await opened.close()
-          } catch (error) {
-            refused += 1
-            const isClear = error instanceof BackendError && error.message.includes('db-1')
-            if (!isClear) t.fail(`${name} flipped at ${at}: ${String(error)}`)
-          }
-          rmSync(copy, { recursive: true, force: true })
+void t.test(
+  'LevelDB’s own files, flipped here and there, give the checkpoint’s state or a refusal',
+  async (t) => {
+    const root = mkdtempSync(`${tmpdir()}/skedia-harmed-`)
+    t.teardown(() => rmSync(root, { recursive: true, force: true }))
+    const sound = `${root}/sound`
+    mkdirSync(sound)
+    const machine = await openMachine(sound)
+    const apply = (i: number, command: Command) => {
+      const data = encodeFrame({ leaseClockMs: i, commands: [command] })
+      machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
+    }
+    apply(1, { kind: 'tick' })
+    for (let i = 2; i <= 21; i += 1)
+      apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
+    const wanted = picture(machine)
+    await machine.close()
+    let refused = 0
+    let harmed = 0
+    for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
+      const content = readFileSync(`${sound}/db-1/${name}`)
+      for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
+        harmed += 1
+        const copy = `${root}/${name}-${at}`
+        cpSync(sound, copy, { recursive: true })
+        const flipped = Buffer.from(content)
+        flipped[at] = (flipped[at] ?? 0) ^ 0x10
+        writeFileSync(`${copy}/db-1/${name}`, flipped)
+        try {
+          const opened = await openMachine(copy)
+          if (picture(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${picture(opened)}`)
+          await opened.close()
+        } catch (error) {
+          refused += 1
+          const isClear = error instanceof BackendError && error.message.includes('db-1')
+          if (!isClear) t.fail(`${name} flipped at ${at}: ${String(error)}`)
         }
+        rmSync(copy, { recursive: true, force: true })
       }
-      t.ok(refused > harmed / 3, `${refused} of ${harmed} flips were refused`)
-    },
-  )
+    }
+    t.ok(refused > harmed / 3, `${refused} of ${harmed} flips were refused`)
+  },
+)

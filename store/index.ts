@@ -1,8 +1,4 @@
 /** The store's front door for those who run members; its users take `client/index.ts`. */
-import { openRaftNode } from '../raft/index.ts'
-import type { Powers } from '../platform/powers.ts'
-import { type StoreMember, type StoreMemberConfig, startMemberWith } from './server/member.ts'
-
 export type { Backend, BackendHost } from './backend/backend.ts'
 export { MemoryBackendHost, type MemoryBackendOptions } from './backend/memory/memory-backend.ts'
 export { BackendError } from './errors.ts'
@@ -12,6 +8,7 @@ export { JoinError } from './members/join.ts'
 export {
   MemberRemoved,
   requestBytesLargest,
+  startStoreMember,
   type StoreMember,
   type StoreMemberConfig,
 } from './server/member.ts'
@@ -24,11 +21,3 @@ export {
 } from './snapshot-file/snapshot-restore.ts'
 export { fetchSnapshot, SnapshotRefused } from './snapshot-file/snapshot-fetch.ts'
 export { readSnapshotStatus, type SnapshotStatus } from './snapshot-file/snapshot-status.ts'
-
-/**
- * Starts a store member; resolves when it serves clients, with or without a leader.
- * @throws DataDirectoryError, BackendError, WalError, NetworkError: each says what to do
- */
-export function startStoreMember(powers: Powers, config: StoreMemberConfig): Promise<StoreMember> {
-  return startMemberWith((options) => openRaftNode(options), powers, config)
-}

@@ -9,19 +9,19 @@ import {
   writeCheckpointFile,
 } from './checkpoint-file.ts'
 import { BackendError } from './errors.ts'
-import { checkRecord, type PlacedRecord, type RecordPlace } from './mvcc/record.ts'
+import { checkRecord, placeRange, type PlacedRecord, type RecordPlace } from './mvcc/record.ts'
 import { corruptRecord, corruptRemedy } from './record-source.ts'
 import { decodeStatePoint, restoreStatePoint, type StatePoint } from './state-codec.ts'
 import { type MachineOptions, type MachinePowers, StoreMachine } from './state-machine.ts'
 import {
   appliedKey,
-  checkpointKey,
   furthestIndex,
   furthestWrite,
   newStateOn,
   type StateOnBackend,
 } from './state-on-backend.ts'
 import { ChangeLog } from './watch/change-log.ts'
+import { convertMetadata, convertRecords } from './level-1.ts'
 
 const firstGeneration = 'db-1'
 
@@ -46,10 +46,13 @@ export async function openStoreMachine(
   try {
     const log = new ChangeLog()
     const opened = newStateOn(backend, { path, log, fatal: powers.fatal })
-    const lastLifeIndex = await loadState(opened, { file, path })
+    const converted = await convertMetadata(
+      { disk: powers.disk, directory: options.directory, backend },
+      file,
+    )
+    const lastLifeIndex = await loadState(opened, { file: converted, path })
     const inForce = { generation: file.generation, ...opened }
-    const storedPoint = file.point || file.index === 0 ? undefined : file.index
-    return new StoreMachine(powers, options, { inForce, log, lastLifeIndex, storedPoint })
+    return new StoreMachine(powers, options, { inForce, log, lastLifeIndex })
   } catch (error) {
     await backend.close()
     throw error
@@ -58,7 +61,7 @@ export async function openStoreMachine(
 
 async function firstCheckpoint(powers: MachinePowers, options: MachineOptions): Promise<CheckpointFile> {
   for (const leftover of await options.host.list()) await options.host.remove(leftover)
-  const file: CheckpointFile = { generation: firstGeneration, index: 0, point: undefined }
+  const file: CheckpointFile = { generation: firstGeneration, index: 0, point: new Uint8Array(0) }
   writeCheckpointFile(powers.disk, options.directory, file)
   return file
 }
@@ -74,26 +77,19 @@ async function loadState(into: StateOnBackend, loading: Loading): Promise<number
   const { file, path } = loading
   const last = backend.get(appliedKey)
   const lastIndex = last === undefined ? 0 : decodeStatePoint(last, `the applied state in ${path}`).index
-  const point = file.index === 0 ? undefined : checkpointPoint(into, loading)
+  const point =
+    file.index === 0
+      ? undefined
+      : decodeStatePoint(file.point, `the checkpoint of log index ${file.index} in ${path}`)
   const loader = new RecordLoader(into, point, path)
-  const { logIndex, later } = await records.load(point?.revision ?? 1, (found) => loader.take(found))
+  const scan = convertRecords(backend, backend.scan(placeRange))
+  const { logIndex, later } = await records.load(scan, point?.revision ?? 1, (found) => loader.take(found))
   loader.end()
   if (point) restoreStatePoint(state, point)
   const reachedIndex = Math.max(lastIndex, logIndex, file.index, furthestIndex(backend, path))
   // In one batch: what told of the index is removed here.
   backend.write(reachedIndex > file.index ? [...later, furthestWrite(reachedIndex)] : later)
   return reachedIndex
-}
-
-/** @throws BackendError when it is gone or harmed */
-function checkpointPoint({ backend }: StateOnBackend, { file, path }: Loading): StatePoint {
-  const stored = file.point ?? backend.get(checkpointKey(file.index))
-  if (stored !== undefined)
-    return decodeStatePoint(stored, `the checkpoint of log index ${file.index} in ${path}`)
-  throw new BackendError(
-    'corrupt',
-    `${path} has lost the checkpoint of log index ${file.index}. ${corruptRemedy}`,
-  )
 }
 
 /** Takes the records of a checkpoint in their order, and misses none. */

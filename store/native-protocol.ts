@@ -8,7 +8,7 @@
  *                                               ["leader", leaderId | nil, term, host | nil, port,
  *                                                [[memberId, host, port], …]]
  *   ["range", id, serializable, …range cells]   ["range", id, revision, records, more, count]
- *   ["arranged-range", …the same]               the same: sorted or bounded, which release 0.1.0 must not overlook
+ *   ["arranged-range", …the same]               the same: sorted or bounded
  *   ["txn", id, transaction bytes]              ["txn", id, revision, succeeded, results]
  *   ["lease-grant", id, ttlMs]                  ["lease", id, lease id]
  *   ["lease-revoke" | "lease-keep-alive", id, lease id]   ["done", id]
@@ -67,7 +67,7 @@ export interface MemberPlace {
   readonly port: number
 }
 
-/** `places`: of every member whose clients' address is known; releases of level 1 neither tell nor read it. */
+/** `places`: of every member whose clients' address is known. */
 export function leaderMessage(hint: LeaderHint, places: readonly MemberPlace[]): Message {
   const { leaderId, term, host, port } = hint
   const members = places.map((place) => [place.id, place.host, place.port])
@@ -84,7 +84,6 @@ export function parseLeader(message: Message): LeaderHint {
 }
 
 export function parsePlaces(message: Message): readonly MemberPlace[] {
-  if (message[5] === undefined) return []
   return parseList(message[5], 'members').map((member) => {
     const cells = parseList(member, 'member')
     return {
@@ -116,7 +115,7 @@ export function requestWithin([, id, verb, ...cells]: Message): Message {
 }
 
 export interface HeardHello extends MemberHello {
-  /** The member takes writes for the leader; release 0.1.0 does not. */
+  /** The member takes writes for the leader. */
   readonly passesOn: boolean
 }
 
@@ -182,13 +181,12 @@ export function parseStatus(message: Message): MemberStatus {
     fsyncP99Ms: parseMs(message[12], 'fsync'),
     version: parseText(message[13], 'version'),
     lastChange: parseText(message[14], 'last change'),
-    // Release 0.1.0 tells no more.
-    dbSizeInUseBytes: parseCount(message[15] ?? 0, 'size in use'),
-    quotaBytes: parseCount(message[16] ?? 0, 'quota'),
-    alarms: parseList(message[17] ?? [], 'alarms').map((alarm) => parseText(alarm, 'alarm')),
+    dbSizeInUseBytes: parseCount(message[15], 'size in use'),
+    quotaBytes: parseCount(message[16], 'quota'),
+    alarms: parseList(message[17], 'alarms').map((alarm) => parseText(alarm, 'alarm')),
     isLearner: parseFlag(message[18]),
-    level: parseCount(message[19] ?? 1, 'level'),
-    changes: parseList(message[20] ?? [], 'changes').map((change) => parseText(change, 'change')),
+    level: parseCount(message[19], 'level'),
+    changes: parseList(message[20], 'changes').map((change) => parseText(change, 'change')),
   }
 }
 

@@ -1,7 +1,4 @@
-/**
- * What release 0.1.0 (commit 6a2e18e) left on disks and says on wires: `testdata/release-0.1.0.json`, made by that
- * release's own build. For the tests of what its successors make of it.
- */
+/** Data directories and frames of cluster level 1, as commit 6a2e18e wrote them: `testdata/level-1.json`. */
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { dirname } from 'node:path'
@@ -14,9 +11,6 @@ interface Release {
   readonly frames: {
     readonly messages: Readonly<Record<string, string>>
     readonly commands: Readonly<Record<string, string>>
-    readonly hello: string
-    readonly helloSnapshot: string
-    readonly refusal: string
   }
   readonly picture: {
     readonly revision: number
@@ -34,7 +28,7 @@ interface Release {
   readonly files: Readonly<Record<string, string>>
 }
 
-const text = readFileSync(new URL('./testdata/release-0.1.0.json', import.meta.url), 'utf8')
+const text = readFileSync(new URL('./testdata/level-1.json', import.meta.url), 'utf8')
 /** Hex of frames, and the state of the three members. */
 export const release: Release = JSON.parse(text) as Release // unsafe: a file of this repository
 

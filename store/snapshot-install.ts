@@ -9,8 +9,8 @@ import type { Backend } from './backend/backend.ts'
 import { BackendError } from './errors.ts'
 import { checkRecord, recordFields } from './mvcc/record.ts'
 import { SnapshotDecoder, type SnapshotPart } from './snapshot-stream.ts'
-import { decodeStatePoint, restoreStatePoint, type StatePoint } from './state-codec.ts'
-import { checkpointParts, recordWrites, type StateOnBackend } from './state-on-backend.ts'
+import { decodeStatePoint, encodeStatePoint, restoreStatePoint, type StatePoint } from './state-codec.ts'
+import type { StateOnBackend } from './state-on-backend.ts'
 
 export interface InstallHost {
   /** A fresh generation; what an interrupted install left there is gone. */
@@ -22,7 +22,7 @@ export interface InstallHost {
    */
   readonly afterCheckpoint: (install: () => void) => void
   /** Puts the new state in force; `point` goes into the checkpoint file. @throws when the old state stays in force */
-  readonly switchTo: (next: StateOnBackend, point: Uint8Array | undefined) => void
+  readonly switchTo: (next: StateOnBackend, point: Uint8Array) => void
   /** Drops the fresh generation. */
   readonly discard: (backend: Backend) => void
 }
@@ -103,8 +103,8 @@ export class SnapshotInstall implements SnapshotWriter {
           return { ...place, record }
         })
         this.#records += batch.length
-        const { level, index: logIndex } = defined(this.#point, 'the state before its records')
-        fresh.backend.write(recordWrites(fresh.records, batch, { level, logIndex }))
+        const { index } = defined(this.#point, 'the state before its records')
+        fresh.backend.write(fresh.records.additions(batch, index))
         return
       }
       case 'end':
@@ -135,8 +135,7 @@ export class SnapshotInstall implements SnapshotWriter {
       done(this.#failure ?? new Error('the snapshot could not be opened'))
       return
     }
-    const { writes, point } = checkpointParts(fresh.state)
-    if (writes.length > 0) fresh.backend.write(writes)
+    const point = encodeStatePoint(fresh.state, { withTables: true })
     fresh.backend.checkpoint((error) => {
       this.#host.afterCheckpoint(() => {
         if (this.#isOver) return

@@ -21,7 +21,7 @@ export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotRead
   const { index, term, confState } = state
   assert(confState !== undefined, 'a snapshot is taken of a state without membership')
   const encoder = new SnapshotEncoder()
-  const point = encodeStatePoint(state, { withLeases: true })
+  const point = encodeStatePoint(state, { withTables: true })
   const places = state.mvcc.places()
   const order = places.inOrder()
   let part: 'state' | 'records' | 'end' | 'over' = 'state'

@@ -9,14 +9,11 @@ const nospace = { memberId: '1'.repeat(16), alarm: 'nospace' as const, isAutomat
 const corrupt = { memberId: '2'.repeat(16), alarm: 'corrupt' as const, isAutomatic: false }
 
 /** A state with all that a point holds. */
-function filled(level: number): Real {
+function filled(): Real {
   const real = new Real()
   real.command({ kind: 'lease-grant', id, ttlMs: 5000 }, 700)
-  if (level > 1) {
-    real.command({ kind: 'raise-level', level })
-    real.command({ kind: 'alarm', action: 'activate', ...nospace })
-    real.command({ kind: 'alarm', action: 'activate', ...corrupt })
-  }
+  real.command({ kind: 'alarm', action: 'activate', ...nospace })
+  real.command({ kind: 'alarm', action: 'activate', ...corrupt })
   return real
 }
 
@@ -29,30 +26,22 @@ function restored(point: Uint8Array): StoreState {
 }
 
 void t.test('leases, alarms and the level come back from a state point', (t) => {
-  const { state } = filled(2)
-  const point = encodeStatePoint(state, { withLeases: true })
+  const { state } = filled()
+  const point = encodeStatePoint(state, { withTables: true })
   const back = restored(point)
   t.same(back.alarms.list(), [corrupt, nospace])
   t.same(back.leases.list(), [{ id, ttlMs: 5000, expiresAtMs: 5700 }])
   t.same([back.level, back.index, back.leases.clockMs], [2, state.index, 700])
-  t.same(encodeStatePoint(back, { withLeases: true }), point, 'and are written as the same bytes')
-  t.end()
-})
-
-void t.test('at level 1 a point is of the format that release 0.1.0 reads', (t) => {
-  const back = restored(encodeStatePoint(filled(1).state, { withLeases: true }))
-  t.same([back.level, back.leases.size], [1, 1])
-  const formats = [1, 2].map((level) => encodeStatePoint(filled(level).state, { withLeases: true })[5])
-  t.same(formats, [1, 2])
+  t.same(encodeStatePoint(back, { withTables: true }), point, 'and are written as the same bytes')
   t.end()
 })
 
 void t.test('the level rises, never falls, and what an alarm refuses is refused after a restart too', (t) => {
-  const real = filled(2)
+  const real = filled()
   real.command({ kind: 'raise-level', level: 1 })
   t.equal(real.state.level, 2)
   t.match(real.txn(putOf('a', '1')), { refusal: { code: 'no-space' } })
-  const back = restored(encodeStatePoint(real.state, { withLeases: true }))
+  const back = restored(encodeStatePoint(real.state, { withTables: true }))
   t.equal(back.alarms.has('nospace'), true)
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [nospace] })
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [] })

@@ -1,31 +1,29 @@
 /**
- * All state that does not lie in records: positions, membership, leases. It is small and written whole:
- * with each batch (without leases, to tell how far this member had come), into each checkpoint and at the
- * head of each snapshot (with leases). Msgpack without records, followed by nothing:
+ * The metadata: all replicated state that does not lie in records. They are small and written whole, into each
+ * checkpoint and at the head of each snapshot. A CRC32C, then msgpack:
  *
- *   [1, index, term, revision, compactRevision, leaseClockMs, confState | nil, members, leases | nil,
- *    auth | nil, member table | nil]
- *   [2, …the same, level, alarms]
+ *   [2, index, term, revision, compactRevision, leaseClockMs, confState | nil, [] (unused), leases | nil,
+ *    auth | nil, members | nil, level, alarms]
  *
- * The auth cell goes with the leases and is left out while there are no users and no roles, as in states
- * written before there was auth. Format 1 is what release 0.1.0 reads (it looks at no cell after the leases); it
- * is written until the cluster level is 2 (`cluster-level`), after which 0.1.0 is to refuse the data.
+ * A batch without records holds them without the tables of leases, auth and members, to tell its log index.
  */
 import { crc32c } from '../platform/crc32c.ts'
-import { createPackr, showValue } from '../platform/msgpack.ts'
+import { showValue } from '../platform/msgpack.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../raft/types.ts'
 import type { StoreState } from './apply.ts'
 import type { Alarm } from './alarm/alarm-table.ts'
 import { authCells, parseAuthContents } from './auth/auth-codec.ts'
 import type { AuthContents } from './auth/auth-state.ts'
-import { alarmCells, type MemberAttributes, parseAlarm, parseMember } from './command.ts'
+import { alarmCells, parseAlarm } from './command.ts'
 import { BackendError } from './errors.ts'
 import type { Lease } from './lease/lease-table.ts'
 import type { MemberContents } from './members/member-table.ts'
 import { membersCells, parseMembers } from './members/members-codec.ts'
 import { parseCount, parseFlag, parseList, parseMs, parseText } from './parse.ts'
+import { packCells, unpackCells } from './cells.ts'
+import { knownLevel } from './cluster-level.ts'
 
-const packr = createPackr()
+const format = 2
 
 export interface StatePoint {
   readonly index: LogIndex
@@ -34,38 +32,38 @@ export interface StatePoint {
   readonly compactRevision: number
   readonly leaseClockMs: number
   readonly confState: ConfState | undefined
-  readonly members: readonly MemberAttributes[]
   readonly leases: readonly Lease[]
   /** Undefined: no users, no roles. */
   readonly auth: AuthContents | undefined
-  readonly memberTable: MemberContents
+  readonly members: MemberContents
   readonly level: number
   readonly alarms: readonly Alarm[]
 }
 
 /** The state's point, sealed by a CRC32C. */
-export function encodeStatePoint(state: StoreState, options: { withLeases: boolean }): Uint8Array {
-  const body = packr.pack([
-    state.level < 2 ? 1 : 2,
+export function encodeStatePoint(state: StoreState, options: { withTables: boolean }): Uint8Array {
+  return sealCells([
+    format,
     state.index,
     state.term,
     state.mvcc.revision,
     state.mvcc.compactRevision,
     state.leases.clockMs,
     state.confState ? confStateCells(state.confState) : null,
-    [...state.members.values()].map(({ id, name, clientHost, clientPort }) => [
-      id,
-      name,
-      clientHost,
-      clientPort,
-    ]),
-    options.withLeases
+    [],
+    options.withTables
       ? state.leases.list().map(({ id, ttlMs, expiresAtMs }) => [id, ttlMs, expiresAtMs])
       : null,
-    options.withLeases ? authCells(state.auth.contents()) : null,
-    options.withLeases ? membersCells(state.memberTable.contents()) : null,
-    ...(state.level < 2 ? [] : [state.level, state.alarms.list().map(alarmCells)]),
+    options.withTables ? authCells(state.auth.contents()) : null,
+    options.withTables ? membersCells(state.members.contents()) : null,
+    state.level,
+    state.alarms.list().map(alarmCells),
   ])
+}
+
+/** A list with its checksum before it. */
+export function sealCells(cells: readonly unknown[]): Uint8Array {
+  const body = packCells(cells)
   const bytes = new Uint8Array(4 + body.length)
   new DataView(bytes.buffer).setUint32(0, crc32c(body))
   bytes.set(body, 4)
@@ -76,17 +74,21 @@ function confStateCells(conf: ConfState): readonly unknown[] {
   return [conf.voters, conf.votersOutgoing, conf.learners, conf.learnersNext, conf.autoLeave]
 }
 
-/** `what` names it in the message. @throws BackendError `corrupt` */
-export function decodeStatePoint(bytes: Uint8Array, what: string): StatePoint {
+/** The inverse of `sealCells`. @throws BackendError `corrupt` */
+export function unsealCells(bytes: Uint8Array, what: string): readonly unknown[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const body = bytes.subarray(4)
   if (bytes.length < 5 || view.getUint32(0) !== crc32c(body)) {
     throw new BackendError('corrupt', `${what} is harmed: its checksum does not match`)
   }
-  const cells = parseList(packr.unpack(body), what)
-  const format = cells[0]
-  if (format !== 1 && format !== 2) {
-    throw new BackendError('corrupt', `${what} has format ${showValue(format)}, which is not known here`)
+  return unpackCells(body, what)
+}
+
+/** `what` names the bytes in messages. @throws BackendError `corrupt`, `unavailable` */
+export function decodeStatePoint(bytes: Uint8Array, what: string): StatePoint {
+  const cells = unsealCells(bytes, what)
+  if (cells[0] !== format) {
+    throw new BackendError('corrupt', `${what} has format ${showValue(cells[0])}, which is not known here`)
   }
   return {
     index: toLogIndex(parseCount(cells[1], 'index')),
@@ -95,13 +97,11 @@ export function decodeStatePoint(bytes: Uint8Array, what: string): StatePoint {
     compactRevision: parseCount(cells[4], 'compact revision'),
     leaseClockMs: parseMs(cells[5], 'lease clock'),
     confState: cells[6] === null ? undefined : parseConfState(cells[6]),
-    members: parseList(cells[7], 'members').map((member) => parseMember(parseList(member, 'member'))),
     leases: cells[8] === null ? [] : parseList(cells[8], 'leases').map(parseLease),
     auth: parseAuthContents(cells[9]),
-    memberTable: parseMembers(cells[10]),
-    level: format === 1 ? 1 : parseCount(cells[11], 'level'),
-    alarms:
-      format === 1 ? [] : parseList(cells[12], 'alarms').map((each) => parseAlarm(parseList(each, 'alarm'))),
+    members: parseMembers(cells[10]),
+    level: knownLevel(parseCount(cells[11], 'level')),
+    alarms: parseList(cells[12], 'alarms').map((each) => parseAlarm(parseList(each, 'alarm'))),
   }
 }
 
@@ -136,9 +136,8 @@ export function restoreStatePoint(state: StoreState, point: StatePoint): void {
   state.confState = point.confState
   state.compactIndex = point.index
   state.leases.advance(point.leaseClockMs)
-  for (const member of point.members) state.members.set(member.id, member)
   for (const lease of point.leases) state.leases.restore(lease)
-  state.memberTable.restore(point.memberTable)
+  state.members.restore(point.members)
   if (point.auth) state.auth.restore(point.auth)
   state.level = point.level
   for (const alarm of point.alarms) state.alarms.activate(alarm)

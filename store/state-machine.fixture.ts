@@ -106,7 +106,7 @@ export function picture(machine: StoreMachine): string {
       changes.map(({ key, previous }) => `${key} after ${previous?.main}/${previous?.sub}`).join('; '),
     )
   }
-  lines.push(JSON.stringify(leases.list()), JSON.stringify([...members.values()]))
+  lines.push(JSON.stringify(leases.list()), JSON.stringify(members.list()))
   lines.push(['k1', 'k2', 'k3'].map((key) => mvcc.head(key).version).join())
   for (const lease of leases.list()) lines.push(`${lease.id}: ${mvcc.keysOfLease(lease.id).join()}`)
   return lines.join('\n')

@@ -44,8 +44,11 @@ const command: fc.Arbitrary<Command> = fc.oneof(
   {
     weight: 1,
     arbitrary: fc.constant({
-      kind: 'announce' as const,
-      member: { id: 'aa', name: 'm1', clientHost: 'h', clientPort: 1 },
+      kind: 'member' as const,
+      action: {
+        type: 'attributes' as const,
+        member: { id: 'aa', name: 'm1', peerUrls: [], clientUrls: ['http://h:1'] },
+      },
     }),
   },
 )
@@ -263,8 +266,9 @@ void t.test('a flipped bit met while serving stops the member rather than be ser
   bench.host.kill()
   const again = await bench.open()
   apply(again, wal.slice(again.applied().index))
-  const place = [...again.state.mvcc.places().inOrder()].at(-1)
-  again.backend.write([{ key: placeKey(place ?? { main: 2, sub: 0 }), value: bytes('x'.repeat(80)) }])
+  const key = placeKey({ main: again.state.mvcc.revision, sub: 0 })
+  const value = again.backend.get(key)?.map((byte, at, { length }) => (at === length - 1 ? byte ^ 1 : byte))
+  again.backend.write([{ key, value }])
   t.throws(() => picture(again), { code: 'corrupt' })
   t.match(bench.world.violations, [{ message: /fatal.*checksum/ }])
 })

@@ -10,9 +10,6 @@
  * deterministic and writes the same bytes to the same keys again. The WAL is kept for that (`durableIndex`).
  *
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with all small state → durableIndex
- *
- * While a member is of release 0.1.0 (level 1) all is written as that one does: records alone, and the small state in the
- * backend with each batch and each checkpoint.
  */
 import { assert } from '../platform/assert.ts'
 import type { Powers } from '../platform/powers.ts'
@@ -38,15 +35,9 @@ import { isLastOfRevision, type PlacedRecord, recordKeyText, type RecordPlace } 
 import { RemovedRecords } from './removed-records.ts'
 import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
-import {
-  appliedWrite,
-  checkpointKey,
-  checkpointParts,
-  newStateOn,
-  recordWrites,
-  type StateOnBackend,
-} from './state-on-backend.ts'
+import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
 import type { ChangeLog } from './watch/change-log.ts'
+import { encodeStatePoint } from './state-codec.ts'
 
 /** What the server hears from the state machine. Set before the first entry. */
 export interface MachineEvents {
@@ -86,8 +77,6 @@ export class StoreMachine implements StateMachine {
   /** The highest number that a generation ever had here. None is used twice: an older one may still be going. */
   #lastGeneration: number
   #durableIndex: LogIndex
-  /** Log index of the checkpoint whose state point lies in the backend. */
-  #storedPoint: number | undefined
   /** The one under way. */
   #checkpoint:
     | {
@@ -107,7 +96,6 @@ export class StoreMachine implements StateMachine {
       readonly inForce: StateInForce
       readonly log: ChangeLog
       readonly lastLifeIndex: number
-      readonly storedPoint: number | undefined
     },
   ) {
     this.#powers = powers
@@ -117,7 +105,6 @@ export class StoreMachine implements StateMachine {
     this.#log = opened.log
     this.#durableIndex = opened.inForce.state.index
     this.lastLifeIndex = opened.lastLifeIndex
-    this.#storedPoint = opened.storedPoint
   }
 
   get state(): StoreState {
@@ -138,7 +125,7 @@ export class StoreMachine implements StateMachine {
   }
 
   peers(): PeerBook {
-    return this.state.memberTable.book()
+    return this.state.members.book()
   }
 
   durableIndex(): LogIndex {
@@ -180,11 +167,8 @@ export class StoreMachine implements StateMachine {
   }
 
   #write(batch: readonly PlacedRecord[]): void {
-    const { state } = this
-    const { level, index: logIndex } = state
-    const writes = recordWrites(this.#inForce.records, batch, { level, logIndex })
-    if (batch.length === 0 || level < 2) writes.push(appliedWrite(state))
-    this.backend.write(writes)
+    const { state, records, backend } = this.#inForce
+    backend.write(batch.length > 0 ? records.additions(batch, state.index) : [appliedWrite(state)])
     this.#log.stored()
   }
 
@@ -267,15 +251,13 @@ export class StoreMachine implements StateMachine {
     for (const batch of records.takeRemovals()) backend.write(batch)
     this.#checkpoint = { waiting: [], install: undefined }
     const { index } = state
-    const { writes, point } = checkpointParts(state)
-    backend.write(writes)
+    const point = encodeStatePoint(state, { withTables: true })
     const mark = state.mvcc.compactor.checkpointBegun()
     const end = (error: Error | undefined) => {
       if (this.#isClosed) return
       if (!error) {
         this.#durableIndex = index
         state.mvcc.compactor.checkpointDone(mark)
-        this.#forgetStoredPoint(backend, point ? undefined : index)
       }
       this.#endCheckpoint(done, error)
     }
@@ -287,14 +269,6 @@ export class StoreMachine implements StateMachine {
           done: end,
         })
     })
-  }
-
-  /** The newest checkpoint's state point lies in the backend at `index`, or in the checkpoint file. */
-  #forgetStoredPoint(backend: Backend, index: number | undefined): void {
-    const stale = this.#storedPoint
-    if (stale !== undefined && stale !== index)
-      backend.write([{ key: checkpointKey(stale), value: undefined }])
-    this.#storedPoint = index
   }
 
   #endCheckpoint(done: (error: Error | undefined) => void, failure: Error | undefined): void {
@@ -350,7 +324,6 @@ export class StoreMachine implements StateMachine {
         const old = this.#inForce
         this.#inForce = { generation, ...next }
         this.#durableIndex = index
-        this.#storedPoint = point ? undefined : index
         this.#log.clear()
         remove(old.backend, old.generation)
         this.events.onReplaced()

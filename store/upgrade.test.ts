@@ -1,8 +1,4 @@
-/**
- * From release 0.1.0 to this one: its data directories, its frames, and a cluster that is restarted member by
- * member. What goes, and what does not go back, is said in docs/decisions/upgrades.md.
- */
-import { unpack } from 'msgpackr'
+/** Data directories and frames of cluster level 1, and how the level rises (docs/decisions/upgrades.md). */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { silentLog } from '../platform/log.ts'
@@ -11,16 +7,21 @@ import { createNodeCrypto } from '../platform/node/crypto.ts'
 import { createNodeDisk } from '../platform/node/disk.ts'
 import type { WireMessage } from '../raft/message.ts'
 import { decodeMessages, encodeMessages } from '../raft/transport/codec.ts'
-import { decodeAnswer, decodeHello, encodeHello } from '../raft/transport/handshake.ts'
 import { toMemberId } from '../raft/types.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
 import { type KeyValue, type StoreClient, StoreError } from './client/index.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
 import { decodeFrame, encodeFrame } from './command.ts'
 import { openStoreMachine } from './machine-boot.ts'
-import { toKeyValue } from './mvcc/record.ts'
-import { appliedKey } from './state-on-backend.ts'
+import { placeRange, toKeyValue } from './mvcc/record.ts'
 import { backendOf, type Ending, filesOf, fromHex, layOut, release, toHex } from './release.fixture.ts'
+import { CrashPoints } from '../platform/sim/index.ts'
+import { levelOfRelease, levelToRaise } from './cluster-level.ts'
+import { crashingHost } from './crash-backend.fixture.ts'
+import { isBlock } from './records/block.ts'
+import { apply, Bench, confState, entryOf } from './state-machine.fixture.ts'
+import type { StoreMachine } from './state-machine.ts'
+import { readRange } from './txn/read-range.ts'
 
 // Whole clusters: a busy machine takes its time.
 t.setTimeout(120_000)
@@ -64,6 +65,10 @@ async function linesOf(cluster: ClusterFixture, member: FixtureMember): Promise<
   return kvs.map(lineOf)
 }
 
+function linesIn({ state }: StoreMachine): readonly string[] {
+  return readRange(state.mvcc, everything).records.map((record) => lineOf(toKeyValue(record)))
+}
+
 /** Puts the same again for as long as the outcome is not known. */
 async function putUntilKnown(client: StoreClient, key: string): Promise<void> {
   for (let tries = 0; tries < 3; tries += 1) {
@@ -78,7 +83,7 @@ async function putUntilKnown(client: StoreClient, key: string): Promise<void> {
 
 for (const ending of ['clean', 'killed'] as const) {
   void t.test(
-    `three ${ending} data directories of 0.1.0 are opened without loss, and written to`,
+    `three ${ending} data directories of level 1 are opened without loss, and written to`,
     async (t) => {
       const cluster = await oldCluster(1n, ending)
       await cluster.start()
@@ -96,23 +101,12 @@ for (const ending of ['clean', 'killed'] as const) {
   )
 }
 
-void t.test('a member opens its own LevelDB of 0.1.0 in place', async (t) => {
+void t.test('a member opens its own LevelDB of level 1 in place', async (t) => {
   const { directory, remove } = layOut('clean', 'm1')
   const host = createLevelHost({ directory, clock: createNodeClock() })
   const powers = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
   const machine = await openStoreMachine(powers, { directory, host })
-  const { records } = machine.state.mvcc.range({
-    range: { start: '', end: undefined },
-    limit: 0,
-    revision: 0,
-    isKeysOnly: false,
-    isCountOnly: false,
-    skipsCount: false,
-  })
-  t.same(
-    records.map((record) => lineOf(toKeyValue(record))),
-    wanted,
-  )
+  t.same(linesIn(machine), wanted)
   t.equal(machine.state.mvcc.revision, release.picture.revision)
   await machine.close()
   remove()
@@ -141,8 +135,7 @@ void t.test(
 )
 
 const ends = { from: toMemberId('00000000000000aa'), to: toMemberId('00000000000000bb') }
-/** Messages that 0.1.0 knows: what is sent to it must be these bytes. */
-void t.test('every message of 0.1.0 is understood, and is written as 0.1.0 would write it', async (t) => {
+void t.test('every message of level 1 is understood, and is written as the same bytes', async (t) => {
   for (const [type, hex] of Object.entries(release.frames.messages)) {
     const decoded: readonly WireMessage[] = decodeMessages(fromHex(hex), ends)
     t.equal(decoded[0]?.type, type)
@@ -150,60 +143,73 @@ void t.test('every message of 0.1.0 is understood, and is written as 0.1.0 would
   }
 })
 
-void t.test('a greeting of 0.1.0 is understood as level 1, and ours begins with what it reads', async (t) => {
-  for (const [hex, channel] of [
-    [release.frames.hello, 'raft'],
-    [release.frames.helloSnapshot, 'snapshot'],
-  ] as const) {
-    const hello = decodeHello(fromHex(hex))
-    t.match(hello, { clusterId: 'c0ffee', ...ends, storeUuid: 's-1', channel, level: 1 })
-    // msgpack: an array of seven cells becomes one of eight; the seven stay as they were, and 0.1.0 reads seven.
-    t.ok(toHex(encodeHello(hello)).slice(2).startsWith(hex.slice(2)))
-  }
-  t.throws(() => decodeAnswer(fromHex(release.frames.refusal)), { message: 'no' })
-})
-
-void t.test('every command of 0.1.0 is read, and written so that its msgpack reads the same', async (t) => {
+void t.test('every command of level 1 is read, and written as the same bytes', async (t) => {
   for (const [kind, hex] of Object.entries(release.frames.commands)) {
     const frame = decodeFrame(fromHex(hex))
-    t.equal(frame.commands[0]?.kind, kind)
-    // Lengths and numbers may take wider forms of msgpack than 0.1.0 chose; it reads them by the same library.
-    t.same(unpack(encodeFrame(frame)), unpack(fromHex(hex)), `${kind}, again`)
+    const isRetired = kind === 'announce'
+    t.equal(frame.commands[0]?.kind, isRetired ? 'tick' : kind)
+    if (!isRetired) t.equal(toHex(encodeFrame(frame)), hex, `${kind}, again`)
   }
 })
 
-/** The format that release 0.1.0 looks at before anything else, in the state that goes with each batch. */
-async function formatOf(cluster: ClusterFixture, member: FixtureMember): Promise<unknown> {
-  await cluster.settle(defined(member.member, member.name).close())
-  member.member = undefined
-  const [generation = ''] = await member.host.list()
-  const backend = await member.host.open(generation, { onFailure: () => {} })
-  const point = defined(backend.get(appliedKey), 'the applied state')
-  await backend.close()
-  // A CRC32C, then msgpack.
-  const cells: unknown = unpack(point.subarray(4))
-  return Array.isArray(cells) ? cells[0] : undefined
-}
-
-/** What 0.1.0 could not apply. */
-const nested = {
-  compare: [],
-  success: [{ type: 'txn' as const, request: putOf('nested', '1') }],
-  failure: [],
-}
-
 void t.test(
-  'once all members are of this release, 0.1.0 would refuse their data by the format’s number',
+  'whatever effect of the conversion a power cut comes before, the next start has everything',
   async (t) => {
-    const cluster = new ClusterFixture({ seed: 9n })
-    await cluster.start()
-    const client = cluster.client()
-    await cluster.settle(client.txn(putOf('a', '1')))
-    await cluster.world.run(3000)
-    await cluster.settle(client.txn(nested))
-    await cluster.world.run(200)
-    // In the words of 0.1.0: "the applied state in … has format 2, which is not known here".
-    for (const member of cluster.members) t.equal(await formatOf(cluster, member), 2, member.name)
-    t.same(cluster.world.violations, [])
+    const { generation, entries } = await backendOf('clean', 'm1')
+    const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
+    const convert = async (crashAt: number | undefined, seed: number) => {
+      const bench = new Bench(BigInt(seed))
+      const { powers } = bench.process
+      powers.disk.makeDirectory('/data')
+      powers.disk.syncDirectory('/')
+      powers.disk.replaceFile('/data/checkpoint', checkpoint)
+      const backend = await bench.host.open(generation, { onFailure: () => {} })
+      backend.write(entries.map(([key, value]) => ({ key, value })))
+      backend.checkpoint(() => {})
+      await bench.world.run(100)
+      bench.host.kill()
+      const points = new CrashPoints(crashAt, () => {})
+      points.arm()
+      const options = { directory: '/data', host: crashingHost(bench.host, points) }
+      openStoreMachine({ ...powers, disk: points.disk(powers.disk) }, options).catch((error: unknown) => {
+        if (!points.isDown) t.error(error)
+      })
+      await bench.world.run(100)
+      const machine = await bench.crash(seed)
+      t.same(linesIn(machine), wanted, `before effect ${crashAt}`)
+      return { machine, effects: points.effects }
+    }
+    const { machine, effects } = await convert(undefined, 0)
+    t.ok(effects.length >= 4, effects.join('; '))
+    for await (const batch of machine.backend.scan(placeRange))
+      t.ok(batch.every(([, value]) => isBlock(value)))
+    for (let crashAt = 1; crashAt <= effects.length + 1; crashAt += 1) {
+      for (const seed of [1, 2, 3]) await convert(crashAt, seed)
+    }
   },
 )
+
+void t.test('the leader raises the level when every member has announced it, learners too', async (t) => {
+  const before = levelOfRelease - 1
+  const status = (peerLevels: Readonly<Record<string, number>>) => ({
+    role: 'leader' as const,
+    confState: { ...confState, voters: [ends.from], learners: [ends.to] },
+    peerLevels: { [ends.from]: levelOfRelease, ...peerLevels },
+  })
+  const ready = status({ [ends.to]: levelOfRelease })
+  t.equal(levelToRaise(before, status({})), undefined)
+  t.equal(levelToRaise(before, status({ [ends.to]: before })), undefined)
+  t.equal(levelToRaise(before, { ...ready, role: 'follower' }), undefined)
+  t.equal(levelToRaise(before, ready), levelOfRelease)
+  t.equal(levelToRaise(levelOfRelease, ready), undefined)
+})
+
+void t.test('a member halts at a level that its release does not know, in the log and on disk', async (t) => {
+  const bench = new Bench(1n)
+  const machine = await bench.open()
+  const level = levelOfRelease + 1
+  t.throws(() => apply(machine, [entryOf(1, [{ kind: 'raise-level', level }])]), { message: /newer release/ })
+  machine.state.level = level
+  await bench.checkpoint(machine)
+  await t.rejects(bench.kill(), { message: /newer release/ })
+})

@@ -393,10 +393,7 @@ if (binary === undefined) {
     const channels = { etcd: open(basePort), ours: open(basePort + 10) }
     const areReady = async () => {
       const status = [await ask(channels.etcd, range('x')), await ask(channels.ours, range('x'))]
-      return (
-        status.every((answer) => JSON.stringify(answer).includes('revision')) &&
-        (member.status().level ?? 0) >= 2
-      )
+      return status.every((answer) => JSON.stringify(answer).includes('revision'))
     }
     while (!(await areReady())) await sleep(powers.clock, 100)
     const close = async () => {

@@ -134,7 +134,7 @@ void t.test(
       fixture.txnAs(undefined, put('a'))
       fixture.txnAs('joe', put('a'))
       fixture.txnAs('joe', put('c'))
-      return { bytes: encodeStatePoint(fixture.real.state, { withLeases: true }), state: fixture.real.state }
+      return { bytes: encodeStatePoint(fixture.real.state, { withTables: true }), state: fixture.real.state }
     }
     const first = bytesOf()
     t.strictSame(first.bytes, bytesOf().bytes)
@@ -151,10 +151,10 @@ void t.test(
     fixture.act({ type: 'user-add', user: 'cert', passwordHash: undefined })
     fixture.enable()
     const restored = new StoreState(() => new Uint8Array(0))
-    const bytes = encodeStatePoint(fixture.real.state, { withLeases: true })
+    const bytes = encodeStatePoint(fixture.real.state, { withTables: true })
     restoreStatePoint(restored, decodeStatePoint(bytes, 'a checkpoint'))
     t.strictSame(restored.auth.contents(), fixture.auth.contents())
-    const empty = encodeStatePoint(new AuthFixture().real.state, { withLeases: true })
+    const empty = encodeStatePoint(new AuthFixture().real.state, { withTables: true })
     t.equal(decodeStatePoint(empty, 'a checkpoint').auth, undefined)
     t.end()
   },

@@ -16,7 +16,7 @@ async function prefixed(): Promise<StoreUnderTest> {
   const cluster = new ClusterFixture({ seed, members: 1 })
   await cluster.start()
   await cluster.waitForLeader()
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   let clients = 0
   const connect = () => {
     clients += 1

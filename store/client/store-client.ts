@@ -240,7 +240,7 @@ export interface MemberStatus {
   readonly version: string
   /** The last leadership change in words (role, reason). */
   readonly lastChange: string
-  /** Bytes of the records held, of which `dbSizeBytes` is never less. 0 from a member of release 0.1.0. */
+  /** Bytes of the records held, of which `dbSizeBytes` is never less. */
   readonly dbSizeInUseBytes: number
   /** 0: none, or not told. */
   readonly quotaBytes: number

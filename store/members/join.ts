@@ -11,11 +11,11 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
-import { createPackr } from '../../platform/msgpack.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { parseList, parseText } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'
 import { parseMemberUrl } from './urls.ts'
+import { packCells, unpackCells } from '../cells.ts'
 
 /** What a member tells somebody who would join. */
 export interface Introduction {
@@ -33,19 +33,18 @@ export class JoinError extends Error {
   }
 }
 
-const packr = createPackr()
 const version = 1
 const rounds = 10
 const pauseMs = 500
 const timeoutMs = 2_000
 
 export function encodeIntroduction({ clusterId, members, voters }: Introduction): Uint8Array {
-  return packr.pack([version, clusterId, members.map(memberCells), voters])
+  return packCells([version, clusterId, members.map(memberCells), voters])
 }
 
 /** @throws Refusal */
 export function decodeIntroduction(bytes: Uint8Array): Introduction {
-  const cells = parseList(packr.unpack(bytes), 'introduction')
+  const cells = unpackCells(bytes, 'introduction')
   return {
     clusterId: parseText(cells[1], 'cluster id'),
     members: parseList(cells[2], 'members').map(parseMemberRecord),

@@ -1,12 +1,13 @@
 /** A change of members on its way from the member that was asked to the leader, and the answer. */
 import { unreachable } from '../../platform/assert.ts'
-import { createPackr, showValue } from '../../platform/msgpack.ts'
+import { showValue } from '../../platform/msgpack.ts'
 import { StoreError } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toErrorCode } from '../native-protocol.ts'
 import { parseFlag, parseList, parseOptionalText, parseText } from '../parse.ts'
 import { parseUrls } from './actions.ts'
 import { infoCells, type MembershipChange, parseInfo } from './member-info.ts'
+import { packCells, unpackCells } from '../cells.ts'
 
 export type MembershipRequest =
   | { readonly type: 'add'; readonly peerUrls: readonly string[]; readonly isLearner: boolean }
@@ -18,19 +19,17 @@ export type MembershipRequest =
 /** `not-leader`: the member that was asked leads no more; nothing was done. */
 export type MembershipAnswer = MembershipChange | StoreError | 'not-leader'
 
-const packr = createPackr()
-
 export function encodeRequest(request: MembershipRequest): Uint8Array {
   switch (request.type) {
     case 'add':
-      return packr.pack(['add', request.peerUrls, request.isLearner])
+      return packCells(['add', request.peerUrls, request.isLearner])
     case 'remove':
     case 'promote':
-      return packr.pack([request.type, request.id])
+      return packCells([request.type, request.id])
     case 'update':
-      return packr.pack(['update', request.id, request.peerUrls])
+      return packCells(['update', request.id, request.peerUrls])
     case 'replace':
-      return packr.pack(['replace', request.remove, request.peerUrls])
+      return packCells(['replace', request.remove, request.peerUrls])
     default:
       return unreachable(request)
   }
@@ -38,7 +37,7 @@ export function encodeRequest(request: MembershipRequest): Uint8Array {
 
 /** @throws Refusal */
 export function decodeRequest(bytes: Uint8Array): MembershipRequest {
-  const cells = parseList(packr.unpack(bytes), 'membership request')
+  const cells = unpackCells(bytes, 'membership request')
   switch (cells[0]) {
     case 'add':
       return { type: 'add', peerUrls: parseUrls(cells[1], 'peer URLs'), isLearner: parseFlag(cells[2]) }
@@ -63,14 +62,14 @@ export function decodeRequest(bytes: Uint8Array): MembershipRequest {
 }
 
 export function encodeAnswer(answer: MembershipAnswer): Uint8Array {
-  if (answer === 'not-leader') return packr.pack(['not-leader'])
-  if (answer instanceof StoreError) return packr.pack(['error', answer.code, answer.message])
-  return packr.pack(['done', answer.member?.id ?? null, answer.members.map(infoCells)])
+  if (answer === 'not-leader') return packCells(['not-leader'])
+  if (answer instanceof StoreError) return packCells(['error', answer.code, answer.message])
+  return packCells(['done', answer.member?.id ?? null, answer.members.map(infoCells)])
 }
 
 /** @throws Refusal */
 export function decodeAnswer(bytes: Uint8Array): MembershipAnswer {
-  const cells = parseList(packr.unpack(bytes), 'membership answer')
+  const cells = unpackCells(bytes, 'membership answer')
   if (cells[0] === 'not-leader') return 'not-leader'
   if (cells[0] === 'error') {
     const code = toErrorCode(parseText(cells[1], 'error code')) ?? 'unknown-outcome'

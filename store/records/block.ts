@@ -3,7 +3,7 @@
  * (a call, a place in the memtable, a place in a table), so sixteen small records in one cost it a fraction.
  *
  *   offset 0   u32  CRC32C of the header after this field, continued from the first record's sub-revision
- *          4   u8   format (high nibble, 2; a record alone has 1 there) and flag: within one revision
+ *          4   u8   format (high nibble, 2) and flag: within one revision
  *          5   u8   places, 1 to 32
  *          6   f64  log index of the entry that was applied when it was written
  *         14   f64  revision of its first place
@@ -44,7 +44,7 @@ export function positionIn(span: BlockSpan, { main, sub }: RecordPlace): number 
   return sub === 0 ? main - first.main : -1
 }
 
-/** Whether a value of the backend is a block; else it is a record alone, as release 0.1.0 wrote all of them. */
+/** Whether a value of the backend is a block. */
 export function isBlock(value: Uint8Array): boolean {
   return (value[4] ?? 0) >> 4 === format
 }

@@ -10,6 +10,7 @@ import {
   encodeRecord,
   type PlacedRecord,
   placeKey,
+  placeRange,
   type RecordPlace,
   sealRecord,
 } from '../mvcc/record.ts'
@@ -100,7 +101,7 @@ class Model {
     const { backend, records } = await this.open()
     const found = new Map<string, PlacedRecord>()
     const order: RecordPlace[] = []
-    const { later } = await records.load(this.#covered.revision, (each) => {
+    const { later } = await records.load(backend.scan(placeRange), this.#covered.revision, (each) => {
       found.set(textOf(each), each)
       order.push(each)
     })
@@ -252,7 +253,7 @@ void t.test(
     await new Promise((resolve) => backend.checkpoint(resolve))
 
     const records = open()
-    const { later } = await records.load(1, () => {})
+    const { later } = await records.load(backend.scan(placeRange), 1, () => {})
     backend.write(later)
     backend.write(records.additions(added, 9))
     records.remove(added.slice(0, 20))
@@ -260,7 +261,7 @@ void t.test(
     for (const batch of records.takeRemovals()) backend.write(batch)
     for (const place of added.slice(20)) t.same(records.read(place), place.record)
     const found: PlacedRecord[] = []
-    await open().load(100, (each) => found.push(each))
+    await open().load(backend.scan(placeRange), 100, (each) => found.push(each))
     t.same(found, added.slice(20))
   },
 )
@@ -346,7 +347,11 @@ void t.test('blocks that wait are the same ones when the directory has closed it
   const kept = added.filter(isKept)
   t.ok(kept.every((place) => records.read(place)?.length === place.record.length))
   const found: PlacedRecord[] = []
-  await new StoredRecords({ backend, path: 'db-1' }).load(added.length + 2, (each) => found.push(each))
+  await new StoredRecords({ backend, path: 'db-1' }).load(
+    backend.scan(placeRange),
+    added.length + 2,
+    (each) => found.push(each),
+  )
   t.same(found, kept)
 })
 
@@ -436,11 +441,16 @@ void t.test(
     t.equal(records.takeRemovals().length, 1)
     records.remove(all.slice(3))
     for (const batch of records.takeRemovals()) backend.write(batch)
-    const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(6, () =>
-      t.fail('nothing is left'),
+    const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(
+      backend.scan(placeRange),
+      6,
+      () => t.fail('nothing is left'),
     )
     t.equal(later.length, 1)
     backend.write(later)
-    t.same(await new StoredRecords({ backend, path: 'db-1' }).load(6, () => {}), { logIndex: 0, later: [] })
+    t.same(await new StoredRecords({ backend, path: 'db-1' }).load(backend.scan(placeRange), 6, () => {}), {
+      logIndex: 0,
+      later: [],
+    })
   },
 )

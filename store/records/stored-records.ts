@@ -1,7 +1,7 @@
 /**
  * Records in the backend: written in blocks, found by their places, taken out one by one.
  *
- *   r‹place of its first record›     a block, or a record alone as release 0.1.0 writes it
+ *   r‹place of its first record›     a block
  *   r‹place of its first record›0    which of the block's records are still wanted: u32 mask, u32 CRC32C
  *
  * Taking a record out of a block costs a mark beside it. A block of which half is gone is written again without that
@@ -18,10 +18,10 @@
  * behind its checkpoint out of the backend: the replay of the log writes the same records again, but in other blocks.
  */
 import { crc32c } from '../../platform/crc32c.ts'
-import { type Backend, type BackendWrite, weightOf } from '../backend/backend.ts'
-import { type PlacedRecord, placeKey, placeOf, placeRange, type RecordPlace } from '../mvcc/record.ts'
+import { type Backend, type BackendEntry, type BackendWrite, weightOf } from '../backend/backend.ts'
+import { type PlacedRecord, placeKey, placeOf, type RecordPlace } from '../mvcc/record.ts'
 import { corruptRecord, type RecordReader, type RecordSnapshot } from '../record-source.ts'
-import { type Block, decodeBlock, encodeBlock, isBlock, packBlocks, positionIn } from './block.ts'
+import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
 import { BlockDirectory } from './block-directory.ts'
 
 /** Blocks kept as last read: who lists keys reads neighbours. */
@@ -248,13 +248,14 @@ export class StoredRecords implements RecordReader {
    * that a block tells, 0 when none does. `later`: what to write so that nothing lies behind. @throws BackendError
    */
   async load(
+    scan: AsyncIterable<readonly BackendEntry[]>,
     revision: number,
     visit: (found: PlacedRecord) => void,
   ): Promise<{ readonly logIndex: number; readonly later: readonly BackendWrite[] }> {
     const later: BackendWrite[] = []
     let logIndex = 0
     let held: Block | undefined
-    for await (const entries of this.#backend.scan(placeRange)) {
+    for await (const entries of scan) {
       for (const [key, value] of entries) {
         const place = placeOf(key)
         if (place === undefined) {
@@ -270,11 +271,10 @@ export class StoredRecords implements RecordReader {
         }
         this.#found(held, visit)
         held = undefined
-        const block = isBlock(value) ? this.#reader.decoded(value, place) : undefined
-        logIndex = Math.max(logIndex, block?.logIndex ?? 0)
+        const block = this.#reader.decoded(value, place)
+        logIndex = Math.max(logIndex, block.logIndex)
         if (place.main > revision) later.push({ key, value: undefined })
-        else if (block) held = block
-        else visit({ main: place.main, sub: place.sub, record: value })
+        else held = block
       }
     }
     this.#found(held, visit)
@@ -320,7 +320,7 @@ class BlockReader implements RecordReader {
 
   read(place: RecordPlace): Uint8Array | undefined {
     const row = this.#blocks.find(place)
-    if (row < 0) return this.#from.get(placeKey(place))
+    if (row < 0) return undefined
     const block = this.block(this.#blocks.spanOf(row).first)
     return block.records[positionIn(block, place)]
   }

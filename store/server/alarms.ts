@@ -45,8 +45,8 @@ export class AlarmVerbs {
    */
   keep(): void {
     const { state } = this.#host.machine
-    if (this.#isChanging || state.level < 2) return
-    const left = state.alarms.list().find(({ memberId }) => state.memberTable.isRemoved(memberId))
+    if (this.#isChanging) return
+    const left = state.alarms.list().find(({ memberId }) => state.members.isRemoved(memberId))
     if (left) {
       this.#change('deactivate', left)
       return

@@ -24,7 +24,7 @@ class World {
   async start(): Promise<void> {
     await this.cluster.start()
     await this.cluster.waitForLeader()
-    await this.cluster.waitForLevel(2)
+    await this.cluster.waitUntilFormed()
   }
 
   ask<T>(run: Ask<T>): Promise<T | Error> {

@@ -10,7 +10,7 @@ import type { RaftStatus } from '../../raft/raft-node.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { StoreMachine } from '../state-machine.ts'
 import { type AutoCompaction, AutoCompactor } from './auto-compaction.ts'
-import { levelToRaise } from './cluster-level.ts'
+import { levelToRaise } from '../cluster-level.ts'
 import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
 

@@ -23,7 +23,7 @@ async function started(seed: bigint): Promise<{ cluster: ClusterFixture; followe
   const cluster = new ClusterFixture({ seed })
   await cluster.start()
   const leader = await cluster.waitForLeader()
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   for (let i = 0; i < 20; i += 1) await put(cluster, leader, `k${i % 7}`, `${i}`)
   const follower = defined(
     cluster.members.find((member) => member !== leader),

@@ -54,7 +54,7 @@ export class HashVerbs {
     this.#host.read(true, answer, () => {
       const { state } = this.#host.machine
       const { revision, hash } = state.mvcc
-      return { revision, hash: crc32c(encodeStatePoint(state, { withLeases: true }), hash.at(revision)) }
+      return { revision, hash: crc32c(encodeStatePoint(state, { withTables: true }), hash.at(revision)) }
     })
   }
 

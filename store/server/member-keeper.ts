@@ -1,6 +1,6 @@
 /**
  * What a member does about the membership by itself, a few times a second: the leader of a cluster that has
- * just begun (or was begun by an older release) writes into the log who the members are; each member writes its
+ * just begun writes into the log who the members are; each member writes its
  * name and where its clients find it; the leader swaps a replacement in as soon as that has caught up. All of it
  * is read off the replicated state, so it goes on under any leader, from wherever the last one was.
  */
@@ -11,8 +11,6 @@ import type { MemberRecord } from '../members/actions.ts'
 import { whyNotReady } from '../members/rules.ts'
 import type { MemberHost, MemberVerbs } from './member-verbs.ts'
 
-/** The cluster level of the first release with replicated members. */
-export const ableLevel = 2
 const tickMs = 250
 
 export interface MemberKeeperOptions {
@@ -54,7 +52,7 @@ export class MemberKeeper {
   #tick(): void {
     if (this.#isClosed) return
     const { verbs, host, onChanged } = this.#options
-    const places = host.machine.state.memberTable.clientPlaces()
+    const places = host.machine.state.members.clientPlaces()
     if (this.#places !== places) onChanged()
     this.#places = places
     if (this.#isBusy) return
@@ -68,10 +66,8 @@ export class MemberKeeper {
     if (isLeader) this.#swapIfReady()
   }
 
-  /** Not before every member's release knows what is told. */
   #tellInitial(untold: readonly MemberRecord[]): void {
     const { host } = this.#options
-    if (host.machine.state.level < ableLevel) return
     const members = host.initial.filter(({ id }) => untold.some((each) => each.id === id))
     if (members.length < untold.length) return
     this.#isBusy = true
@@ -81,8 +77,8 @@ export class MemberKeeper {
 
   #tellSelf(): void {
     const { host, self } = this.#options
-    const { memberTable } = host.machine.state
-    const known = memberTable.get(self.id)
+    const { members } = host.machine.state
+    const known = members.get(self.id)
     const isTold = known?.name === self.name && known.clientUrls.join() === self.clientUrls.join()
     if (!known || isTold) return
     this.#isBusy = true
@@ -91,10 +87,10 @@ export class MemberKeeper {
 
   #swapIfReady(): void {
     const { host, verbs } = this.#options
-    const { replacement } = host.machine.state.memberTable
+    const { replacement } = host.machine.state.members
     if (!replacement || this.#isBusy) return
     const { add, remove } = replacement
-    const record = host.machine.state.memberTable.get(add)
+    const record = host.machine.state.members.get(add)
     if (record?.name === '' || whyNotReady(verbs.progressOf(add)) !== undefined) return
     const changes = [
       { type: 'add-voter' as const, id: toMemberId(add) },

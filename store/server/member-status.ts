@@ -2,13 +2,12 @@
 import { formatTime } from '../../platform/clock.ts'
 import type { RaftStatus } from '../../raft/raft-node.ts'
 import type { MemberStatus } from '../client/store-client.ts'
-import type { MemberAttributes } from '../command.ts'
 import type { StoreMachine } from '../state-machine.ts'
 
 export interface StatusSource {
   readonly machine: StoreMachine
   readonly raft: { status(): RaftStatus }
-  readonly self: MemberAttributes
+  readonly self: { readonly id: string; readonly name: string }
   readonly version: string
   /** 0 or less: none. */
   readonly quotaBytes: number

@@ -36,7 +36,7 @@ import {
 } from '../members/rules.ts'
 import { parseBytes } from '../parse.ts'
 import type { StoreMachine } from '../state-machine.ts'
-import { ableLevel, MemberKeeper, type MemberKeeperOptions } from './member-keeper.ts'
+import { MemberKeeper, type MemberKeeperOptions } from './member-keeper.ts'
 import type { PeerQuestions } from './peer-questions.ts'
 import type { Answer, Applied } from './verb-host.ts'
 
@@ -95,7 +95,7 @@ export class MemberVerbs {
     ])
     return [...ids].sort().map((id) => {
       const given = initial.find((record) => record.id === id)
-      const record = machine.state.memberTable.get(id) ?? { ...unknownRecord(id), ...given, name: '' }
+      const record = machine.state.members.get(id) ?? { ...unknownRecord(id), ...given, name: '' }
       return { ...record, isLearner: isLearner(confState, id) }
     })
   }
@@ -269,10 +269,10 @@ export class MemberVerbs {
   }
 
   #newMember(peerUrls: readonly string[]): MemberRecord {
-    const { memberTable } = this.#host.machine.state
+    const { members } = this.#host.machine.state
     for (;;) {
       const id = Array.from(this.#random.bytes(8), (byte) => byte.toString(16).padStart(2, '0')).join('')
-      const isTaken = memberTable.get(id) !== undefined || memberTable.isRemoved(id)
+      const isTaken = members.get(id) !== undefined || members.isRemoved(id)
       if (!isTaken && id !== noId) return { id, name: '', peerUrls, clientUrls: [] }
     }
   }
@@ -306,18 +306,18 @@ export class MemberVerbs {
     return { isFollowing: state === 'replicate', matchIndex, silentMs, leaderIndex: lastIndex }
   }
 
-  /** Members of whom the log does not tell yet: begun by an older release, or a moment ago. */
+  /** Members of whom the log does not tell yet, because the cluster has just begun. */
   untold(): readonly MemberInfo[] {
-    const { memberTable } = this.#host.machine.state
-    return this.members().filter(({ id }) => memberTable.get(id) === undefined)
+    const { members } = this.#host.machine.state
+    return this.members().filter(({ id }) => members.get(id) === undefined)
   }
 
-  /** A cluster that has just begun is ready within a second; one with a member of an older release is not. */
+  /** A cluster that has just begun is ready once its first leader has written its members. */
   #whyUnready(): StoreError | undefined {
-    if (this.#host.machine.state.level >= ableLevel && this.untold().length === 0) return undefined
+    if (this.untold().length === 0) return undefined
     return new StoreError(
       'unavailable',
-      'the cluster is not ready for changes of members: a member runs an older release, or has not been heard yet; nothing was changed',
+      'the cluster is not ready for changes of members: its initial members are not in the log yet; nothing was changed',
     )
   }
 }

@@ -12,11 +12,9 @@ import { version } from '../../platform/version.ts'
 import {
   defaultTuning,
   entryBytesMax,
-  type NewClusterOptions,
-  type RaftMember,
+  openRaftNode,
   type RaftNode,
   type RaftTuning,
-  type StateMachine,
 } from '../../raft/index.ts'
 import type { MemberId } from '../../raft/types.ts'
 import type { BackendHost } from '../backend/backend.ts'
@@ -136,35 +134,14 @@ export class MemberRemoved extends Error {
   }
 }
 
-/** Opens Raft around a state machine; `openRaftNode` but for its edges. */
-export type OpenRaft = (options: {
-  readonly powers: Powers
-  readonly id: MemberId
-  readonly clusterId: string
-  readonly directory: string
-  readonly members: readonly RaftMember[]
-  readonly initialVoters?: readonly MemberId[]
-  readonly listenPeer: Address
-  readonly advertisePeer: Address
-  readonly introduction: () => Uint8Array
-  readonly newCluster?: NewClusterOptions
-  readonly tls: TlsIdentity | undefined
-  readonly stateMachine: StateMachine
-  readonly tuning: RaftTuningOptions
-}) => Promise<RaftNode>
-
 /**
  * Starts a member; resolves when clients are served (a leader may still be missing).
  * @throws DataDirectoryError, BackendError, NetworkError, or Raft's own: each says what to do
  */
-export async function startMemberWith(
-  openRaft: OpenRaft,
-  powers: Powers,
-  config: StoreMemberConfig,
-): Promise<StoreMember> {
+export async function startStoreMember(powers: Powers, config: StoreMemberConfig): Promise<StoreMember> {
   const undo: (() => Promise<void> | void)[] = []
   try {
-    return await start(openRaft, powers, config, undo)
+    return await start(powers, config, undo)
   } catch (error) {
     for (const step of undo.reverse()) await step()
     throw error
@@ -172,7 +149,6 @@ export async function startMemberWith(
 }
 
 async function start(
-  openRaft: OpenRaft,
   powers: Powers,
   config: StoreMemberConfig,
   undo: (() => Promise<void> | void)[],
@@ -186,7 +162,7 @@ async function start(
   const initial = initialRecords(powers, { config, identity })
   const wiring: { service?: StoreService; server?: NativeServer; chores?: Chores } = {}
   wireMachine(machine, wiring)
-  const raft = await openRaft({
+  const raft = await openRaftNode({
     powers,
     id: identity.memberId,
     clusterId: identity.clusterId,
@@ -325,7 +301,6 @@ function openService(
     self: {
       id: identity.memberId,
       name: identity.name,
-      ...clientAddress(config.advertiseClient ?? config.listenClient),
     },
     limits: limitsOf(config),
     auth: { tokenTtlMs: config.authTokenTtlMs, bcryptCost: config.bcryptCost },
@@ -335,13 +310,6 @@ function openService(
       learnersMax: config.maxLearners ?? defaultLearnersMax,
     },
   })
-}
-
-function clientAddress({ host, port }: Address): {
-  readonly clientHost: string
-  readonly clientPort: number
-} {
-  return { clientHost: host, clientPort: port }
 }
 
 /** As it tells of itself in the log. */
@@ -371,27 +339,19 @@ function wireMachine(machine: StoreMachine, wiring: { service?: StoreService; ch
 }
 
 /**
- * Starts Raft, then opens the clients' ports. Every change of leader goes to the clients at once; a new leader says
- * in the log where clients find it.
+ * Starts Raft, then opens the clients' ports. Every change of leader goes to the clients at once.
  */
 async function takePart(
   parts: Pick<Parts, 'powers' | 'identity' | 'raft' | 'service' | 'server' | 'etcd'> & {
     readonly config: StoreMemberConfig
   },
 ): Promise<{ readonly ports: ClientPorts; readonly removal: Promise<string> }> {
-  const { powers, config, identity, raft, service, server } = parts
-  const listening = deferred<Address>()
+  const { raft, service, server } = parts
   const removal = deferred<string>()
-  const announce = (address: Address): void => {
-    const member = { id: identity.memberId, name: identity.name, ...clientAddress(address) }
-    service.command({ kind: 'announce', member }, () => server.tellLeader())
-  }
   await raft.start({
     onLeadershipChange: () => {
       const { role, term } = raft.status()
-      const wasLeading = service.leaseClock.isLeading
       service.leaseClock.lead(role === 'leader' ? term : undefined)
-      if (role === 'leader' && !wasLeading) listening.promise.then(announce).catch(powers.fatal)
       server.tellLeader()
     },
     onQuestion: (_from, data, answer) => service.questions.asked(data, answer),
@@ -400,7 +360,6 @@ async function takePart(
     onRemoved: removal.resolve,
   })
   const ports = await openPorts(parts)
-  listening.resolve(config.advertiseClient ?? ports.address)
   return { ports, removal: removal.promise }
 }
 

@@ -86,9 +86,9 @@ export function introduce(parts: {
   readonly initial: readonly MemberRecord[]
 }): Uint8Array {
   const { machine, identity, initial } = parts
-  const { memberTable, confState } = machine.state
-  const untold = initial.filter(({ id }) => !memberTable.get(id) && !memberTable.isRemoved(id))
-  const members = [...memberTable.list(), ...untold]
+  const { members: table, confState } = machine.state
+  const untold = initial.filter(({ id }) => !table.get(id) && !table.isRemoved(id))
+  const members = [...table.list(), ...untold]
   const voters = confState ? [...confState.voters, ...confState.votersOutgoing] : initial.map(({ id }) => id)
   return encodeIntroduction({ clusterId: identity.clusterId, members, voters: [...new Set(voters)] })
 }

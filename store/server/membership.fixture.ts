@@ -182,7 +182,7 @@ export class MembershipWorld {
     const started = members.filter(({ name }) => name !== '')
     const held = started.map(({ name }) => {
       const { state } = defined(this.at(name).member, name).inspect.machine
-      return `${state.index} ${state.mvcc.revision} ${JSON.stringify(state.memberTable.contents())}`
+      return `${state.index} ${state.mvcc.revision} ${JSON.stringify(state.members.contents())}`
     })
     return members.length > 0 && new Set(held).size === 1
   }

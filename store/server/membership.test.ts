@@ -347,7 +347,7 @@ void t.test('the alarm of a member that was full goes with it', async (t) => {
   const full = defined(cluster.members[2], 'm3')
   full.config = { quotaBackendBytes: 100_000 }
   await world.start()
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   const isRaised = () => (cluster.leader()?.member?.status().alarms.length ?? 0) > 0
   for (let i = 0; i < 20 && !isRaised(); i += 1) await world.put(`k${i}`, 'x'.repeat(10_000)).catch(() => {})
   await cluster.world.runUntil(isRaised, 5000)

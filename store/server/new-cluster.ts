@@ -41,7 +41,7 @@ export function describePlan(plan: NewClusterPlan, parts: NewClusterParts): read
       `force-new-cluster: ${name} is alone already; nothing is changed, and its log is kept up to entry ${plan.lastIndex}`,
     ]
   const nameOf = (id: string) => {
-    const record = state.memberTable.get(id) ?? initial.find((each) => each.id === id)
+    const record = state.members.get(id) ?? initial.find((each) => each.id === id)
     return record ? `${record.name || 'unstarted'} (${id})` : id
   }
   const unsure = plan.lastIndex - plan.commitIndex

@@ -11,7 +11,7 @@ import { toMemberId } from '../../raft/types.ts'
 import type { Alarm } from '../alarm/alarm-table.ts'
 import type { EntryOutcome } from '../apply.ts'
 import { type MemberStatus, StoreError, type TxnRequest } from '../client/store-client.ts'
-import { type Command, encodeFrame, type MemberAttributes, whyUnreadable } from '../command.ts'
+import { type Command, encodeFrame, whyUnreadable } from '../command.ts'
 import { BackendError } from '../errors.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { healthyVoters } from '../members/rules.ts'
@@ -27,7 +27,6 @@ import type { Jwt } from '../auth/jwt.ts'
 import { type AuthTuning, AuthVerbs } from './auth.ts'
 import { type AlarmRequest, AlarmVerbs, corruptMember } from './alarms.ts'
 import { CallerVerbs, type ServiceVerbs } from './caller-verbs.ts'
-import { levelOf } from './cluster-level.ts'
 import { CorruptionCheck } from './corruption.ts'
 import { Defragmentation, type Defragmented } from './defragment.ts'
 import { HashVerbs, type KeySpaceHash } from './hashes.ts'
@@ -48,7 +47,7 @@ import { PeerQuestions } from './peer-questions.ts'
 import { Proposals } from './proposals.ts'
 import { Reads } from './reads.ts'
 import { Space, type SpaceLimits } from './space.ts'
-import { type Answer, type Applied, NotLeader, tooOld, type VerbHost } from './verb-host.ts'
+import { type Answer, type Applied, NotLeader, type VerbHost } from './verb-host.ts'
 import { type PlacedCommands, type RefusedCommands, TurnCommands } from './turn-commands.ts'
 
 export type { RangeAnswer } from './key-values.ts'
@@ -82,7 +81,7 @@ const pumpTurnMs = 5
 export interface ServiceOptions {
   readonly machine: StoreMachine
   readonly raft: RaftNode
-  readonly self: MemberAttributes
+  readonly self: Pick<MemberRecord, 'id' | 'name'>
   readonly limits: ServiceLimits
   readonly version: string
   /** Makes files of etcd's format. */
@@ -305,13 +304,13 @@ export class StoreService implements VerbHost {
 
   leaderHint(): LeaderHint {
     const { leaderId, term } = this.#options.raft.standing
-    const known = leaderId === undefined ? undefined : this.#options.machine.state.members.get(leaderId)
-    return { leaderId, term, host: known?.clientHost, port: known?.clientPort ?? 0 }
+    const known = this.places().find(({ id }) => id === leaderId)
+    return { leaderId, term, host: known?.host, port: known?.port ?? 0 }
   }
 
   /** Where the members take clients, as far as the log tells. */
   places(): readonly MemberPlace[] {
-    return this.machine.state.memberTable.clientPlaces()
+    return this.machine.state.members.clientPlaces()
   }
 
   /** Entries were applied (the machine's `onApplied`). */
@@ -367,11 +366,6 @@ export class StoreService implements VerbHost {
   /** Puts a command into the log; the answer comes when it has been applied. */
   propose(command: Command, answer: Answer<Applied>): void {
     const { limits } = this.#options
-    const level = levelOf(command)
-    if (level > this.machine.state.level) {
-      answer(tooOld(level))
-      return
-    }
     // A transaction's bytes are read where they are applied, and refused alike by all.
     const unreadable = command.kind === 'txn' ? undefined : whyUnreadable(command)
     if (unreadable) {

@@ -33,14 +33,6 @@ export interface VerbHost {
   guard<T>(run: () => T): T | StoreError
 }
 
-/** The refusal of what some member of the cluster may not understand yet (`cluster-level`). */
-export function tooOld(level: number): StoreError {
-  return new StoreError(
-    'unavailable',
-    `this request needs every member of the cluster at level ${level}: finish the upgrade, then try again`,
-  )
-}
-
 /** Answers with what `map` makes of a success. */
 export function mapAnswer<A, B>(answer: Answer<B>, map: (result: A) => B): Answer<A> {
   return (result) => answer(result instanceof Error ? result : map(result))

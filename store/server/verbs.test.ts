@@ -30,13 +30,18 @@ async function started(options: Omit<ConstructorParameters<typeof ClusterFixture
   return { cluster, leader, follower: follower ? serviceOf(follower) : leader }
 }
 
-void t.test('the leader raises the level of a cluster whose members are all of this release', async (t) => {
-  const { cluster } = await started({}, 31n)
-  t.same(
-    cluster.members.map(({ member }) => member?.status().level),
-    [2, 2, 2],
-  )
-})
+void t.test(
+  'a new cluster takes every kind of request at once, also while a member has never started',
+  async (t) => {
+    const cluster = new ClusterFixture({ seed: 31n })
+    await Promise.all(cluster.members.slice(0, 2).map((member) => cluster.startMember(member)))
+    const first = serviceOf(cluster.members[0])
+    const nested = { compare: [], success: [{ type: 'txn' as const, request: putOf('a', '1') }], failure: [] }
+    t.equal(first.status().level, 2)
+    t.match(await ask(cluster, (answer) => first.auth.roleAdd('reader', undefined, answer)), { revision: 1 })
+    t.match(await ask(cluster, (answer) => first.txn(nested, answer)), { revision: 2 })
+  },
+)
 
 void t.test('a lease has the id and the time that were asked for, on any member', async (t) => {
   const { cluster, follower, leader } = await started({}, 32n)

@@ -26,7 +26,7 @@ import {
   memberIdOf,
   writeIdentity,
 } from '../server/identity.ts'
-import { levelOfRelease } from '../server/cluster-level.ts'
+import { levelOfRelease } from '../cluster-level.ts'
 import { SnapshotEncoder } from '../snapshot-stream.ts'
 import { encodeStatePoint } from '../state-codec.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
@@ -168,7 +168,7 @@ function statePoint(
   }
   state.auth.restore(facts.auth)
   state.mvcc.finishLoad({ revision: facts.revision, compactRevision: facts.revision })
-  return encodeStatePoint(state, { withLeases: true })
+  return encodeStatePoint(state, { withTables: true })
 }
 
 /** Lets the event loop turn, and waits while the disk is far behind. */

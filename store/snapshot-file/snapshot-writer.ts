@@ -232,7 +232,7 @@ function* writeKeys(
 /** As the state is now. */
 function factsOf(state: StoreState): SnapshotFacts {
   const { clockMs } = state.leases
-  const { records, removed } = state.memberTable.contents()
+  const { records, removed } = state.members.contents()
   return {
     index: state.index,
     term: state.term,

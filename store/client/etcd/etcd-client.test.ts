@@ -16,7 +16,7 @@ async function simulated(): Promise<StoreUnderTest> {
   const cluster = new ClusterFixture({ seed })
   await cluster.start()
   await cluster.waitForLeader()
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   let clients = 0
   const connect = () => {
     clients += 1

@@ -18,7 +18,7 @@ export class EtcdWorld {
   async start(): Promise<FixtureMember> {
     await this.cluster.start()
     const leader = await this.cluster.waitForLeader()
-    await this.cluster.waitForLevel(2)
+    await this.cluster.waitUntilFormed()
     return leader
   }
 

@@ -23,7 +23,7 @@ async function served(options: FixtureOptions) {
   })
   await cluster.start()
   const leader = await cluster.waitForLeader()
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   const { powers } = cluster.world.startProcess({ name: 'curl', machine: cluster.world.machine('curl') })
   const http: HttpClient = powers.network.httpClient({ connectTimeoutMs: 1000 })
   const ask = (at: string, path: string, body?: string): Promise<Answer> =>

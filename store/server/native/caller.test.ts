@@ -9,7 +9,7 @@ async function start(seed: bigint) {
   const cluster = new ClusterFixture({ seed, members: 1 })
   await cluster.start()
   const leader = defined((await cluster.waitForLeader()).member, 'leader')
-  await cluster.waitForLevel(2)
+  await cluster.waitUntilFormed()
   const { service } = leader.inspect
   const actions: readonly AuthAction[] = [
     { type: 'user-add', user: 'root', passwordHash: undefined },

@@ -1,0 +1,92 @@
+/**
+ * Converts data of cluster level 1 when a member starts; no other file knows their layout. Release 0.1.0 began
+ * each cluster at level 1 and raised it once all members had started, so any of its directories may hold some.
+ *
+ *                             level 1                          level 2
+ *   records                   one per entry of the backend     in blocks
+ *   a checkpoint's metadata   in the backend, key c‹index›     in the file `checkpoint`
+ *   metadata                  format 1                         format 2: with level and alarms
+ *
+ * Each write replaces one value by another of the same meaning. A crash may therefore keep any subset of them,
+ * and the next start converts the rest.
+ */
+import type { Disk } from '../platform/disk.ts'
+import type { Backend, BackendEntry, BackendWrite } from './backend/backend.ts'
+import { type CheckpointFile, type FoundCheckpoint, writeCheckpointFile } from './checkpoint-file.ts'
+import { BackendError } from './errors.ts'
+import { checkRecord, placeOf } from './mvcc/record.ts'
+import { corruptRemedy } from './record-source.ts'
+import { encodeBlock, isBlock, packBlocks } from './records/block.ts'
+import { sealCells, unsealCells } from './state-codec.ts'
+import { appliedKey } from './state-on-backend.ts'
+
+const checkpointPrefix = 0x63 // 'c'
+/** The cells that both formats of the metadata have after the format's number. */
+const commonCells = 10
+
+interface DataDirectory {
+  readonly disk: Disk
+  readonly directory: string
+  readonly backend: Backend
+}
+
+/** Converts all but the records, and gives the checkpoint. @throws BackendError, DiskError */
+export async function convertMetadata(
+  { disk, directory, backend }: DataDirectory,
+  found: FoundCheckpoint,
+): Promise<CheckpointFile> {
+  const path = `${directory}/${found.generation}`
+  const file = { ...found, point: found.point ?? checkpointIn(backend, found.index, path) }
+  if (found.point === undefined) writeCheckpointFile(disk, directory, file)
+
+  const writes: BackendWrite[] = []
+  const applied = backend.get(appliedKey)
+  const converted = applied && toFormat2(applied, `the applied state in ${path}`)
+  if (converted !== applied) writes.push({ key: appliedKey, value: converted })
+  const checkpoints = { start: Uint8Array.of(checkpointPrefix), end: Uint8Array.of(checkpointPrefix + 1) }
+  for await (const entries of backend.scan(checkpoints)) {
+    for (const [key] of entries) writes.push({ key, value: undefined })
+  }
+  if (writes.length > 0) backend.write(writes)
+  return file
+}
+
+function checkpointIn(backend: Backend, index: number, path: string): Uint8Array {
+  if (index === 0) return new Uint8Array(0)
+  const key = Buffer.alloc(9, checkpointPrefix)
+  key.writeDoubleBE(index, 1)
+  const stored = backend.get(key)
+  if (stored !== undefined) return toFormat2(stored, `the checkpoint of log index ${index} in ${path}`)
+  throw new BackendError('corrupt', `${path} has lost the checkpoint of log index ${index}. ${corruptRemedy}`)
+}
+
+function toFormat2(bytes: Uint8Array, what: string): Uint8Array {
+  const [format, ...cells] = unsealCells(bytes, what)
+  if (format !== 1) return bytes
+  const [level, alarms] = [2, []]
+  return sealCells([2, ...Array.from({ length: commonCells }, (_, i) => cells[i] ?? null), level, alarms])
+}
+
+/** Passes a scan of the records on. A record that lies alone becomes a block of one, under the same key. */
+export async function* convertRecords(
+  backend: Backend,
+  scan: AsyncIterable<readonly BackendEntry[]>,
+): AsyncGenerator<readonly BackendEntry[]> {
+  for await (const entries of scan) {
+    const writes: BackendWrite[] = []
+    const converted = entries.map(([key, value]): BackendEntry => {
+      const block = toBlock(key, value)
+      if (block) writes.push({ key, value: block })
+      return [key, block ?? value]
+    })
+    if (writes.length > 0) backend.write(writes)
+    yield converted
+  }
+}
+
+/** Undefined for anything but an intact record: the reader of blocks reports what is damaged. */
+function toBlock(key: Uint8Array, record: Uint8Array): Uint8Array | undefined {
+  const place = isBlock(record) ? undefined : placeOf(key)
+  if (place === undefined || checkRecord(record, place) !== undefined) return undefined
+  return packBlocks([{ ...place, record }], 0).map(encodeBlock)[0]
+}
