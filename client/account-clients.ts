@@ -38,6 +38,7 @@ export function createAccountClients(powers: ClientPowers, options: AccountClien
   const http = powers.network.httpClient({
     tls: certificateAuthority === undefined ? undefined : { certificateAuthority },
     connectTimeoutMs,
+    prefersHttp2: true,
   })
   const clients = new Map<string, ApiClient>()
   return {

@@ -289,6 +289,8 @@ export interface Network {
   httpClient(options: {
     readonly tls?: Partial<TlsIdentity> | undefined
     readonly connectTimeoutMs: number
+    /** Requests share one connection where the server speaks HTTP/2. Upgrades never do. */
+    readonly prefersHttp2?: boolean
   }): HttpClient
   /** Plain TCP. `descriptor`: a socket that this process was given and that listens at `address` already. */
   listenBytes(options: {

@@ -8,9 +8,10 @@ import {
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { type HttpClient, type HttpClientResponse, NetworkError, type TlsIdentity } from '../../network.ts'
+import { type HttpClient, type HttpClientResponse, type Network, NetworkError, type TlsIdentity } from '../../network.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
+import { Http2Pool } from './http2-client.ts'
 
 /** Idle connections are dropped after this; shorter than our server keeps them. */
 const idleMs = 60_000
@@ -118,24 +119,22 @@ function secureContextOf(tls: Partial<TlsIdentity>): SecureContext {
   })
 }
 
-export function createHttpClient(options: {
-  readonly tls?: Partial<TlsIdentity> | undefined
-  readonly connectTimeoutMs: number
-}): HttpClient {
+export function createHttpClient(options: Parameters<Network['httpClient']>[0]): HttpClient {
   const { tls } = options
+  const trust = {
+    ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),
+    rejectUnauthorized: tls?.isUnverified !== true,
+  }
+  const http2 = options.prefersHttp2 ? new Http2Pool(trust, options.connectTimeoutMs) : undefined
   const pool: Pool = {
     connectTimeoutMs: options.connectTimeoutMs,
     plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true }),
-    secure: new TlsAgent({
-      keepAlive: true,
-      timeout: idleMs,
-      noDelay: true,
-      ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),
-      rejectUnauthorized: tls?.isUnverified !== true,
-    }),
+    secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust }),
   }
   return {
     request: async (call) => {
+      const response = http2 && (await http2.request(call))
+      if (response) return response
       const answer = await sendOnce(pool, call)
       if ('response' in answer) return toResponse(answer.response)
       answer.socket.destroy()
@@ -155,6 +154,7 @@ export function createHttpClient(options: {
       }
     },
     close: () => {
+      http2?.close()
       pool.plain.destroy()
       pool.secure.destroy()
     },

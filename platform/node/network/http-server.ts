@@ -6,6 +6,7 @@ import {
   type ServerResponse,
 } from 'node:http'
 import type { Server as TcpServer, Socket } from 'node:net'
+import type { Readable } from 'node:stream'
 import { createServer as createTlsServer } from 'node:tls'
 import { grpcCodes } from '../../grpc.ts'
 import {
@@ -36,7 +37,7 @@ export function joinHeaders(headers: IncomingMessage['headers']): Record<string,
 }
 
 /** The body of an incoming message, pulled chunk by chunk. */
-export function bodyOf(message: IncomingMessage): ByteSource {
+export function bodyOf(message: Readable): ByteSource {
   const iterator = message[Symbol.asyncIterator]() as AsyncIterator<Uint8Array> // unsafe: without an encoding, chunks are bytes
   return {
     read: async () => {

@@ -1,0 +1,93 @@
+import { once } from 'node:events'
+import { createServer } from 'node:https'
+import type { AddressInfo } from 'node:net'
+import t, { type Test } from 'tap'
+import { deferred } from '../../deferred.ts'
+import type { ByteSource, HttpHandler } from '../../network.ts'
+import { createSelfSigned } from '../certificates.ts'
+import { createHttpClient } from './http-client.ts'
+import { listenHttp } from './http-server.ts'
+
+const leaf = await createSelfSigned({ commonName: 'test', dnsNames: [], ipAddresses: ['127.0.0.1'], days: 1 })
+const tls = { ...leaf, certificateAuthority: leaf.certificate }
+const never = () => new Promise<never>(() => {})
+const endless = (cancel = () => {}) => ({ status: 200, headers: {}, body: { read: never, cancel } })
+
+function clientOf(t: Test) {
+  const client = createHttpClient({ tls, connectTimeoutMs: 60_000, prefersHttp2: true })
+  t.teardown(() => client.close())
+  return client
+}
+
+async function serve(t: Test, request: HttpHandler['request']) {
+  const address = { host: '127.0.0.1', port: 0 }
+  const listener = await listenHttp({ address, tls, handler: { request }, onError: (error) => t.error(error) })
+  t.teardown(() => listener.close())
+  return { listener, client: clientOf(t), url: `https://127.0.0.1:${listener.address.port}/` }
+}
+
+async function textOf(body: ByteSource) {
+  let text = ''
+  for (let chunk = await body.read(); chunk; chunk = await body.read()) text += Buffer.from(chunk).toString()
+  return text
+}
+
+t.test('150 watches that begin at once take two connections', async (t) => {
+  const ports = new Set<number>()
+  const { client, url } = await serve(t, async ({ remote }) => {
+    ports.add(remote.port)
+    return endless()
+  })
+  await Promise.all(Array.from({ length: 150 }, () => client.request({ method: 'GET', url })))
+  t.equal(ports.size, 2)
+})
+
+t.test('large bodies pass both ways, beside an answer that nobody reads', async (t) => {
+  const { client, url } = await serve(t, async ({ body }) => {
+    return { status: 201, headers: { a: 'b' }, body: (await textOf(body)).repeat(4) }
+  })
+  const call = { method: 'DELETE', url, body: 'x'.repeat(3_000_000) }
+  await client.request(call)
+  const { status, headers, body } = await client.request(call)
+  t.same([status, headers['a'], (await textOf(body)).length], [201, 'b', 12_000_000])
+})
+
+t.test('a lost server fails bodies and requests, and says what it may have got', async (t) => {
+  const arrived = deferred()
+  const { client, url, listener } = await serve(t, async ({ method }) => {
+    if (method === 'GET') return endless()
+    arrived.resolve()
+    return never()
+  })
+  const { body } = await client.request({ method: 'GET', url })
+  const lost = { name: 'NetworkError', maybeDelivered: true }
+  const failures = [t.rejects(body.read(), lost), t.rejects(client.request({ method: 'PUT', url }), lost)]
+  await arrived.promise
+  await Promise.all([listener.close(), ...failures])
+  await t.rejects(client.request({ method: 'PUT', url }), { code: 'ECONNREFUSED', maybeDelivered: false })
+})
+
+t.test('the server hears of an aborted request and of a cancelled body', async (t) => {
+  const [aborted, cancelled] = [deferred(), deferred()]
+  const controller = new AbortController()
+  const { client, url } = await serve(t, async ({ method, signal }) => {
+    if (method === 'GET') return endless(cancelled.resolve)
+    signal.addEventListener('abort', () => aborted.resolve())
+    controller.abort(new Error('enough'))
+    return never()
+  })
+  await t.rejects(client.request({ method: 'PUT', url, signal: controller.signal }), /enough/)
+  const { body } = await client.request({ method: 'GET', url })
+  body.cancel()
+  await t.resolves(Promise.all([aborted.promise, cancelled.promise]))
+})
+
+t.test('a server without HTTP/2 is asked by HTTP/1.1', async (t) => {
+  const server = createServer({ cert: leaf.certificate, key: leaf.privateKey }, (request, response) => {
+    response.end(request.httpVersion)
+  })
+  await once(server.listen(0, '127.0.0.1'), 'listening')
+  t.teardown(() => server.close())
+  const url = `https://127.0.0.1:${(server.address() as AddressInfo).port}/`
+  t.equal(await textOf((await clientOf(t).request({ method: 'GET', url })).body), '1.1')
+})
