@@ -58,7 +58,8 @@ export class Transport {
   constructor(powers: ClientPowers, config: ApiClientConfig) {
     this.powers = powers
     this.#config = config
-    this.#http = config.http ?? powers.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
+    this.#http =
+      config.http ?? powers.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
     this.#bucket = config.rateLimit && new TokenBucket(powers.clock, config.rateLimit)
     this.#count = powers.metrics.counter({
       name: 'rest_client_requests_total',

@@ -1,6 +1,7 @@
 /** What `kill`, `pause` and `cut` have in common: break one process, measure what clients saw, say what to type next. */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../cli-error.ts'
+import { processNamed } from '../cluster/cluster-file.ts'
 import { addClusterFlags, type ClusterFlags, nameFlag, openCluster } from '../verbs/cluster-flags.ts'
 import type { Shell } from '../shell.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
@@ -43,6 +44,7 @@ interface FaultRun {
 
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   const { powers, found } = openCluster(shell, run.flags)
+  if (run.target !== 'leader') processNamed(found.cluster, run.target)
   const control = demandControl(powers, found)
   const inject = () => control.act(run.action, run.target)
   try {

@@ -89,9 +89,7 @@ async function untilFlowing(
   const deadlineMs = powers.clock.monotonicMs() + timeoutMs
   for (;;) {
     const nowMs = powers.clock.monotonicMs()
-    if (
-      tracks.every((one) => isFlowing(one.probe.records(), { faultMs: sinceMs, nowMs, count: flowingCount }))
-    )
+    if (tracks.every((one) => isFlowing(one.probe.records(), { faultMs: sinceMs, count: flowingCount })))
       return true
     if (nowMs > deadlineMs) return false
     await sleep(powers.clock, pollMs)

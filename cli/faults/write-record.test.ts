@@ -38,12 +38,14 @@ void t.test('without a disturbance the failover is as long as one write', async 
   t.equal(figures.failoverMs, 1)
 })
 
-void t.test('writes flow again only when the newest are quick and none is overdue', async (t) => {
+void t.test('writes flow again only when several in a row were acknowledged', async (t) => {
   const back = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
-  t.equal(isFlowing(back, { faultMs: 200, nowMs: 1200, count: 15 }), true)
+  t.equal(isFlowing(back, { faultMs: 200, count: 15 }), true)
+  const slow = writes(60, (sentMs) => (sentMs < 900 ? sentMs + 300 : undefined))
+  t.equal(isFlowing(slow, { faultMs: 200, count: 15 }), true, 'on a busy machine too')
   const silent = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : undefined))
-  t.equal(isFlowing(silent, { faultMs: 200, nowMs: 1200, count: 15 }), false)
-  t.equal(isFlowing(back.slice(0, 12), { faultMs: 200, nowMs: 240, count: 15 }), false, 'too few to tell')
+  t.equal(isFlowing(silent, { faultMs: 200, count: 15 }), false)
+  t.equal(isFlowing(back.slice(0, 12), { faultMs: 200, count: 15 }), false, 'too few to tell')
 })
 
 void t.test(

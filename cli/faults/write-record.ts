@@ -63,17 +63,15 @@ function failoverMs(records: readonly WriteRecord[], faultMs: number): number | 
   return longest === undefined ? undefined : longest.endMs - faultMs
 }
 
-/** Writes flow again: the newest `count` of those sent after the fault were acknowledged quickly, and none is overdue. */
+/** Writes flow, however slowly: `count` in a row of those sent after the fault were acknowledged. */
 export function isFlowing(
   records: readonly WriteRecord[],
-  options: { faultMs: number; nowMs: number; count: number },
+  options: { faultMs: number; count: number },
 ): boolean {
   const after = records.filter((one) => one.sentMs >= options.faultMs)
-  const settled = after.filter((one) => one.ackedMs !== undefined || options.nowMs - one.sentMs > slowMs)
-  const newest = settled.slice(-options.count)
+  const end = after.findLastIndex((one) => one.ackedMs !== undefined) + 1
   return (
-    newest.length >= options.count &&
-    newest.every((one) => one.ackedMs !== undefined && one.ackedMs - one.sentMs <= slowMs)
+    end >= options.count && after.slice(end - options.count, end).every((one) => one.ackedMs !== undefined)
   )
 }
 

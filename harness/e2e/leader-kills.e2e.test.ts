@@ -37,9 +37,13 @@ void t.test(
     await cluster.create('--nodes', '0')
     const store = storeClient()
     const acknowledged = new Set<number>()
-    const state = { isDone: false, next: 0 }
+    const state = { isDone: false, hasEnded: false, next: 0 }
+    t.teardown(() => {
+      state.hasEnded = true
+      return store.close()
+    })
     const writer = async () => {
-      while (!state.isDone || acknowledged.size < writesMin) {
+      while (!state.hasEnded && (!state.isDone || acknowledged.size < writesMin)) {
         const sequence = state.next++
         const key = encode(`${prefix}${sequence}`)
         try {
@@ -91,7 +95,6 @@ void t.test(
       [],
       'each has its value',
     )
-    await store.close()
     await cluster.waitFor('all members to follow', 60_000, async () => {
       return (await cluster.status()).toleratesLosing === 1
     })

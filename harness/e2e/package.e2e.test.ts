@@ -13,6 +13,7 @@ void t.test('a packed Skedia comes up from an empty folder', async (t) => {
   const folder = mkdtempSync(`${tmpdir()}/skedia-package-`)
   const cluster = new E2eCluster('package', 28_900)
   t.teardown(() => rmSync(folder, { recursive: true, force: true }))
+  t.teardown(() => cluster.purge())
   const must = async (command: string, ...args: readonly string[]): Promise<string> => {
     const { code, stdout, stderr } = await cluster.run(command, args)
     if (code !== 0) throw new Error(`${command} ${args.join(' ')}: exit ${code}\n${stdout}${stderr}`)

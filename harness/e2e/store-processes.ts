@@ -87,7 +87,7 @@ export class StoreProcesses {
 
   async #stop(child: ChildProcess): Promise<void> {
     this.#children.delete(child)
-    if (child.exitCode !== null) return
+    if (child.exitCode !== null || child.signalCode !== null) return
     const gone = new Promise((resolve) => child.once('exit', resolve))
     child.kill('SIGTERM')
     await gone

@@ -8,7 +8,13 @@ import {
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https'
 import type { Socket } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
-import { type HttpClient, type HttpClientResponse, type Network, NetworkError, type TlsIdentity } from '../../network.ts'
+import {
+  type HttpClient,
+  type HttpClientResponse,
+  type Network,
+  NetworkError,
+  type TlsIdentity,
+} from '../../network.ts'
 import { codeOf, wrapSocket } from './bytes.ts'
 import { bodyOf, joinHeaders } from './http-server.ts'
 import { Http2Pool } from './http2-client.ts'

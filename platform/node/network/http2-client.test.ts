@@ -21,7 +21,12 @@ function clientOf(t: Test) {
 
 async function serve(t: Test, request: HttpHandler['request']) {
   const address = { host: '127.0.0.1', port: 0 }
-  const listener = await listenHttp({ address, tls, handler: { request }, onError: (error) => t.error(error) })
+  const listener = await listenHttp({
+    address,
+    tls,
+    handler: { request },
+    onError: (error) => t.error(error),
+  })
   t.teardown(() => listener.close())
   return { listener, client: clientOf(t), url: `https://127.0.0.1:${listener.address.port}/` }
 }

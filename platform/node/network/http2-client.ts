@@ -98,12 +98,20 @@ export class Http2Pool {
       connection.isDraining = true
     }
     const session = secured(socket, this.#connectTimeoutMs).then(() => {
-      if (socket.alpnProtocol === 'h2') return sessionOver(socket, origin).on('goaway', drain).on('error', drain)
+      if (socket.alpnProtocol === 'h2')
+        return sessionOver(socket, origin).on('goaway', drain).on('error', drain)
       this.#http1Origins.add(origin)
       socket.destroy()
       return undefined
     })
-    const connection: Connection = { origin, socket, session, streamCount: 0, isDraining: false, isPinging: false }
+    const connection: Connection = {
+      origin,
+      socket,
+      session,
+      streamCount: 0,
+      isDraining: false,
+      isPinging: false,
+    }
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
     return connection
