@@ -141,8 +141,8 @@ export function ipvsDialect(kernel: KernelRules, nodeAddresses: () => readonly s
       const isFirst = applied === undefined
       applied = undefined
       if (scripts.ip.length + scripts.ipvsadm.length > 0) await kernel.ipvs(scripts)
-      const text = ipvsFirewall(services, network)
-      if (text !== firewall) await kernel.iptablesRestore(text)
+      const text = ipvsFirewall(services, network, nodeAddresses())
+      if (isFirst || text !== firewall) await kernel.iptablesRestore(text)
       firewall = text
       if (isFirst) await jumpOnce(kernel)
       applied = next

@@ -63,7 +63,7 @@ void t.test('traffic from outside is masqueraded, but not where its address is t
     [sliceOf('web', [{ ip: '10.244.0.2' }])],
   )
   t.same(
-    ipvsFirewall(services, network)
+    ipvsFirewall(services, network, [])
       .split('\n')
       .filter((line) => line.startsWith('-A')),
     [
@@ -89,4 +89,21 @@ void t.test('after a failure everything is written anew', async (t) => {
   kernel.failure = undefined
   await dialect.apply([], network)
   t.same(kernel.ipvsLines.slice(length), ['link del kube-ipvs0', 'link add kube-ipvs0 type dummy', '-C'])
+})
+
+void t.test("a node port keeps its client's address with the Local policy alone", async (t) => {
+  for (const [externalTrafficPolicy, target] of [['Local', 'RETURN'], ['Cluster', 'MASQUERADE']]) {
+    const service = serviceOf({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy } })
+    const rules = ipvsFirewall(virtual([service], [sliceOf('web', [{ ip: '10.244.0.2' }])]), network, ['10.64.0.11'])
+    t.match(rules, `--vaddr 10.64.0.11/32 --vport 30080 --vproto tcp -j ${target}`)
+  }
+})
+
+void t.test('chains that somebody has removed are written again', async (t) => {
+  const kernel = createFakeKernelRules()
+  const dialect = ipvsDialect(kernel, () => [])
+  await dialect.apply([], network)
+  await dialect.verify()
+  await dialect.apply([], network)
+  t.equal(kernel.iptablesInputs.filter((input) => input.includes(':KUBE-IPVS-MASQ')).length, 2)
 })

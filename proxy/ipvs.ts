@@ -66,15 +66,17 @@ export function ipvsScripts(
 }
 
 /** Input for `iptables-restore --noflush`: two chains of our own, replaced as a whole. */
-export function ipvsFirewall(services: readonly VirtualService[], { clusterCidr }: NetworkFacts): string {
+export function ipvsFirewall(services: readonly VirtualService[], { clusterCidr }: NetworkFacts, nodeAddresses: readonly string[]): string {
   const endpoints = new Set(services.flatMap(({ cluster }) => cluster.map(({ ip }) => ip)))
-  const keepsClient = services
-    .filter(({ externalPolicy }) => externalPolicy === 'Local')
-    .flatMap(({ externalIps, port, protocol }) =>
-      externalIps.map(
-        (ip) => `-A KUBE-IPVS-MASQ -m ipvs --vaddr ${ip}/32 --vport ${port} --vproto ${protocol} -j RETURN`,
-      ),
-    )
+  // With the Cluster policy the endpoint may be on another node, and its answer must come back through this one.
+  const external = services.flatMap(({ externalPolicy, externalIps, port, nodePort, protocol }) => {
+    const servers = [
+      ...externalIps.map((ip) => `${ip}/32 --vport ${port}`),
+      ...(nodePort === undefined ? [] : nodeAddresses.map((ip) => `${ip}/32 --vport ${nodePort}`)),
+    ]
+    const target = externalPolicy === 'Local' ? 'RETURN' : 'MASQUERADE'
+    return servers.map((server) => `-A KUBE-IPVS-MASQ -m ipvs --vaddr ${server} --vproto ${protocol} -j ${target}`)
+  })
   const guards = services.flatMap(({ guardedIps, sourceRanges, protocol, port }) =>
     sourceRanges.length === 0
       ? []
@@ -92,7 +94,7 @@ export function ipvsFirewall(services: readonly VirtualService[], { clusterCidr 
     ':KUBE-IPVS-MASQ - [0:0]',
     // An endpoint that speaks to itself.
     ...[...endpoints].map((ip) => `-A KUBE-IPVS-MASQ -s ${ip}/32 -d ${ip}/32 -m ipvs --ipvs -j MASQUERADE`),
-    ...keepsClient,
+    ...external,
     ...(clusterCidr === '' ? [] : [`-A KUBE-IPVS-MASQ ! -s ${clusterCidr} -m ipvs --ipvs -j MASQUERADE`]),
     'COMMIT',
   ]

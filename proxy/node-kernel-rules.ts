@@ -12,6 +12,8 @@ const forwardSwitches = {
   IPv4: '/proc/sys/net/ipv4/ip_forward',
   IPv6: '/proc/sys/net/ipv6/conf/all/forwarding',
 } as const
+/** IPVS flows are masqueraded only with conntrack; flows and affinities must end when their endpoint goes. */
+const ipvsSwitches = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_template'].map((name) => `/proc/sys/net/ipv4/vs/${name}`)
 
 /** `namespace`: a file such as /run/netns/x to work in instead of the process's own namespace. */
 export function createKernelRules(
@@ -51,6 +53,9 @@ export function createKernelRules(
     async ipvs({ ip, ipvsadm }) {
       if (ip.length > 0) await run('ip', ['-force', '-batch', '-'], `${ip.join('\n')}\n`, true)
       await run('ipvsadm', ['--restore'], `${ipvsadm.join('\n')}\n`)
+      // After ipvsadm, which loads the module that has these switches.
+      for (const path of ipvsSwitches)
+        if (!(await turnOn(path))) throw new Error(`IPVS needs ${path} to be 1, and it cannot be set`)
     },
     async deleteFlow(flow, family = 'IPv4') {
       // Exits with 1 when there was nothing to delete.
