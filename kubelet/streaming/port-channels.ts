@@ -7,7 +7,7 @@
 import type { PodConnection } from '../network/pod-network.ts'
 import { fromBase64, toBase64 } from './base64.ts'
 import { forwardingProblem, type PortForwardOptions } from './port-forward.ts'
-import type { WebSocket } from './web-socket.ts'
+import type { WebSocket } from '../../platform/web-socket.ts'
 
 const textProtocol = 'v4.base64.channel.k8s.io'
 /** Best first; a client that names none speaks the binary one. */

@@ -2,7 +2,7 @@
 import { constants, deflateRawSync, deflateSync } from 'node:zlib'
 import type { ByteConnection } from '../../platform/network.ts'
 import { headerDictionary } from './spdy.ts'
-import { formatFrame } from './web-socket.ts'
+import { formatFrame } from '../../platform/web-socket.ts'
 
 function word(value: number): readonly number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255]
@@ -29,15 +29,7 @@ export function synStream(
 
 /** A WebSocket frame as clients send it. */
 export function masked(opcode: number, payload: Uint8Array): Uint8Array {
-  const plain = formatFrame(opcode, payload)
-  const head = plain.length - payload.length
-  const mask = [1, 2, 3, 4]
-  const frame = new Uint8Array(plain.length + 4)
-  frame.set(plain.subarray(0, head))
-  frame[1] = (frame[1] ?? 0) | 0x80
-  frame.set(mask, head)
-  for (const [index, byte] of payload.entries()) frame[head + 4 + index] = byte ^ (mask[index % 4] ?? 0)
-  return frame
+  return formatFrame(opcode, payload, 'client')
 }
 
 /** A connection whose client sends what is given and then, when asked to, goes; `sent` is what it was sent. */
