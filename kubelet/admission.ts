@@ -18,6 +18,7 @@ import { isTaintTolerated } from '../api/core/taints.ts'
 import type { Node, Pod } from '../api/types.ts'
 import type { Pressure } from './eviction/thresholds.ts'
 import { isExtendedResource } from './node/node-object.ts'
+import { isCriticalPod } from './pod-model.ts'
 
 export interface Rejection {
   readonly reason: string
@@ -55,12 +56,10 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
   return pressureProblem(input) ?? appArmorProblem(input) ?? resourceLack(input) ?? takenPort(pod, others)
 }
 
-const criticalPriority = 2_000_000_000
-
 /** A node that ends pods for want of something takes no more that would need it. */
 function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefined {
-  const { priority = 0, tolerations = [] } = pod.spec ?? {}
-  if (pressures.size === 0 || priority >= criticalPriority) return undefined
+  const { tolerations = [] } = pod.spec ?? {}
+  if (pressures.size === 0 || isCriticalPod(pod)) return undefined
   const isMemoryAlone = pressures.size === 1 && pressures.has('Memory')
   const taint = { key: 'node.kubernetes.io/memory-pressure', effect: 'NoSchedule' }
   if (isMemoryAlone && (qosClass(pod) !== 'BestEffort' || isTaintTolerated(tolerations, taint)))

@@ -18,3 +18,4 @@ export {
   type FakeNodeHostOptions,
 } from './runtime/fake/fake-node-host.ts'
 export { machineArchitecture } from './runtime/oci/machine.ts'
+export type { HostProcess } from './static/host-processes.ts'

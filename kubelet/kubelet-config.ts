@@ -29,6 +29,10 @@ export interface KubeletConfig {
   readonly reserved?: Readonly<Record<string, string>> | undefined
   /** When pods are evicted, as upstream's flag; default Kubernetes' own thresholds. */
   readonly evictionHard?: string | undefined
+  /** A folder of static pods' manifests, or one such file. */
+  readonly podManifestPath?: string | undefined
+  /** A JSON list of `HostProcess`: processes of the machine that this node shows as mirror pods. */
+  readonly hostProcessesFile?: string | undefined
   readonly maxPods?: number | undefined
   readonly podPidsLimit?: number | undefined
   /** Skedia's version, as nodeInfo shows it; default v1.33.0. */

@@ -3,95 +3,12 @@ import { nodes } from '../api/core/node.ts'
 import { leases } from '../api/coordination/lease.ts'
 import { events } from '../api/core/event.ts'
 import { pods } from '../api/core/pod.ts'
-import type { Pod, PodSpec } from '../api/types.ts'
-import type { ApiObject } from '../client/index.ts'
-import type { Resource } from '../api/kind.ts'
-import { type SimProcess, SimWorld, simIdentity } from '../platform/sim/index.ts'
-import { createFakeNodeHost, type FakeNodeHost, type Kubelet, startKubelet } from './index.ts'
-import type { MachineUsage } from './node-host.ts'
-import { MemoryApi } from './testing/memory-api.ts'
+import { isPodReady } from '../api/core/pod-conditions.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
+import { SimulatedNode } from './testing/simulated-node.ts'
 
-/** One node with its API, in virtual time. */
-class Node {
-  readonly world = new SimWorld(1n)
-  readonly api: MemoryApi
-  readonly host: FakeNodeHost
-  /** What the machine has less of than usual. */
-  usage: Partial<MachineUsage> = {}
-  kubelet: Kubelet | undefined
-  #process: SimProcess
-
-  constructor() {
-    const hardware = this.world.startProcess({ name: 'hardware', machine: this.world.machine('n1') })
-    this.#process = hardware
-    this.api = new MemoryApi(hardware.powers.clock)
-    this.host = createFakeNodeHost(hardware.powers, {
-      podCidr: '10.244.1.0/24',
-      facts: { cpuMillis: 2000 },
-      usage: () => this.usage,
-    })
-  }
-
-  async start(): Promise<void> {
-    this.#process = this.world.startProcess({ name: 'kubelet', machine: this.world.machine('n1') })
-    const starting = startKubelet(
-      this.#process.powers,
-      {
-        nodeName: 'n1',
-        client: this.api,
-        rootDir: '/node',
-        address: 'n1',
-        port: undefined,
-        podCidr: '10.244.1.0/24',
-        serverTls: simIdentity('ca', 'system:node:n1', ['system:nodes']),
-      },
-      this.host,
-    )
-    await this.world.run(100)
-    this.kubelet = await starting
-  }
-
-  async stop(): Promise<void> {
-    const closing = this.kubelet?.close()
-    await this.world.run(100)
-    await closing
-  }
-
-  async run(ms: number): Promise<void> {
-    await this.world.run(ms)
-  }
-
-  async create(name: string, spec: Partial<PodSpec> = {}): Promise<void> {
-    await this.api.resource(pods, 'default').create(podOf(spec, name))
-  }
-
-  async pod(name: string): Promise<Pod | undefined> {
-    return await this.get(pods, name, 'default')
-  }
-
-  async get<T extends ApiObject>(
-    resource: Resource<T>,
-    name: string,
-    namespace?: string,
-  ): Promise<T | undefined> {
-    try {
-      return await this.api.resource(resource, namespace).get(name)
-    } catch {
-      return undefined
-    }
-  }
-
-  async running(): Promise<readonly string[]> {
-    const all = await this.host.runtime.list()
-    return all
-      .filter((record) => record.state === 'running')
-      .map((record) => `${record.podName}/${record.containerName}/${record.attempt}`)
-  }
-}
-
-async function nodeWith(): Promise<Node> {
-  const node = new Node()
+async function nodeWith(): Promise<SimulatedNode> {
+  const node = new SimulatedNode()
   await node.start()
   return node
 }
@@ -340,4 +257,18 @@ t.test('a completed pod keeps its records for its logs until it is deleted', asy
   t.equal(await node.pod('job'), undefined)
   t.same(await node.host.runtime.list(), [])
   await node.stop()
+})
+
+t.test('a pod that the node controller has marked as not ready becomes ready again', async (t) => {
+  const node = await nodeWith()
+  await node.create('web')
+  await node.run(1000)
+  const api = node.api.resource(pods, 'default')
+  const pod = await api.get('web')
+  await api.updateStatus({
+    ...pod,
+    status: { ...pod.status, conditions: [{ type: 'Ready', status: 'False' }] },
+  })
+  await node.run(1000)
+  t.ok(isPodReady(await api.get('web')))
 })

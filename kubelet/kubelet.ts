@@ -6,6 +6,7 @@
  */
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
+import { isMirrorPod } from '../api/core/pod-conditions.ts'
 import { services } from '../api/core/service.ts'
 import type { Pod, Service } from '../api/types.ts'
 import {
@@ -16,6 +17,7 @@ import {
   type Informers,
 } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
 import type { Listener } from '../platform/network.ts'
 import type { Component } from '../platform/powers.ts'
 import { TaskGroup } from '../platform/tasks.ts'
@@ -31,10 +33,19 @@ import type { MachineFacts, NodeHost } from './node-host.ts'
 import { PodManager } from './pod-manager.ts'
 import { StatusManager } from './status-manager.ts'
 import type { RuntimeInfo } from './runtime/oci-runtime.ts'
+import { HostProcesses } from './static/host-processes.ts'
+import { isStaticPod } from './static/local-pod.ts'
+import { MirrorPods } from './static/mirror-pods.ts'
+import { StaticPods } from './static/static-pods.ts'
 import { Stats } from './stats/stats.ts'
 import { startServer } from './streaming/server.ts'
 import { NodeStorage } from './volumes/node-storage.ts'
 import type { KubeletPowers, WorkerContext } from './worker-context.ts'
+
+/** How often manifests and the list of host processes are read. */
+const filesPeriodMs = 1000
+/** A node that has neither only looks for mirrors that were left behind. */
+const idlePeriodMs = 60_000
 
 export interface Kubelet extends Component {
   /** Where its server listens; undefined without one. */
@@ -71,6 +82,7 @@ class RunningKubelet implements Kubelet {
   readonly #pods: Informer<Pod>
   readonly #services: Informer<Service>
   readonly #status: StatusManager
+  readonly #mirrors: MirrorPods
   readonly #agent: NodeAgent
   readonly #context: WorkerContext
   readonly #manager: PodManager
@@ -95,6 +107,7 @@ class RunningKubelet implements Kubelet {
     this.#services = this.#informers.for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
     this.#status = new StatusManager({ client, clock: powers.clock, log: powers.log })
+    this.#mirrors = new MirrorPods({ powers, client, informer: this.#pods, status: this.#status })
     this.#agent = new NodeAgent({
       powers,
       config,
@@ -138,7 +151,9 @@ class RunningKubelet implements Kubelet {
 
   async start(): Promise<void> {
     const { powers, config, host } = this.#parts
-    const { port } = config
+    const { port, hostProcessesFile } = config
+    const hostProcesses =
+      hostProcessesFile === undefined ? undefined : new HostProcesses(this.#context, hostProcessesFile)
     if (port !== undefined) {
       const stats = new Stats(this.#context, this.#manager)
       this.#tasks.run('stats', (signal) => stats.run(signal))
@@ -148,13 +163,16 @@ class RunningKubelet implements Kubelet {
         port,
         tasks: this.#tasks,
         stats,
+        hostProcesses,
       })
     }
     await this.#manager.adopt()
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
+    this.#followFiles(hostProcesses)
+    const set = (pod: Pod) => (isMirrorPod(pod) ? this.#mirrors.onMirror(pod) : this.#manager.set(pod))
     this.#pods.onChange({
-      add: (pod) => this.#manager.set(pod),
-      update: (_, pod) => this.#manager.set(pod),
+      add: set,
+      update: (_, pod) => set(pod),
       delete: (pod) => this.#manager.delete(pod),
     })
     this.#agent.start()
@@ -175,6 +193,40 @@ class RunningKubelet implements Kubelet {
     await this.#status.close()
     await this.#tasks.close()
     await this.#events.close()
+  }
+
+  /** Files and mirrors have a task each, so that an apiserver that does not answer holds up no static pod. */
+  #followFiles(hostProcesses: HostProcesses | undefined): void {
+    const { podManifestPath: path } = this.#parts.config
+    const staticPods = path === undefined ? undefined : new StaticPods(this.#context, this.#manager, path)
+    if (staticPods === undefined)
+      for (const pod of this.#manager.pods.filter(isStaticPod)) this.#manager.delete(pod)
+    const sources = [staticPods, hostProcesses].filter((source) => source !== undefined)
+    const { clock, log } = this.#parts.powers
+    const periodMs = sources.length > 0 ? filesPeriodMs : idlePeriodMs
+    let hasLooked = false
+    this.#tasks.run('pods from files', async (signal) => {
+      for (let problem = ''; ; await sleep(clock, periodMs, signal)) {
+        try {
+          this.#mirrors.set((await Promise.all(sources.map((source) => source.look()))).flat())
+          hasLooked = true
+          problem = ''
+        } catch (error) {
+          if (problem !== messageOf(error))
+            log.error('pods cannot be read from files', { error: messageOf(error) })
+          problem = messageOf(error)
+        }
+      }
+    })
+    this.#tasks.run('mirror pods', async (signal) => {
+      await this.#informers.waitForSync(signal)
+      for (;;) {
+        // Waiting first keeps these writes out of the way of a cluster that is coming up.
+        await sleep(clock, periodMs, signal)
+        const { node } = this.#agent
+        if (hasLooked && node !== undefined) await this.#mirrors.sync(node, signal)
+      }
+    })
   }
 
   #contextOf(allocatable: Readonly<Record<string, string>>): WorkerContext {
@@ -207,7 +259,8 @@ class RunningKubelet implements Kubelet {
         allocatableCpuMillis: toMilli(parseQuantity(allocatable.cpu ?? '0')),
         allocatableMemoryBytes: toWhole(parseQuantity(allocatable.memory ?? '0')),
       }),
-      report: (pod, next, isFinished) => this.#status.set(pod, next, isFinished),
+      report: (pod, next, isFinished) =>
+        isStaticPod(pod) ? this.#mirrors.report(pod, next) : this.#status.set(pod, next, isFinished),
     }
   }
 }

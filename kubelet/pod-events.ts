@@ -41,7 +41,8 @@ export function backoffsBegun(
   })
 }
 
-function waitingReasonOf(status: PodStatus | undefined, name: string): string | undefined {
+/** Why a container of any kind waits; undefined when it does not. */
+export function waitingReasonOf(status: PodStatus | undefined, name: string): string | undefined {
   const all = [
     ...(status?.initContainerStatuses ?? []),
     ...(status?.containerStatuses ?? []),

@@ -22,6 +22,7 @@ import { judgeResize } from './resize.ts'
 import { PodWorker } from './pod-worker.ts'
 import type { StatusManager } from './status-manager.ts'
 import type { WorkerContext } from './worker-context.ts'
+import { isStaticPod } from './static/local-pod.ts'
 
 export interface PodManagerOptions {
   readonly context: WorkerContext
@@ -50,6 +51,8 @@ export class PodManager {
   readonly #rejected = new Map<string, PodStatus>()
   /** Pods for which the node is being looked at again. */
   readonly #asking = new Set<string>()
+  /** Pods whose last traces are being removed. */
+  readonly #disposing = new Set<string>()
 
   /** Takes nothing up before `adopt`. */
   constructor(options: PodManagerOptions) {
@@ -63,6 +66,11 @@ export class PodManager {
 
   worker(uid: string): PodWorker | undefined {
     return this.#entries.get(uid)?.worker
+  }
+
+  /** Whether anything of that pod is left. */
+  has(uid: string): boolean {
+    return this.#entries.has(uid) || this.#disposing.has(uid)
   }
 
   find(namespace: string, name: string): PodWorker | undefined {
@@ -99,7 +107,7 @@ export class PodManager {
       powers.log.info('took up pods of an earlier kubelet', { pods: checkpoints.length })
   }
 
-  /** The API has this pod for this node. */
+  /** The API, or a manifest, has this pod for this node. */
   set(pod: Pod): void {
     const uid = pod.metadata.uid ?? ''
     const entry = this.#entries.get(uid)
@@ -109,7 +117,7 @@ export class PodManager {
     }
     const refusal = this.#rejected.get(uid)
     if (refusal !== undefined) {
-      this.#options.status.set(pod, refusal, true)
+      this.#options.context.report(pod, refusal, true)
       return
     }
     const isNew =
@@ -145,7 +153,7 @@ export class PodManager {
     context.powers.log.debug('pod came in', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
   }
 
-  /** The API has this pod no more. */
+  /** The API, or the manifest, has this pod no more. */
   delete(pod: Pod): void {
     const uid = pod.metadata.uid ?? ''
     this.#options.status.forget(uid)
@@ -163,7 +171,8 @@ export class PodManager {
   /** The first list is here: end every pod that it does not have, let the others start containers. */
   synced(known: ReadonlySet<string>): void {
     this.notify(undefined)
-    for (const [uid, { worker }] of [...this.#entries]) if (!known.has(uid)) this.delete(worker.pod)
+    for (const [uid, { worker }] of [...this.#entries])
+      if (!known.has(uid) && !isStaticPod(worker.pod)) this.delete(worker.pod)
   }
 
   /** Something changed on the machine. Undefined: nobody knows what. */
@@ -263,12 +272,12 @@ export class PodManager {
   }
 
   #reject(pod: Pod, { reason, message }: Rejection): void {
-    const { context, status } = this.#options
+    const { context } = this.#options
     const startTime = formatTime(context.powers.clock.wallMs())
     const refusal = { phase: 'Failed', reason, message, startTime, qosClass: qosClass(pod) }
     this.#rejected.set(pod.metadata.uid ?? '', refusal)
     context.events.event(pod, 'Warning', reason, message)
-    status.set(pod, refusal, true)
+    context.report(pod, refusal, true)
   }
 
   #checkpoint(pod: Pod): void {
@@ -281,6 +290,7 @@ export class PodManager {
     const { tasks, context } = this.#options
     if (this.#entries.get(uid) !== entry) return
     this.#entries.delete(uid)
+    this.#disposing.add(uid)
     tasks.run('dispose of a pod', async () => {
       const { host, powers } = context
       await entry.worker.close()
@@ -295,6 +305,7 @@ export class PodManager {
           error: messageOf(error),
         })
       }
+      this.#disposing.delete(uid)
     })
   }
 }

@@ -6,6 +6,7 @@ import type { Container, EphemeralContainer, Pod } from '../api/types.ts'
 import type { Backoff } from './backoff.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
+import { isStaticPod } from './static/local-pod.ts'
 
 /** What is under way for a pod's sandbox. */
 export type SandboxOperation = 'creating' | 'removing'
@@ -77,6 +78,13 @@ export interface PodView {
   readonly pod: Pod
   readonly observed: PodObservation
   readonly nowMs: number
+}
+
+const criticalPriority = 2_000_000_000
+
+/** The node's own pods: they are admitted under pressure and never evicted for it. */
+export function isCriticalPod(pod: Pod): boolean {
+  return isStaticPod(pod) || (pod.spec?.priority ?? 0) >= criticalPriority
 }
 
 /** A sidecar is an init container that goes on running (KEP-753). */

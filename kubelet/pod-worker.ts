@@ -36,6 +36,7 @@ import { runtimeHandlerOf } from './runtime-handler.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
+import { isStaticPod } from './static/local-pod.ts'
 
 /** Volumes' content is looked at again this often. */
 const refreshMs = 60_000
@@ -204,7 +205,7 @@ export class PodWorker {
     this.#tend(containers)
     const nowMs = clock.wallMs()
     const plan = planPod({ pod: this.#pod, observed: this.#observe(containers), nowMs })
-    const mayStart = this.#context.mayStart()
+    const mayStart = this.#context.mayStart() || isStaticPod(this.#pod)
     for (const action of plan.actions) if (mayStart || !startActions.has(action.kind)) this.#begin(action)
     if (plan.isFinished && isIdle(this.#observe(containers))) await this.#finish()
     this.#report(this.#observe(containers), nowMs)

@@ -6,6 +6,7 @@
  * of other writers are kept. While no apiserver answers it goes on trying.
  */
 import { pods } from '../api/core/pod.ts'
+import { isPodReady } from '../api/core/pod-conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { Pod, PodStatus } from '../api/types.ts'
@@ -61,8 +62,11 @@ export class StatusManager {
         isWriting: false,
       })
     } else {
-      if (pod.metadata.resourceVersion !== entry.pod.metadata.resourceVersion && isNewer(pod, entry.pod))
+      if (isNewer(pod, entry.pod)) {
+        // The node controller marks the pods of a silent node as not ready, and only the kubelet takes that back.
+        if (isPodReady(pod) !== isPodReady(entry.pod)) entry.written = undefined
         entry.pod = pod
+      }
       entry.status = status
       entry.isFinished = isFinished
     }

@@ -9,7 +9,7 @@ import type { NodeStorage } from './volumes/node-storage.ts'
 
 export type KubeletPowers = Pick<
   Powers,
-  'clock' | 'random' | 'crypto' | 'network' | 'log' | 'metrics' | 'fatal'
+  'clock' | 'random' | 'crypto' | 'files' | 'network' | 'log' | 'metrics' | 'fatal'
 >
 
 export interface WorkerContext {

@@ -11,7 +11,10 @@ import type { ByteConnection } from './network.ts'
 declare module 'ws' {
   export const Receiver: new (options: { isServer: boolean; maxPayload: number }) => Writable
   export const Sender: {
-    frame(data: Uint8Array, options: { fin: boolean; opcode: number; mask: boolean; readOnly: true }): Uint8Array[]
+    frame(
+      data: Uint8Array,
+      options: { fin: boolean; opcode: number; mask: boolean; readOnly: true },
+    ): Uint8Array[]
   }
 }
 

@@ -92,9 +92,14 @@ void t.test('after a failure everything is written anew', async (t) => {
 })
 
 void t.test("a node port keeps its client's address with the Local policy alone", async (t) => {
-  for (const [externalTrafficPolicy, target] of [['Local', 'RETURN'], ['Cluster', 'MASQUERADE']]) {
+  for (const [externalTrafficPolicy, target] of [
+    ['Local', 'RETURN'],
+    ['Cluster', 'MASQUERADE'],
+  ]) {
     const service = serviceOf({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy } })
-    const rules = ipvsFirewall(virtual([service], [sliceOf('web', [{ ip: '10.244.0.2' }])]), network, ['10.64.0.11'])
+    const rules = ipvsFirewall(virtual([service], [sliceOf('web', [{ ip: '10.244.0.2' }])]), network, [
+      '10.64.0.11',
+    ])
     t.match(rules, `--vaddr 10.64.0.11/32 --vport 30080 --vproto tcp -j ${target}`)
   }
 })

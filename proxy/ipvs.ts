@@ -66,7 +66,11 @@ export function ipvsScripts(
 }
 
 /** Input for `iptables-restore --noflush`: two chains of our own, replaced as a whole. */
-export function ipvsFirewall(services: readonly VirtualService[], { clusterCidr }: NetworkFacts, nodeAddresses: readonly string[]): string {
+export function ipvsFirewall(
+  services: readonly VirtualService[],
+  { clusterCidr }: NetworkFacts,
+  nodeAddresses: readonly string[],
+): string {
   const endpoints = new Set(services.flatMap(({ cluster }) => cluster.map(({ ip }) => ip)))
   // With the Cluster policy the endpoint may be on another node, and its answer must come back through this one.
   const external = services.flatMap(({ externalPolicy, externalIps, port, nodePort, protocol }) => {
@@ -75,7 +79,9 @@ export function ipvsFirewall(services: readonly VirtualService[], { clusterCidr 
       ...(nodePort === undefined ? [] : nodeAddresses.map((ip) => `${ip}/32 --vport ${nodePort}`)),
     ]
     const target = externalPolicy === 'Local' ? 'RETURN' : 'MASQUERADE'
-    return servers.map((server) => `-A KUBE-IPVS-MASQ -m ipvs --vaddr ${server} --vproto ${protocol} -j ${target}`)
+    return servers.map(
+      (server) => `-A KUBE-IPVS-MASQ -m ipvs --vaddr ${server} --vproto ${protocol} -j ${target}`,
+    )
   })
   const guards = services.flatMap(({ guardedIps, sourceRanges, protocol, port }) =>
     sourceRanges.length === 0

@@ -13,7 +13,9 @@ const forwardSwitches = {
   IPv6: '/proc/sys/net/ipv6/conf/all/forwarding',
 } as const
 /** IPVS flows are masqueraded only with conntrack; flows and affinities must end when their endpoint goes. */
-const ipvsSwitches = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_template'].map((name) => `/proc/sys/net/ipv4/vs/${name}`)
+const ipvsSwitches = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_template'].map(
+  (name) => `/proc/sys/net/ipv4/vs/${name}`,
+)
 
 /** `namespace`: a file such as /run/netns/x to work in instead of the process's own namespace. */
 export function createKernelRules(

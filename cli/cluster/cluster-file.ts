@@ -5,6 +5,7 @@
  */
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../cli-error.ts'
+import type { NodeSettings } from './node-settings.ts'
 
 /** The version of the format; another one is refused, never guessed at. */
 export const clusterFileVersion = 1
@@ -104,6 +105,7 @@ export interface ClusterFile {
   readonly dnsUpstreams?: readonly string[] | undefined
   /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
   readonly schedulerConfig?: string | undefined
+  readonly nodeSettings?: NodeSettings | undefined
   readonly processes: readonly ProcessSpec[]
 }
 
@@ -117,12 +119,14 @@ export function clusterPaths(dir: string) {
     data: `${dir}/data`,
     logs: `${dir}/logs`,
     nodes: `${dir}/nodes`,
+    manifests: `${dir}/manifests`,
     images: `${dir}/images`,
     run: `${dir}/run`,
     cloudConfig: `${dir}/run/cloud.json`,
     control: `${dir}/run/supervisor.json`,
     /** Holds the path of the user's kubeconfig, once the cluster has a context there. */
     mergedInto: `${dir}/run/merged-into`,
+    hostProcesses: `${dir}/run/host-processes.json`,
     children: `${dir}/run/processes.json`,
   }
 }

@@ -16,6 +16,7 @@ import type {
   RuntimeChoice,
 } from './cluster-file.ts'
 import { clusterFileVersion } from './cluster-file.ts'
+import type { NodeSettings } from './node-settings.ts'
 
 /** Ports that one cluster may take from its base on. */
 export const portBlockSize = 120
@@ -46,6 +47,7 @@ export interface PlanWish {
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
   readonly schedulerConfig?: string | undefined
+  readonly nodeSettings?: NodeSettings | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
   readonly isDualStack?: boolean | undefined
 }
@@ -68,6 +70,7 @@ export function planCluster(wish: PlanWish): ClusterFile {
     ...(wish.etcd ? { etcd: wish.etcd } : {}),
     ...(wish.schedulerConfig ? { schedulerConfig: wish.schedulerConfig } : {}),
     ...(wish.dnsUpstreams ? { dnsUpstreams: wish.dnsUpstreams } : {}),
+    ...(wish.nodeSettings ? { nodeSettings: wish.nodeSettings } : {}),
     processes: planProcesses(wish, network),
   }
 }

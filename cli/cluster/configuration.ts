@@ -42,6 +42,8 @@ export function writeConfiguration(
       kubeconfigText({ name, server, credentials }, 'json'),
     )
   }
+  for (const { node } of processesOfKind(cluster, 'kubelet'))
+    if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
   writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
   writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
   files.write(`${paths.run}/fault-token`, options.faultToken, { mode: 0o600 })

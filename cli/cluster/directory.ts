@@ -8,7 +8,17 @@ import { readControlFile } from '../supervisor/control-file.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from './cluster-file.ts'
 
 /** Directories that other clusters or tools would not have at the top. */
-const ownNames = new Set(['cluster.json', 'pki', 'data', 'logs', 'nodes', 'images', 'run', 'kubeconfig'])
+const ownNames = new Set([
+  'cluster.json',
+  'pki',
+  'data',
+  'logs',
+  'nodes',
+  'images',
+  'manifests',
+  'run',
+  'kubeconfig',
+])
 
 /** Makes the directory and what is always in it. @throws CliError E_DIR_UNWRITABLE, E_DIR_FOREIGN */
 export function prepareDirectory(files: Files, dir: string): ClusterFile | undefined {

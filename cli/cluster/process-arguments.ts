@@ -15,6 +15,8 @@ import {
   type ProcessSpec,
   processesOfKind,
 } from './cluster-file.ts'
+import { showingNodeOf } from './host-processes.ts'
+import { nodeSettingsFlags } from './node-settings.ts'
 
 /** A command to spawn. */
 export interface CommandLine {
@@ -33,6 +35,9 @@ export interface ArgumentsInput {
 
 /** The first descriptor behind standard input, output and error. */
 const firstInherited = 3
+
+/** Kubernetes' default. */
+const podsPerNode = 110
 
 /** How to start `spec`. */
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
@@ -174,6 +179,11 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
         ]
       : []),
     ...dnsFlags(input, spec),
+    ...nodeSettingsFlags(cluster.nodeSettings),
+    `--pod-manifest-path=${paths.manifests}/${spec.node}`,
+    `--host-processes-file=${paths.hostProcesses}`,
+    // Mirror pods count as pods, and should take no place from the user's.
+    `--max-pods=${podsPerNode + cluster.processes.filter((one) => showingNodeOf(one) === spec.node).length}`,
     // The disk is the user's, not the node's: a tenth of it free is no reason to end pods.
     '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
     `--container-runtime=${cluster.runtime.kind}`,

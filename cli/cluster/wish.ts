@@ -11,9 +11,10 @@ import type { ClusterFile, ClusterShape, EtcdEngine, RuntimeChoice } from './clu
 import { hostPorts, planCluster, type PlanWish } from './cluster-plan.ts'
 import { allClusters } from './location.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from './ports.ts'
+import { type NodeSettings, settleNodeSettings } from './node-settings.ts'
 
 /** What the flags say; undefined: as it was, or the default. */
-export interface UpWish {
+export interface UpWish extends NodeSettings {
   readonly name: string
   readonly members?: number | undefined
   readonly apiservers?: number | undefined
@@ -48,6 +49,11 @@ export async function settleCluster(
     shell,
     wish.schedulerConfig ?? existing?.schedulerConfig,
   )
+  const nodeSettings = settleNodeSettings(powers.files, {
+    asked: wish,
+    before: existing?.nodeSettings,
+    cwd: shell.cwd,
+  })
   const others = allClusters(shell, powers.files).filter((found) => found.dir !== options.dir)
   const networkIndex =
     runtime.kind === 'fake'
@@ -70,6 +76,7 @@ export async function settleCluster(
     etcd: wish.etcd ?? existing?.etcd,
     dnsUpstreams: wish.dnsUpstreams ?? existing?.dnsUpstreams,
     schedulerConfig,
+    nodeSettings,
     isDualStack:
       wish.ipFamily === undefined ? existing?.network?.ipv6 !== undefined : wish.ipFamily === 'dual',
   })

@@ -13,6 +13,7 @@ import {
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
+import { addNodeSettingsFlags, type NodeSettings, readRegistryAuthorities } from '../cluster/node-settings.ts'
 import { readIdentity } from '../cluster/pki.ts'
 import type { Shell } from '../shell.ts'
 import type { Verb } from '../verb.ts'
@@ -22,7 +23,7 @@ import { addComponentFlags, type ComponentFlags, parsePort } from './component-f
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
 import { runComponent, startError } from './run-component.ts'
 
-interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string
   readonly nodeIp: string
   readonly port: number
@@ -39,9 +40,9 @@ interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
   readonly maxPods?: number
   readonly containerRuntime: 'runc' | 'fake'
   readonly runtimeRoot: string
-  readonly runtimeHandler: Readonly<Record<string, string>>
   readonly cgroupRoot: string
-  readonly registryMirror: Readonly<Record<string, readonly string[]>>
+  readonly podManifestPath?: string
+  readonly hostProcessesFile?: string
   readonly fakeNodes?: number
 }
 
@@ -77,21 +78,11 @@ export const kubelet: Verb = {
           .default('runc'),
       )
       .option('--runtime-root <path>', 'where runc keeps its state', '/run/runc')
-      .option(
-        '--runtime-handler <name=program>',
-        'another OCI runtime, for RuntimeClasses with that handler; may be given again',
-        collectHandler,
-        {},
-      )
       .option('--cgroup-root <path>', "control group above all of this node's pods", '/skedia/node')
-      .option(
-        '--registry-mirror <registry=url>',
-        'where to pull from instead; may be given again',
-        collectMirror,
-        {},
-      )
+      .option('--pod-manifest-path <path>', 'a folder of static pods, which run without an apiserver')
+      .option('--host-processes-file <file>', 'processes to show as pods of kube-system; skedia up writes it')
       .option('--fake-nodes <n>', 'be the agent of so many pretended nodes', parseCount)
-    addComponentFlags(addDnsFlags(command)).action(() =>
+    addComponentFlags(addDnsFlags(addNodeSettingsFlags(command))).action(() =>
       choose((shell) => runKubelet(shell, command.opts<KubeletFlags>())),
     )
   },
@@ -122,23 +113,6 @@ function parseCount(text: string): number {
   const number = Number(text)
   if (/^\d+$/.test(text) && number > 0) return number
   throw new InvalidArgumentError('expected a whole number above 0.')
-}
-
-function collectHandler(
-  text: string,
-  before: KubeletFlags['runtimeHandler'],
-): KubeletFlags['runtimeHandler'] {
-  const match = /^([a-z0-9][a-z0-9-]*)=(.+)$/.exec(text)
-  if (match?.[1] === undefined || match[2] === undefined)
-    throw new InvalidArgumentError(`expected <name>=<program>, found ${text}.`)
-  return { ...before, [match[1]]: match[2] }
-}
-
-function collectMirror(text: string, before: KubeletFlags['registryMirror']): KubeletFlags['registryMirror'] {
-  const at = text.indexOf('=')
-  if (at < 1) throw new InvalidArgumentError(`expected <registry>=<url>, found ${text}.`)
-  const registry = text.slice(0, at)
-  return { ...before, [registry]: [...(before[registry] ?? []), text.slice(at + 1)] }
 }
 
 function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
@@ -195,20 +169,26 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     registerWithTaints: flags.registerWithTaints,
     evictionHard: flags.evictionHard,
     maxPods: flags.maxPods,
+    podManifestPath: flags.podManifestPath,
+    hostProcessesFile: flags.hostProcessesFile,
     version: kubernetesVersion,
   }
 }
 
 async function hostOf(powers: Powers, flags: KubeletFlags): Promise<NodeHost> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(powers, { podCidr: flags.podCidr })
+  const mirrors = new Map<string, readonly string[]>()
+  for (const [registry, url] of flags.registryMirror ?? [])
+    mirrors.set(registry, [...(mirrors.get(registry) ?? []), url])
   return createLinuxNodeHost(powers, {
     rootDir: flags.rootDir,
     podCidr: flags.podCidr,
     imagesDir: flags.imageDir,
     runtimeRoot: flags.runtimeRoot,
-    runtimeHandlers: flags.runtimeHandler,
+    runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),
     cgroupRoot: flags.cgroupRoot,
-    registryMirrors: flags.registryMirror,
+    registryMirrors: Object.fromEntries(mirrors),
+    registryAuthority: readRegistryAuthorities(powers.files, flags),
     dnsRelay: flags.dnsRelay,
   })
 }

@@ -16,6 +16,7 @@ import {
 import { type EtcdEndpointView, openEtcdEngine } from '../cluster/etcd-engine.ts'
 import { clusterFlag } from '../cluster/hints.ts'
 import { endpointOf } from '../cluster/configuration.ts'
+import { hostProcessesOf } from '../cluster/host-processes.ts'
 import { commandLineOf } from '../cluster/process-arguments.ts'
 import { actOn, askHealth } from '../health/health-client.ts'
 import { type ClusterStatus, clusterStatus, type Observation } from './cluster-status.ts'
@@ -138,6 +139,7 @@ export class Supervisor {
       term: member?.term ?? null,
     }
     await this.#apply(action, spec, process)
+    this.#remember()
     this.#options.powers.log.info(`${action} ${name}, as asked`, { pid: acted.pid })
     return acted
   }
@@ -287,6 +289,9 @@ export class Supervisor {
       const running = this.views().flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
       try {
         rememberChildren(this.#options.powers, clusterPaths(this.#options.dir).children, running)
+        const { clock, files } = this.#options.powers
+        const shown = hostProcessesOf(this.#options, this.views(), clock.wallMs() - clock.monotonicMs())
+        files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
       } catch (error) {
         // A full disk must not end a running cluster; the next change tries again.
         this.#options.powers.log.warn('the processes could not be written down', { error })

@@ -1,9 +1,10 @@
-/** `skedia image load` and `skedia image ls`: the images that a cluster's nodes share. */
-import { loadImages, openImageStore } from '../../kubelet/images/index.ts'
+/** `skedia image load`, `import` and `ls`: the images that a cluster's nodes share. */
+import { type Image, loadImages, openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { CliError, exitCodes } from '../cli-error.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
 import { ociArchitecture } from '../cluster/image-directory.ts'
+import { importImage } from '../cluster/image-import.ts'
 import { renderTable } from '../output/table.ts'
 import type { Shell } from '../shell.ts'
 import type { Verb } from '../verb.ts'
@@ -11,6 +12,7 @@ import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags
 
 interface ImageFlags extends ClusterFlags {
   readonly tag?: string
+  readonly from?: string
   readonly json?: boolean
 }
 
@@ -25,6 +27,12 @@ export const image: Verb = {
       .option('--tag <name>', 'the name of an image that brings none')
       .option('--json', 'the images as JSON')
       .action((path: string) => choose((shell) => runLoad(shell, load.opts<ImageFlags>(), path)))
+    const copy = command.command('import').description("copy images from this machine's docker or podman")
+    addClusterFlags(copy)
+      .argument('<image...>', 'their names, such as myapp:dev')
+      .option('--from <program>', 'the program to ask (default: docker, then podman)')
+      .option('--json', 'the images as JSON')
+      .action((names: string[]) => choose((shell) => runImport(shell, copy.opts<ImageFlags>(), names)))
     const list = command.command('ls').description('the images of a cluster')
     addClusterFlags(list)
       .option('--json', 'the images as JSON')
@@ -41,27 +49,36 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
       path: absolute,
       ...(flags.tag ? { name: flags.tag } : {}),
     })
-    const names = images.flatMap((one) => one.names)
-    shell.stdout.write(
-      flags.json
-        ? `${JSON.stringify({ v: 1, images: names })}\n`
-        : names.map((name) => ` ✓ ${name}\n`).join(''),
-    )
+    tellLoaded(shell, flags, images)
     return exitCodes.ok
   } catch (error) {
     throw new CliError({
       code: 'E_IMAGE',
       message: `cannot load images from ${absolute}`,
       found: messageOf(error).replace(`cannot load ${absolute}: `, ''),
-      fixes: [
-        {
-          command: 'docker save -o image.tar NAME && skedia image load image.tar',
-          why: 'an archive that can be loaded',
-        },
-      ],
+      fixes: [{ command: 'skedia image import NAME', why: 'an image that docker or podman has' }],
       cause: error,
     })
   }
+}
+
+async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
+  const { powers, found } = openCluster(shell, flags)
+  const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
+  const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
+  const images: Image[] = []
+  for (const name of names) images.push(...(await importImage(powers, config, { name, programs })))
+  tellLoaded(shell, flags, images)
+  return exitCodes.ok
+}
+
+function tellLoaded(shell: Shell, flags: ImageFlags, images: readonly Image[]): void {
+  const names = images.flatMap((one) => one.names)
+  shell.stdout.write(
+    flags.json
+      ? `${JSON.stringify({ v: 1, images: names })}\n`
+      : names.map((name) => ` ✓ ${name}\n`).join(''),
+  )
 }
 
 async function runList(shell: Shell, flags: ImageFlags): Promise<number> {

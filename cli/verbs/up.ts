@@ -11,6 +11,7 @@ import { createNodePowers, installFatalHandlers } from '../../platform/node/powe
 import { CliError, exitCodes } from '../cli-error.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../cluster/cluster-plan.ts'
 import { clusterPaths, type EtcdEngine } from '../cluster/cluster-file.ts'
+import { addNodeSettingsFlags, type NodeSettings } from '../cluster/node-settings.ts'
 import { parseUpstreams } from '../components/dns-flags.ts'
 import { describeStore, parseServers, type StoreServers } from '../components/store-access.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
@@ -23,7 +24,7 @@ import { detach } from '../supervisor/detach.ts'
 import type { Verb } from '../verb.ts'
 import { version } from '../version.ts'
 
-interface UpFlags {
+interface UpFlags extends NodeSettings {
   readonly name?: string
   readonly dir?: string
   readonly members?: number
@@ -104,6 +105,7 @@ export const up: Verb = {
       .option('--no-color', 'no colours')
       .option('-q, --quiet', 'only errors and the last line')
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
+    addNodeSettingsFlags(command)
   },
 }
 

@@ -7,9 +7,7 @@ import { podRequests } from '../../api/core/pod-resources.ts'
 import { toWhole } from '../../api/meta/quantity.ts'
 import type { Pod } from '../../api/types.ts'
 import type { Shortage } from './thresholds.ts'
-
-/** Pods of this priority are the node's own: they are never evicted. */
-const criticalPriority = 2_000_000_000
+import { isCriticalPod } from '../pod-model.ts'
 
 const resourceNames = { Memory: 'memory', Disk: 'ephemeral-storage', PID: 'pids' } as const
 
@@ -27,7 +25,7 @@ export function evictionOrder(
   const excess = ({ pod, used }: RankedPod) => used - requestOf(pod, pressure)
   const priority = ({ pod }: RankedPod) => pod.spec?.priority ?? 0
   return pods
-    .filter((one) => priority(one) < criticalPriority)
+    .filter(({ pod }) => !isCriticalPod(pod))
     .sort((a, b) => {
       const areAbove = Number(excess(b) > 0) - Number(excess(a) > 0)
       return areAbove || priority(a) - priority(b) || excess(b) - excess(a)

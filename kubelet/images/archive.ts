@@ -92,7 +92,7 @@ async function loadLayout(
     if (name === undefined || name === '') {
       throw new ImageError(
         'ErrImagePull',
-        `cannot load ${options.path}: the image ${entry.digest} has no name there; give one with --name`,
+        `cannot load ${options.path}: the image ${entry.digest} has no name there; give one with --tag`,
       )
     }
     const config = blob(powers, source, manifest.config.digest)
@@ -136,7 +136,7 @@ async function loadDocker(
     if (names.length === 0)
       throw new ImageError(
         'ErrImagePull',
-        `cannot load ${options.path}: an image in it has no name; give one with --name`,
+        `cannot load ${options.path}: an image in it has no name; give one with --tag`,
       )
     const config = powers.files.readBytes(inside(source, entry.Config ?? ''))
     const { diffIds } = parseConfigFile(config)

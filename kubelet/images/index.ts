@@ -18,7 +18,7 @@ export interface ImageStoreConfig {
   /** `amd64`, `arm64` */
   readonly architecture: string
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
-  /** PEM; default: the machine's. */
+  /** PEM; trusted beside the machine's. */
   readonly certificateAuthority?: string | undefined
 }
 

@@ -27,7 +27,7 @@ export interface RegistryOptions {
   readonly architecture: string
   /** Registry → places to ask instead, `https://mirror.example[:port]`; `*` stands for every registry. */
   readonly mirrors: Readonly<Record<string, readonly string[]>>
-  /** PEM of the authorities that public registries are checked against; undefined: the machine's. */
+  /** PEM of authorities that are trusted beside the machine's. */
   readonly certificateAuthority: string | undefined
 }
 
@@ -89,7 +89,7 @@ function failureText(reference: ImageReference, failures: readonly string[]): st
   if (reference.registry === localRegistry && failures.length === 0) {
     return `it is not on this node, and ${localRegistry} is no registry: bring it with "skedia image load <archive>"`
   }
-  return `${failures.join('; ')}; check the name, bring it with "skedia image load <archive>", or name a mirror`
+  return `${failures.join('; ')}; check the name, bring it with "skedia image load <archive>" or "skedia image import <name>", or name a mirror`
 }
 
 /** Base addresses to ask, the registry itself last. */
@@ -121,10 +121,11 @@ class Session {
     this.#place = place
     this.#reference = reference
     this.#fetch = fetch
-    const authority =
-      options.certificateAuthority ??
-      (options.files.exists(machineAuthorities) ? options.files.readText(machineAuthorities) : undefined)
-    const tls = authority === undefined ? undefined : { certificateAuthority: authority }
+    const usual = options.files.exists(machineAuthorities)
+      ? options.files.readText(machineAuthorities)
+      : undefined
+    const authorities = [options.certificateAuthority, usual].filter((text) => text !== undefined)
+    const tls = authorities.length === 0 ? undefined : { certificateAuthority: authorities.join('\n') }
     this.#client = options.network.httpClient({ tls, connectTimeoutMs: 10_000 })
   }
 

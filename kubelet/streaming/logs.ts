@@ -6,7 +6,14 @@
  */
 import { parseTime } from '../../platform/clock.ts'
 import type { ByteSource } from '../../platform/network.ts'
-import type { OciRuntime } from '../runtime/oci-runtime.ts'
+import type { ContainerRecord, OciRuntime } from '../runtime/oci-runtime.ts'
+
+/** Who has logs: a runtime, or the list of host processes. */
+export interface LogReader extends Pick<OciRuntime, 'readLog' | 'logLength' | 'watchLog'> {
+  state(id: string): Promise<Pick<ContainerRecord, 'state'> | undefined>
+  /** Turns a line into a record, where the file has another format. */
+  recordOf?(line: string): string
+}
 
 export interface LogOptions {
   readonly isFollowed: boolean
@@ -62,7 +69,7 @@ export function tailPosition(read: (position: number, length: number) => Uint8Ar
 
 /** The log of a container as a stream; followed, it ends when the container has ended. */
 export class LogSource implements ByteSource {
-  readonly #runtime: OciRuntime
+  readonly #runtime: LogReader
   readonly #id: string
   readonly #options: LogOptions
   #position: number
@@ -74,7 +81,7 @@ export class LogSource implements ByteSource {
   #hasChanged = false
 
   /** Finds the place to begin; watches when followed. */
-  constructor(runtime: OciRuntime, id: string, options: LogOptions) {
+  constructor(runtime: LogReader, id: string, options: LogOptions) {
     this.#runtime = runtime
     this.#id = id
     this.#options = options
@@ -130,7 +137,8 @@ export class LogSource implements ByteSource {
     const { records, lengthBytes } = splitRecords(bytes)
     this.#position += lengthBytes
     let text = ''
-    for (const record of records) {
+    for (const line of records) {
+      const record = this.#runtime.recordOf?.(line) ?? line
       text += formatRecord(record, { ...this.#options, isStart: this.#isStart }) ?? ''
       this.#isStart = record.split(' ', 3)[2]?.startsWith('P') !== true
     }

@@ -18,6 +18,8 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { answerDriverCall } from '../volumes/driver-calls.ts'
+import { waitingReasonOf } from '../pod-events.ts'
+import type { HostProcesses } from '../static/host-processes.ts'
 import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { LogSource } from './logs.ts'
@@ -31,6 +33,7 @@ export interface ServerOptions {
   readonly port: number
   readonly tasks: TaskGroup
   readonly stats: Stats
+  readonly hostProcesses: HostProcesses | undefined
 }
 
 /** A request that leaves HTTP. */
@@ -71,12 +74,14 @@ class KubeletServer {
   readonly #manager: PodManager
   readonly #tasks: TaskGroup
   readonly #stats: Stats
+  readonly #hostProcesses: HostProcesses | undefined
 
   constructor(options: ServerOptions) {
     this.#context = options.context
     this.#manager = options.manager
     this.#tasks = options.tasks
     this.#stats = options.stats
+    this.#hostProcesses = options.hostProcesses
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
@@ -136,11 +141,10 @@ class KubeletServer {
     }
   }
 
-  #portForward({ path, query, request }: Asked): HttpUpgrade | Refusal {
+  #portForward({ path, query, request }: Asked): HttpResponse | HttpUpgrade | Refusal {
     const [namespace = '', name = ''] = path
     const worker = this.#manager.find(namespace, name)
-    if (worker === undefined)
-      return { status: 404, message: `pod "${namespace}/${name}" not found on this node` }
+    if (worker === undefined) return this.#noContainers({ namespace, name })
     const { sandbox } = worker
     if (sandbox === undefined)
       return { status: 400, message: `unable to forward port because pod "${name}" is not running` }
@@ -206,8 +210,19 @@ class KubeletServer {
   async #running(path: readonly string[]): Promise<Found> {
     const [namespace = '', name = '', container = ''] = path
     const found = await this.#container(namespace, name, container, false)
-    if (!('refusal' in found) && found.record.state === 'running') return found
-    return { refusal: text(400, `container not found ("${container}")`) }
+    if ('refusal' in found || found.record.state === 'running') return found
+    const { exitCode } = found.record
+    const why = exitCode === undefined ? 'it is being started' : `it ended with exit code ${exitCode}`
+    return { refusal: text(400, `container "${container}" in pod "${name}" is not running: ${why}`) }
+  }
+
+  #noContainers(pod: { readonly namespace: string; readonly name: string }): HttpResponse {
+    if (this.#hostProcesses?.find(pod) === undefined)
+      return text(404, `pod "${pod.namespace}/${pod.name}" not found on this node`)
+    return text(
+      400,
+      `pod "${pod.name}" shows a process of the machine: it has one log for all its runs, and no container`,
+    )
   }
 
   #refuse(peer: PeerIdentity | undefined): HttpResponse | undefined {
@@ -240,16 +255,20 @@ class KubeletServer {
     query: URLSearchParams,
   ): Promise<{ readonly source: LogSource } | { readonly refusal: HttpResponse }> {
     const [namespace = '', name = '', container = ''] = path
-    const found = await this.#container(namespace, name, container, isAsked(query, 'previous'))
-    if ('refusal' in found) return found
-    const source = new LogSource(this.#context.host.runtime, found.record.id, {
+    const isPrevious = isAsked(query, 'previous')
+    const options = {
       isFollowed: isAsked(query, 'follow'),
       hasTimestamps: isAsked(query, 'timestamps'),
       tailLines: numberOf(query.get('tailLines')),
       limitBytes: numberOf(query.get('limitBytes')),
       sinceMs: this.#since(query),
-    })
-    return { source }
+    }
+    const logFile = isPrevious ? undefined : this.#hostProcesses?.find({ namespace, name })?.logFile
+    if (this.#hostProcesses !== undefined && logFile !== undefined)
+      return { source: new LogSource(this.#hostProcesses, logFile, options) }
+    const found = await this.#container(namespace, name, container, isPrevious)
+    if ('refusal' in found) return found
+    return { source: new LogSource(this.#context.host.runtime, found.record.id, options) }
   }
 
   #since(query: URLSearchParams): number | undefined {
@@ -262,8 +281,7 @@ class KubeletServer {
   /** The container that is meant: its newest record, or the one before it. */
   async #container(namespace: string, name: string, container: string, isPrevious: boolean): Promise<Found> {
     const worker = this.#manager.find(namespace, name)
-    if (worker === undefined)
-      return { refusal: text(404, `pod "${namespace}/${name}" not found on this node`) }
+    if (worker === undefined) return { refusal: this.#noContainers({ namespace, name }) }
     const records = await this.#context.host.runtime.list(worker.pod.metadata.uid ?? '')
     const own = records
       .filter((record) => record.containerName === container)
@@ -272,9 +290,7 @@ class KubeletServer {
     if (record !== undefined) return { record }
     if (isPrevious)
       return { refusal: text(400, `previous terminated container "${container}" in pod "${name}" not found`) }
-    const waiting = worker.status?.containerStatuses?.find((status) => status.name === container)?.state
-      ?.waiting
-    const why = waiting?.reason ?? 'ContainerCreating'
+    const why = waitingReasonOf(worker.status, container) ?? 'ContainerCreating'
     return { refusal: text(400, `container "${container}" in pod "${name}" is waiting to start: ${why}`) }
   }
 }

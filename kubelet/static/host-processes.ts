@@ -1,0 +1,132 @@
+/**
+ * Processes that run on the machine outside of any container, shown as pods of kube-system with their logs: the
+ * control plane of `skedia up`. Whoever runs them lists them in a JSON file. The kubelet never starts or ends one.
+ */
+import { setCondition } from '../../api/meta/conditions.ts'
+import { trusted } from '../../api/meta/json.ts'
+import type { ContainerState, Pod, PodCondition, PodStatus } from '../../api/types.ts'
+import { formatTime } from '../../platform/clock.ts'
+import type { LogReader } from '../streaming/logs.ts'
+import type { WorkerContext } from '../worker-context.ts'
+import { localPodOf } from './local-pod.ts'
+
+/** One entry of the file. */
+export interface HostProcess {
+  /** `a1` */
+  readonly name: string
+  /** `kube-apiserver`; the pod is called `<component>-<name>`. */
+  readonly component: string
+  readonly tier: 'control-plane' | 'node'
+  /** The node that shows it. */
+  readonly nodeName: string
+  /** What stands for an image: program and version. */
+  readonly image: string
+  readonly logFile: string
+  readonly restarts: number
+  readonly isReady: boolean
+  readonly state: ContainerState
+}
+
+const namespace = 'kube-system'
+
+export class HostProcesses implements LogReader {
+  readonly #context: WorkerContext
+  readonly #path: string
+  #text = '[]'
+  /** By the pod's name. */
+  #shown = new Map<string, { readonly entry: HostProcess; readonly pod: Pod; readonly status: PodStatus }>()
+
+  constructor(context: WorkerContext, path: string) {
+    this.#context = context
+    this.#path = path
+  }
+
+  /** Reads the file, reports what has changed, and gives a pod for each process. @throws FilesError, SyntaxError */
+  async look(): Promise<readonly Pod[]> {
+    const { powers, config, report } = this.#context
+    const text = powers.files.exists(this.#path) ? powers.files.readText(this.#path) : '[]'
+    if (text !== this.#text) {
+      const own = trusted<HostProcess[]>(JSON.parse(text)).filter(
+        ({ nodeName }) => nodeName === config.nodeName,
+      )
+      this.#shown = new Map(
+        own.map((entry) => [
+          podNameOf(entry),
+          { entry, pod: this.#podOf(entry), status: this.#statusOf(entry) },
+        ]),
+      )
+      this.#text = text
+      for (const { pod, status } of this.#shown.values()) report(pod, status, false)
+    }
+    return Array.from(this.#shown.values(), ({ pod }) => pod)
+  }
+
+  /** The process that a pod shows. Its `logFile` is its id for the reading of logs. */
+  find(pod: { readonly namespace: string; readonly name: string }): HostProcess | undefined {
+    return pod.namespace === namespace ? this.#shown.get(pod.name)?.entry : undefined
+  }
+
+  /** All runs of a process write to one file, so following it goes on over restarts. */
+  async state(): Promise<{ readonly state: 'running' }> {
+    return { state: 'running' }
+  }
+
+  readLog(logFile: string, position: number, length: number): Uint8Array {
+    return this.#context.powers.files.readBytes(logFile, { position, length })
+  }
+
+  logLength(logFile: string): number {
+    return this.#context.powers.files.stat(logFile)?.sizeBytes ?? 0
+  }
+
+  watchLog(logFile: string, onChange: () => void): { close(): void } {
+    return this.#context.powers.files.watch(logFile, onChange)
+  }
+
+  /** A line without a time of its own, such as a part of a stack trace, counts as written now. */
+  recordOf(line: string): string {
+    const time = /"time":"([^" ]+)"/.exec(line)?.[1] ?? formatTime(this.#context.powers.clock.wallMs())
+    return `${time} stdout F ${line}`
+  }
+
+  #podOf(entry: HostProcess): Pod {
+    const { component, tier, image, nodeName } = entry
+    // The scheduler assumes some use for a container without requests, and would then avoid this node.
+    const resources = { requests: { cpu: '0', memory: '0' } }
+    const containers = [{ name: component, image, resources }]
+    return localPodOf(
+      this.#context.powers.crypto,
+      {
+        metadata: { name: podNameOf(entry), namespace, labels: { component, tier } },
+        spec: { containers, hostNetwork: true, priorityClassName: 'system-node-critical' },
+      },
+      { nodeName, path: this.#path },
+    )
+  }
+
+  #statusOf(entry: HostProcess): PodStatus {
+    const { component, image, restarts, isReady, state } = entry
+    const { config, powers } = this.#context
+    const now = formatTime(powers.clock.wallMs())
+    const before = this.#shown.get(podNameOf(entry))?.status
+    const truths = { PodScheduled: true, Initialized: true, ContainersReady: isReady, Ready: isReady }
+    let conditions: readonly PodCondition[] = before?.conditions ?? []
+    for (const [type, isTrue] of Object.entries(truths))
+      conditions = setCondition(conditions, { type, status: isTrue ? 'True' : 'False' }, now)
+    return {
+      phase: 'Running',
+      qosClass: 'BestEffort',
+      startTime: before?.startTime ?? now,
+      hostIP: config.address,
+      hostIPs: [{ ip: config.address }],
+      conditions,
+      containerStatuses: [
+        { name: component, image, imageID: '', restartCount: restarts, ready: isReady, state },
+      ],
+    }
+  }
+}
+
+function podNameOf({ component, name }: HostProcess): string {
+  return `${component}-${name}`
+}

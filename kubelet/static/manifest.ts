@@ -1,0 +1,33 @@
+/** A static pod from the text of its file, with the API's defaults and validation. Pure. */
+import { pods } from '../../api/core/pod.ts'
+import { decode, yamlMediaType } from '../../api/meta/codec.ts'
+import { invalidValue, required } from '../../api/meta/field-error.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { nameProblems } from '../../api/meta/names.ts'
+import { invalid } from '../../api/meta/status.ts'
+import type { Pod } from '../../api/types.ts'
+import type { Crypto } from '../../platform/crypto.ts'
+import { localPodOf, type PodOrigin } from './local-pod.ts'
+
+/** YAML or JSON. The pod's name gets the node's as a suffix. @throws ApiError that names the field */
+export function parseManifest(
+  crypto: Pick<Crypto, 'digest'>,
+  text: string,
+  origin: PodOrigin,
+): { readonly pod: Pod; readonly warnings: readonly string[] } {
+  const { object, warnings } = decode(new TextEncoder().encode(text), yamlMediaType, pods, 'Warn')
+  const { metadata, spec } = pods.setDefaults(trusted<Pod>(object))
+  const name = `${metadata.name ?? ''}-${origin.nodeName}`
+  const namespace = metadata.namespace || 'default'
+  if (spec === undefined) throw invalid(pods, name, [required('spec')])
+  const pod = localPodOf(crypto, { metadata: { ...metadata, name, namespace }, spec }, origin)
+  const errors = [
+    ...nameProblems('subdomain', name).map((problem) => invalidValue('metadata.name', name, problem)),
+    ...nameProblems('label', namespace).map((problem) =>
+      invalidValue('metadata.namespace', namespace, problem),
+    ),
+    ...pods.validate(pod),
+  ]
+  if (errors.length > 0) throw invalid(pods, name, errors)
+  return { pod, warnings }
+}

@@ -1,0 +1,121 @@
+import t from 'tap'
+import { pods } from '../../api/core/pod.ts'
+import { createNodeCrypto } from '../../platform/node/crypto.ts'
+import { SimulatedNode } from '../testing/simulated-node.ts'
+import type { HostProcess } from './host-processes.ts'
+import { isStaticPod } from './local-pod.ts'
+import { parseManifest } from './manifest.ts'
+
+const config = { podManifestPath: '/manifests', hostProcessesFile: '/processes.json' }
+const path = '/manifests/web.yaml'
+const manifest = (container: string) => `
+apiVersion: v1
+kind: Pod
+metadata: {name: web}
+spec:
+  containers: [{name: ${container}, image: "web:1", ports: [{containerPort: 80, hostPort: 80}]}]
+`
+
+async function nodeWithManifest({ isApiDown = false } = {}): Promise<SimulatedNode> {
+  const node = new SimulatedNode()
+  node.api.isDown = isApiDown
+  node.files.makeDirectory('/manifests')
+  node.files.write(path, manifest('a'))
+  await node.start(config)
+  await node.run(5000)
+  return node
+}
+
+t.test('a static pod runs without an apiserver, and gets its mirror when one answers', async (t) => {
+  const node = await nodeWithManifest({ isApiDown: true })
+  t.same(await node.running(), ['web-n1/a/0'])
+  node.api.isDown = false
+  await node.run(60_000)
+  const mirror = await node.pod('web-n1')
+  t.match(mirror, {
+    metadata: { ownerReferences: [{ kind: 'Node', name: 'n1' }] },
+    status: { phase: 'Running' },
+  })
+  t.equal(mirror && isStaticPod(mirror), false)
+  t.same(await node.running(), ['web-n1/a/0'])
+})
+
+t.test('a deleted mirror comes back, and its pod is not touched', async (t) => {
+  const node = await nodeWithManifest()
+  const [before, records] = [await node.pod('web-n1'), await node.host.runtime.list()]
+  await node.api.resource(pods, 'default').delete('web-n1')
+  await node.run(3000)
+  const after = await node.pod('web-n1')
+  t.not(after?.metadata.uid, before?.metadata.uid)
+  t.equal(after?.status?.phase, 'Running')
+  t.same(await node.host.runtime.list(), records)
+})
+
+t.test('a changed file replaces the pod, host port included; a removed file ends it', async (t) => {
+  const node = await nodeWithManifest()
+  node.files.write(path, manifest('b'))
+  await node.run(5000)
+  t.same(await node.running(), ['web-n1/b/0'])
+  t.match((await node.pod('web-n1'))?.status?.containerStatuses, [{ name: 'b', ready: true }])
+  node.files.remove(path)
+  await node.run(5000)
+  t.same([await node.host.runtime.list(), await node.pod('web-n1')], [[], undefined])
+})
+
+t.test('a broken file, a second file of the same pod and a new kubelet change nothing', async (t) => {
+  const node = await nodeWithManifest()
+  const records = await node.host.runtime.list()
+  node.files.write(path, 'spec: [')
+  node.files.write(`${path}.bak`, manifest('b'))
+  await node.stop()
+  await node.start(config)
+  await node.run(5000)
+  t.same(await node.host.runtime.list(), records)
+})
+
+t.test('a kubelet without the folder ends the static pods of the one before', async (t) => {
+  const node = await nodeWithManifest()
+  await node.stop()
+  await node.start()
+  await node.run(65_000)
+  t.same([await node.running(), await node.pod('web-n1')], [[], undefined])
+})
+
+t.test('what the API would refuse is refused', async (t) => {
+  const parse = (text: string) => () => parseManifest(createNodeCrypto(), text, { nodeName: 'n1', path })
+  t.throws(parse(manifest('Not_A_Name')), /spec.containers\[0\].name/)
+  t.throws(parse(manifest('a').replace('name: web', 'name: ../web')), /metadata.name/)
+  t.throws(parse(manifest('a').replace('metadata: {name: web}', '')), /metadata.name/)
+  t.throws(parse(manifest('a').replace('Pod', 'Service')), /Service/)
+})
+
+t.test("the node's host processes are shown with their state, and never run", async (t) => {
+  const node = new SimulatedNode()
+  const entry: HostProcess = {
+    name: 'm1',
+    component: 'store',
+    tier: 'control-plane',
+    nodeName: 'n1',
+    image: 'store:1',
+    logFile: '/m1.log',
+    restarts: 2,
+    isReady: true,
+    state: { running: {} },
+  }
+  await node.start(config)
+  for (const isReady of [true, false]) {
+    const entries = [
+      { ...entry, isReady },
+      { ...entry, name: 'm2', nodeName: 'n2' },
+    ]
+    node.files.write(config.hostProcessesFile, JSON.stringify(entries))
+    await node.run(3000)
+    const { items } = await node.api.resource(pods).list()
+    t.same(
+      items.map(({ metadata }) => metadata.name),
+      ['store-m1'],
+    )
+    t.match(items[0]?.status?.containerStatuses, [{ ready: isReady, restartCount: 2 }])
+  }
+  t.same(await node.running(), [])
+})

@@ -1,0 +1,117 @@
+/**
+ * Runs the pods whose manifests lie in a folder, whether an apiserver answers or not.
+ *
+ * A changed file ends its pod, and the new pod starts when nothing of the old one is left: both may want the same
+ * host port. A file that has become unreadable or invalid keeps the pod that it described last.
+ * Source: kubelet `config/file.go`.
+ */
+import type { Pod } from '../../api/types.ts'
+import { keyOf } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { PodManager } from '../pod-manager.ts'
+import type { WorkerContext } from '../worker-context.ts'
+import { manifestPathOf } from './local-pod.ts'
+
+const manifestBytesMax = 10 * 1024 * 1024
+
+interface Manifest {
+  /** As it was last parsed. */
+  readonly text?: string
+  /** The last valid pod. */
+  readonly pod?: Pod | undefined
+  /** The last problem that was logged. */
+  readonly problem?: string
+}
+
+export class StaticPods {
+  readonly #context: WorkerContext
+  readonly #manager: PodManager
+  readonly #path: string
+  /** By path. */
+  #manifests = new Map<string, Manifest>()
+  /** What the manager has been given, by namespace and name; a pod stays here until nothing of it is left. */
+  readonly #given = new Map<string, { readonly pod: Pod; readonly isEnding: boolean }>()
+
+  /** `path`: a folder or one file. The manager has taken up the pods of an earlier kubelet already. */
+  constructor(context: WorkerContext, manager: PodManager, path: string) {
+    this.#context = context
+    this.#manager = manager
+    this.#path = path
+    for (const pod of manager.pods) {
+      const file = manifestPathOf(pod)
+      if (file === undefined) continue
+      this.#manifests.set(file, { pod })
+      this.#given.set(keyOf(pod), { pod, isEnding: false })
+    }
+  }
+
+  /** Reads the folder, starts and ends pods accordingly, and gives those that the node has now. @throws FilesError */
+  async look(): Promise<readonly Pod[]> {
+    const wanted = await this.#read()
+    for (const [key, { pod, isEnding }] of this.#given) {
+      if (!isEnding && wanted.get(key)?.metadata.uid === pod.metadata.uid) continue
+      this.#manager.delete(pod)
+      if (this.#manager.has(pod.metadata.uid ?? '')) this.#given.set(key, { pod, isEnding: true })
+      else this.#given.delete(key)
+    }
+    for (const [key, pod] of wanted) {
+      if (this.#given.has(key)) continue
+      this.#given.set(key, { pod, isEnding: false })
+      this.#manager.set(pod)
+    }
+    return Array.from(this.#given.values(), ({ pod }) => pod)
+  }
+
+  /** The pods by namespace and name. Of two files with the same pod, the first in the alphabet counts. */
+  async #read(): Promise<ReadonlyMap<string, Pod>> {
+    const manifests = new Map<string, Manifest>()
+    const wanted = new Map<string, Pod>()
+    for (const path of this.#paths()) {
+      let manifest = await this.#readFile(path)
+      const { pod } = manifest
+      if (pod !== undefined && wanted.has(keyOf(pod)))
+        manifest = this.#complain(path, manifest, `an earlier file describes pod ${keyOf(pod)} already`)
+      else if (pod !== undefined) wanted.set(keyOf(pod), pod)
+      manifests.set(path, manifest)
+    }
+    this.#manifests = manifests
+    return wanted
+  }
+
+  #paths(): readonly string[] {
+    const { files } = this.#context.powers
+    const type = files.stat(this.#path)?.type
+    if (type === undefined) return []
+    if (type === 'file') return [this.#path]
+    return files
+      .list(this.#path)
+      .filter((name) => !name.startsWith('.'))
+      .map((name) => `${this.#path}/${name}`)
+      .filter((path) => ['file', 'symlink'].includes(files.stat(path)?.type ?? ''))
+  }
+
+  async #readFile(path: string): Promise<Manifest> {
+    const { files, crypto, log } = this.#context.powers
+    let manifest = this.#manifests.get(path) ?? {}
+    try {
+      if ((files.stat(path)?.sizeBytes ?? 0) > manifestBytesMax)
+        throw new Error(`it has more than ${manifestBytesMax} bytes`)
+      const text = files.readText(path)
+      if (text === manifest.text) return manifest
+      manifest = { ...manifest, text }
+      // Most nodes have no manifest, and need neither the YAML parser nor the API's schema.
+      const { parseManifest } = await import('./manifest.ts')
+      const { pod, warnings } = parseManifest(crypto, text, { path, nodeName: this.#context.config.nodeName })
+      for (const warning of warnings) log.warn('a part of a pod manifest is ignored', { path, warning })
+      return { text, pod }
+    } catch (error) {
+      return this.#complain(path, manifest, messageOf(error))
+    }
+  }
+
+  #complain(path: string, manifest: Manifest, problem: string): Manifest {
+    if (problem !== manifest.problem)
+      this.#context.powers.log.error('a pod manifest is not used until it is mended', { path, problem })
+    return { ...manifest, problem }
+  }
+}

@@ -1,0 +1,100 @@
+/** A kubelet on a fake machine, for tests. */
+import { pods } from '../../api/core/pod.ts'
+import type { Resource } from '../../api/kind.ts'
+import type { Pod, PodSpec } from '../../api/types.ts'
+import type { ApiObject } from '../../client/index.ts'
+import type { Files } from '../../platform/files.ts'
+import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
+import {
+  createFakeNodeHost,
+  type FakeNodeHost,
+  type Kubelet,
+  type KubeletConfig,
+  startKubelet,
+} from '../index.ts'
+import type { MachineFacts, MachineUsage } from '../node-host.ts'
+import { MemoryApi } from './memory-api.ts'
+import { podOf } from './pod-fixtures.ts'
+
+/** One node with its API, in virtual time. */
+export class SimulatedNode {
+  readonly world = new SimWorld(1n)
+  readonly api: MemoryApi
+  readonly host: FakeNodeHost
+  /** What the machine has less of than usual. */
+  usage: Partial<MachineUsage> = {}
+  kubelet: Kubelet | undefined
+  #process: SimProcess
+
+  constructor(facts: Partial<MachineFacts> = {}) {
+    const hardware = this.world.startProcess({ name: 'hardware', machine: this.world.machine('n1') })
+    this.#process = hardware
+    this.api = new MemoryApi(hardware.powers.clock)
+    this.host = createFakeNodeHost(hardware.powers, {
+      podCidr: '10.244.1.0/24',
+      facts: { cpuMillis: 2000, ...facts },
+      usage: () => this.usage,
+    })
+  }
+
+  get files(): Files {
+    return this.#process.powers.files
+  }
+
+  async start(config: Partial<KubeletConfig> = {}): Promise<void> {
+    this.#process = this.world.startProcess({ name: 'kubelet', machine: this.world.machine('n1') })
+    const starting = startKubelet(
+      this.#process.powers,
+      {
+        nodeName: 'n1',
+        client: this.api,
+        rootDir: '/node',
+        address: 'n1',
+        port: undefined,
+        podCidr: '10.244.1.0/24',
+        serverTls: simIdentity('ca', 'system:node:n1', ['system:nodes']),
+        ...config,
+      },
+      this.host,
+    )
+    await this.world.run(100)
+    this.kubelet = await starting
+  }
+
+  async stop(): Promise<void> {
+    const closing = this.kubelet?.close()
+    await this.world.run(100)
+    await closing
+  }
+
+  async run(ms: number): Promise<void> {
+    await this.world.run(ms)
+  }
+
+  async create(name: string, spec: Partial<PodSpec> = {}): Promise<void> {
+    await this.api.resource(pods, 'default').create(podOf(spec, name))
+  }
+
+  async pod(name: string): Promise<Pod | undefined> {
+    return await this.get(pods, name, 'default')
+  }
+
+  async get<T extends ApiObject>(
+    resource: Resource<T>,
+    name: string,
+    namespace?: string,
+  ): Promise<T | undefined> {
+    try {
+      return await this.api.resource(resource, namespace).get(name)
+    } catch {
+      return undefined
+    }
+  }
+
+  async running(): Promise<readonly string[]> {
+    const all = await this.host.runtime.list()
+    return all
+      .filter((record) => record.state === 'running')
+      .map((record) => `${record.podName}/${record.containerName}/${record.attempt}`)
+  }
+}
