@@ -11,7 +11,7 @@ import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
 import { CliError, type ErrorCode, exitCodes } from '../cli-error.ts'
-import { listenHealth } from '../health/health-server.ts'
+import { type HealthAction, listenHealth } from '../health/health-server.ts'
 import type { Shell } from '../shell.ts'
 import type { ComponentFlags } from './component-flags.ts'
 
@@ -31,8 +31,8 @@ export interface ComponentRun<C extends RunningComponent> {
   readonly name: string
   readonly flags: ComponentFlags
   readonly start: (powers: Powers) => Promise<C>
-  /** Actions of the health endpoint. */
-  readonly actions?: ReadonlyMap<string, () => void>
+  /** Actions of the health endpoint; asked for after `wrap`. */
+  readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
   readonly actionToken?: string | undefined
   /** Replaces powers before the component sees them. */
   readonly wrap?: (powers: Powers) => Powers
@@ -95,7 +95,7 @@ async function openHealth<C extends RunningComponent>(
       },
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
-      actions: run.actions ?? new Map(),
+      actions: run.actions?.() ?? new Map(),
       actionToken: run.actionToken,
     })
   } catch (error) {

@@ -99,7 +99,10 @@ export function defineStoreFlags(command: Command): Command {
     .option('--force-new-cluster [bool]', 'start over with the data of this member alone', parseBoolean)
     .option('--watch-progress-notify-interval <time>', 'between progress events (default: 5s)')
     .addOption(new Option('--experimental-watch-progress-notify-interval <time>', 'the same').hideHelp())
-    .option('--fault-token-file <file>', 'lets whoever knows the token cut its links (health endpoint)')
+    .option(
+      '--fault-token-file <file>',
+      'lets whoever knows the token impair its links, disk and clock (health endpoint)',
+    )
   addIdleFlags(command)
   return addComponentFlags(command)
 }

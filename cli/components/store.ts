@@ -15,7 +15,7 @@ import {
   type StoreMemberConfig,
 } from '../../store/index.ts'
 import { CliError } from '../cli-error.ts'
-import { createSilentNetwork, type SilentNetwork } from '../faults/silent-network.ts'
+import { FaultPort } from '../faults/fault-port.ts'
 import type { Verb } from '../verb.ts'
 import type { Shell } from '../shell.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
@@ -34,7 +34,7 @@ export const store: Verb = {
 
 async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
   const settings = settingsOf(flags, shell.cwd)
-  let links: SilentNetwork | undefined
+  let faultPort: FaultPort | undefined
   const token =
     flags.faultTokenFile === undefined
       ? undefined
@@ -44,15 +44,12 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
     name: flags.name,
     flags,
     actionToken: token,
-    actions: new Map([
-      ['cut', () => links?.cut()],
-      ['heal', () => links?.heal()],
-    ]),
+    actions: () => faultPort?.actions,
     wrap: (powers) => {
       const network = everyPeerUrl(powers.network, settings.listenPeers)
       if (token === undefined) return { ...powers, network }
-      links = createSilentNetwork(network, powers.clock)
-      return { ...powers, network: links.network }
+      faultPort = new FaultPort(flags.name, { ...powers, network })
+      return faultPort.powers
     },
     start: async (powers) => {
       for (const warning of settings.warnings) powers.log.warn(warning)

@@ -27,22 +27,28 @@ export async function askHealth(
   }
 }
 
-/** `POST /<action>` with the cluster's fault token. False when it was not done. */
+/** `POST /<action>` with the cluster's fault token. @returns the answer; undefined when it was not done */
 export async function actOn(
   powers: { readonly clock: Clock },
   client: HttpClient,
-  options: { readonly spec: ProcessSpec; readonly action: string; readonly token: string },
-): Promise<boolean> {
+  options: {
+    readonly url: string
+    readonly action: string
+    readonly token: string
+    readonly request?: unknown
+  },
+): Promise<string | undefined> {
   try {
-    const { status } = await fetchText(powers, client, {
+    const { status, text } = await fetchText(powers, client, {
       method: 'POST',
-      url: `${healthUrl(options.spec)}/${options.action}`,
+      url: `${options.url}/${options.action}`,
       headers: { authorization: `Bearer ${options.token}` },
+      body: JSON.stringify(options.request),
       timeoutMs: 2_000,
     })
-    return status === 200
+    return status === 200 ? text : undefined
   } catch {
-    return false // it does not answer: nothing was cut or healed
+    return undefined // it does not answer: nothing was cut or healed
   }
 }
 

@@ -4,8 +4,15 @@
  * Plain HTTP on a loopback or node address; it holds no secret. Actions need the cluster's fault token. Where pods reach
  * the address, they hear whether the process lives, and no more.
  */
+import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import { readText } from './http-text.ts'
+
+/** Takes the request's JSON, if it has a body, and may give JSON to answer with. It throws to refuse. */
+export type HealthAction = (request: unknown) => unknown
+
+const actionBytesMax = 256 * 1024
 
 /** What the component tells about itself. */
 export interface HealthSource {
@@ -18,7 +25,7 @@ export interface HealthSource {
   /** More fields for `/status`. */
   detail(): unknown
   /** `POST /<action>`; the map's keys are the actions' names. */
-  readonly actions: ReadonlyMap<string, () => void>
+  readonly actions: ReadonlyMap<string, HealthAction>
   /** The token that actions ask for; undefined: there are none. */
   readonly actionToken: string | undefined
 }
@@ -76,13 +83,17 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
   }
 }
 
-function act(source: HealthSource, name: string, request: HttpRequest): HttpResponse {
+async function act(source: HealthSource, name: string, request: HttpRequest): Promise<HttpResponse> {
   const action = source.actions.get(name)
   if (action === undefined || source.actionToken === undefined) return text(404, `there is no action ${name}`)
   if (request.headers['authorization'] !== `Bearer ${source.actionToken}`)
     return text(401, 'the token is missing or wrong')
-  action()
-  return text(200, 'ok')
+  try {
+    const body = await readText(request.body, actionBytesMax)
+    return text(200, JSON.stringify(action(body === '' ? undefined : JSON.parse(body))) ?? 'ok')
+  } catch (error) {
+    return text(400, messageOf(error))
+  }
 }
 
 function text(status: number, body: string): HttpResponse {

@@ -44,16 +44,17 @@ export function fetchText(
   )
 }
 
-async function readText(body: ByteSource): Promise<string> {
+/** @throws when the body is longer than `lengthMax` characters */
+export async function readText(body: ByteSource, lengthMax: number = bodyBytesMax): Promise<string> {
   const decoder = new TextDecoder()
   let text = ''
   for (;;) {
     const chunk = await body.read()
     if (chunk === undefined) return text + decoder.decode()
     text += decoder.decode(chunk, { stream: true })
-    if (text.length > bodyBytesMax) {
+    if (text.length > lengthMax) {
       body.cancel()
-      throw new Error(`an answer of more than ${bodyBytesMax} characters`)
+      throw new Error(`a body of more than ${lengthMax} characters`)
     }
   }
 }

@@ -5,6 +5,7 @@
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { EtcdEndpointView } from '../cluster/etcd-engine.ts'
 import type { ClusterFile } from '../cluster/cluster-file.ts'
+import type { ActiveImpairment } from '../faults/impairment.ts'
 import type { HealthStatus } from '../health/health-server.ts'
 import type { ProcessView } from './supervised-process.ts'
 
@@ -54,6 +55,8 @@ export interface ClusterStatus {
   /** How many more members may be lost before writes stop. */
   readonly toleratesLosing: number
   readonly leader: string | null
+  /** Single links that are cut or delayed, slow disks and wrong clocks. */
+  readonly impairments: readonly ActiveImpairment[]
 }
 
 /** What is known of one process. */
@@ -73,6 +76,7 @@ export function clusterStatus(input: {
   readonly observations: readonly Observation[]
   /** Of the etcd that is the store, if one is. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
+  readonly impairments?: readonly ActiveImpairment[]
   readonly nowMs: number
 }): ClusterStatus {
   const { cluster, observations, etcd } = input
@@ -82,6 +86,7 @@ export function clusterStatus(input: {
     endpoint: input.endpoint,
     kubeconfig: input.kubeconfig,
     runtime: cluster.runtime,
+    impairments: input.impairments ?? [],
     processes: observations
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),

@@ -5,6 +5,7 @@ import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
 import { clusterFlag } from '../cluster/hints.ts'
 import type { FoundCluster } from '../cluster/location.ts'
+import type { ActiveImpairment, Impairment, Partition } from '../faults/impairment.ts'
 import { fetchText } from '../health/http-text.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
@@ -19,6 +20,10 @@ export interface ControlClient {
   readonly supervisorPid: number
   status(): Promise<ClusterStatus>
   act(action: Action, target: string): Promise<Acted>
+  /** It stays in force, through restarts of members too, until it is mended or one of its members is healed. */
+  impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
+  /** Ends these impairments (default: all). @returns how many frames, syncs and timers they have hit */
+  mend(ids?: readonly number[]): Promise<number>
   /** Asks the supervisor to stop the cluster; it has not stopped yet when this resolves. */
   stop(): Promise<void>
   /** Whether the supervisor still runs. */
@@ -36,6 +41,8 @@ export function connectControl(powers: ControlPowers, found: FoundCluster): Cont
     supervisorPid: control.pid,
     status: () => call<ClusterStatus>(powers, client, control, 'GET', 'status'),
     act: (action, target) => call<Acted>(powers, client, control, 'POST', 'act', { action, target }),
+    impair: (impairment) => call<ActiveImpairment>(powers, client, control, 'POST', 'impair', impairment),
+    mend: (ids) => call<number>(powers, client, control, 'POST', 'mend', { ids }),
     stop: async () => {
       await call<unknown>(powers, client, control, 'POST', 'stop')
     },

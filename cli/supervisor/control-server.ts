@@ -3,11 +3,14 @@
  *
  *     GET  /status                      → ClusterStatus
  *     POST /act   {action, target}      → Acted
+ *     POST /impair   Impairment         → ActiveImpairment
+ *     POST /mend  {ids?}                → how many frames, syncs and timers they have hit
  *     POST /stop                        → {} and then the cluster stops
  */
 import { messageOf } from '../../platform/assert.ts'
-import type { ByteSource, HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
 import { CliError, errorObject, exitCodes } from '../cli-error.ts'
+import { readText } from '../health/http-text.ts'
 import { type Action, actions, type Supervisor } from './supervisor.ts'
 
 const requestBytesMax = 64 * 1024
@@ -51,9 +54,13 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     case 'GET /status':
       return json(200, await options.supervisor.status())
     case 'POST /act': {
-      const { action, target } = parseAct(await readBody(request.body))
+      const { action, target } = parseAct(await readJson(request))
       return json(200, await options.supervisor.act(action, target))
     }
+    case 'POST /impair':
+      return json(200, await options.supervisor.impairments.impair(await readJson(request)))
+    case 'POST /mend':
+      return json(200, await options.supervisor.impairments.mend(parseIds(await readJson(request))))
     case 'POST /stop':
       options.onStop()
       return json(200, {})
@@ -62,8 +69,7 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
   }
 }
 
-function parseAct(text: string): { action: Action; target: string } {
-  const parsed: unknown = JSON.parse(text)
+function parseAct(parsed: unknown): { action: Action; target: string } {
   if (typeof parsed === 'object' && parsed !== null && 'action' in parsed && 'target' in parsed) {
     const action = actions.find((known) => known === parsed.action)
     if (action !== undefined && typeof parsed.target === 'string') return { action, target: parsed.target }
@@ -71,19 +77,32 @@ function parseAct(text: string): { action: Action; target: string } {
   throw new CliError({
     code: 'E_USAGE',
     message: 'a control request needs {action, target}',
-    found: text.slice(0, 200),
+    found: JSON.stringify(parsed).slice(0, 200),
   })
 }
 
-async function readBody(body: ByteSource): Promise<string> {
-  const decoder = new TextDecoder()
-  let text = ''
-  for (let chunk = await body.read(); chunk !== undefined; chunk = await body.read()) {
-    text += decoder.decode(chunk, { stream: true })
-    if (text.length > requestBytesMax)
-      throw new Error(`a control request of more than ${requestBytesMax} bytes`)
+async function readJson(request: HttpRequest): Promise<unknown> {
+  try {
+    return JSON.parse(await readText(request.body, requestBytesMax))
+  } catch (error) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: 'a control request must be JSON',
+      found: messageOf(error),
+    })
   }
-  return text
+}
+
+function parseIds(parsed: unknown): readonly number[] | undefined {
+  if (typeof parsed === 'object' && parsed !== null) {
+    if (!('ids' in parsed)) return undefined
+    if (Array.isArray(parsed.ids) && parsed.ids.every(Number.isInteger)) return parsed.ids
+  }
+  throw new CliError({
+    code: 'E_USAGE',
+    message: 'a request to mend needs {ids}, or {} for all',
+    found: JSON.stringify(parsed).slice(0, 200),
+  })
 }
 
 function json(status: number, body: unknown): HttpResponse {

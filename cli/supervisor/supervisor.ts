@@ -2,13 +2,15 @@
  * Keeps a cluster's processes running and acts on them. One per cluster, in the process of `skedia up`;
  * everything that a verb wants to know of or do to a running cluster goes through it (`control-server`).
  */
-import type { HttpClient } from '../../platform/network.ts'
+import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
+  portOf,
+  processesOfKind,
   processNamed,
   type ProcessSpec,
   type ProcessKind,
@@ -18,7 +20,9 @@ import { clusterFlag } from '../cluster/hints.ts'
 import { endpointOf } from '../cluster/configuration.ts'
 import { hostProcessesOf } from '../cluster/host-processes.ts'
 import { commandLineOf } from '../cluster/process-arguments.ts'
-import { actOn, askHealth } from '../health/health-client.ts'
+import { touches } from '../faults/impairment.ts'
+import { ImpairmentBoard } from '../faults/impairment-board.ts'
+import { actOn, askHealth, healthUrl } from '../health/health-client.ts'
 import { type ClusterStatus, clusterStatus, type Observation } from './cluster-status.ts'
 import { rememberChildren } from './leftovers.ts'
 import { type ProcessView, SupervisedProcess } from './supervised-process.ts'
@@ -69,6 +73,8 @@ const etcdTimeoutMs = 1_000
 const notesInRowMax = 3
 
 export class Supervisor {
+  /** Cut and slow links, slow disks and wrong clocks of the store's members. */
+  readonly impairments: ImpairmentBoard
   readonly #options: SupervisorOptions
   readonly #processes: ReadonlyMap<string, SupervisedProcess>
   readonly #cut = new Set<string>()
@@ -84,6 +90,15 @@ export class Supervisor {
     this.#etcd = etcd && openEtcdEngine(options.powers, etcd)
     const specs = options.cluster.processes
     this.#processes = new Map(specs.map((spec) => [spec.name, this.#supervise(spec)]))
+    const peers = processesOfKind(options.cluster, 'store').map((spec) => [
+      spec.name,
+      formatAddress({ host: spec.host, port: portOf(spec, 'peer') }),
+    ])
+    this.impairments = new ImpairmentBoard({
+      clock: options.powers.clock,
+      peers: Object.fromEntries(peers),
+      tell: (member, request) => this.#askFaultPort(processNamed(options.cluster, member), 'impair', request),
+    })
   }
 
   /** Spawns those processes at once; none waits for another, each of them tries until those it needs are there. */
@@ -118,6 +133,7 @@ export class Supervisor {
       kubeconfig: clusterPaths(dir).kubeconfig,
       observations: await this.observe(),
       etcd: await this.observeEtcd(),
+      impairments: this.impairments.list(),
       nowMs: powers.clock.monotonicMs(),
     })
   }
@@ -146,6 +162,7 @@ export class Supervisor {
 
   /** SIGTERM group by group. */
   async stop(): Promise<void> {
+    this.impairments.close()
     for (const kinds of stopOrder) {
       const group = [...this.#processes.values()].filter((process) =>
         kinds.some((kind) => kind === process.view().kind),
@@ -158,6 +175,7 @@ export class Supervisor {
 
   /** SIGKILL to all at once. */
   async stopNow(): Promise<void> {
+    this.impairments.close()
     await Promise.all([...this.#processes.values()].map((process) => process.kill()))
     this.#health.close()
     await this.#etcd?.close()
@@ -199,11 +217,20 @@ export class Supervisor {
         fixes: [{ command: `skedia pause ${spec.name}`, why: 'a process that says nothing' }],
       })
     }
-    const token = this.#options.faultToken
-    const isDone = await actOn(this.#options.powers, this.#health, { spec, action, token })
-    this.#demand(isDone, action, spec)
-    if (action === 'cut') this.#cut.add(spec.name)
-    else this.#cut.delete(spec.name)
+    this.#demand((await this.#askFaultPort(spec, action)) !== undefined, action, spec)
+    if (action === 'cut') {
+      this.#cut.add(spec.name)
+      return
+    }
+    this.#cut.delete(spec.name)
+    const own = this.impairments.list().filter((impairment) => touches(impairment, spec.name))
+    await this.impairments.mend(own.map(({ id }) => id))
+  }
+
+  async #askFaultPort(spec: ProcessSpec, action: string, request?: unknown): Promise<string | undefined> {
+    const { powers, faultToken: token } = this.#options
+    if (this.#process(spec.name).view().isPaused) return undefined
+    return actOn(powers, this.#health, { url: healthUrl(spec), action, token, request })
   }
 
   #demand(isDone: boolean, action: Action, spec: ProcessSpec): void {

@@ -1,0 +1,113 @@
+import t from 'tap'
+import { defined } from '../../platform/assert.ts'
+import { ClusterFixture, putOf } from '../../store/cluster.fixture.ts'
+import { FaultPort } from './fault-port.ts'
+import { parseImpairment } from './impairment.ts'
+import { ImpairmentBoard } from './impairment-board.ts'
+
+const names = ['m1', 'm2', 'm3']
+
+/** Three simulated members behind fault ports. */
+async function impairable() {
+  const ports = new Map<string, FaultPort>()
+  const cluster = new ClusterFixture({
+    seed: 1n,
+    powers: (powers, name) => defined(ports.set(name, new FaultPort(name, powers)).get(name), 'port').powers,
+  })
+  const { world } = cluster
+  const { clock } = world.startProcess({ name: 'board', machine: world.machine('board') }).powers
+  const board = new ImpairmentBoard({
+    clock,
+    peers: Object.fromEntries(names.map((name) => [name, `${name}:2380`])),
+    tell: async (member, request) => JSON.stringify(ports.get(member)?.actions.get('impair')?.(request)),
+  })
+  await cluster.start()
+  const leader = await cluster.waitForLeader()
+  const client = cluster.client()
+  const writeMs = async () => {
+    const startMs = clock.monotonicMs()
+    await cluster.settle(client.txn(putOf('k', 'v')))
+    return clock.monotonicMs() - startMs
+  }
+  await writeMs()
+  const followers = cluster.members.filter((member) => member !== leader)
+  return {
+    cluster,
+    board,
+    ports,
+    leader,
+    followers,
+    writeMs,
+    wait: (ms: number) => world.runUntil(() => false, ms),
+  }
+}
+
+t.test('a partition deposes the leader in the minority, and outlasts its restart', async (t) => {
+  const { cluster, board, leader, writeMs, wait } = await impairable()
+  await board.impair({ kind: 'partition', groups: [[leader.name]] })
+  await wait(1500)
+  t.not(await cluster.waitForLeader(), leader)
+  cluster.kill(leader)
+  await cluster.restart(leader)
+  await writeMs()
+  await wait(500)
+  t.equal(leader.member?.status().revision, 2)
+  t.ok((await board.mend()) > 0, 'it tells that frames were lost')
+  await wait(2000)
+  t.equal(leader.member?.status().revision, 3)
+})
+
+t.test('a cut has one direction, and lasts until the last impairment that names it ends', async (t) => {
+  const { board, leader, followers, writeMs, wait } = await impairable()
+  const follower = defined(followers[0], 'follower')
+  const revisionAfterWrite = async () => {
+    await writeMs()
+    await wait(100)
+    return follower.member?.status().revision
+  }
+  await board.impair({ kind: 'cut', links: [[follower.name, leader.name]], forMs: 150 })
+  t.equal(await revisionAfterWrite(), 3, 'it still hears the leader')
+  const cut = { kind: 'cut', links: [[leader.name, follower.name]] }
+  const [first, second] = [await board.impair(cut), await board.impair(cut)]
+  await board.mend([first.id])
+  t.equal(await revisionAfterWrite(), 3)
+  t.same(board.list(), [second], 'the timed one has ended by itself')
+})
+
+t.test('delayed links and slow disks show in the time of a write', async (t) => {
+  const { board, leader, followers, writeMs, wait } = await impairable()
+  await board.impair({ kind: 'delay', links: followers.map(({ name }) => [leader.name, name]), delayMs: 60 })
+  t.ok((await writeMs()) >= 60)
+  await board.mend()
+  await wait(200)
+  t.ok((await writeMs()) < 60)
+  for (const member of names) await board.impair({ kind: 'slow-disk', member, delayMs: 60 })
+  t.ok((await writeMs()) >= 60)
+})
+
+t.test('a clock jumps and drifts, and the monotonic one never goes back', async (t) => {
+  const { board, ports, wait } = await impairable()
+  const clockOf = (name: string) => defined(ports.get(name), 'port').powers.clock
+  const ahead = (read: 'wallMs' | 'monotonicMs') =>
+    Math.round((clockOf('m1')[read]() - clockOf('m2')[read]()) / 100) * 100
+  await board.impair({ kind: 'clock-jump', member: 'm1', offsetMs: -5000 })
+  await board.impair({ kind: 'clock-drift', member: 'm1', ratePercent: 200 })
+  await wait(300)
+  t.same([ahead('wallMs'), ahead('monotonicMs')], [-5000, 300])
+  await board.mend()
+  t.same([ahead('wallMs'), ahead('monotonicMs')], [0, 300])
+})
+
+t.test('what makes no sense is refused with the rule that it breaks', async (t) => {
+  const cases: readonly [unknown, RegExp][] = [
+    [null, /kind must be/],
+    [{ kind: 'cut', links: [['m1', 'm9']] }, /members are m1, m2, m3/],
+    [{ kind: 'cut', links: [['m1', 'm1']] }, /two different/],
+    [{ kind: 'partition', groups: ['m1'] }, /lists of members/],
+    [{ kind: 'partition', groups: [names] }, /two sides/],
+    [{ kind: 'partition', groups: [['m1'], ['m1', 'm2']] }, /one group only/],
+    [{ kind: 'slow-disk', member: 'm1', delayMs: -1 }, /delayMs must be/],
+  ]
+  for (const [given, message] of cases)
+    t.throws(() => parseImpairment(given, names), { code: 'E_USAGE', message })
+})

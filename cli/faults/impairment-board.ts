@@ -1,0 +1,106 @@
+/**
+ * The impairments of one store, and the telling of its members' fault ports. A member is always told the whole list, so
+ * impairments that overlap do not undo each other. It is told again and again while it has any, because a restart
+ * makes it forget, and until it has heard of their end, because a paused one does not listen.
+ */
+import type { Clock, Timer } from '../../platform/clock.ts'
+import { CliError } from '../cli-error.ts'
+import type { FaultPortRequest } from './fault-port.ts'
+import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
+
+export interface BoardOptions {
+  readonly clock: Clock
+  readonly peers: FaultPortRequest['peers']
+  /** Resolves with the text of the member's answer; with undefined when there is none. Never rejects. */
+  readonly tell: (member: string, request: FaultPortRequest) => Promise<string | undefined>
+}
+
+interface Posted {
+  readonly impairment: ActiveImpairment
+  readonly expiry: Timer | undefined
+  /** By member. */
+  readonly hits: Map<string, number>
+  isOver: boolean
+}
+
+const repeatMs = 200
+const impairmentsMax = 64
+
+export class ImpairmentBoard {
+  readonly #options: BoardOptions
+  readonly #posted = new Map<number, Posted>()
+  /** By member, its last request: one at a time, so that an old list cannot overtake a new one. */
+  readonly #requests = new Map<string, Promise<void>>()
+  readonly #repeats = new Map<string, Timer>()
+  #lastId = 0
+  #isClosed = false
+
+  constructor(options: BoardOptions) {
+    this.#options = options
+  }
+
+  list(): readonly ActiveImpairment[] {
+    return [...this.#posted.values()].filter(({ isOver }) => !isOver).map(({ impairment }) => impairment)
+  }
+
+  /** Takes an `Impairment` or a `Partition`; resolves when it is in force at the members that answer. @throws CliError */
+  async impair(given: unknown): Promise<ActiveImpairment> {
+    const parsed = parseImpairment(given, Object.keys(this.#options.peers))
+    if (this.#posted.size >= impairmentsMax)
+      throw new CliError({
+        code: 'E_USAGE',
+        message: 'cannot impair the store',
+        found: `${impairmentsMax} impairments are in force; mend some first`,
+      })
+    this.#lastId += 1
+    const impairment = { ...parsed, id: this.#lastId }
+    const { id, forMs } = impairment
+    const expiry =
+      forMs === undefined ? undefined : this.#options.clock.setTimer(forMs, () => void this.mend([id]))
+    this.#posted.set(id, { impairment, expiry, hits: new Map(), isOver: false })
+    await Promise.all(actorsOf(impairment).map((member) => this.#tell(member)))
+    return impairment
+  }
+
+  /** Ends those of `ids` (default: all) that are in force. @returns how many frames, syncs and timers they have hit */
+  async mend(ids: readonly number[] = [...this.#posted.keys()]): Promise<number> {
+    const ended = ids.flatMap((id) => this.#posted.get(id) ?? [])
+    for (const posted of ended) {
+      posted.isOver = true
+      posted.expiry?.cancel()
+    }
+    const members = new Set(ended.flatMap(({ impairment }) => actorsOf(impairment)))
+    await Promise.all([...members].map((member) => this.#tell(member)))
+    for (const { impairment } of ended) this.#posted.delete(impairment.id)
+    return ended.flatMap(({ hits }) => [...hits.values()]).reduce((sum, count) => sum + count, 0)
+  }
+
+  /** Stops telling; the members keep what they have. */
+  close(): void {
+    this.#isClosed = true
+    for (const timer of this.#repeats.values()) timer.cancel()
+    for (const { expiry } of this.#posted.values()) expiry?.cancel()
+  }
+
+  #tell(member: string): Promise<void> {
+    const request = (this.#requests.get(member) ?? Promise.resolve()).then(() => this.#send(member))
+    this.#requests.set(member, request)
+    return request
+  }
+
+  async #send(member: string): Promise<void> {
+    const { clock, peers, tell } = this.#options
+    this.#repeats.get(member)?.cancel()
+    const impairments = this.list().filter((impairment) => actorsOf(impairment).includes(member))
+    const answer = await tell(member, { peers, impairments })
+    for (const [id, count] of Object.entries(JSON.parse(answer ?? '{}'))) {
+      const hits = this.#posted.get(Number(id))?.hits
+      hits?.set(member, Math.max(hits.get(member) ?? 0, Number(count)))
+    }
+    if (!this.#isClosed && (answer === undefined || impairments.length > 0))
+      this.#repeats.set(
+        member,
+        clock.setTimer(repeatMs, () => void this.#tell(member)),
+      )
+  }
+}

@@ -1,0 +1,108 @@
+/** Faults that a store member does to itself when asked, so that they need no root and end with its process. */
+import { CliError } from '../cli-error.ts'
+
+/** One direction between two members, by their names. Clients are not affected. */
+export type MemberLink = readonly [from: string, to: string]
+
+export type Impairment = (
+  | { readonly kind: 'cut'; readonly links: readonly MemberLink[] }
+  | { readonly kind: 'delay'; readonly links: readonly MemberLink[]; readonly delayMs: number }
+  /** Each fdatasync of the WAL takes so much longer. */
+  | { readonly kind: 'slow-disk'; readonly member: string; readonly delayMs: number }
+  /** The wall clock is off. */
+  | { readonly kind: 'clock-jump'; readonly member: string; readonly offsetMs: number }
+  /** The monotonic clock and new timers run at this rate; 100 is true time. */
+  | { readonly kind: 'clock-drift'; readonly member: string; readonly ratePercent: number }
+) & {
+  /** It ends by itself after so long. Default: when it is mended. */
+  readonly forMs?: number | undefined
+}
+
+/** Short for a cut of all links between groups. The members that no group names form one more. */
+export interface Partition {
+  readonly kind: 'partition'
+  readonly groups: readonly (readonly string[])[]
+  readonly forMs?: number | undefined
+}
+
+export type ActiveImpairment = Impairment & { readonly id: number }
+
+const dayMs = 86_400_000
+
+/** Takes an `Impairment` or a `Partition` of `members`. @throws CliError E_USAGE */
+export function parseImpairment(value: unknown, members: readonly string[]): Impairment {
+  const fields = new Map<string, unknown>(Object.entries(value ?? {}))
+  const number = (name: string, min: number, max: number): number => {
+    const found = fields.get(name)
+    return typeof found === 'number' && found >= min && found <= max
+      ? found
+      : refuse(`${name} must be a number from ${min} to ${max}`, found)
+  }
+  const member = (found: unknown = fields.get('member')): string =>
+    members.find((name) => name === found) ??
+    refuse(`the store's members are ${members.join(', ') || 'not run by Skedia'}`, found)
+  const lists = (name: string): readonly (readonly string[])[] =>
+    listOf(name, fields.get(name)).map((list) => listOf(name, list).map((each) => member(each)))
+  const forMs = fields.get('forMs') === undefined ? undefined : number('forMs', 1, dayMs)
+  const kind = fields.get('kind')
+  switch (kind) {
+    case 'partition':
+      return { kind: 'cut', links: linksBetween(lists('groups'), members), forMs }
+    case 'cut':
+      return { kind, links: lists('links').map(linkOf), forMs }
+    case 'delay':
+      return { kind, links: lists('links').map(linkOf), delayMs: number('delayMs', 1, 10_000), forMs }
+    case 'slow-disk':
+      return { kind, member: member(), delayMs: number('delayMs', 1, 10_000), forMs }
+    case 'clock-jump':
+      return { kind, member: member(), offsetMs: number('offsetMs', -3650 * dayMs, 3650 * dayMs), forMs }
+    case 'clock-drift':
+      return { kind, member: member(), ratePercent: number('ratePercent', 1, 1000), forMs }
+    default:
+      return refuse('kind must be partition, cut, delay, slow-disk, clock-jump or clock-drift', kind)
+  }
+}
+
+/** The members that carry it out: a link is impaired by its sender. */
+export function actorsOf(impairment: Impairment): readonly string[] {
+  return 'links' in impairment ? [...new Set(impairment.links.map(([from]) => from))] : [impairment.member]
+}
+
+export function touches(impairment: Impairment, member: string): boolean {
+  return 'links' in impairment
+    ? impairment.links.some((link) => link.includes(member))
+    : impairment.member === member
+}
+
+function listOf(name: string, value: unknown): readonly unknown[] {
+  return Array.isArray(value) && value.length > 0
+    ? value
+    : refuse(`${name} must be lists of members' names`, value)
+}
+
+function linkOf(names: readonly string[]): MemberLink {
+  const [from, to] = names
+  return names.length === 2 && from && to && from !== to
+    ? [from, to]
+    : refuse('a link is two different members', names)
+}
+
+function linksBetween(
+  groups: readonly (readonly string[])[],
+  members: readonly string[],
+): readonly MemberLink[] {
+  if (new Set(groups.flat()).size < groups.flat().length) refuse('a member can be in one group only', groups)
+  const groupOf = (member: string): number => groups.findIndex((group) => group.includes(member))
+  const links = members.flatMap((from) =>
+    members.filter((to) => groupOf(from) !== groupOf(to)).map((to): MemberLink => [from, to]),
+  )
+  return links.length > 0 ? links : refuse('a partition needs members on two sides', groups)
+}
+
+function refuse(rule: string, found: unknown): never {
+  throw new CliError({
+    code: 'E_USAGE',
+    message: `cannot impair the store: ${rule}`,
+    found: `got ${JSON.stringify(found)?.slice(0, 200) ?? 'nothing'}`,
+  })
+}
