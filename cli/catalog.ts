@@ -106,6 +106,18 @@ export const catalog: readonly VerbEntry[] = [
     load: async () => (await import('./verbs/heal.ts')).heal,
   },
   {
+    name: 'check',
+    group: 'Break and mend',
+    summary: 'run clients under faults, then check that the store was linearizable',
+    load: async () => (await import('./verbs/check.ts')).check,
+  },
+  {
+    name: 'replay',
+    group: 'Break and mend',
+    summary: 'go through a kept run of check or of the simulation again',
+    load: async () => (await import('./verbs/replay.ts')).replay,
+  },
+  {
     name: 'envtest',
     group: 'Single components',
     summary: 'a folder with kube-apiserver, etcd and kubectl for KUBEBUILDER_ASSETS',

@@ -131,7 +131,8 @@ export function allClusters(shell: Shell, files: Files): readonly FoundCluster[]
   })
 }
 
-function absolute(shell: Shell, path: string): string {
+/** A path as the user typed it, made absolute. */
+export function absolute(shell: Shell, path: string): string {
   const joined = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   return joined.length > 1 ? joined.replace(/\/+$/, '') : joined
 }

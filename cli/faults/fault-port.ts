@@ -4,6 +4,7 @@
  *
  *     POST /cut, /heal                     all links, those of clients too
  *     POST /impair   FaultPortRequest      replaces all impairments → Hits
+ *     POST /time                           → the member's wall clock
  *
  * Raft sends to each peer on connections that it dials itself, so impairing those impairs exactly one direction.
  */
@@ -56,6 +57,7 @@ export class FaultPort {
     this.actions = new Map<string, HealthAction>([
       ['cut', () => all.cut()],
       ['heal', () => all.heal()],
+      ['time', () => this.powers.clock.wallMs()],
       ['impair', (request) => this.#replace(request)],
     ])
   }

@@ -1,5 +1,5 @@
 /** The flags by which a verb says which cluster it means, and the powers and the cluster that follow from them. */
-import type { Command } from 'commander'
+import { type Command, InvalidArgumentError } from 'commander'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { clusterFlag } from '../cluster/hints.ts'
@@ -30,4 +30,13 @@ export function openCluster(
 /** The flag that makes a printed command mean this cluster. */
 export function nameFlag(found: FoundCluster): string {
   return clusterFlag({ name: found.cluster.name, dir: found.dir })
+}
+
+/** A parser for a flag's value. */
+export function wholeNumber(min: number, max: number): (text: string) => number {
+  return (text) => {
+    const number = Number(text)
+    if (/^\d+$/.test(text) && number >= min && number <= max) return number
+    throw new InvalidArgumentError(`expected a whole number from ${min} to ${max}.`)
+  }
 }

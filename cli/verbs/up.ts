@@ -22,6 +22,7 @@ import type { Shell } from '../shell.ts'
 import { bringUp, type RunningCluster } from '../supervisor/bring-up.ts'
 import { detach } from '../supervisor/detach.ts'
 import type { Verb } from '../verb.ts'
+import { wholeNumber } from './cluster-flags.ts'
 import { version } from '../version.ts'
 
 interface UpFlags extends NodeSettings {
@@ -114,14 +115,6 @@ function membersNumber(text: string): number {
   throw new InvalidArgumentError(
     'a cluster has 1, 3 or 5 members; an even number would tolerate no more losses than one fewer.',
   )
-}
-
-function wholeNumber(min: number, max: number): (text: string) => number {
-  return (text) => {
-    const number = Number(text)
-    if (/^\d+$/.test(text) && number >= min && number <= max) return number
-    throw new InvalidArgumentError(`expected a whole number from ${min} to ${max}.`)
-  }
 }
 
 async function runUp(shell: Shell, flags: UpFlags): Promise<number> {

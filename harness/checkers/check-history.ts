@@ -15,6 +15,15 @@ export interface CheckOptions {
   readonly isTimeVirtual?: boolean
 }
 
+/** The checkers that judge a history alone, by their names in violations. */
+export const historyCheckers: readonly string[] = [
+  'witness',
+  'watches',
+  'leases',
+  'list-append',
+  'linearizable',
+]
+
 /** One bug breaks many operations; a checker stops after so many. */
 const violationsMax = 3
 

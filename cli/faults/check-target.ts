@@ -1,0 +1,133 @@
+/** What `skedia check` is aimed at, and which faults that target can suffer on this machine. */
+import {
+  type FaultFamily,
+  faultFamilies,
+  openRunningCluster,
+  portsPerMember,
+  startOwnMembers,
+  type Subject,
+} from '../../harness/jepsen/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { CliError, type Fix } from '../cli-error.ts'
+import { processesOfKind } from '../cluster/cluster-file.ts'
+import { findCluster } from '../cluster/location.ts'
+import { hasProgram } from '../cluster/machine.ts'
+import { busyPorts } from '../cluster/ports.ts'
+import type { Shell } from '../shell.ts'
+import { type ClusterFlags, nameFlag } from '../verbs/cluster-flags.ts'
+
+export interface TargetFlags extends ClusterFlags {
+  readonly target: 'cluster' | 'skedia' | 'etcd'
+  readonly faults?: readonly FaultFamily[]
+  readonly members?: number
+  readonly basePort?: number
+  readonly namespaces: boolean
+}
+
+export interface CheckTarget {
+  readonly families: readonly FaultFamily[]
+  /** The flags that choose it again, each with a space before it. */
+  readonly flagsText: string
+  /** @throws CliError */
+  open(): Promise<Subject>
+}
+
+/** For each fault that cannot be had, why. */
+type Obstacles = Partial<Record<FaultFamily, string | false>>
+
+export const defaultCheckPort = 23_790
+
+/** Starts nothing yet. @throws CliError */
+export function chooseTarget(shell: Shell, powers: Powers, flags: TargetFlags): CheckTarget {
+  return flags.target === 'cluster'
+    ? runningCluster(shell, powers, flags)
+    : ownMembers(shell, powers, flags, flags.target)
+}
+
+function runningCluster(shell: Shell, powers: Powers, flags: TargetFlags): CheckTarget {
+  if (flags.members !== undefined || flags.basePort !== undefined || !flags.namespaces)
+    refuse('--members, --base-port and --no-namespaces are for members that the check starts', {
+      command: 'skedia check --target skedia',
+    })
+  const found = findCluster(shell, powers.files, flags)
+  if (found.cluster.etcd)
+    refuse("this cluster's store is an etcd that Skedia does not run, and so does not break", {
+      command: 'skedia check --target etcd',
+      why: 'starts an etcd of its own',
+    })
+  const obstacles = { 'full-disk': 'it needs --target skedia, which gives each member a small disk' }
+  return {
+    families: chooseFamilies(flags, processesOfKind(found.cluster, 'store').length, obstacles),
+    flagsText: nameFlag(found),
+    open: () => openRunningCluster(powers, found),
+  }
+}
+
+function ownMembers(
+  shell: Shell,
+  powers: Powers,
+  flags: TargetFlags,
+  program: 'skedia' | 'etcd',
+): CheckTarget {
+  const { members: count = 3, basePort = defaultCheckPort } = flags
+  const has = (name: string): boolean => hasProgram(shell, powers.files, name)
+  if (flags.name !== undefined || flags.dir !== undefined)
+    refuse(`--name and --dir choose a running cluster, but --target ${program} starts new members`)
+  if (program === 'etcd' && !has('etcd'))
+    refuse('there is no etcd on the PATH', { command: 'apt-get install etcd-server' })
+  const hasNamespaces = flags.namespaces && shell.uid === 0 && ['ip', 'nft', 'nsenter'].every(has)
+  const noFaultPort = program === 'etcd' && 'etcd has no fault port'
+  const families = chooseFamilies(flags, count, {
+    partition:
+      !hasNamespaces && noFaultPort && 'with etcd it needs namespaces, and so root, ip, nft and nsenter',
+    delay: noFaultPort,
+    clock: noFaultPort,
+    'slow-disk': noFaultPort,
+    'full-disk': !(shell.uid === 0 && has('mkfs.ext4')) && 'it needs root and mkfs.ext4',
+  })
+  const open = async (): Promise<Subject> => {
+    const ports = Array.from({ length: count * portsPerMember }, (_, index) => ({
+      name: 'check',
+      port: basePort + index,
+    }))
+    const [busy] = hasNamespaces ? [] : await busyPorts(powers, ports)
+    const message = `cannot start ${program} members for the check`
+    const again = `skedia check --target ${program}`
+    if (busy)
+      throw new CliError({
+        code: 'E_PORT_IN_USE',
+        message,
+        found: `port ${busy.port} is in use`,
+        fixes: [{ command: `${again} --base-port ${basePort + 100}` }],
+      })
+    try {
+      return await startOwnMembers(powers, { shell, program, count, basePort, hasNamespaces, families })
+    } catch (cause) {
+      const fixes = [{ command: `${again} --no-namespaces`, why: 'without namespaces and mounts' }]
+      throw new CliError({ code: 'E_NETWORK_SETUP', message, found: messageOf(cause), fixes, cause })
+    }
+  }
+  return {
+    families,
+    flagsText: ` --target ${program} --members ${count}${flags.namespaces ? '' : ' --no-namespaces'}`,
+    open,
+  }
+}
+
+/** Those that were asked for; by default all that can be had, but no full disk, which mounts file systems. */
+function chooseFamilies({ faults }: TargetFlags, members: number, given: Obstacles): readonly FaultFamily[] {
+  const alone = 'a single member has no links to others'
+  const obstacles: Obstacles = members > 1 ? given : { ...given, partition: alone, delay: alone }
+  const possible = faultFamilies.filter((family) => !obstacles[family])
+  const impossible = faults?.find((family) => obstacles[family])
+  if (impossible)
+    refuse(
+      `the fault ${impossible} cannot be had: ${obstacles[impossible]}; possible are ${possible.join(',')}`,
+    )
+  return faults ?? possible.filter((family) => family !== 'full-disk')
+}
+
+function refuse(found: string, fix: Fix = { command: 'skedia check --help', why: 'every flag' }): never {
+  throw new CliError({ code: 'E_USAGE', message: 'cannot begin the check', found, fixes: [fix] })
+}

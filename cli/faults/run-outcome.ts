@@ -1,0 +1,43 @@
+/** How `skedia check` and `skedia replay` end. */
+import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
+import { FilesError } from '../../platform/files.ts'
+import { exitCodes } from '../cli-error.ts'
+import type { Shell } from '../shell.ts'
+
+/**
+ * Prints the verdict and gives its exit code. `keep` writes the report and names its folder, if there is to be one; a
+ * report that cannot be written does not cost the verdict.
+ */
+export function concludeRun(
+  shell: Shell,
+  run: Run,
+  options: { readonly json?: boolean; readonly keep: () => string | undefined },
+): number {
+  let folder: string | undefined
+  try {
+    folder = options.keep()
+  } catch (error) {
+    if (!(error instanceof FilesError)) throw error
+    shell.stderr.write(` ! the report was not written: ${error.message}\n`)
+  }
+  const { verdict, history, strikes, command } = run
+  if (options.json) {
+    const fields = {
+      v: 1,
+      type: 'check',
+      ...verdict,
+      operations: countOutcomes(history),
+      faults: strikes,
+      command,
+      folder: folder ?? null,
+    }
+    shell.stdout.write(`${JSON.stringify(fields)}\n`)
+  } else {
+    shell.stdout.write(verdictText(run))
+    if (folder !== undefined)
+      shell.stdout.write(
+        `   report  file://${encodeURI(folder)}/report.html\n   replay  skedia replay ${folder}\n`,
+      )
+  }
+  return { held: exitCodes.ok, violated: exitCodes.failed, unknown: exitCodes.unknown }[verdict.result]
+}

@@ -1,0 +1,50 @@
+/** Shifts the wall clock of a whole process with libfaketime, beneath Node, OpenSSL and LevelDB. */
+import type { Files } from '../../platform/files.ts'
+
+/** The library's path, where it is installed. */
+export function findFakeTime(files: Files): string | undefined {
+  const folders = [
+    '/usr/lib/x86_64-linux-gnu',
+    '/usr/lib/aarch64-linux-gnu',
+    '/usr/lib64',
+    '/usr/lib',
+    '/usr/local/lib',
+  ]
+  return folders.map((folder) => `${folder}/faketime/libfaketimeMT.so.1`).find((path) => files.exists(path))
+}
+
+/** The clock of one member, through all its restarts. */
+export class FakeTime {
+  /** Runs the command after it on this clock. */
+  readonly commandPrefix: readonly string[]
+  readonly #files: Files
+  readonly #offsetFile: string
+  #offsetMs = 0
+
+  constructor(
+    files: Files,
+    { library, offsetFile }: { readonly library: string; readonly offsetFile: string },
+  ) {
+    this.#files = files
+    this.#offsetFile = offsetFile
+    // With a faked monotonic clock, a jump backwards would stop Node's timers.
+    this.commandPrefix = [
+      'env',
+      `LD_PRELOAD=${library}`,
+      `FAKETIME_TIMESTAMP_FILE=${offsetFile}`,
+      'FAKETIME_NO_CACHE=1',
+      'FAKETIME_DONT_FAKE_MONOTONIC=1',
+    ]
+  }
+
+  /** Shifts add up. */
+  shift(byMs: number): void {
+    this.#offsetMs += byMs
+    this.#files.write(this.#offsetFile, `${this.#offsetMs < 0 ? '' : '+'}${this.#offsetMs / 1000}\n`)
+  }
+
+  /** Removes the shared memory that the library leaves behind when its process is killed. */
+  cleanUpAfter(pid: number): void {
+    for (const name of ['faketime_shm', 'sem.faketime_sem']) this.#files.remove(`/dev/shm/${name}_${pid}`)
+  }
+}

@@ -1,0 +1,6 @@
+/** The front door for `skedia check`. */
+export { portsPerMember, startOwnMembers } from './own-members.ts'
+export { type FaultFamily, faultFamilies, timeMsMin } from './plan.ts'
+export { runCheck } from './run-check.ts'
+export { openRunningCluster } from './running-cluster.ts'
+export type { Subject } from './subject.ts'

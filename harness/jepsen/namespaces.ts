@@ -1,0 +1,120 @@
+/**
+ * A network namespace for each member, so that the kernel drops packets silently, as a broken switch would. The bridge has
+ * a namespace of its own and the rules live in those of the members: the host gets one link, and its tables stay as they are.
+ *
+ *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, of the range that RFC 2544 keeps for tests
+ *                           └── m2 .2
+ */
+import type { MemberLink } from '../../cli/faults/impairment.ts'
+import type { Powers } from '../../platform/powers.ts'
+import type { Undo } from './subject.ts'
+
+const timeoutMs = 30_000
+
+export class Namespaces {
+  readonly #processes: Powers['processes']
+  readonly #members: readonly string[]
+  /** Of the bridge's namespace and of the host's link. */
+  readonly #name: string
+  readonly #made: string[] = []
+  #subnet = ''
+  #cuts = 0
+
+  constructor(processes: Powers['processes'], members: readonly string[]) {
+    this.#processes = processes
+    this.#members = members
+    this.#name = `skcheck${processes.pid}`
+  }
+
+  /** `remove` must follow, also when this fails. @throws ProcessError */
+  async create(): Promise<void> {
+    const routes = await this.#run(['ip', '-4', 'route'])
+    const subnets = Array.from(
+      { length: 256 },
+      (_, index) => `198.18.${(this.#processes.pid + index) % 256}.`,
+    )
+    const subnet = subnets.find((each) => !routes.includes(each))
+    if (subnet === undefined) throw new Error('every subnet of 198.18.0.0/16 has a route already')
+    this.#subnet = subnet
+    const hub = this.#name
+    for (const namespace of [hub, ...this.#members.map((member) => this.#namespaceOf(member))]) {
+      await this.#run(['ip', 'netns', 'add', namespace])
+      this.#made.push(namespace)
+    }
+    const batch = (prefix: readonly string[], lines: readonly string[]): Promise<string> =>
+      this.#run([...prefix, 'ip', '-batch', '-'], `${lines.join('\n')}\n`)
+    await batch(
+      [],
+      [
+        `link add ${hub} type veth peer name host netns ${hub}`,
+        `addr add ${subnet}254/24 dev ${hub}`,
+        `link set ${hub} up`,
+        ...this.#members.map(
+          (member) =>
+            `link add ${member} netns ${hub} type veth peer name eth0 netns ${this.#namespaceOf(member)}`,
+        ),
+      ],
+    )
+    await batch(enter(hub), [
+      'link add hub type bridge',
+      'link set hub up',
+      ...['host', ...this.#members].map((link) => `link set dev ${link} master hub up`),
+    ])
+    for (const member of this.#members)
+      await batch(this.commandPrefix(member), [
+        'link set lo up',
+        `addr add ${this.hostOf(member)}/24 dev eth0`,
+        'link set eth0 up',
+      ])
+  }
+
+  hostOf(member: string): string {
+    return `${this.#subnet}${this.#members.indexOf(member) + 1}`
+  }
+
+  /** Runs the command after it in the member's namespace. */
+  commandPrefix(member: string): readonly string[] {
+    return enter(this.#namespaceOf(member))
+  }
+
+  /** The receivers drop all packets of these links. Each cut has a table of its own, so cuts may overlap. */
+  async cut(links: readonly MemberLink[]): Promise<Undo> {
+    this.#cuts += 1
+    const table = `ip cut${this.#cuts}`
+    const receivers = [...new Set(links.map(([, to]) => to))]
+    const atEach = (commandOf: (member: string) => string): Promise<readonly string[]> =>
+      Promise.all(
+        receivers.map((member) => this.#run([...this.commandPrefix(member), 'nft', commandOf(member)])),
+      )
+    await atEach((member) => {
+      const senders = links.filter(([, to]) => to === member).map(([from]) => this.hostOf(from))
+      return `add table ${table} { chain input { type filter hook input priority 0; ip saddr { ${senders.join(', ')} } counter drop; }; }`
+    })
+    return async () => {
+      const listings = await atEach(() => `list table ${table}`)
+      await atEach(() => `delete table ${table}`)
+      const dropped = listings.reduce(
+        (sum, listing) => sum + Number(/packets (\d+)/.exec(listing)?.[1] ?? 0),
+        0,
+      )
+      return dropped > 0 ? `${dropped} packets dropped` : undefined
+    }
+  }
+
+  /** Links and rules go with their namespaces. */
+  async remove(): Promise<void> {
+    for (const namespace of this.#made.splice(0)) await this.#run(['ip', 'netns', 'delete', namespace])
+  }
+
+  #namespaceOf(member: string): string {
+    return `${this.#name}-${member}`
+  }
+
+  async #run([command = '', ...args]: readonly string[], input = ''): Promise<string> {
+    return (await this.#processes.run({ command, args, input, timeoutMs })).stdout
+  }
+}
+
+function enter(namespace: string): readonly string[] {
+  return ['nsenter', `--net=/run/netns/${namespace}`]
+}

@@ -1,0 +1,248 @@
+/**
+ * Store members that a check starts for itself in a temporary directory: Skedia's, or etcd's as a control. Both take the
+ * same flags. Where the machine can do a fault for real (nftables, libfaketime, a full disk) it does; the fault port does the rest.
+ */
+import { v8Flags } from '../../cli/cluster/memory-settings.ts'
+import { ImpairmentBoard } from '../../cli/faults/impairment-board.ts'
+import { actOn } from '../../cli/health/health-client.ts'
+import type { Shell } from '../../cli/shell.ts'
+import { SupervisedProcess } from '../../cli/supervisor/supervised-process.ts'
+import { defined } from '../../platform/assert.ts'
+import { toHex } from '../../platform/hex.ts'
+import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
+import { FakeTime, findFakeTime } from './fake-time.ts'
+import { Namespaces } from './namespaces.ts'
+import type { FaultFamily } from './plan.ts'
+import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
+import { type Harm, impairThrough, type Subject, type Undo } from './subject.ts'
+
+export interface OwnMembersOptions {
+  readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>
+  readonly program: 'skedia' | 'etcd'
+  readonly count: number
+  /** Each member takes `portsPerMember` from here on. */
+  readonly basePort: number
+  readonly hasNamespaces: boolean
+  readonly families: readonly FaultFamily[]
+}
+
+interface Member {
+  readonly process: SupervisedProcess
+  readonly disk: SmallDisk | undefined
+  readonly time: FakeTime | undefined
+}
+
+const ports = ['client', 'peer', 'health'] as const
+export const portsPerMember: number = ports.length
+
+/** Resolves when the processes exist. Leaves nothing behind when it fails. @throws ProcessError, FilesError */
+export async function startOwnMembers(powers: Powers, options: OwnMembersOptions): Promise<Subject> {
+  const members = new OwnMembers(powers, options)
+  try {
+    await members.start()
+    return members
+  } catch (error) {
+    await members.close()
+    throw error
+  }
+}
+
+class OwnMembers implements Subject {
+  readonly title: string
+  readonly members: readonly string[]
+  readonly isShared = false
+  readonly #powers: Powers
+  readonly #options: OwnMembersOptions
+  readonly #dir: string
+  readonly #token: string
+  readonly #http: HttpClient
+  readonly #namespaces: Namespaces | undefined
+  readonly #started = new Map<string, Member>()
+  readonly #crashes: string[] = []
+  /** By member: how often its log had spoken of a full disk when it last ended. */
+  readonly #excused = new Map<string, number>()
+  #board: ImpairmentBoard | undefined
+
+  constructor(powers: Powers, options: OwnMembersOptions) {
+    const { program, count, hasNamespaces, shell } = options
+    const secret = (bytes: number): string => toHex(powers.crypto.randomBytes(bytes))
+    this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
+    this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
+    this.#powers = powers
+    this.#options = options
+    this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
+    this.#token = secret(16)
+    this.#http = powers.network.httpClient({ connectTimeoutMs: 1_000 })
+    this.#namespaces = hasNamespaces ? new Namespaces(powers.processes, this.members) : undefined
+  }
+
+  async start(): Promise<void> {
+    const { files, clock } = this.#powers
+    const { families } = this.#options
+    files.makeDirectory(this.#dir, { mode: 0o700 })
+    files.write(`${this.#dir}/fault-token`, this.#token)
+    await this.#namespaces?.create()
+    const peers = Object.fromEntries(
+      this.members.map((name) => [name, formatAddress(this.#address(name, 'peer'))]),
+    )
+    this.#board = new ImpairmentBoard({
+      clock,
+      peers,
+      tell: (name, request) => this.#askFaultPort(name, 'impair', request),
+    })
+    const library = families.includes('clock') ? findFakeTime(files) : undefined
+    for (const name of this.members) {
+      const home = `${this.#dir}/${name}`
+      files.makeDirectory(home)
+      const time =
+        library === undefined ? undefined : new FakeTime(files, { library, offsetFile: `${home}.time` })
+      time?.shift(0)
+      const disk = families.includes('full-disk') ? await mountSmallDisk(this.#powers, home) : undefined
+      this.#started.set(name, { process: this.#supervise(name, time), disk, time })
+    }
+    await Promise.all(this.members.map((name) => this.act('start', name)))
+  }
+
+  connect(member: string | undefined): StoreClient {
+    const endpoints = (member === undefined ? this.members : [member]).map((name) =>
+      this.#address(name, 'client'),
+    )
+    const isNative = member === undefined && this.#options.program === 'skedia'
+    return (isNative ? createStoreClient : createEtcdClient)(this.#powers, { endpoints, tls: undefined })
+  }
+
+  async act(action: Parameters<Subject['act']>[0], member: string): Promise<void> {
+    await this.#member(member).process[action]()
+  }
+
+  async harm(harm: Harm): Promise<Undo> {
+    if (harm.kind === 'full-disk') return this.#fillDisk(harm.member)
+    if (harm.kind === 'cut' && this.#namespaces) return this.#namespaces.cut(harm.links)
+    if (harm.kind === 'clock-jump' && this.#member(harm.member).time)
+      return this.#shiftTime(harm.member, harm.offsetMs)
+    return impairThrough(defined(this.#board, 'board'), harm)
+  }
+
+  async crashes(): Promise<readonly string[]> {
+    return this.#crashes
+  }
+
+  logFileOf(member: string): string {
+    return `${this.#dir}/${member}.log`
+  }
+
+  async close(): Promise<void> {
+    this.#board?.close()
+    this.#http.close()
+    const members = [...this.#started.values()]
+    this.#started.clear()
+    await Promise.all(members.map((member) => member.process.kill()))
+    await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
+    this.#powers.files.remove(this.#dir)
+  }
+
+  async #fillDisk(name: string): Promise<Undo> {
+    const before = this.#complaintsOfSpace(name)
+    const free = await defined(this.#member(name).disk, 'small disk').fill()
+    return async () => {
+      free()
+      return this.#complaintsOfSpace(name) > before ? 'it logged that no space was left' : undefined
+    }
+  }
+
+  #complaintsOfSpace(name: string): number {
+    return this.#powers.files.readText(this.logFileOf(name)).match(/ENOSPC|no space left/gi)?.length ?? 0
+  }
+
+  #shiftTime(name: string, offsetMs: number): Undo {
+    const time = defined(this.#member(name).time, 'fake time')
+    const { clock } = this.#powers
+    time.shift(offsetMs)
+    return async () => {
+      const askedMs = clock.wallMs()
+      const shownMs = Number(await this.#askFaultPort(name, 'time'))
+      time.shift(-offsetMs)
+      const isOff = shownMs < askedMs || shownMs > clock.wallMs()
+      return isOff ? `libfaketime put its clock ${Math.round((shownMs - askedMs) / 1000)} s off` : undefined
+    }
+  }
+
+  #supervise(name: string, time: FakeTime | undefined): SupervisedProcess {
+    const { clock, processes } = this.#powers
+    const [command = '', ...args] = [
+      ...(this.#namespaces?.commandPrefix(name) ?? []),
+      ...(time?.commandPrefix ?? []),
+      ...this.#commandOf(name),
+    ]
+    const { PATH = '', SKEDIA_DIST = '' } = this.#options.shell.env
+    let lastPid: number | undefined
+    const supervised: SupervisedProcess = new SupervisedProcess({
+      name,
+      kind: 'store',
+      command,
+      args,
+      env: { PATH, SKEDIA_DIST, SKEDIA_SUPERVISED: '1' },
+      logFile: this.logFileOf(name),
+      clock,
+      processes,
+      onChange: () => {
+        const { pid } = supervised.view()
+        if (lastPid !== undefined && lastPid !== pid) time?.cleanUpAfter(lastPid)
+        lastPid = pid
+      },
+      onUnaskedEnd: (reason) => {
+        // To stop is a right answer to a full disk.
+        const complaints = this.#complaintsOfSpace(name)
+        if (complaints === (this.#excused.get(name) ?? 0))
+          this.#crashes.push(`${name} ended by itself (${reason})`)
+        this.#excused.set(name, complaints)
+      },
+    })
+    return supervised
+  }
+
+  #commandOf(name: string): readonly string[] {
+    const { program, shell } = this.#options
+    const flags = [
+      `--name=${name}`,
+      `--data-dir=${this.#dir}/${name}/data`,
+      `--listen-client-urls=${this.#url(name, 'client')}`,
+      `--advertise-client-urls=${this.#url(name, 'client')}`,
+      `--listen-peer-urls=${this.#url(name, 'peer')}`,
+      `--initial-advertise-peer-urls=${this.#url(name, 'peer')}`,
+      `--initial-cluster=${this.members.map((each) => `${each}=${this.#url(each, 'peer')}`).join(',')}`,
+      '--snapshot-count=500',
+    ]
+    // With its default timeouts etcd would sit out most faults without an election.
+    if (program === 'etcd') return ['etcd', ...flags, '--heartbeat-interval=50', '--election-timeout=400']
+    const faultPort = [
+      `--fault-token-file=${this.#dir}/fault-token`,
+      `--healthz-bind-address=${formatAddress(this.#address(name, 'health'))}`,
+    ]
+    return [shell.nodePath, ...v8Flags('alone'), shell.entry, 'store', ...flags, ...faultPort]
+  }
+
+  #askFaultPort(name: string, action: string, request?: unknown): Promise<string | undefined> {
+    return actOn(this.#powers, this.#http, {
+      url: this.#url(name, 'health'),
+      action,
+      token: this.#token,
+      request,
+    })
+  }
+
+  #address(name: string, port: (typeof ports)[number]): Address {
+    const offset = this.members.indexOf(name) * portsPerMember + ports.indexOf(port)
+    return { host: this.#namespaces?.hostOf(name) ?? '127.0.0.1', port: this.#options.basePort + offset }
+  }
+
+  #url(name: string, port: (typeof ports)[number]): string {
+    return `http://${formatAddress(this.#address(name, port))}`
+  }
+
+  #member(name: string): Member {
+    return defined(this.#started.get(name), `member ${name}`)
+  }
+}

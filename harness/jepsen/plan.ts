@@ -1,0 +1,72 @@
+/**
+ * The schedule of a check on real processes. A real run has time for a dozen faults, so they are dealt in rounds and not
+ * drawn freely. In the first round each family strikes the leader alone; later faults take any target and may overlap.
+ */
+import fc from 'fast-check'
+import { singleFaults } from '../schedule/arbitraries.ts'
+import type { FaultKind, Schedule } from '../schedule/fault.ts'
+
+/** What `--faults` takes. */
+export const faultFamilies = [
+  'kill',
+  'partition',
+  'pause',
+  'delay',
+  'clock',
+  'slow-disk',
+  'full-disk',
+] as const
+export type FaultFamily = (typeof faultFamilies)[number]
+
+/** A run counts only if the first kind of each family took effect. */
+export const kindsOf: Readonly<Record<FaultFamily, readonly [FaultKind, ...FaultKind[]]>> = {
+  kill: ['kill'],
+  partition: ['partition', 'isolate', 'bridge', 'cut', 'ring'],
+  pause: ['pause'],
+  delay: ['delay'],
+  clock: ['clock-jump', 'clock-drift'],
+  'slow-disk': ['slow-disk'],
+  'full-disk': ['full-disk'],
+}
+
+/** With fewer members these shapes cut no link. */
+const membersMin: Partial<Record<FaultKind, number>> = { bridge: 3, ring: 4 }
+const warmUpMs = 1_000
+const slotMs = 2_400
+const shortMs = 1_500
+const overlappingMs = 3_500
+
+/** The time that the first round takes. */
+export function timeMsMin(families: readonly FaultFamily[]): number {
+  return warmUpMs + families.length * slotMs
+}
+
+export function planFaults(options: {
+  readonly families: readonly FaultFamily[]
+  readonly members: readonly string[]
+  readonly timeMs: number
+  readonly seed: number
+}): Schedule {
+  const { families, members, timeMs, seed } = options
+  const slots = Array.from({ length: Math.floor((timeMs - warmUpMs) / slotMs) }, (_, slot) => slot).flatMap(
+    (slot) => {
+      const family = families[slot % families.length]
+      if (family === undefined) return []
+      const place = { members, startMs: warmUpMs + slot * slotMs, endMs: timeMs }
+      const kinds = kindsOf[family].filter((kind) => members.length >= (membersMin[kind] ?? 1))
+      const isFirst = slot < families.length
+      return fc
+        .tuple(
+          singleFaults({ ...place, kinds: isFirst ? kinds.slice(0, 1) : kinds }),
+          fc.constantFrom(shortMs, shortMs, overlappingMs),
+        )
+        .map(([fault, durationMs]) => ({
+          ...fault,
+          atMs: place.startMs,
+          target: isFirst ? 'leader' : fault.target,
+          durationMs: isFirst ? shortMs : Math.min(durationMs, timeMs - place.startMs),
+        }))
+    },
+  )
+  return fc.sample(fc.tuple(...slots), { seed, numRuns: 1, unbiased: true }).flat()
+}

@@ -1,0 +1,174 @@
+/** One check of real processes, from start to verdict: clients work, faults strike, all heals, the checkers judge. */
+import { CliError } from '../../cli/cli-error.ts'
+import { lastLines } from '../../cli/supervisor/log-files.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { seededRandom, uuid } from '../../platform/random.ts'
+import { StoreError } from '../../store/client/index.ts'
+import { checkHistory } from '../checkers/check-history.ts'
+import { checkStrikes } from '../checkers/strikes.ts'
+import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
+import { hasWritten, type History, isAnswered, steps } from '../history/history.ts'
+import type { Run, Strike } from '../history/run.ts'
+import { StoreSession } from '../history/store-session.ts'
+import { allKeys } from '../history/traffic.ts'
+import { Workload } from '../history/workload.ts'
+import { Nemesis } from './nemesis.ts'
+import { type FaultFamily, kindsOf, planFaults } from './plan.ts'
+import { Sampler } from './sampler.ts'
+import type { Subject } from './subject.ts'
+
+export interface CheckPlan {
+  readonly families: readonly FaultFamily[]
+  readonly timeMs: number
+  readonly clients: number
+  /** Decides the faults and what the clients ask; timing is up to the machine. */
+  readonly seed: number
+  readonly command: string
+  /** Ends the run early; it still heals and judges. */
+  readonly signal: AbortSignal
+  readonly onStrike: (strike: Strike) => void
+  readonly onProgress: (done: { readonly fraction: number; readonly count: number }) => void
+  readonly onWarning: (warning: string) => void
+}
+
+type CheckPowers = Pick<Powers, 'clock' | 'random' | 'files'>
+
+const patienceMs = 60_000
+const pollMs = 100
+/** The history is held in memory: long runs and many clients go slower to stay below this. */
+const turnsMax = 150_000
+const logLinesMax = 40
+
+/** @throws CliError E_NOT_READY when not all members come to follow a leader before the first fault */
+export async function runCheck(powers: CheckPowers, subject: Subject, plan: CheckPlan): Promise<Run> {
+  const zeroMs = powers.clock.monotonicMs()
+  const clock: Clock = { ...powers.clock, monotonicMs: () => powers.clock.monotonicMs() - zeroMs }
+  const { members } = subject
+  const sampler = new Sampler(clock, subject)
+  const nemesis = new Nemesis({ clock, subject, sampler, signal: plan.signal, onStrike: plan.onStrike })
+  const done = new AbortController()
+  const sampling = sampler.run(done.signal)
+  const logs = (): readonly string[] =>
+    members.flatMap((member) =>
+      lastLines(powers.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
+    )
+  let history: History
+  try {
+    while (
+      !plan.signal.aborted &&
+      sampler.inRole('leader').length + sampler.inRole('follower').length < members.length
+    ) {
+      const [crash] = await subject.crashes()
+      if (crash !== undefined || clock.monotonicMs() > patienceMs) throw notReady(crash, logs())
+      await sleep(clock, pollMs)
+    }
+    history = await record({ ...powers, clock }, subject, nemesis, plan)
+  } finally {
+    done.abort()
+    await sampling
+  }
+  const { strikes, problems } = nemesis
+  const rates = strikes.map(({ fault }) => (fault.kind === 'clock-drift' ? fault.ratePercent / 100 : 1))
+  const checkOptions = { clockRateMax: Math.max(1, ...rates) }
+  const atMs = clock.monotonicMs()
+  const crashes = (await subject.crashes()).map((message) => ({
+    checker: 'processes',
+    message,
+    atMs,
+    operations: [],
+  }))
+  const verdict = mergeVerdicts([
+    checkHistory(history, checkOptions),
+    checkStrikes(
+      plan.families.map((family) => kindsOf[family][0]),
+      strikes,
+    ),
+    verdictOf(crashes, [
+      ...problems,
+      ...idleness(history, strikes),
+      ...(plan.signal.aborted ? ['the run was interrupted'] : []),
+    ]),
+  ])
+  return {
+    title: subject.title,
+    command: plan.command,
+    history,
+    checkOptions,
+    strikes,
+    samples: sampler.samples,
+    verdict,
+    log: logs(),
+  }
+}
+
+async function record(
+  { clock, random }: CheckPowers,
+  subject: Subject,
+  nemesis: Nemesis,
+  plan: CheckPlan,
+): Promise<History> {
+  const { members, isShared } = subject
+  const { clients, timeMs, signal } = plan
+  const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
+  const workload = new Workload({
+    clock,
+    random: seededRandom(BigInt(plan.seed)),
+    members,
+    connect: ({ member }) => subject.connect(member),
+    clients,
+    pauseMs: Math.max(15, (clients * timeMs) / turnsMax),
+    prefix,
+    isShared,
+    compactEveryMs: isShared ? undefined : 3_000,
+    timeoutMs: 2_000,
+  })
+  const schedule = planFaults({ ...plan, members })
+  const startMs = clock.monotonicMs()
+  workload.start()
+  const striking = nemesis.run(schedule)
+  for (
+    let fraction = 0;
+    fraction < 1 && !signal.aborted;
+    fraction = (clock.monotonicMs() - startMs) / timeMs
+  ) {
+    plan.onProgress({ fraction, count: workload.history().operations.length })
+    await sleep(clock, pollMs)
+  }
+  await striking
+  const history = await workload.finish({ timeoutMs: patienceMs })
+  if (isShared) await removeKeys(subject, prefix, plan.onWarning)
+  return history
+}
+
+async function removeKeys(
+  subject: Subject,
+  prefix: string,
+  onWarning: CheckPlan['onWarning'],
+): Promise<void> {
+  const session = new StoreSession(subject.connect(undefined), { name: 'cleanup', prefix })
+  try {
+    await session.send(steps({ type: 'delete', ...allKeys }), {})
+  } catch (error) {
+    if (!(error instanceof StoreError)) throw error
+    onWarning(`the keys below ${prefix} may be left in the store: ${error.message}`)
+  } finally {
+    await session.close()
+  }
+}
+
+/** Faults test nothing unless there is something to lose. */
+function idleness({ operations }: History, strikes: readonly Strike[]): readonly string[] {
+  const last = strikes.at(-1)
+  const hasWork =
+    !last || operations.some((each) => isAnswered(each) && hasWritten(each) && each.returnMs < last.endMs)
+  return hasWork ? [] : ['no write succeeded before the last fault ended']
+}
+
+function notReady(crash: string | undefined, log: readonly string[]): CliError {
+  const found = [
+    crash ?? `not all members follow a leader after ${patienceMs / 1000} s`,
+    ...log.slice(-5),
+  ].join('\n    ')
+  return new CliError({ code: 'E_NOT_READY', message: 'cannot begin the check', found })
+}

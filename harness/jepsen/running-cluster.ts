@@ -1,0 +1,56 @@
+/** The store of a cluster that `skedia up` runs. Its supervisor does the breaking. */
+import { CliError } from '../../cli/cli-error.ts'
+import { clusterPaths, portOf, processesOfKind } from '../../cli/cluster/cluster-file.ts'
+import type { FoundCluster } from '../../cli/cluster/location.ts'
+import { clusterIdentity } from '../../cli/cluster/pki.ts'
+import { demandControl } from '../../cli/supervisor/control-client.ts'
+import { nameFlag } from '../../cli/verbs/cluster-flags.ts'
+import { assert } from '../../platform/assert.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
+import { impairThrough, type Subject } from './subject.ts'
+
+/** @throws CliError when it does not run, or when a member is killed, paused or cut already */
+export async function openRunningCluster(powers: Powers, found: FoundCluster): Promise<Subject> {
+  const { cluster, dir } = found
+  const specs = processesOfKind(cluster, 'store')
+  const control = demandControl(powers, found)
+  const before = (await control.status()).members
+  const broken = before.filter(({ role, cut }) => cut || role === 'down' || role === 'paused')
+  if (broken.length > 0) {
+    control.close()
+    throw new CliError({
+      code: 'E_NOT_READY',
+      message: 'a check begins with all members',
+      found: broken.map(({ name, role, cut }) => `${name} is ${cut ? 'cut off' : role}`).join(', '),
+      fixes: broken.map(({ name, cut }) => ({
+        command: `skedia ${cut ? 'heal' : 'start'} ${name}${nameFlag(found)}`,
+      })),
+    })
+  }
+  const tls = clusterIdentity(powers.files, dir, 'admin-store', 'store-ca')
+  return {
+    title: `cluster ${cluster.name}, members ${specs.map(({ name }) => name).join(' ')}`,
+    members: specs.map(({ name }) => name),
+    isShared: true,
+    connect: (member) => {
+      const endpoints = specs
+        .filter(({ name }) => name === (member ?? name))
+        .map((spec) => ({ host: spec.host, port: portOf(spec, 'client') }))
+      return (member === undefined ? createStoreClient : createEtcdClient)(powers, { endpoints, tls })
+    },
+    act: (action, member) => control.act(action, member),
+    harm: (harm) => {
+      assert(harm.kind !== 'full-disk', "a running cluster's disk is never filled")
+      return impairThrough(control, harm)
+    },
+    crashes: async () => {
+      const after = control.isAlive() ? (await control.status()).members : []
+      return after
+        .filter(({ restarts }, index) => restarts !== before[index]?.restarts)
+        .map(({ name }) => `${name} ended by itself`)
+    },
+    logFileOf: (member) => `${clusterPaths(dir).logs}/${member}.log`,
+    close: async () => control.close(),
+  }
+}

@@ -1,0 +1,46 @@
+/** A store of real processes, as a check needs it. */
+import type { ActiveImpairment, Impairment } from '../../cli/faults/impairment.ts'
+import type { StoreClient } from '../../store/client/index.ts'
+
+export type Harm = Impairment | { readonly kind: 'full-disk'; readonly member: string }
+
+/** Ends one fault. Resolves with what showed that it took effect, if anything did. */
+export type Undo = () => Promise<string | undefined>
+
+export interface Subject {
+  readonly title: string
+  readonly members: readonly string[]
+  /** Whether others use it too. It is then never compacted, and the check removes its keys at the end. */
+  readonly isShared: boolean
+  /** A client of one member, or of all. */
+  connect(member: string | undefined): StoreClient
+  act(action: 'kill' | 'start' | 'pause' | 'resume', member: string): Promise<unknown>
+  harm(harm: Harm): Promise<Undo>
+  /** A sentence for each member that ended though no fault told it to. */
+  crashes(): Promise<readonly string[]>
+  logFileOf(member: string): string
+  close(): Promise<void>
+}
+
+const hitNouns: Readonly<Record<Impairment['kind'], string>> = {
+  cut: 'frames lost',
+  delay: 'frames delayed',
+  'slow-disk': 'syncs delayed',
+  'clock-jump': 'uses of the clock',
+  'clock-drift': 'uses of the clock',
+}
+
+/** Impairs through the members' fault ports, which count what it hits. */
+export async function impairThrough(
+  ports: {
+    impair(impairment: Impairment): Promise<ActiveImpairment>
+    mend(ids: readonly number[]): Promise<number>
+  },
+  impairment: Impairment,
+): Promise<Undo> {
+  const { id } = await ports.impair(impairment)
+  return async () => {
+    const hits = await ports.mend([id])
+    return hits > 0 ? `${hits} ${hitNouns[impairment.kind]}` : undefined
+  }
+}

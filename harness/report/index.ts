@@ -1,0 +1,6 @@
+/** The front door for the verbs that show, keep and read runs. */
+export type { Run } from '../history/run.ts'
+export { Progress } from './progress.ts'
+export { replayRun } from './replay.ts'
+export { readRun, RunFolderError, writeReport, writeRun } from './run-folder.ts'
+export { countOutcomes, describeStrike, stepsText, timedLine, verdictText } from './run-text.ts'

@@ -1,0 +1,49 @@
+/** How far a long run has come: one line that is rewritten on a terminal, a line every few seconds elsewhere. */
+import type { Clock } from '../../platform/clock.ts'
+
+interface Output {
+  readonly isTty: boolean
+  write(text: string): void
+}
+
+const eraseLine = '\r\u001b[K'
+
+export class Progress {
+  readonly #clock: Clock
+  readonly #output: Output
+  readonly #startMs: number
+  #shownMs: number
+
+  constructor(clock: Clock, output: Output) {
+    this.#clock = clock
+    this.#output = output
+    this.#startMs = clock.monotonicMs()
+    this.#shownMs = this.#startMs
+  }
+
+  /** `fraction` of the run is done, with `count` of `unit` so far. May be called as often as one likes. */
+  update({
+    fraction,
+    count,
+    unit,
+  }: {
+    readonly fraction: number
+    readonly count: number
+    readonly unit: string
+  }): void {
+    const nowMs = this.#clock.monotonicMs()
+    const { isTty } = this.#output
+    if (fraction <= 0 || nowMs - this.#shownMs < (isTty ? 200 : 10_000)) return
+    this.#shownMs = nowMs
+    const seconds = (nowMs - this.#startMs) / 1000
+    const done = Math.min(1, fraction)
+    const rate = Number((count / seconds).toPrecision(2))
+    const line = `   ${Math.floor(done * 100)}% · ${count} ${unit} · ${rate} a second · ${Math.ceil(seconds / done - seconds)} s left`
+    this.#output.write(isTty ? eraseLine + line : `${line}\n`)
+  }
+
+  /** To be called before anything else is written. */
+  clear(): void {
+    if (this.#output.isTty) this.#output.write(eraseLine)
+  }
+}

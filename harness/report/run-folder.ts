@@ -1,0 +1,63 @@
+/**
+ * A run on disk. `runs/latest` links to the newest.
+ *
+ *     run.json           everything but the two lists below
+ *     operations.jsonl   one operation a line
+ *     watches.jsonl      one watch a line
+ *     report.html
+ */
+import { messageOf } from '../../platform/assert.ts'
+import type { Files } from '../../platform/files.ts'
+import type { Run } from '../history/run.ts'
+import { reportPage } from './report-page.ts'
+
+const format = 1
+
+/** A folder does not hold a run that this release can read. */
+export class RunFolderError extends Error {
+  readonly code = 'E_RUN_FOLDER'
+  override readonly name = 'RunFolderError'
+}
+
+/** @returns the folder, `name` within `runsDir`. @throws FilesError */
+export function writeRun(files: Files, runsDir: string, name: string, run: Run): string {
+  const folder = `${runsDir}/${name}`
+  const { operations, watches, ...history } = run.history
+  const lines = (items: readonly unknown[]): string =>
+    items.map((item) => `${JSON.stringify(item)}\n`).join('')
+  const counts = { operations: operations.length, watches: watches.length }
+  files.makeDirectory(folder)
+  files.write(`${folder}/operations.jsonl`, lines(operations))
+  files.write(`${folder}/watches.jsonl`, lines(watches))
+  files.write(`${folder}/run.json`, `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`)
+  writeReport(files, folder, run)
+  files.symlink(name, `${runsDir}/latest`)
+  return folder
+}
+
+/** @throws FilesError */
+export function writeReport(files: Files, folder: string, run: Run): void {
+  files.write(`${folder}/report.html`, reportPage(run, `skedia replay ${folder}`))
+}
+
+/** Notices files that are missing, cut off or of another format; the fields within are trusted. @throws RunFolderError */
+export function readRun(files: Files, folder: string): Run {
+  const within = <T>(name: string, parse: (text: string) => T): T => {
+    try {
+      return parse(files.readText(`${folder}/${name}`))
+    } catch (cause) {
+      throw new RunFolderError(`${name}: ${messageOf(cause)}`, { cause })
+    }
+  }
+  const { format: found, counts, ...run } = within('run.json', (text) => ({ ...JSON.parse(text) }))
+  if (found !== format)
+    throw new RunFolderError(`run.json has format ${found}, and this release reads format ${format}`)
+  const list = (name: 'operations' | 'watches'): readonly unknown[] =>
+    within(`${name}.jsonl`, (text) => {
+      const lines = text.split('\n').filter((line) => line !== '')
+      if (lines.length !== counts?.[name])
+        throw new Error(`${lines.length} lines, where run.json counts ${counts?.[name]}`)
+      return lines.map((line) => JSON.parse(line))
+    })
+  return { ...run, history: { ...run.history, operations: list('operations'), watches: list('watches') } }
+}

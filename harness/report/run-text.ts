@@ -1,0 +1,96 @@
+/** A run in words, for a terminal; the page uses the same sentences. */
+import type { Verdict } from '../checkers/verdict.ts'
+import { describeOperation } from '../history/describe.ts'
+import type { History, Outcome } from '../history/history.ts'
+import type { MemberSample, Run, Strike } from '../history/run.ts'
+
+export const headlines: Readonly<Record<Verdict['result'], string>> = {
+  held: '✓ held: linearizable, and watches and leases kept their promises',
+  violated: '✗ violated',
+  unknown: '? inconclusive: no violation was found, but the run does not prove much',
+}
+
+export function seconds(ms: number): string {
+  return `${(ms / 1000).toFixed(3)} s`
+}
+
+export function countOutcomes({ operations }: History): Readonly<Record<Outcome['type'], number>> {
+  const counts = { ok: 0, failed: 0, unknown: 0 }
+  for (const { outcome } of operations) counts[outcome.type] += 1
+  return counts
+}
+
+export function summaryOf({ history, strikes }: Run): string {
+  const { ok, failed, unknown } = countOutcomes(history)
+  const bitten = strikes.filter(({ evidence }) => evidence !== undefined).length
+  return `${ok} operations answered, ${failed} failed, ${unknown} unknown · ${history.watches.length} watches · ${bitten} of ${strikes.length} faults took effect`
+}
+
+/** `isolate m2 (leader, direction both) for 1200 ms: 41 frames lost` */
+export function describeStrike({ fault, targets, startMs, endMs, evidence }: Strike): string {
+  const { kind, target, atMs: _atMs, durationMs: _durationMs, ...rest } = fault
+  const details = [
+    ...(targets.includes(target) ? [] : [target]),
+    ...Object.entries(rest).map((pair) => pair.join(' ')),
+  ]
+  const what = [kind, ...targets, ...(details.length > 0 ? [`(${details.join(', ')})`] : [])].join(' ')
+  return `${what} for ${Math.round(endMs - startMs)} ms: ${evidence ?? 'no effect was seen'}`
+}
+
+export function describeSample({ member, role, term }: MemberSample): string {
+  return `${member} is ${role}${term === undefined ? '' : ` in term ${term}`}`
+}
+
+/** The samples at which a member's role or term is new. */
+export function roleChanges(samples: readonly MemberSample[]): readonly MemberSample[] {
+  const last = new Map<string, MemberSample>()
+  return samples.filter((sample) => {
+    const before = last.get(sample.member)
+    last.set(sample.member, sample)
+    return before?.role !== sample.role || before.term !== sample.term
+  })
+}
+
+export function timedLine(atMs: number, text: string): string {
+  return `${seconds(atMs).padStart(11)}  ${text}\n`
+}
+
+/** Each violation with its operations, and each doubt. */
+export function findingsText(
+  { violations, doubts }: Verdict,
+  { operations }: Pick<History, 'operations'>,
+): string {
+  const found = violations.flatMap(({ atMs, checker, message, operations: ids }) => [
+    timedLine(atMs, `${checker}: ${message}`),
+    ...ids
+      .flatMap((id) => operations[id] ?? [])
+      .map(
+        (each) =>
+          `${' '.repeat(15)}${seconds(each.callMs)} to ${seconds(each.returnMs)}  ${describeOperation(each)}\n`,
+      ),
+  ])
+  return [...found, ...doubts.map((doubt) => `   ? ${doubt}\n`)].join('')
+}
+
+export function verdictText(run: Run): string {
+  return ` ${headlines[run.verdict.result]}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
+}
+
+/** Faults, changes of role and violations in order of time, with all operations or with those that violations name. */
+export function stepsText({ strikes, samples, history, verdict }: Run, shown: 'all' | 'conflicting'): string {
+  const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
+  const operations = history.operations.filter(({ id }) => shown === 'all' || named.has(id))
+  const steps = [
+    ...strikes.map((strike) => ({ atMs: strike.startMs, text: describeStrike(strike) })),
+    ...roleChanges(samples).map((sample) => ({ atMs: sample.atMs, text: `  ${describeSample(sample)}` })),
+    ...operations.map((operation) => ({
+      atMs: operation.callMs,
+      text: `    ${describeOperation(operation)}`,
+    })),
+    ...verdict.violations.map(({ atMs, checker }) => ({ atMs, text: `✗ ${checker}` })),
+  ]
+  return steps
+    .sort((a, b) => a.atMs - b.atMs)
+    .map(({ atMs, text }) => timedLine(atMs, text))
+    .join('')
+}
