@@ -7,7 +7,7 @@ import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
 import { clusterRoles } from '../api/rbac/cluster-role.ts'
 import type { ClusterRole, PolicyRule } from '../api/types.ts'
 import { keyOf } from '../client/index.ts'
-import { byName } from './framework/claim.ts'
+import { byName } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 

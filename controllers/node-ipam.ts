@@ -1,50 +1,70 @@
 /**
- * Node IPAM: gives each node that brings no pod range of its own a free /24 of the cluster's range. Kubelets
+ * Node IPAM: gives each node that brings no pod range of its own a free part of each of the cluster's ranges. Kubelets
  * of Skedia register with theirs; this is for nodes that were made by hand or by others.
- * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator), IPv4 only.
+ * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator).
  */
 import { nodes } from '../api/core/node.ts'
+import { formatIpAddress, type IpBlock, parseIpBlock, sizeOfBlock } from '../api/meta/ip-address.ts'
 import { keyOf } from '../client/index.ts'
-import type { Controller, ControllerContext } from './framework/controller.ts'
+import type { Controller, ControllerContext, ControllerManagerConfig } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
-const nodeMaskBits = 24
+const maskSizes = { IPv4: { usual: 24, max: 32 }, IPv6: { usual: 64, max: 128 } } as const
 
-/** The first /24 of `clusterCidr` that is not taken; undefined when all are. Pure. @throws on a malformed range */
-export function freeRange(clusterCidr: string, taken: ReadonlySet<string>): string | undefined {
-  const match = /^(\d+)\.(\d+)\.(\d+)\.(\d+)\/(\d+)$/.exec(clusterCidr)
-  const bits = Number(match?.[5])
-  const bytes = (match ?? []).slice(1, 5).map(Number)
-  if (!match || bits > nodeMaskBits || bytes.some((byte) => byte > 255)) {
-    throw new Error(
-      `cluster CIDR "${clusterCidr}" must be an IPv4 range of /${nodeMaskBits} or larger, such as 10.244.0.0/16`,
-    )
-  }
-  const [a = 0, b = 0, c = 0] = bytes
-  const size = 2 ** (nodeMaskBits - bits)
-  const first = Math.floor((a * 65_536 + b * 256 + c) / size) * size
-  for (let index = first; index < first + size; index += 1) {
-    const range = `${Math.floor(index / 65_536)}.${Math.floor(index / 256) % 256}.${index % 256}.0/${nodeMaskBits}`
-    if (!taken.has(range)) return range
-  }
-  return undefined
+/** A range of the cluster, and the prefix length of a node's part of it. */
+interface Pool {
+  readonly block: IpBlock
+  readonly maskSize: number
 }
 
-/** @throws when nodes cannot be given ranges of it: what was found, and what would do */
-export function checkClusterCidr(clusterCidr: string): void {
-  freeRange(clusterCidr, new Set())
+/** None without a cluster CIDR. @throws Error when nodes cannot be given ranges of it */
+export function poolsOf({
+  clusterCidr,
+  nodeCidrMaskSizes,
+}: Pick<ControllerManagerConfig, 'clusterCidr' | 'nodeCidrMaskSizes'>): readonly Pool[] {
+  const cidrs = clusterCidr ? clusterCidr.split(',') : []
+  const blocks = cidrs.flatMap((cidr) => parseIpBlock(cidr) ?? [])
+  if (new Set(blocks.map(({ family }) => family)).size < cidrs.length)
+    throw new Error(
+      `cluster CIDR "${clusterCidr}" must be one range per IP family, such as 10.244.0.0/16,fd00::/48`,
+    )
+  return blocks.map((block) => {
+    const { usual, max } = maskSizes[block.family]
+    const maskSize = nodeCidrMaskSizes?.[block.family] ?? usual
+    if (Number.isInteger(maskSize) && maskSize >= block.prefixLength && maskSize <= max)
+      return { block, maskSize }
+    throw new Error(
+      `cluster CIDR "${clusterCidr}" cannot be divided into /${maskSize}; the nodes' ${block.family} mask size must be ${block.prefixLength} to ${max}`,
+    )
+  })
+}
+
+/** Of each pool the first part that overlaps nothing of `taken`; undefined when one pool has none. Pure. */
+export function freeRanges(pools: readonly Pool[], taken: readonly string[]): readonly string[] | undefined {
+  const used = taken.flatMap((cidr) => parseIpBlock(cidr) ?? []).sort((a, b) => (a.first < b.first ? -1 : 1))
+  const ranges = pools.flatMap(({ block, maskSize }) => {
+    const size = sizeOfBlock({ ...block, prefixLength: maskSize })
+    let value = block.first
+    for (const other of used.filter(({ family }) => family === block.family)) {
+      const end = other.first + sizeOfBlock(other)
+      if (other.first < value + size && end > value) value = ((end + size - 1n) / size) * size
+    }
+    const isInside = value < block.first + sizeOfBlock(block)
+    return isInside ? [`${formatIpAddress({ family: block.family, value })}/${maskSize}`] : []
+  })
+  return ranges.length === pools.length ? ranges : undefined
 }
 
 /** The controller; without a cluster CIDR it does nothing. */
 export const nodeIpamController: Controller = {
   name: 'node-ipam-controller',
   start: (context) => {
-    const { clusterCidr } = context.config
-    if (clusterCidr === undefined || clusterCidr === '') return
+    const pools = poolsOf(context.config)
+    if (pools.length === 0) return
     /** Given out in this term, by node: the cache may not show it yet. */
-    const given = new Map<string, string>()
+    const given = new Map<string, readonly string[]>()
     const queue = context.reconciler('node-ipam', {
-      reconcile: (name, signal) => assign(context, { clusterCidr, given, name, signal }),
+      reconcile: (name, signal) => assign(context, { pools, given, name, signal }),
       workers: 1,
     })
     context.informer(nodes).onChange({
@@ -58,24 +78,29 @@ export const nodeIpamController: Controller = {
 
 async function assign(
   context: ControllerContext,
-  options: { clusterCidr: string; given: Map<string, string>; name: string; signal: AbortSignal },
+  options: {
+    pools: readonly Pool[]
+    given: Map<string, readonly string[]>
+    name: string
+    signal: AbortSignal
+  },
 ): Promise<void> {
-  const { clusterCidr, given, name, signal } = options
+  const { pools, given, name, signal } = options
   const all = context.informer(nodes)
   const node = all.get(undefined, name)
   if (!node || node.spec?.podCIDR) return
-  const taken = new Set([
+  const taken = [
     ...given.values(),
-    ...all.list().flatMap(({ spec }) => spec?.podCIDRs ?? spec?.podCIDR ?? []),
-  ])
-  const range = given.get(name) ?? freeRange(clusterCidr, taken)
-  if (range === undefined) {
+    ...all.list().map(({ spec }) => spec?.podCIDRs ?? spec?.podCIDR ?? []),
+  ].flat()
+  const ranges = given.get(name) ?? freeRanges(pools, taken)
+  if (ranges === undefined) {
     const message = `Node ${name} status is now: CIDRNotAvailable`
     context.recorder('cidrAllocator').event(node, 'Normal', 'CIDRNotAvailable', message)
-    throw new Error(`no free /${nodeMaskBits} is left in ${clusterCidr} for node ${name}`)
+    throw new Error(`no free range is left in ${context.config.clusterCidr} for node ${name}`)
   }
-  given.set(name, range)
+  given.set(name, ranges)
   const { uid, resourceVersion } = node.metadata
-  const patch = { metadata: { uid, resourceVersion }, spec: { podCIDR: range, podCIDRs: [range] } }
+  const patch = { metadata: { uid, resourceVersion }, spec: { podCIDR: ranges[0], podCIDRs: ranges } }
   await ignoreNotFound(context.client.resource(nodes).patch(name, patch, { type: 'merge', signal }))
 }

@@ -5,24 +5,28 @@ import { planPodGc } from './pod-gc.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs, podOf } from './testing/objects.ts'
 
-t.test('orphaned, never scheduled and surplus ended pods go, others stay', (t) => {
+t.test('orphaned, abandoned and surplus ended pods go, others stay', (t) => {
   const observed = [
     podOf({ name: 'fine', nodeName: 'n1' }),
     podOf({ name: 'lost', nodeName: 'gone' }),
     podOf({ name: 'never', phase: 'Pending', deleted: true }),
+    podOf({ name: 'stuck', nodeName: 'off', deleted: true }),
+    podOf({ name: 'tolerant', nodeName: 'off' }),
+    podOf({ name: 'going', nodeName: 'n1', deleted: true }),
     podOf({ name: 'old', phase: 'Succeeded', nodeName: 'n1', createdMs: epochMs }),
     podOf({ name: 'new', phase: 'Failed', nodeName: 'n1', createdMs: epochMs + 60_000 }),
   ]
   const plan = planPodGc({
     pods: observed,
     isNodeGone: (name) => name === 'gone',
+    shutDownNodes: new Set(['off']),
     terminatedMax: 1,
   })
   const names = (list: readonly { metadata: { name?: string | undefined } }[]) =>
     list.map(({ metadata }) => metadata.name)
   t.same(
-    [names(plan.orphaned), names(plan.unscheduled), names(plan.terminated)],
-    [['lost'], ['never'], ['old']],
+    [names(plan.orphaned), names(plan.abandoned), names(plan.terminated)],
+    [['lost'], ['never', 'stuck'], ['old']],
   )
   t.end()
 })

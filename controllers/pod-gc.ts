@@ -1,6 +1,6 @@
 /**
- * Pod garbage collection: pods whose node is gone, pods that were deleted before they had one, and ended
- * pods beyond a number. Source: Kubernetes pkg/controller/podgc/gc_controller.go.
+ * Pod garbage collection: pods whose node is gone, pods that were deleted before they had one or on a node that is
+ * out of service, and ended pods beyond a number. Source: Kubernetes pkg/controller/podgc/gc_controller.go.
  */
 import { nodes } from '../api/core/node.ts'
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod-conditions.ts'
@@ -8,9 +8,10 @@ import { pods as podResource } from '../api/core/pod.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Pod, PodCondition } from '../api/types.ts'
 import { setCondition } from '../api/meta/conditions.ts'
-import { compareTexts } from './framework/claim.ts'
+import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
+import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
 /** A missing node is believed missing only after this long. */
@@ -22,23 +23,27 @@ export interface ObservedPods {
   readonly pods: readonly Pod[]
   /** Nodes that have been missing for the whole quarantine. */
   readonly isNodeGone: (name: string) => boolean
+  /** Nodes that are not ready and that an operator has declared out of service. */
+  readonly shutDownNodes: ReadonlySet<string>
   readonly terminatedMax: number
 }
 
 export interface PodGcPlan {
   /** Their node is gone: marked failed, then deleted. */
   readonly orphaned: readonly Pod[]
-  /** Deleted without ever having had a node. */
-  readonly unscheduled: readonly Pod[]
+  /** Deleted, and no kubelet will finish that: they never had a node, or it is shut down. */
+  readonly abandoned: readonly Pod[]
   /** The oldest ended ones beyond the number. */
   readonly terminated: readonly Pod[]
 }
 
 /** Which pods go. Pure. */
 export function planPodGc(observed: ObservedPods): PodGcPlan {
-  const { pods, isNodeGone } = observed
+  const { pods, isNodeGone, shutDownNodes } = observed
   const orphaned = pods.filter((pod) => isPodScheduled(pod) && isNodeGone(pod.spec?.nodeName ?? ''))
-  const unscheduled = pods.filter((pod) => isPodTerminating(pod) && !isPodScheduled(pod))
+  const abandoned = pods.filter(
+    (pod) => isPodTerminating(pod) && (!isPodScheduled(pod) || shutDownNodes.has(pod.spec?.nodeName ?? '')),
+  )
   const ended = pods.filter((pod) => isPodTerminal(pod) && !isPodTerminating(pod) && !orphaned.includes(pod))
   const created = (pod: Pod) => parseTime(pod.metadata.creationTimestamp) ?? 0
   const oldestFirst = [...ended].sort(
@@ -46,7 +51,7 @@ export function planPodGc(observed: ObservedPods): PodGcPlan {
   )
   return {
     orphaned,
-    unscheduled,
+    abandoned,
     terminated: oldestFirst.slice(0, Math.max(ended.length - observed.terminatedMax, 0)),
   }
 }
@@ -70,12 +75,17 @@ async function collect(
   const pods = context.informer(podResource).list()
   const hasNode = (name: string) => context.informer(nodes).get(undefined, name) !== undefined
   const gone = await findGoneNodes(context, missingSinceMs, { pods, hasNode, signal })
-  const plan = planPodGc({ pods, isNodeGone: (name) => gone.has(name), terminatedMax })
+  const shutDown = context
+    .informer(nodes)
+    .list()
+    .filter((node) => isOutOfService(node) && !isNodeReady(node))
+  const shutDownNodes = new Set(shutDown.map(({ metadata }) => metadata.name ?? ''))
+  const plan = planPodGc({ pods, shutDownNodes, isNodeGone: (name) => gone.has(name), terminatedMax })
   const cause = 'DeletionByPodGC'
   for (const pod of plan.orphaned) {
     await failAndDelete(context, pod, { reason: cause, message: 'PodGC: node no longer exists' }, signal)
   }
-  for (const pod of [...plan.unscheduled, ...plan.terminated])
+  for (const pod of [...plan.abandoned, ...plan.terminated])
     await failAndDelete(context, pod, undefined, signal)
 }
 

@@ -20,7 +20,7 @@ import { isNamespaceTerminating } from '../api/meta/status.ts'
 import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../api/types.ts'
 import { type ApiObject, keyOf, splitKey } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import { addOwnerIndexes, candidatesFor, claim, controllerIndex } from './framework/claim.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from './framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { throwIfFailed } from './framework/errors.ts'
 import { Expectations } from './framework/expectations.ts'
@@ -189,7 +189,7 @@ async function observe<O extends ApiObject>(
 ): Promise<ObservedReplicaSet> {
   const pods = context.informer(podResource)
   const replicaSet = kind.asReplicaSet(object)
-  const owned = await claim({
+  const owned = await adoptAndRelease({
     client: context.client,
     owner: object,
     ownerResource: kind.resource,

@@ -1,6 +1,9 @@
 import t from 'tap'
+import { nodes } from '../api/core/node.ts'
+import { pods } from '../api/core/pod.ts'
 import { evictionMs } from './taint-eviction.ts'
-import { epochMs, podOf } from './testing/objects.ts'
+import { ClusterWorld } from './testing/cluster-world.ts'
+import { epochMs, nodeOf, podOf } from './testing/objects.ts'
 
 const nowMs = epochMs + 100_000
 const taint = { key: 'k', effect: 'NoExecute', timeAdded: '2026-01-01T00:01:00Z' }
@@ -39,4 +42,15 @@ t.test('a pod that came after the taint has its whole patience', (t) => {
   const late = { ...tolerating(300), status: { startTime: '2026-01-01T00:01:30Z' } }
   t.equal(evictionMs(late, [taint], nowMs), epochMs + 90_000 + 300_000)
   t.end()
+})
+
+t.test('a toleration runs out also under a taint that says not when it was added', async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers: ['taint-eviction-controller'] })
+  const tolerations = [{ key: 'k', operator: 'Exists', tolerationSeconds: 10 }]
+  world.cluster.set(pods, podOf({ name: 'p', nodeName: 'n3', spec: { tolerations } }))
+  world.cluster.set(nodes, { ...nodeOf('n3'), spec: { taints: [{ key: 'k', effect: 'NoExecute' }] } })
+  await world.base.world.run(8000)
+  t.equal(world.activePods().length, 1)
+  await world.base.world.run(5000)
+  t.equal(world.activePods().length, 0)
 })

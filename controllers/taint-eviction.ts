@@ -2,13 +2,17 @@
  * Taint eviction: pods go from nodes whose NoExecute taints they do not tolerate, or no longer.
  *
  * The moment is counted from when the taint was added (or the pod came, if later), so that a change of
- * leader neither hurries nor delays it. Source: Kubernetes pkg/controller/tainteviction.
+ * leader neither hurries nor delays it. A taint without `timeAdded`, as `kubectl taint` writes it, counts from when this
+ * leader first saw it.
+ *
+ * Source: Kubernetes pkg/controller/tainteviction.
  */
 import { nodes } from '../api/core/node.ts'
 import { isPodTerminating } from '../api/core/pod-conditions.ts'
 import { pods as podResource } from '../api/core/pod.ts'
-import { toleratesTaint } from '../api/core/taints.ts'
+import { isSameTaint, toleratesTaint } from '../api/core/taints.ts'
 import { setCondition } from '../api/meta/conditions.ts'
+import { deepEqual } from '../api/meta/json.ts'
 import { parseTime } from '../api/meta/time.ts'
 import type { Node, Pod, Taint } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
@@ -37,46 +41,61 @@ export function evictionMs(pod: Pod, taints: readonly Taint[], nowMs: number): n
   return earliest
 }
 
+/** The NoExecute taints of the nodes that have some, each with a `timeAdded`. */
+type TaintsByNode = Map<string, readonly Taint[]>
+
 /** The controller. */
 export const taintEvictionController: Controller = {
   name: 'taint-eviction-controller',
   start: (context) => {
     addNodeNameIndex(context)
     const pods = context.informer(podResource)
+    const tainted: TaintsByNode = new Map()
     const queue = context.reconciler('taint-eviction', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
+      reconcile: (key, signal) => reconcile(context, tainted, key, signal),
     })
-    const hasNoExecute = (node: Node) =>
-      node.spec?.taints?.some(({ effect }) => effect === 'NoExecute') ?? false
     const lookAtNode = (node: Node) => {
-      for (const pod of pods.byIndex(nodeNameIndex, node.metadata.name ?? '')) queue.add(keyOf(pod))
+      const name = keyOf(node)
+      const known = tainted.get(name) ?? []
+      const taints = datedTaints(node, known, context.now())
+      if (deepEqual(taints, known)) return
+      if (taints.length === 0) tainted.delete(name)
+      else tainted.set(name, taints)
+      for (const pod of pods.byIndex(nodeNameIndex, name)) queue.add(keyOf(pod))
     }
-    context.informer(nodes).onChange({
-      add: (node) => {
-        if (hasNoExecute(node)) lookAtNode(node)
-      },
-      update: (previous, node) => {
-        if (previous.spec?.taints !== node.spec?.taints && hasNoExecute(node)) lookAtNode(node)
-      },
-    })
+    context
+      .informer(nodes)
+      .onChange({
+        add: lookAtNode,
+        update: (_, node) => lookAtNode(node),
+        delete: (node) => tainted.delete(keyOf(node)),
+      })
     const lookAtPod = (pod: Pod) => {
-      const node = context.informer(nodes).get(undefined, pod.spec?.nodeName ?? '')
-      if (node && hasNoExecute(node)) queue.add(keyOf(pod))
+      if (tainted.has(pod.spec?.nodeName ?? '')) queue.add(keyOf(pod))
     }
     pods.onChange({ add: lookAtPod, update: (_, pod) => lookAtPod(pod) })
   },
 }
 
+function datedTaints(node: Node, known: readonly Taint[], now: string): readonly Taint[] {
+  return (node.spec?.taints ?? [])
+    .filter(({ effect }) => effect === 'NoExecute')
+    .map((taint) => ({
+      ...taint,
+      timeAdded: taint.timeAdded ?? known.find((other) => isSameTaint(other, taint))?.timeAdded ?? now,
+    }))
+}
+
 async function reconcile(
   context: ControllerContext,
+  tainted: TaintsByNode,
   key: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
   const { namespace, name } = splitKey(key)
   const pod = context.informer(podResource).get(namespace, name)
   if (!pod || isPodTerminating(pod)) return undefined
-  const node = context.informer(nodes).get(undefined, pod.spec?.nodeName ?? '')
-  const atMs = evictionMs(pod, node?.spec?.taints ?? [], context.nowMs())
+  const atMs = evictionMs(pod, tainted.get(pod.spec?.nodeName ?? '') ?? [], context.nowMs())
   if (atMs === undefined) return undefined
   if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
   await evict(context, pod, signal)

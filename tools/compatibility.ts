@@ -98,7 +98,6 @@ const notes = `## Callers and permissions
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass, MutatingAdmissionPolicy | not served |
 | volumes: NFS, iSCSI and other types in the tree, raw blocks, snapshots and clones | refused with the reason; CSI drivers work |
 | static pods, device plugins, huge pages, user namespaces, the CRI | absent; pods that ask for them are refused |
-| ServiceCIDRs beside the flag \`--service-cluster-ip-range\` | stored, with the condition \`Ready=False\` |
 | an Ingress controller | none comes with the cluster, as upstream |
 | watches in protobuf | answered as JSON |
 

@@ -7,6 +7,15 @@ import { formatIpAddress, parseIpAddress } from '../meta/ip-address.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { IPAddress } from '../types.ts'
 
+const managedByLabel = 'ipaddress.kubernetes.io/managed-by'
+/** Marks the IPAddresses that the cluster keeps for its Services. */
+export const ofServiceLabels = { [managedByLabel]: 'ipallocator.k8s.io' } as const
+
+/** False for an IPAddress that somebody else has made. */
+export function isOfService({ metadata }: Pick<IPAddress, 'metadata'>): boolean {
+  return metadata.labels?.[managedByLabel] === ofServiceLabels[managedByLabel]
+}
+
 function validate({ metadata, spec }: IPAddress): readonly FieldError[] {
   const name = metadata.name ?? ''
   const address = parseIpAddress(name)

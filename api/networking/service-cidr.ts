@@ -9,6 +9,9 @@ import { ipBlockProblems } from '../meta/ip-validation.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ServiceCIDR } from '../types.ts'
 
+/** The ServiceCIDR that shows the API servers' `--service-cluster-ip-range`. */
+export const defaultServiceCidrName = 'kubernetes'
+
 function validate({ spec }: ServiceCIDR): readonly FieldError[] {
   const cidrs = spec?.cidrs ?? []
   if (cidrs.length === 0) return [required('spec.cidrs', 'at least one CIDR required')]

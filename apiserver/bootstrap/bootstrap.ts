@@ -8,7 +8,7 @@ import { namespaces } from '../../api/core/namespace.ts'
 import { services } from '../../api/core/service.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { canonicalJson, isArray } from '../../api/meta/json.ts'
-import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
+import { defaultServiceCidrName, serviceCIDRs } from '../../api/networking/service-cidr.ts'
 import { clusterRoleBindings } from '../../api/rbac/cluster-role-binding.ts'
 import { clusterRoles } from '../../api/rbac/cluster-role.ts'
 import { roleBindings } from '../../api/rbac/role-binding.ts'
@@ -103,7 +103,7 @@ function serviceCidr(parts: Parts): KubeObject {
   return asObject({
     apiVersion: 'networking.k8s.io/v1',
     kind: 'ServiceCIDR',
-    metadata: { name: 'kubernetes' },
+    metadata: { name: defaultServiceCidrName },
     spec: { cidrs: parts.config.serviceCidr.split(',') },
   })
 }

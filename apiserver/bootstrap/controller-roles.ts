@@ -200,7 +200,8 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
   'service-cidrs-controller': [
     rule('get list patch update watch', 'networking', 'servicecidrs'),
     rule('patch update', 'networking', 'servicecidrs/finalizers servicecidrs/status'),
-    rule('get list watch', 'networking', 'ipaddresses'),
+    // Upstream's API servers write these themselves.
+    rule('create delete get list watch', 'networking', 'ipaddresses'),
     events,
   ],
   'service-controller': [

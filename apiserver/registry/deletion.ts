@@ -160,7 +160,13 @@ function statusOf(object: KubeObject): Readonly<Record<string, unknown>> {
   return Object.fromEntries(Object.entries(object['status'] ?? {}))
 }
 
-function checkPreconditions(kind: Kind, name: string, object: KubeObject, options: DeleteOptions): void {
+/** @throws ApiError 409 when the object is not the one that the options name */
+export function checkPreconditions(
+  kind: Kind,
+  name: string,
+  object: KubeObject,
+  options: DeleteOptions,
+): void {
   const { uid, resourceVersion } = options.preconditions
   if (uid !== undefined && uid !== object.metadata.uid)
     throw conflict(

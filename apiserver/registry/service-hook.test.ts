@@ -92,3 +92,33 @@ void t.test('ranges that are none, too large or of one family twice are refused'
   for (const text of ['10.96.0.0', '10.0.0.0/4', 'fd00::/48', '10.96.0.0/16,10.97.0.0/16', ''])
     t.throws(() => parseIpRanges(text), RangeError, text)
 })
+
+void t.test('a ServiceCIDR adds addresses until it is deleted, and an IPAddress keeps one out', async (t) => {
+  const world = await started('10.96.0.0/30')
+  const apiVersion = 'networking.k8s.io/v1'
+  const addressOf = async (name: string, spec: Partial<ServiceSpec> = {}) => {
+    const { json } = await world.call('POST', path, serviceOf(name, spec))
+    return json['spec']?.['clusterIP'] ?? json['message']
+  }
+  t.match([await addressOf('a'), await addressOf('b')], ['10.96.0.2', /is full; add a ServiceCIDR/])
+  const metadata = { name: 'more', finalizers: ['example.com/hold'] }
+  await world.call('POST', `/apis/${apiVersion}/servicecidrs`, {
+    apiVersion,
+    kind: 'ServiceCIDR',
+    metadata,
+    spec: { cidrs: ['10.97.0.0/29'] },
+  })
+  await world.call('POST', `/apis/${apiVersion}/ipaddresses`, {
+    apiVersion,
+    kind: 'IPAddress',
+    metadata: { name: '10.97.0.1' },
+    spec: { parentRef: { resource: 'gateways', name: 'g' } },
+  })
+  t.same([await addressOf('b'), await addressOf('c', { clusterIP: '10.97.0.5' })], ['10.97.0.2', '10.97.0.5'])
+  await world.call('DELETE', `/apis/${apiVersion}/servicecidrs/more`)
+  t.match(
+    [await addressOf('d'), await addressOf('e', { clusterIP: '10.97.0.6' })],
+    [/is full/, /not in the valid range/],
+  )
+  await world.close()
+})

@@ -20,10 +20,11 @@ import { objectKey } from '../storage/keys.ts'
 import type { ObjectStorage } from '../storage/object-storage.ts'
 import { Allocator, type Owner } from './allocations.ts'
 import type { Prepared, ResourceHook } from './hooks.ts'
-import { addressAt, countOf, type IpRange, isAllocatable, parseIpRanges, staticOffset } from './ip-range.ts'
+import { type IpRange, isAllocatable, parseIpRanges } from './ip-range.ts'
 import type { WriteScope } from './scope.ts'
 import { familiesOf } from './service-families.ts'
 import { dropTypeDependentFields } from './service-fields.ts'
+import { addedRanges, addressesToTry, isReserved } from './service-ranges.ts'
 
 const nodePortMin = 30_000
 const nodePortMax = 32_767
@@ -144,16 +145,24 @@ async function withAddresses(
   return { ...spec, clusterIP: addresses[0], clusterIPs: addresses, ipFamilyPolicy, ipFamilies }
 }
 
-function allocate(allocators: Allocators, ledger: Ledger, family: IpFamily, asked: string): Promise<string> {
+async function allocate(
+  allocators: Allocators,
+  ledger: Ledger,
+  family: IpFamily,
+  asked: string,
+): Promise<string> {
   const range = allocators.ranges.find((one) => one.family === family)
   if (range === undefined) throw internalError(`no range of Service addresses for ${family}`)
-  return asked === '' ? drawAddress(allocators, ledger, range) : takeAddress(allocators, ledger, range, asked)
+  const ranges = [range, ...(await addedRanges(allocators.parts.storage, family))]
+  return asked === ''
+    ? drawAddress(allocators, ledger, ranges)
+    : takeAddress(allocators, ledger, ranges, asked)
 }
 
 async function takeAddress(
   allocators: Allocators,
   ledger: Ledger,
-  range: IpRange,
+  ranges: readonly IpRange[],
   address: string,
 ): Promise<string> {
   const parsed = parseIpAddress(address)
@@ -165,26 +174,35 @@ async function takeAddress(
         message: `Invalid value: ["${address}"]: failed to allocate IP ${address}: ${text}`,
       },
     ])
-  if (parsed === undefined || !isAllocatable(range, parsed))
-    throw problem(`the provided IP is not in the valid range. The range of valid IPs is ${range.cidr}`)
+  if (parsed === undefined || !ranges.some((range) => isAllocatable(range, parsed)))
+    throw problem(`the provided IP is not in the valid range. The range of valid IPs is ${listed(ranges)}`)
   const canonical = formatIpAddress(parsed)
-  if (await tryTake(allocators.addresses, ledger, ledger.takenAddresses, canonical)) return canonical
+  if (await tryAddress(allocators, ledger, canonical)) return canonical
   throw problem('provided IP is already allocated')
 }
 
-async function drawAddress(allocators: Allocators, ledger: Ledger, range: IpRange): Promise<string> {
-  const offset = staticOffset(range)
-  const count = countOf(range)
-  const upper = count - 1 - offset
-  for (let draw = 0; draw < drawsMax && upper > 0; draw += 1) {
-    const address = addressAt(range, offset + allocators.parts.random.int(upper))
-    if (await tryTake(allocators.addresses, ledger, ledger.takenAddresses, address)) return address
-  }
-  for (let at = 2; at < count - 1; at += 1) {
-    const address = addressAt(range, at)
-    if (await tryTake(allocators.addresses, ledger, ledger.takenAddresses, address)) return address
-  }
-  throw internalError(`failed to allocate a serviceIP: range ${range.cidr} is full`)
+async function drawAddress(
+  allocators: Allocators,
+  ledger: Ledger,
+  ranges: readonly IpRange[],
+): Promise<string> {
+  for (const address of addressesToTry(ranges, allocators.parts.random))
+    if (await tryAddress(allocators, ledger, address)) return address
+  throw internalError(`failed to allocate a serviceIP: range ${listed(ranges)} is full; add a ServiceCIDR`)
+}
+
+function listed(ranges: readonly IpRange[]): string {
+  return ranges.map(({ cidr }) => cidr).join(', ')
+}
+
+async function tryAddress(
+  { parts, addresses }: Allocators,
+  ledger: Ledger,
+  address: string,
+): Promise<boolean> {
+  return (
+    !(await isReserved(parts.storage, address)) && tryTake(addresses, ledger, ledger.takenAddresses, address)
+  )
 }
 
 async function tryTake(

@@ -3,7 +3,9 @@
  * `disruptionsAllowed` is counted down by compare-and-swap before the pod is deleted, so two evictions
  * never use one allowance. Source: k8s.io/kubernetes pkg/registry/core/pod/storage/eviction.go.
  */
+import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { decode } from '../../api/meta/codec.ts'
+import { setCondition } from '../../api/meta/conditions.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import {
   internalError,
@@ -17,12 +19,12 @@ import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import type { Pod, PodDisruptionBudget } from '../../api/types.ts'
+import type { Pod, PodCondition, PodDisruptionBudget } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { deleteObject } from '../registry/deletion.ts'
+import { checkPreconditions, deleteObject } from '../registry/deletion.ts'
 import { updateObject } from '../registry/update.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import { encodedResponse } from '../verbs/encode.ts'
@@ -49,10 +51,38 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   const { options } = deletionOf(request, eviction)
   const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
   if (!stored) throw notFound(kind, info.name)
-  if (needsBudget(trusted<Pod>(stored.object()))) await spendBudgets(parts, request, stored.object(), dryRun)
-  const deletion = { ...scope, dryRun, subresource: '', isAdmitted: true }
-  await deleteObject(parts.registry, deletion, info.name, options)
+  const pod = stored.object()
+  checkPreconditions(kind, info.name, pod, options)
+  if (needsBudget(trusted<Pod>(pod))) await spendBudgets(parts, request, pod, dryRun)
+  // The mark gives the pod a new resourceVersion: the caller's is checked with the mark, and only the uid after it.
+  const { uid } = pod.metadata
+  const write = { ...scope, dryRun, isAdmitted: true }
+  await updateObject(parts.registry, { ...write, subresource: 'status' }, info.name, {
+    apply: (current) => {
+      checkPreconditions(kind, info.name, current, {
+        ...options,
+        preconditions: { ...options.preconditions, uid },
+      })
+      return marked(trusted<Pod>(current), formatTime(parts.powers.clock.wallMs()))
+    },
+  })
+  await deleteObject(parts.registry, { ...write, subresource: '' }, info.name, {
+    ...options,
+    preconditions: { uid },
+  })
   return encodedResponse({ ...context.representation, as: 'none' }, 201, { ...success(), code: 201 })
+}
+
+/** By this condition a Job's failure policy tells an eviction from a failure of the pod's own. */
+function marked(pod: Pod, nowText: string): KubeObject {
+  const target: PodCondition = {
+    type: 'DisruptionTarget',
+    status: 'True',
+    reason: 'EvictionByEvictionAPI',
+    message: 'Eviction API: evicting',
+  }
+  const conditions = setCondition(pod.status?.conditions, target, nowText)
+  return trusted<KubeObject>({ ...pod, status: { ...pod.status, conditions } })
 }
 
 function deletionOf(request: ResourceExchange, eviction: KubeObject) {
@@ -95,6 +125,7 @@ async function spendBudgets(
     throw internalError(
       'This pod has more than one PodDisruptionBudget, which the eviction subresource does not support.',
     )
+  if (isSpareUnready(trusted<Pod>(pod), trusted<PodDisruptionBudget>(budget))) return
   const { scope } = writeCall(request, 'status')
   const name = budget.metadata.name ?? ''
   const nowText = formatTime(powers.clock.wallMs())
@@ -105,6 +136,13 @@ async function spendBudgets(
   } catch (error) {
     if (!isNotFound(error)) throw error
   }
+}
+
+/** A pod that is not ready goes without an allowance: always, or while enough others are healthy. Source: KEP-3017. */
+function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
+  if (isPodReady(pod)) return false
+  if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true
+  return status !== undefined && status.desiredHealthy > 0 && status.currentHealthy >= status.desiredHealthy
 }
 
 /** The budget with one allowance less. @throws ApiError 429 when none is left */

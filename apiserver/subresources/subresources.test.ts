@@ -121,9 +121,10 @@ void t.test('a kubelet that cannot be reached is a 503 that names it', async (t)
 
 void t.test('an eviction spends the budget, and waits for it when there is none left', async (t) => {
   const world = await started()
-  for (const name of ['a', 'b']) {
+  for (const name of ['a', 'b', 'ill', 'worse']) {
     await world.call('POST', pods, pod(name))
-    const running = { status: { phase: 'Running' } }
+    const conditions = [{ type: 'Ready', status: name === 'a' || name === 'b' ? 'True' : 'False' }]
+    const running = { status: { phase: 'Running', conditions } }
     await world.call('PATCH', `${pods}/${name}/status`, running, {
       headers: { 'content-type': 'application/merge-patch+json' },
     })
@@ -161,6 +162,14 @@ void t.test('an eviction spends the budget, and waits for it when there is none 
   t.same([refused.status, refused.json['reason']], [429, 'TooManyRequests'])
   t.equal(refused.json['details']?.['causes']?.['0']?.['reason'], 'DisruptionBudget')
   t.ok((await world.call('GET', `${pods}/a`)).json['metadata']?.['deletionTimestamp'])
+  const marks = (await world.call('GET', `${pods}/a`)).json['status']?.['conditions']
+  t.match(marks, [{ type: 'Ready' }, { type: 'DisruptionTarget', reason: 'EvictionByEvictionAPI' }])
+  t.equal((await evict('ill')).status, 201, 'a pod that is not ready goes while enough others are')
+  const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
+  await world.call('PATCH', `${budgets}/web/status`, { status: { currentHealthy: 0 } }, merge)
+  t.equal((await evict('worse')).status, 429)
+  await world.call('PATCH', `${budgets}/web`, { spec: { unhealthyPodEvictionPolicy: 'AlwaysAllow' } }, merge)
+  t.same([(await evict('worse')).status, (await evict('b')).status], [201, 429])
   t.notOk((await world.call('GET', `${pods}/b`)).json['metadata']?.['deletionTimestamp'])
   await world.close()
 })

@@ -27,6 +27,7 @@ const kinds = [
   '/api/v1/persistentvolumeclaims',
   '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
   '/apis/apiregistration.k8s.io/v1/apiservices',
+  '/apis/networking.k8s.io/v1/servicecidrs?fieldSelector=metadata.name!=kubernetes',
 ] as const
 
 /** One sentence for the terminal; undefined when nothing has woken up. Never throws. */
@@ -62,5 +63,5 @@ export function described(path: string, listText: string): string | undefined {
     return typeof namespace === 'string' ? `${namespace}/${name}` : name
   })
   const more = items.length > namesMax ? ', …' : ''
-  return `${items.length} ${path.slice(path.lastIndexOf('/') + 1)} (${names.join(', ')}${more})`
+  return `${items.length} ${path.replace(/^.*\/|\?.*$/g, '')} (${names.join(', ')}${more})`
 }

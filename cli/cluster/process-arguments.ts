@@ -152,7 +152,9 @@ function controllerManagerFlags(input: ArgumentsInput, spec: ProcessSpec): reado
     `--service-account-private-key-file=${paths.pki}/sa.key`,
     `--cluster-signing-cert-file=${paths.pki}/ca.crt`,
     `--cluster-signing-key-file=${paths.pki}/ca.key`,
-    ...(cluster.network ? [`--cluster-cidr=${cluster.network.podCidr}`] : []),
+    ...(cluster.network
+      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      : []),
     '--cloud-provider=local',
     `--cloud-config=${paths.cloudConfig}`,
   ]

@@ -24,6 +24,8 @@ interface ControllerManagerFlags
   readonly rootCaFile: string
   readonly serviceAccountPrivateKeyFile?: string
   readonly clusterCidr?: string
+  readonly nodeCidrMaskSizeIpv4?: number
+  readonly nodeCidrMaskSizeIpv6?: number
   readonly useServiceAccountCredentials: boolean
 }
 
@@ -36,7 +38,9 @@ export const controllerManager: Verb = {
       .option('--controllers <name,…>', '* is all, -name leaves one out', '*')
       .requiredOption('--root-ca-file <file>', 'published in every namespace as kube-root-ca.crt')
       .option('--service-account-private-key-file <file>', 'signs the tokens of token Secrets')
-      .option('--cluster-cidr <cidr>', "the pods' addresses")
+      .option('--cluster-cidr <cidr,…>', "the pods' addresses, one range per IP family")
+      .option('--node-cidr-mask-size-ipv4 <bits>', "of a node's part of them (default: 24)", Number)
+      .option('--node-cidr-mask-size-ipv6 <bits>', 'the same for IPv6 (default: 64)', Number)
       .option(
         '--use-service-account-credentials [true|false]',
         'each controller acts as a ServiceAccount with its own rights',
@@ -77,6 +81,7 @@ export const controllerManager: Verb = {
                     serviceAccountPrivateKey: readFlagFile(files, '--service-account-private-key-file', key),
                   }),
               clusterCidr: flags.clusterCidr,
+              nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
               ...signingFrom(flags),
               leaderElection: leaderElectionTimingsOf(flags),
               cloudControllers: cloudControllersFrom(powers, flags),

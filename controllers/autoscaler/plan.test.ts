@@ -80,6 +80,8 @@ t.test('usage above the target brings more pods, within the tolerance none, belo
     { type: 'Resource', resource: { current: { averageUtilization: 80, averageValue: '800m' } } },
   ])
   t.equal(plan(podsOf(2), [usage(540, 540)]).rescale, undefined)
+  const tolerant = { spec: { behavior: { scaleUp: { tolerance: '700m' } } } }
+  t.equal(plan(podsOf(2), [usage(900, 700)], tolerant).rescale, undefined, 'a tolerance is a quantity')
   t.same(plan(podsOf(4), [usage(100, 100, 100, 100)]).rescale, {
     replicas: 1,
     reason: 'All metrics below target',

@@ -7,6 +7,7 @@
  * Source: Kubernetes pkg/controller/podautoscaler/horizontal.go (reconcileAutoscaler).
  */
 import { setCondition } from '../../api/meta/conditions.ts'
+import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type {
   HorizontalPodAutoscaler,
@@ -18,7 +19,7 @@ import { decide, type Reason, type ScaleHistory } from './behavior.ts'
 import { failureReasons, propose, type Proposal, type Reading } from './proposal.ts'
 import { MetricError } from './replicas.ts'
 
-const toleranceDefault = 0.1
+const toleranceDefault = '0.1'
 
 /** The target's size, as its `/scale` tells. */
 export interface TargetScale {
@@ -110,8 +111,8 @@ interface Judgement {
 function judge({ autoscaler, scale, pods, readings, nowMs }: ObservedAutoscaler): Judgement {
   const { metrics = [], behavior } = autoscaler.spec ?? {}
   const tolerance = {
-    up: Number(behavior?.scaleUp?.tolerance ?? toleranceDefault),
-    down: Number(behavior?.scaleDown?.tolerance ?? toleranceDefault),
+    up: toNumber(parseQuantity(behavior?.scaleUp?.tolerance ?? toleranceDefault)),
+    down: toNumber(parseQuantity(behavior?.scaleDown?.tolerance ?? toleranceDefault)),
   }
   const scaled = { pods, currentReplicas: scale.specReplicas, tolerance, nowMs }
   const failures: Reason[] = []

@@ -13,7 +13,7 @@ import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
 import type { CronJob, CronJobStatus, Job, ObjectReference } from '../../api/types.ts'
-import { compareTexts } from '../framework/claim.ts'
+import { compareTexts } from '../framework/adoption.ts'
 import { dueRun, missedMax, type Schedule } from './due.ts'
 
 export interface ObservedCronJob {

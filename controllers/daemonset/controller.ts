@@ -9,7 +9,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import type { DaemonSet, Node } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
-import { addOwnerIndexes, candidatesFor, claim, controllerIndex } from '../framework/claim.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
@@ -90,7 +90,7 @@ async function reconcile(
   const mayAct = expectations.isSatisfied(key)
   const hash = await currentHash(context, set, signal)
   if (hash === undefined) return undefined
-  const pods = await claim({
+  const pods = await adoptAndRelease({
     client: context.client,
     owner: set,
     ownerResource: daemonSets,

@@ -10,7 +10,7 @@ import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../../api/types.ts'
-import { byName, compareTexts } from '../framework/claim.ts'
+import { byName, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 import { fitOf, type NodeFit, targetNode } from './node-fit.ts'

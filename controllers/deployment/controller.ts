@@ -14,7 +14,7 @@ import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.t
 import type { Deployment, DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
-import { addOwnerIndexes, candidatesFor, claim, controllerIndex } from '../framework/claim.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned, ownerKeyIn } from '../framework/owned.ts'
@@ -73,7 +73,7 @@ async function reconcile(
     context.recorder('deployment-controller').event(deployment, 'Warning', 'SelectingAll', message)
     return undefined
   }
-  const owned = await claim({
+  const owned = await adoptAndRelease({
     client: context.client,
     owner: deployment,
     ownerResource: deployments,

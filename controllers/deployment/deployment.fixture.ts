@@ -4,7 +4,7 @@
  */
 import type { Deployment, DeploymentSpec, ReplicaSet } from '../../api/types.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import { compareTexts } from '../framework/claim.ts'
+import { compareTexts } from '../framework/adoption.ts'
 import { epochMs } from '../testing/objects.ts'
 import { desiredReplicasAnnotation, type DeploymentPlan, maxReplicasAnnotation, sizeOf } from './draft.ts'
 import { planDeployment } from './plan.ts'

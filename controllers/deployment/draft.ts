@@ -14,7 +14,7 @@ import type {
   PodTemplateSpec,
   ReplicaSet,
 } from '../../api/types.ts'
-import { compareTexts } from '../framework/claim.ts'
+import { compareTexts } from '../framework/adoption.ts'
 
 export const revisionAnnotation = 'deployment.kubernetes.io/revision'
 export const revisionHistoryAnnotation = 'deployment.kubernetes.io/revision-history'

@@ -6,7 +6,7 @@
 import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { canonicalJson } from '../../api/meta/json.ts'
 import type { Pod, Service, ServicePort } from '../../api/types.ts'
-import { compareTexts } from '../framework/claim.ts'
+import { compareTexts } from '../framework/adoption.ts'
 
 export interface BackendPort {
   readonly name: string

@@ -7,8 +7,8 @@ import { nodes } from '../../api/core/node.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { services } from '../../api/core/service.ts'
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { deepEqual } from '../../api/meta/json.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
-import { matchesLabels, selectorFromLabels } from '../../api/meta/selector.ts'
 import type { Endpoints, EndpointSlice, Pod, Service } from '../../api/types.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
@@ -17,6 +17,7 @@ import { applySlicePlan } from './apply-slices.ts'
 import { isMadeHere, planEndpoints } from './endpoints-plan.ts'
 import { managedBy, planSlices } from './slice-plan.ts'
 import { managedByLabel } from './slices.ts'
+import { capacityOf, isTopologyAware, zoneLabel } from './zone-hints.ts'
 
 const serviceIndex = 'service-name'
 
@@ -38,7 +39,7 @@ export const endpointSliceController: Controller = {
       if (name !== undefined) queue.add(name)
     }
     slices.onChange({ add: look, update: (_, slice) => look(slice), delete: look })
-    context.informer(nodes)
+    watchZones(context, queue)
   },
 }
 
@@ -87,10 +88,24 @@ function watchBackends(context: ControllerContext, queue: WorkQueue): void {
   })
 }
 
-function selects(service: Service, pod: Pod): boolean {
-  const selector = service.spec?.selector
-  if (!selector || Object.keys(selector).length === 0) return false
-  return matchesLabels(selectorFromLabels(selector), pod.metadata.labels)
+/** Endpoints name their node's zone, and hints follow the zones' shares of CPU. */
+function watchZones(context: ControllerContext, queue: WorkQueue): void {
+  const enqueue = (isMeant: (service: Service) => boolean) => {
+    for (const service of context.informer(services).list()) if (isMeant(service)) queue.add(keyOf(service))
+  }
+  context.informer(nodes).onChange({
+    add: () => enqueue(isTopologyAware),
+    update: (previous, next) => {
+      if (previous.metadata.labels?.[zoneLabel] !== next.metadata.labels?.[zoneLabel]) enqueue(() => true)
+      else if (!deepEqual(capacityOf(previous), capacityOf(next))) enqueue(isTopologyAware)
+    },
+    delete: () => enqueue(isTopologyAware),
+  })
+}
+
+function selects({ spec }: Service, { metadata }: Pod): boolean {
+  const wanted = Object.entries(spec?.selector ?? {})
+  return wanted.length > 0 && wanted.every(([key, value]) => metadata.labels?.[key] === value)
 }
 
 /** The Service if its endpoints are ours to keep: it selects pods and names no other host. */
@@ -116,6 +131,7 @@ async function reconcileSlices(context: ControllerContext, key: string, signal: 
     pods: backendsOf(context, service),
     slices: context.informer(endpointSlices).byIndex(serviceIndex, key),
     node: (name) => context.informer(nodes).get(undefined, name),
+    nodes: () => context.informer(nodes).list(),
   })
   await applySlicePlan(context, { namespace: service.metadata.namespace, plan, signal })
 }

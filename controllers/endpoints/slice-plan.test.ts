@@ -33,7 +33,7 @@ function apply(
   slices: readonly EndpointSlice[],
   pods: readonly Pod[],
 ): { slices: readonly EndpointSlice[]; writes: number } {
-  const plan = planSlices({ service, pods, slices, node: () => undefined })
+  const plan = planSlices({ service, pods, slices, nodes: () => [], node: () => undefined })
   const gone = new Set(plan.delete.map(({ metadata }) => metadata.name))
   const updated = new Map(plan.update.map((slice) => [slice.metadata.name, slice]))
   const kept = slices
@@ -84,6 +84,7 @@ t.test('with PreferClose a ready endpoint is for its own zone', (t) => {
     service: { ...service, spec: { ...service.spec, trafficDistribution: 'PreferClose' } },
     pods: [podAt(1), podAt(2, { ready: false })],
     slices: [],
+    nodes: () => [],
     node: () => ({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', labels: zone } }),
   })
   t.match(create[0]?.endpoints, [{ hints: { forZones: [{ name: 'z1' }] } }, { hints: undefined, zone: 'z1' }])

@@ -12,10 +12,10 @@ import {
   type SliceOwner,
   type SlicePlan,
 } from './slices.ts'
+import { hintedZones, zoneLabel } from './zone-hints.ts'
 
 export const managedBy = 'endpointslice-controller.k8s.io'
 export const headlessLabel = 'service.kubernetes.io/headless'
-const zoneLabel = 'topology.kubernetes.io/zone'
 
 export interface ObservedService {
   readonly service: Service
@@ -24,6 +24,7 @@ export interface ObservedService {
   /** Its slices that this controller manages. */
   readonly slices: readonly EndpointSlice[]
   readonly node: (name: string) => Node | undefined
+  readonly nodes: () => readonly Node[]
 }
 
 export function planSlices(observed: ObservedService): SlicePlan {
@@ -35,7 +36,7 @@ export function planSlices(observed: ObservedService): SlicePlan {
     })
     return planFamily(ownerOf(service), type, {
       // Without any endpoint one empty slice stands for the Service.
-      groups: groups.length > 0 ? groups : [{ ports: [], endpoints: [] }],
+      groups: groups.length > 0 ? withHints(groups, observed) : [{ ports: [], endpoints: [] }],
       slices: slices.filter((slice) => slice.addressType === type && !isGoing(slice)),
     })
   })
@@ -62,7 +63,7 @@ function ownerOf(service: Service): SliceOwner {
   }
 }
 
-function endpointOf(backend: Backend, { node, service }: ObservedService): Endpoint {
+function endpointOf(backend: Backend, { node }: ObservedService): Endpoint {
   const { pod, address, ready, serving, terminating, hostname } = backend
   const { name, namespace, uid } = pod.metadata
   const nodeName = pod.spec?.nodeName
@@ -73,13 +74,22 @@ function endpointOf(backend: Backend, { node, service }: ObservedService): Endpo
     ...(hostname === undefined ? {} : { hostname }),
     ...(nodeName ? { nodeName } : {}),
     ...(zone === undefined ? {} : { zone }),
-    ...hintsOf(service, ready ? zone : undefined),
     targetRef: { kind: 'Pod', namespace, name, uid },
   }
 }
 
-/** With `trafficDistribution: PreferClose` a ready endpoint is for its own zone first. */
-function hintsOf({ spec }: Service, zone: string | undefined): Pick<Endpoint, 'hints'> {
-  const isClose = spec?.trafficDistribution === 'PreferClose'
-  return isClose && zone !== undefined ? { hints: { forZones: [{ name: zone }] } } : {}
+function withHints(
+  groups: readonly EndpointGroup[],
+  { service, nodes }: ObservedService,
+): readonly EndpointGroup[] {
+  const zones = hintedZones(
+    service,
+    groups.flatMap(({ endpoints }) => endpoints),
+    nodes,
+  )
+  const hinted = (endpoint: Endpoint): Endpoint => {
+    const name = zones.get(endpoint)
+    return name === undefined ? endpoint : { ...endpoint, hints: { forZones: [{ name }] } }
+  }
+  return groups.map(({ ports, endpoints }) => ({ ports, endpoints: endpoints.map(hinted) }))
 }

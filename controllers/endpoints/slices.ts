@@ -11,7 +11,7 @@ import { hashOf } from '../../api/meta/hash.ts'
 import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import type { Endpoint, EndpointSlice, ObjectMeta } from '../../api/types.ts'
-import { byName } from '../framework/claim.ts'
+import { byName } from '../framework/adoption.ts'
 import type { AddressType, BackendPort } from './backends.ts'
 
 export const endpointsPerSliceMax = 100

@@ -12,6 +12,7 @@ import type {
   WorkQueue,
 } from '../../client/index.ts'
 import type { Resource } from '../../api/kind.ts'
+import type { IpFamily } from '../../api/meta/ip-address.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
 import type { Powers } from '../../platform/powers.ts'
 
@@ -38,6 +39,8 @@ export interface ControllerManagerConfig {
   readonly rootCa: string
   /** Pod addresses, for node IPAM. Absent: nodes keep what they bring. */
   readonly clusterCidr?: string | undefined
+  /** The prefix length of a node's range. Default: 24 and 64. */
+  readonly nodeCidrMaskSizes?: Readonly<Record<IpFamily, number | undefined>> | undefined
   readonly leaderElection?: Partial<LeaderElectionTimings> | undefined
   /** Controllers of the cloud that the cluster runs on, beside those of the catalogue. */
   readonly cloudControllers?: readonly Controller[] | undefined

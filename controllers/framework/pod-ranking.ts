@@ -12,7 +12,7 @@
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/types.ts'
-import { compareTexts } from './claim.ts'
+import { compareTexts } from './adoption.ts'
 
 const deletionCostAnnotation = 'controller.kubernetes.io/pod-deletion-cost'
 const phaseRank: Readonly<Record<string, number>> = { Pending: 0, Unknown: 1, Running: 2 }

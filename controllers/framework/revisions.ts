@@ -11,7 +11,7 @@ import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
 import type { ControllerRevision, PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject } from '../../client/index.ts'
-import { compareTexts } from './claim.ts'
+import { compareTexts } from './adoption.ts'
 import { ignoreNotFound } from './errors.ts'
 import { templateOf, templatePatch } from './template-patch.ts'
 

@@ -10,7 +10,7 @@ import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
 import type { Job, Pod } from '../../api/types.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
-import { addOwnerIndexes, candidatesFor, claim } from '../framework/claim.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { throwIfFailed } from '../framework/errors.ts'
 import { Expectations } from '../framework/expectations.ts'
@@ -129,7 +129,7 @@ async function reconcile(
     return undefined
   const mayAct = expectations.isSatisfied(key)
   const candidates = candidatesFor(context.informer(podResource), job)
-  const pods = await claim({
+  const pods = await adoptAndRelease({
     client: context.client,
     owner: job,
     ownerResource: jobs,

@@ -10,7 +10,7 @@ import { setCondition } from '../../api/meta/conditions.ts'
 import { isConflict } from '../../api/meta/status.ts'
 import type { Node, Pod } from '../../api/types.ts'
 import { keyOf, TokenBucket } from '../../client/index.ts'
-import { byName } from '../framework/claim.ts'
+import { byName } from '../framework/adoption.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { addNodeNameIndex, nodeNameIndex } from '../framework/pods-by-node.ts'
@@ -145,7 +145,11 @@ async function markPodsNotReady(
 function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   const { context, zones, health } = monitor
   const byZone = new Map<string, Node[]>()
-  for (const node of nodes) byZone.set(zoneOf(node), [...(byZone.get(zoneOf(node)) ?? []), node])
+  for (const node of nodes) {
+    const members = byZone.get(zoneOf(node))
+    if (members) members.push(node)
+    else byZone.set(zoneOf(node), [node])
+  }
   const states = [...byZone].map(([zone, members]) => ({ zone, members, state: zoneState(members) }))
   const wasAllDown = monitor.isAllDown
   monitor.isAllDown = states.length > 0 && states.every(({ state }) => state === 'FullDisruption')

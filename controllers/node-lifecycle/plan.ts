@@ -11,6 +11,7 @@
 import { findCondition } from '../../api/meta/conditions.ts'
 import { isSameTaint } from '../../api/core/taints.ts'
 import type { Lease, Node, NodeCondition, Taint } from '../../api/types.ts'
+import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000
 /** A node that never reported gets longer. */
@@ -41,10 +42,6 @@ export function nextHealth(
 
 export function readyCondition(node: Node): NodeCondition | undefined {
   return findCondition(node.status?.conditions, 'Ready')
-}
-
-export function isNodeReady(node: Node): boolean {
-  return readyCondition(node)?.status === 'True'
 }
 
 /** Whether a node has been silent for longer than it may. */

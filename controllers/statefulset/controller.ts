@@ -13,7 +13,7 @@ import { isAlreadyExists } from '../../api/meta/status.ts'
 import type { StatefulSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { addOwnerIndexes, candidatesFor, claim, controllerIndex } from '../framework/claim.ts'
+import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
@@ -59,7 +59,7 @@ async function reconcile(
   if (!set) return undefined
   const revisions = await syncRevisions(context, set, signal)
   if (!revisions) return undefined
-  const pods = await claim({
+  const pods = await adoptAndRelease({
     client: context.client,
     owner: set,
     ownerResource: statefulSets,

@@ -248,3 +248,16 @@ t.test(
     t.end()
   },
 )
+
+t.test('with partition 0, a pod that goes during a rollout comes back with the new template', async (t) => {
+  const updateStrategy = { type: 'RollingUpdate', rollingUpdate: { partition: 0 } }
+  const set = { ...setOf({ updateStrategy }), status: { replicas: 3, currentReplicas: 2 } }
+  const plan = planStatefulSet({
+    set,
+    pods: [],
+    current: revision('r1'),
+    update: revision('r2'),
+    nowMs: epochMs,
+  })
+  t.match(plan.create, [{ ordinal: 0, revision: { name: 'r2' } }])
+})

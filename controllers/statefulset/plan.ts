@@ -99,13 +99,12 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
   return { step, mustWait: false }
 }
 
-/** A new pod below the partition, or among the first not yet updated, is made from the current revision. */
+/** A new pod below the partition is made from the current revision; without a partition, one below the updated ones. */
 function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): Revision {
   const { updateStrategy } = set.spec ?? {}
   if (updateStrategy?.type === 'OnDelete' || current.name === update.name) return update
-  const partition = updateStrategy?.rollingUpdate?.partition ?? 0
   const index = ordinal - firstOrdinal(set)
-  const untouched = partition > 0 ? partition : (set.status?.currentReplicas ?? 0)
+  const untouched = updateStrategy?.rollingUpdate?.partition ?? set.status?.currentReplicas ?? 0
   return index < untouched ? current : update
 }
 

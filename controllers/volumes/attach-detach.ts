@@ -27,6 +27,9 @@ const component = 'attachdetach-controller'
 const volumeIndex = 'volume'
 const lookAgainMs = 2000
 
+/** Volume → node → since when its unmount is awaited, by the monotonic clock. */
+type Waits = Map<string, ReadonlyMap<string, number>>
+
 /** The controller. */
 export const attachDetachController: Controller = {
   name: 'persistentvolume-attach-detach-controller',
@@ -41,8 +44,9 @@ export const attachDetachController: Controller = {
     addClaimIndex(pods)
     attachments.addIndex(volumeIndex, ({ spec }) => [spec.source.persistentVolumeName ?? ''])
     attachments.addIndex(nodeIndex, ({ spec }) => [spec.nodeName])
+    const waits: Waits = new Map()
     const queue = context.reconciler('attach-detach', {
-      reconcile: (name, signal) => reconcile(context, name, signal),
+      reconcile: (name, signal) => reconcile(context, waits, name, signal),
     })
     const wishes = context.reconciler('volume-attachments', {
       reconcile: (name, signal) => fulfil(context, name, signal),
@@ -73,9 +77,14 @@ function enqueueVolumeOf(context: ControllerContext, queue: WorkQueue, claimKey:
 
 async function reconcile(
   context: ControllerContext,
+  waits: Waits,
   name: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
+  const nowMs = context.powers.clock.monotonicMs()
+  const earlier = waits.get(name)
+  const sinceMs = (nodeName: string) => earlier?.get(nodeName) ?? nowMs
+  waits.delete(name)
   const volume = context.informer(persistentVolumes).get(undefined, name)
   const csi = volume?.spec?.csi
   if (volume === undefined || csi === undefined) return undefined
@@ -87,7 +96,10 @@ async function reconcile(
     pods: attachRequired === false ? [] : podsUsing(context.informer(podResource), claimKey),
     attachments: context.informer(volumeAttachments).byIndex(volumeIndex, name),
     nodeOf: (nodeName) => context.informer(nodes).get(undefined, nodeName),
+    waitedMs: (nodeName) => nowMs - sinceMs(nodeName),
   })
+  const leaving = [...plan.awaited, ...plan.detach.map(({ spec }) => spec.nodeName)]
+  if (leaving.length > 0) waits.set(name, new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)])))
   const resource = context.client.resource(volumeAttachments)
   for (const { metadata } of plan.detach)
     await ignoreNotFound(
@@ -98,7 +110,7 @@ async function reconcile(
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
   for (const pod of plan.blocked)
     context.recorder(component).event(pod, 'Warning', 'FailedAttachVolume', message)
-  return plan.isWaiting || plan.blocked.length > 0 ? { requeueAfterMs: lookAgainMs } : undefined
+  return plan.awaited.length + plan.blocked.length > 0 ? { requeueAfterMs: lookAgainMs } : undefined
 }
 
 function attachmentOf(

@@ -2,13 +2,17 @@
  * `planAttachments`: to which nodes a volume is to be attached. Pure.
  *
  * It is attached wherever a pod that uses it has been placed, and stays as long as the pod is there or the node says that
- * it still uses the volume. A volume for one node goes to the next only when it has left the last.
+ * it still uses the volume. A volume for one node goes to the next only when it has left the last. A node that is
+ * out of service is not believed, nor one that is not ready after the volume has waited six minutes for it.
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach/reconciler.
  */
 import { uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
 import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../api/types.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
+import { isNodeReady, isOutOfService } from '../framework/node-state.ts'
+
+const unmountWaitMaxMs = 360_000
 
 export interface ObservedAttachments {
   readonly volume: PersistentVolume
@@ -16,6 +20,8 @@ export interface ObservedAttachments {
   readonly pods: readonly Pod[]
   readonly attachments: readonly VolumeAttachment[]
   readonly nodeOf: (name: string) => Node | undefined
+  /** For how long the volume has waited for this node to unmount it. */
+  readonly waitedMs: (nodeName: string) => number
 }
 
 export interface AttachmentPlan {
@@ -24,16 +30,26 @@ export interface AttachmentPlan {
   readonly detach: readonly VolumeAttachment[]
   /** Pods that wait because the volume is on another node. */
   readonly blocked: readonly Pod[]
-  /** Some node still has the volume mounted: look again. */
-  readonly isWaiting: boolean
+  /** Nodes that still have the volume mounted without a pod: look again. */
+  readonly awaited: readonly string[]
 }
 
-export function planAttachments({ volume, pods, attachments, nodeOf }: ObservedAttachments): AttachmentPlan {
+export function planAttachments({
+  volume,
+  pods,
+  attachments,
+  nodeOf,
+  waitedMs,
+}: ObservedAttachments): AttachmentPlan {
   const { csi, accessModes = [] } = volume.spec ?? {}
   const placed = pods.filter((pod) => (pod.spec?.nodeName ?? '') !== '' && !isPodTerminal(pod))
   const wanted = [...new Set(placed.map((pod) => pod.spec?.nodeName ?? ''))].sort()
   const name = csi === undefined ? '' : uniqueVolumeName(csi)
-  const isInUse = (nodeName: string) => nodeOf(nodeName)?.status?.volumesInUse?.includes(name) === true
+  const isInUse = (nodeName: string) => {
+    const node = nodeOf(nodeName)
+    if (!node?.status?.volumesInUse?.includes(name) || isOutOfService(node)) return false
+    return isNodeReady(node) || waitedMs(nodeName) < unmountWaitMaxMs
+  }
   const spare = attachments.filter(
     ({ spec, metadata }) => !wanted.includes(spec.nodeName) && metadata.deletionTimestamp === undefined,
   )
@@ -46,5 +62,5 @@ export function planAttachments({ volume, pods, attachments, nodeOf }: ObservedA
   const blocked = placed.filter(
     (pod) => missing.includes(pod.spec?.nodeName ?? '') && !attach.includes(pod.spec?.nodeName ?? ''),
   )
-  return { attach, detach, blocked, isWaiting: spare.length > detach.length }
+  return { attach, detach, blocked, awaited: spare.map(({ spec }) => spec.nodeName).filter(isInUse) }
 }

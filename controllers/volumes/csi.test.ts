@@ -30,14 +30,20 @@ t.test('a volume is attached where its pods are, and for one node only when it h
     on: readonly string[],
     attached: readonly string[],
     inUse = '',
+    { waitedMs = 0, taint = 'other', ready = 'Unknown' } = {},
   ) => {
     const made = planAttachments({
       volume: volumeOf('v', { csi, accessModes }),
       pods: on.map((nodeName) => podOf({ name: `on-${nodeName}`, nodeName })),
       attachments: attached.map(attachmentOf),
+      waitedMs: () => waitedMs,
       nodeOf: (name) => ({
         ...nodeOf(name),
-        status: { volumesInUse: name === inUse ? [`kubernetes.io/csi/${driver}^h`] : [] },
+        spec: { taints: [{ key: taint, effect: 'NoExecute' }] },
+        status: {
+          conditions: [{ type: 'Ready', status: ready }],
+          volumesInUse: name === inUse ? [`kubernetes.io/csi/${driver}^h`] : [],
+        },
       }),
     })
     const detach = made.detach.map(({ spec }) => spec.nodeName)
@@ -48,6 +54,9 @@ t.test('a volume is attached where its pods are, and for one node only when it h
   t.same(plan(once, ['n1', 'n2'], ['n1']), { attach: [], detach: [], blocked: ['on-n2'] })
   t.same(plan(once, ['n2'], ['n1']), { attach: [], detach: ['n1'], blocked: ['on-n2'] })
   t.same(plan(once, ['n2'], ['n1'], 'n1'), { attach: [], detach: [], blocked: ['on-n2'] })
+  t.same(plan(once, [], ['n1'], 'n1', { taint: 'node.kubernetes.io/out-of-service' }).detach, ['n1'])
+  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000 }).detach, ['n1'], 'a dead node is given up')
+  t.same(plan(once, [], ['n1'], 'n1', { waitedMs: 360_000, ready: 'True' }).detach, [], 'a living one never')
   t.same(plan(['ReadWriteMany'], ['n1', 'n2'], []), { attach: ['n1', 'n2'], detach: [], blocked: [] })
   t.end()
 })

@@ -2,7 +2,7 @@
  * Whose is it? A controller owns what refers to it as controller and matches its selector; it adopts
  * matching orphans and releases what no longer matches.
  *
- * `planClaims` is pure. `claim` carries it out: adoption only after a live look has shown that the owner is
+ * `planAdoption` is pure. `adoptAndRelease` carries it out: adoption only after a live look has shown that the owner is
  * still there, is the same one (uid) and is not going away; each patch names the uid of what it changes.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
@@ -36,18 +36,18 @@ export function candidatesFor<T extends ApiObject>(informer: Informer<T>, owner:
   ]
 }
 
-export interface Claims<T> {
+export interface AdoptionPlan<T> {
   readonly owned: readonly T[]
   readonly adopt: readonly T[]
   readonly release: readonly T[]
 }
 
 /** Sorts candidates into owned, to be adopted and to be released. */
-export function planClaims<T extends ApiObject>(
+export function planAdoption<T extends ApiObject>(
   owner: ApiObject,
   selector: Selector,
   candidates: readonly T[],
-): Claims<T> {
+): AdoptionPlan<T> {
   const owned: T[] = []
   const adopt: T[] = []
   const release: T[] = []
@@ -67,7 +67,7 @@ export function planClaims<T extends ApiObject>(
   return { owned, adopt, release }
 }
 
-export interface ClaimOptions<O extends ApiObject, T extends ApiObject> {
+export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
   readonly client: ApiClient
   readonly owner: O
   readonly ownerResource: Resource<O>
@@ -80,22 +80,22 @@ export interface ClaimOptions<O extends ApiObject, T extends ApiObject> {
 }
 
 /** Adopts and releases; gives what is owned afterwards, sorted by name. @throws ApiError, NetworkError */
-export async function claim<O extends ApiObject, T extends ApiObject>(
-  options: ClaimOptions<O, T>,
+export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
+  options: AdoptionOptions<O, T>,
 ): Promise<readonly T[]> {
   const { client, owner, resource, selector, candidates, signal } = options
-  const claims = planClaims(owner, selector, candidates)
+  const plan = planAdoption(owner, selector, candidates)
   const objects = client.resource(resource, owner.metadata.namespace)
-  const owned = [...claims.owned]
-  if (claims.adopt.length > 0 && (await canAdopt(options))) {
-    for (const orphan of claims.adopt) {
+  const owned = [...plan.owned]
+  if (plan.adopt.length > 0 && (await canAdopt(options))) {
+    for (const orphan of plan.adopt) {
       const adopted = await patchQuietly(() =>
         objects.patch(orphan.metadata.name ?? '', adoptPatch(options, orphan), { type: 'strategic', signal }),
       )
       if (adopted) owned.push(adopted)
     }
   }
-  for (const object of claims.release) {
+  for (const object of plan.release) {
     const patch = {
       metadata: {
         uid: object.metadata.uid,
@@ -120,7 +120,7 @@ export function compareTexts(a: string | undefined, b: string | undefined): numb
 }
 
 function adoptPatch<O extends ApiObject, T extends ApiObject>(
-  options: ClaimOptions<O, T>,
+  options: AdoptionOptions<O, T>,
   orphan: T,
 ): unknown {
   return {
@@ -134,7 +134,7 @@ function adoptPatch<O extends ApiObject, T extends ApiObject>(
 
 /** Looks at the live owner: the cached one may be gone, or be another of the same name. */
 async function canAdopt<O extends ApiObject, T extends ApiObject>(
-  options: ClaimOptions<O, T>,
+  options: AdoptionOptions<O, T>,
 ): Promise<boolean> {
   const { client, owner, ownerResource, signal } = options
   try {

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { replicaSets } from '../api/apps/replica-set.ts'
-import type { PodDisruptionBudget, PodDisruptionBudgetSpec, ReplicaSet } from '../api/types.ts'
-import { planBudget } from './disruption.ts'
-import { epochMs, podOf } from './testing/objects.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import type { PodDisruptionBudget, PodDisruptionBudgetSpec, ReplicaSet } from '../../api/types.ts'
+import { planBudget } from './plan.ts'
+import { epochMs, podOf } from '../testing/objects.ts'
 
 const owner: ReplicaSet = {
   apiVersion: 'apps/v1',

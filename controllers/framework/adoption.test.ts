@@ -3,7 +3,7 @@ import { replicaSets } from '../../api/apps/replica-set.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import type { ReplicaSet } from '../../api/types.ts'
 import { podOf } from '../testing/objects.ts'
-import { planClaims } from './claim.ts'
+import { planAdoption } from './adoption.ts'
 
 const owner: ReplicaSet = {
   apiVersion: 'apps/v1',
@@ -26,7 +26,7 @@ const names = (list: readonly { metadata: { name?: string | undefined } }[]) =>
   list.map(({ metadata }) => metadata.name)
 
 t.test('what matches is owned or adopted, what strayed is released, what is another owner’s is left', (t) => {
-  const claims = planClaims(owner, selector, candidates)
+  const claims = planAdoption(owner, selector, candidates)
   t.same(
     [names(claims.owned), names(claims.adopt), names(claims.release)],
     [['mine'], ['orphan'], ['strayed']],
@@ -36,7 +36,7 @@ t.test('what matches is owned or adopted, what strayed is released, what is anot
 
 t.test('an owner that is going away neither adopts nor releases', (t) => {
   const leaving = { ...owner, metadata: { ...owner.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } }
-  const claims = planClaims(leaving, selector, candidates)
+  const claims = planAdoption(leaving, selector, candidates)
   t.same([names(claims.owned), names(claims.adopt), names(claims.release)], [['mine'], [], []])
   t.end()
 })

@@ -1,25 +1,14 @@
 /**
- * Disruption: keeps the status of PodDisruptionBudgets, by which the eviction endpoint decides whether one
+ * The status of a PodDisruptionBudget, by which the eviction endpoint decides whether one
  * more pod may go. Errs on the safe side: what cannot be counted allows nothing.
  * Source: Kubernetes pkg/controller/disruption/disruption.go.
  */
-import { deployments } from '../api/apps/deployment.ts'
-import { replicaSets } from '../api/apps/replica-set.ts'
-import { statefulSets } from '../api/apps/stateful-set.ts'
-import { isPodReady, isPodTerminating } from '../api/core/pod-conditions.ts'
-import { pods as podResource } from '../api/core/pod.ts'
-import { replicationControllers } from '../api/core/replication-controller.ts'
-import { setCondition } from '../api/meta/conditions.ts'
-import { resolveIntOrPercent } from '../api/meta/int-or-string.ts'
-import { deepEqual } from '../api/meta/json.ts'
-import { controllerOf } from '../api/meta/owner.ts'
-import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
-import { formatTime, parseTime } from '../api/meta/time.ts'
-import { podDisruptionBudgets } from '../api/policy/pod-disruption-budget.ts'
-import type { Condition, Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../api/types.ts'
-import { keyOf, splitKey } from '../client/index.ts'
-import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
-import { ignoreNotFound } from './framework/errors.ts'
+import { isPodReady, isPodTerminating } from '../../api/core/pod-conditions.ts'
+import { setCondition } from '../../api/meta/conditions.ts'
+import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
+import { controllerOf } from '../../api/meta/owner.ts'
+import { formatTime, parseTime } from '../../api/meta/time.ts'
+import type { Condition, Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../../api/types.ts'
 
 /** An evicted pod that is still there after this long was not evicted. */
 export const disruptedTimeoutMs = 120_000
@@ -142,84 +131,4 @@ function expectedScale({ pods, scaleOf }: ObservedBudget): number | undefined {
     scales.set(scale.uid, scale.replicas)
   }
   return [...scales.values()].reduce((sum, replicas) => sum + replicas, 0)
-}
-
-/** The controller. */
-export const disruptionController: Controller = {
-  name: 'disruption-controller',
-  start: (context) => {
-    const budgets = context.informer(podDisruptionBudgets)
-    context.informer(deployments)
-    context.informer(statefulSets)
-    context.informer(replicaSets)
-    context.informer(replicationControllers)
-    const queue = context.reconciler('disruption', {
-      reconcile: (key, signal) => reconcile(context, key, signal),
-    })
-    budgets.onChange({
-      add: (budget) => queue.add(keyOf(budget)),
-      update: (_, budget) => queue.add(keyOf(budget)),
-    })
-    const look = (pod: Pod) => {
-      for (const budget of budgets.list(pod.metadata.namespace))
-        if (selects(budget, pod)) queue.add(keyOf(budget))
-    }
-    context.informer(podResource).onChange({ add: look, update: (_, pod) => look(pod), delete: look })
-  },
-}
-
-function selects({ spec }: PodDisruptionBudget, pod: Pod): boolean {
-  return matchesLabels(labelSelectorFrom(spec?.selector), pod.metadata.labels)
-}
-
-async function reconcile(
-  context: ControllerContext,
-  key: string,
-  signal: AbortSignal,
-): Promise<ReconcileResult | undefined> {
-  const { namespace, name } = splitKey(key)
-  const budget = context.informer(podDisruptionBudgets).get(namespace, name)
-  if (!budget) return undefined
-  const pods = context
-    .informer(podResource)
-    .list(namespace)
-    .filter((pod) => selects(budget, pod))
-  const recorder = context.recorder('controllermanager')
-  if (pods.length === 0) recorder.event(budget, 'Normal', 'NoPods', 'No matching pods found')
-  const scaleOf = (pod: Pod) => ownerScale(context, pod)
-  const plan = planBudget({ budget, pods, scaleOf, nowMs: context.nowMs() })
-  for (const podName of plan.notDeleted) {
-    const message = `Pod was expected by PDB ${key} to be deleted but it wasn't`
-    const pod = context.informer(podResource).get(namespace, podName)
-    if (pod) recorder.event(pod, 'Warning', 'NotDeleted', message)
-  }
-  if (!deepEqual(plan.status, budget.status)) {
-    const resource = context.client.resource(podDisruptionBudgets, namespace)
-    await ignoreNotFound(resource.updateStatus({ ...budget, status: plan.status }, { signal }))
-  }
-  return { requeueAfterMs: plan.requeueAfterMs }
-}
-
-/** Up the chain of controllers: a ReplicaSet of a Deployment counts as the Deployment. */
-function ownerScale(context: ControllerContext, pod: Pod): OwnerScale | undefined {
-  const controller = controllerOf(pod)
-  const { namespace } = pod.metadata
-  if (!controller) return undefined
-  const { kind, name, uid } = controller
-  if (kind === 'StatefulSet') {
-    const set = context.informer(statefulSets).get(namespace, name)
-    return set?.metadata.uid === uid ? { uid, replicas: set.spec?.replicas ?? 1 } : undefined
-  }
-  if (kind === 'ReplicationController') {
-    const old = context.informer(replicationControllers).get(namespace, name)
-    return old?.metadata.uid === uid ? { uid, replicas: old.spec?.replicas ?? 1 } : undefined
-  }
-  if (kind !== 'ReplicaSet') return undefined
-  const set = context.informer(replicaSets).get(namespace, name)
-  if (set?.metadata.uid !== uid) return undefined
-  const above = controllerOf(set)
-  if (above?.kind !== 'Deployment') return { uid, replicas: set.spec?.replicas ?? 1 }
-  const deployment = context.informer(deployments).get(namespace, above.name)
-  if (deployment?.metadata.uid !== above.uid) return undefined
-  return { uid: above.uid, replicas: deployment.spec?.replicas ?? 1 }
 }

@@ -1,0 +1,47 @@
+/** Which addresses Services may get: those of the flag's ranges and of ServiceCIDRs, but for reserved ones. Source: KEP-1880. */
+import { type IpFamily, parseIpBlock } from '../../api/meta/ip-address.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { ipAddresses, isOfService } from '../../api/networking/ip-address.ts'
+import { defaultServiceCidrName, serviceCIDRs } from '../../api/networking/service-cidr.ts'
+import type { ServiceCIDR } from '../../api/types.ts'
+import type { Random } from '../../platform/random.ts'
+import { kindPrefix, objectKey } from '../storage/keys.ts'
+import type { ObjectStorage } from '../storage/object-storage.ts'
+import { addressAt, countOf, type IpRange, staticOffset } from './ip-range.ts'
+
+const drawsMax = 64
+
+/** The ranges that ServiceCIDRs add to the flag's. One that is being deleted adds none. @throws StoreError */
+export async function addedRanges(storage: ObjectStorage, family: IpFamily): Promise<readonly IpRange[]> {
+  const { objects } = await storage.list({ prefix: kindPrefix(serviceCIDRs) })
+  return objects
+    .map((stored) => trusted<ServiceCIDR>(stored.object()))
+    .filter(({ metadata }) => metadata.name !== defaultServiceCidrName && !metadata.deletionTimestamp)
+    .flatMap(({ spec }) => spec?.cidrs ?? [])
+    .flatMap((cidr) => {
+      const block = parseIpBlock(cidr)
+      return block?.family === family ? [{ cidr, family, block }] : []
+    })
+}
+
+/** Whether somebody keeps the address for another use by an IPAddress of their own. @throws StoreError */
+export async function isReserved(storage: ObjectStorage, address: string): Promise<boolean> {
+  const stored = await storage.get(objectKey(ipAddresses, '', address))
+  return stored !== undefined && !isOfService(stored.object())
+}
+
+/**
+ * Addresses in the order in which to try them: some drawn from each range in turn, above the part that is left for
+ * Services which ask for theirs, and then all. The first address of the first range is Service `kubernetes`.
+ */
+export function* addressesToTry(ranges: readonly IpRange[], random: Random): Generator<string> {
+  for (let draw = 0; draw < drawsMax; draw += 1) {
+    for (const range of ranges) {
+      const dynamic = countOf(range) - 1 - staticOffset(range)
+      if (dynamic > draw) yield addressAt(range, staticOffset(range) + random.int(dynamic))
+    }
+  }
+  for (const range of ranges) {
+    for (let at = range === ranges[0] ? 2 : 1; at < countOf(range) - 1; at += 1) yield addressAt(range, at)
+  }
+}

@@ -1,0 +1,61 @@
+import t from 'tap'
+import { pods } from '../../api/core/pod.ts'
+import { findCondition } from '../../api/meta/conditions.ts'
+import { podDisruptionBudgets } from '../../api/policy/pod-disruption-budget.ts'
+import type { Pod } from '../../api/types.ts'
+import { ClusterWorld } from '../testing/cluster-world.ts'
+import { podOf } from '../testing/objects.ts'
+
+const controllers = ['disruption-controller']
+
+t.test("a budget counts by a custom resource's scale, and sees a pod leave by its labels", async (t) => {
+  const world = await ClusterWorld.start(1n, { controllers })
+  const served: Record<string, unknown> = {
+    '/apis/x.test/v1': { resources: [{ name: 'herds', kind: 'Herd', namespaced: true }] },
+    '/apis/x.test/v1/namespaces/default/herds/h/scale': { metadata: { uid: 'uid-h' }, spec: { replicas: 2 } },
+  }
+  world.cluster.serve = (path) => served[path]
+  const ownerReferences = [
+    { apiVersion: 'x.test/v1', kind: 'Herd', name: 'h', uid: 'uid-h', controller: true },
+  ]
+  const member = (name: string, app: string): Pod => {
+    const pod = podOf({ name, nodeName: 'n1' })
+    return { ...pod, metadata: { ...pod.metadata, labels: { app }, ownerReferences } }
+  }
+  for (const name of ['a', 'b']) world.cluster.set(pods, member(name, 'herd'))
+  world.cluster.set(podDisruptionBudgets, {
+    apiVersion: 'policy/v1',
+    kind: 'PodDisruptionBudget',
+    metadata: { name: 'b', namespace: 'default' },
+    spec: { maxUnavailable: 1, selector: { matchLabels: { app: 'herd' } } },
+  })
+  const status = () => world.cluster.get(podDisruptionBudgets, 'default', 'b')?.status
+  await world.base.world.run(3000)
+  t.match(status(), { expectedPods: 2, disruptionsAllowed: 1 })
+  world.cluster.set(pods, member('b', 'other'))
+  await world.base.world.run(1000)
+  t.match(status(), { currentHealthy: 1, disruptionsAllowed: 0 })
+})
+
+t.test('a disruption that was announced and never came is taken back', async (t) => {
+  const world = await ClusterWorld.start(2n, { controllers })
+  const reasons = ['PreemptionByScheduler', 'TerminationByKubelet']
+  for (const reason of reasons) {
+    const conditions = [
+      { type: 'DisruptionTarget', status: 'True', reason, lastTransitionTime: '2020-01-01T00:00:00Z' },
+    ]
+    world.cluster.set(pods, {
+      ...podOf({ name: reason.toLowerCase(), nodeName: 'n1' }),
+      status: { phase: 'Running', conditions },
+    })
+  }
+  await world.base.world.run(3000)
+  const targets = reasons.map(
+    (reason) =>
+      findCondition(
+        world.cluster.get(pods, 'default', reason.toLowerCase())?.status?.conditions,
+        'DisruptionTarget',
+      )?.status,
+  )
+  t.same(targets, ['False', 'True'])
+})

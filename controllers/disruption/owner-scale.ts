@@ -1,0 +1,66 @@
+/** How many pods the workload behind a pod wants: from the caches for built-in kinds, by `/scale` for all others. */
+import { deployments } from '../../api/apps/deployment.ts'
+import { replicaSets } from '../../api/apps/replica-set.ts'
+import { statefulSets } from '../../api/apps/stateful-set.ts'
+import { replicationControllers } from '../../api/core/replication-controller.ts'
+import { valueAt } from '../../api/meta/json.ts'
+import { controllerOf, parseApiVersion } from '../../api/meta/owner.ts'
+import type { OwnerReference } from '../../api/types.ts'
+import type { ApiObject, Informer } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { ControllerContext } from '../framework/controller.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { findResource } from '../framework/resource-lookup.ts'
+import type { OwnerScale } from './plan.ts'
+
+type Workload = ApiObject & { readonly spec?: { readonly replicas?: number | undefined } | undefined }
+
+/** By `group/kind`. */
+export function workloadInformers(context: ControllerContext): ReadonlyMap<string, Informer<Workload>> {
+  return new Map<string, Informer<Workload>>([
+    ['apps/Deployment', context.informer(deployments)],
+    ['apps/ReplicaSet', context.informer(replicaSets)],
+    ['apps/StatefulSet', context.informer(statefulSets)],
+    ['/ReplicationController', context.informer(replicationControllers)],
+  ])
+}
+
+/** A ReplicaSet of a Deployment counts as the Deployment. Undefined: the owner is gone or has no scale. */
+export async function ownerScale(
+  context: ControllerContext,
+  owner: OwnerReference,
+  namespace: string | undefined,
+): Promise<OwnerScale | undefined> {
+  const { apiVersion, kind, name, uid } = owner
+  const informer = workloadInformers(context).get(`${parseApiVersion(apiVersion).group}/${kind}`)
+  if (informer === undefined) return servedScale(context, owner, namespace)
+  const workload = informer.get(namespace, name)
+  if (workload?.metadata.uid !== uid) return undefined
+  const above = kind === 'ReplicaSet' ? controllerOf(workload) : undefined
+  return above?.kind === 'Deployment'
+    ? ownerScale(context, above, namespace)
+    : { uid, replicas: workload.spec?.replicas ?? 1 }
+}
+
+/** A scale that cannot be read counts as none, so that the budget allows nothing meanwhile. */
+async function servedScale(
+  { client, signal, powers }: ControllerContext,
+  owner: OwnerReference,
+  namespace: string | undefined,
+): Promise<OwnerScale | undefined> {
+  try {
+    const resource = await findResource(client, owner, signal)
+    if (resource === undefined) return undefined
+    const scale = await ignoreNotFound(
+      client
+        .resource(resource, resource.namespaced ? namespace : undefined)
+        .getSubresource(owner.name, 'scale', { signal }),
+    )
+    if (valueAt(scale, ['metadata', 'uid']) !== owner.uid) return undefined
+    return { uid: owner.uid, replicas: Number(valueAt(scale, ['spec', 'replicas']) ?? 0) }
+  } catch (error) {
+    signal.throwIfAborted()
+    powers.log.warn(`could not read the scale of ${owner.kind} ${owner.name}`, { error: messageOf(error) })
+    return undefined
+  }
+}

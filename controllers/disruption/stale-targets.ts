@@ -1,0 +1,49 @@
+/**
+ * Whoever disrupts a pod sets its condition DisruptionTarget and then deletes it. When the deletion never comes, the
+ * condition is taken back, or a Job would later excuse the pod's own failure with it. Source: KEP-3329.
+ */
+import { isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
+import { pods } from '../../api/core/pod.ts'
+import { findCondition, setCondition } from '../../api/meta/conditions.ts'
+import { parseTime } from '../../api/meta/time.ts'
+import type { Pod, PodCondition } from '../../api/types.ts'
+import { keyOf, splitKey } from '../../client/index.ts'
+import type { ControllerContext, ReconcileResult } from '../framework/controller.ts'
+import { ignoreNotFound } from '../framework/errors.ts'
+import { disruptedTimeoutMs } from './plan.ts'
+
+/** Wires the loop; its keys are pods. */
+export function resetStaleTargets(context: ControllerContext): void {
+  const queue = context.reconciler('stale-disruption', {
+    reconcile: (key, signal) => reconcile(context, key, signal),
+    workers: 1,
+  })
+  const look = (pod: Pod) => {
+    if (staleAtMs(pod) !== undefined) queue.add(keyOf(pod))
+  }
+  context.informer(pods).onChange({ add: look, update: (_, pod) => look(pod) })
+}
+
+/** Undefined: never. A kubelet ends pods without deleting them. */
+function staleAtMs(pod: Pod): number | undefined {
+  const target = findCondition(pod.status?.conditions, 'DisruptionTarget')
+  if (target?.status !== 'True' || target.reason === 'TerminationByKubelet') return undefined
+  if (isPodTerminating(pod) || isPodTerminal(pod)) return undefined
+  return (parseTime(target.lastTransitionTime) ?? 0) + disruptedTimeoutMs
+}
+
+async function reconcile(
+  context: ControllerContext,
+  key: string,
+  signal: AbortSignal,
+): Promise<ReconcileResult | undefined> {
+  const { namespace, name } = splitKey(key)
+  const pod = context.informer(pods).get(namespace, name)
+  const atMs = pod && staleAtMs(pod)
+  if (pod === undefined || atMs === undefined) return undefined
+  if (atMs > context.nowMs()) return { requeueAfterMs: atMs - context.nowMs() }
+  const reset: PodCondition = { type: 'DisruptionTarget', status: 'False' }
+  const status = { ...pod.status, conditions: setCondition(pod.status?.conditions, reset, context.now()) }
+  await ignoreNotFound(context.client.resource(pods, namespace).updateStatus({ ...pod, status }, { signal }))
+  return undefined
+}

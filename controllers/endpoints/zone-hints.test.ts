@@ -1,0 +1,38 @@
+import t from 'tap'
+import type { Node, Service } from '../../api/types.ts'
+import { hintedZones, zoneLabel } from './zone-hints.ts'
+
+const service: Service = {
+  apiVersion: 'v1',
+  kind: 'Service',
+  metadata: { annotations: { 'service.kubernetes.io/topology-mode': 'Auto' } },
+}
+
+/** A letter is the zone of one node or endpoint, `-` is none. */
+function hints(zonesOf: { nodes: string; endpoints: string }): string {
+  const nodes = zonesOf.nodes.split('').map(
+    (zone): Node => ({
+      apiVersion: 'v1',
+      kind: 'Node',
+      metadata: { labels: zone === '-' ? {} : { [zoneLabel]: zone } },
+      status: { allocatable: { cpu: '4' }, conditions: [{ type: 'Ready', status: 'True' }] },
+    }),
+  )
+  const endpoints = zonesOf.endpoints
+    .split('')
+    .map((zone, index) => ({ addresses: [`10.0.0.${index}`], zone, conditions: { ready: true } }))
+  const zones = hintedZones(service, endpoints, () => nodes)
+  return endpoints.map((endpoint) => zones.get(endpoint) ?? '-').join('')
+}
+
+t.test('zones get endpoints by their share of CPU, their own first', async (t) => {
+  t.equal(hints({ nodes: 'ab', endpoints: 'abab' }), 'abab')
+  t.equal(hints({ nodes: 'ab', endpoints: 'aaab' }), 'aabb')
+  t.equal(hints({ nodes: 'aaab', endpoints: 'abbb' }), 'abaa')
+})
+
+t.test('there are no hints when a zone would be overloaded, or zones are unknown', async (t) => {
+  t.equal(hints({ nodes: 'ab', endpoints: 'aab' }), '---')
+  t.equal(hints({ nodes: 'ab-', endpoints: 'ab' }), '--')
+  t.equal(hints({ nodes: 'aa', endpoints: 'aa' }), '--')
+})

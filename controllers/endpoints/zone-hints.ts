@@ -1,0 +1,95 @@
+/**
+ * Which zone each ready endpoint serves. Pure.
+ *
+ * With `trafficDistribution: PreferClose` it serves its own. With the annotation `service.kubernetes.io/topology-mode:
+ * Auto` each zone gets endpoints by its share of the cluster's CPU, its own first; when that cannot be done fairly,
+ * there are no hints and traffic goes anywhere.
+ *
+ * Source: KEP-4444; KEP-2433, kubernetes.io/docs/concepts/services-networking/topology-aware-routing.
+ */
+import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
+import type { Endpoint, Node, Service } from '../../api/types.ts'
+import { compareTexts } from '../framework/adoption.ts'
+import { isNodeReady } from '../framework/node-state.ts'
+
+export const zoneLabel = 'topology.kubernetes.io/zone'
+const controlPlaneLabels = ['node-role.kubernetes.io/control-plane', 'node-role.kubernetes.io/master']
+/** No endpoint is expected to get more than this times an even share of the traffic. */
+const loadMax = 1.2
+
+/** A node's part in the shares of zones. */
+interface Capacity {
+  readonly zone: string | undefined
+  readonly milliCpu: number
+}
+
+/** The zone of each endpoint that gets a hint. `endpoints` are all of one address family. */
+export function hintedZones(
+  service: Service,
+  endpoints: readonly Endpoint[],
+  nodes: () => readonly Node[],
+): ReadonlyMap<Endpoint, string | undefined> {
+  const ready = endpoints.filter(({ conditions }) => conditions?.ready)
+  if (isTopologyAware(service)) return proportionalZones(ready, nodes())
+  return new Map(
+    service.spec?.trafficDistribution === 'PreferClose'
+      ? ready.map((endpoint) => [endpoint, endpoint.zone])
+      : [],
+  )
+}
+
+export function isTopologyAware({ metadata: { annotations } }: Service): boolean {
+  const mode =
+    annotations?.['service.kubernetes.io/topology-aware-hints'] ??
+    annotations?.['service.kubernetes.io/topology-mode']
+  return mode === 'Auto' || mode === 'auto'
+}
+
+/** Undefined for a node that is not expected to send traffic. */
+export function capacityOf(node: Node): Capacity | undefined {
+  const { labels = {} } = node.metadata
+  if (!isNodeReady(node) || controlPlaneLabels.some((label) => label in labels)) return undefined
+  return { zone: labels[zoneLabel], milliCpu: toMilli(parseQuantity(node.status?.allocatable?.['cpu'] ?? 0)) }
+}
+
+function proportionalZones(
+  ready: readonly Endpoint[],
+  nodes: readonly Node[],
+): ReadonlyMap<Endpoint, string | undefined> {
+  const quotas = ready.every(({ zone }) => zone) ? quotasOf(ready, nodes) : undefined
+  const zones = new Map<Endpoint, string | undefined>()
+  if (quotas === undefined) return zones
+  const sorted = ready.toSorted((a, b) => compareTexts(a.addresses[0], b.addresses[0]))
+  for (const [zone, quota] of quotas)
+    for (const endpoint of sorted.filter((one) => one.zone === zone).slice(0, quota))
+      zones.set(endpoint, zone)
+  const spare = sorted.filter((endpoint) => !zones.has(endpoint))
+  for (const [zone, quota] of quotas)
+    for (const endpoint of spare.splice(0, quota - countIn(ready, zone))) zones.set(endpoint, zone)
+  for (const endpoint of spare) zones.set(endpoint, endpoint.zone)
+  return zones
+}
+
+/** How many endpoints each zone needs at least; undefined when there are too few, or a node lacks zone or CPU. */
+function quotasOf(
+  ready: readonly Endpoint[],
+  nodes: readonly Node[],
+): ReadonlyMap<string, number> | undefined {
+  const cpu = new Map<string, number>()
+  for (const { zone, milliCpu } of nodes.flatMap((node) => capacityOf(node) ?? [])) {
+    if (!zone || milliCpu === 0) return undefined
+    cpu.set(zone, (cpu.get(zone) ?? 0) + milliCpu)
+  }
+  const perEndpoint = (loadMax * sum(cpu.values())) / ready.length
+  const byName = [...cpu].sort(([a], [b]) => compareTexts(a, b))
+  const quotas = new Map(byName.map(([zone, milliCpu]) => [zone, Math.ceil(milliCpu / perEndpoint)]))
+  return quotas.size < 2 || sum(quotas.values()) > ready.length ? undefined : quotas
+}
+
+function countIn(endpoints: readonly Endpoint[], zone: string): number {
+  return endpoints.filter((endpoint) => endpoint.zone === zone).length
+}
+
+function sum(values: Iterable<number>): number {
+  return [...values].reduce((total, value) => total + value, 0)
+}

@@ -1,0 +1,12 @@
+/** What several controllers ask about a node. */
+import { findCondition } from '../../api/meta/conditions.ts'
+import type { Node } from '../../api/types.ts'
+
+export function isNodeReady(node: Node): boolean {
+  return findCondition(node.status?.conditions, 'Ready')?.status === 'True'
+}
+
+/** An operator vouches that the machine is off, so nothing waits for its kubelet. Source: KEP-2268. */
+export function isOutOfService(node: Node): boolean {
+  return node.spec?.taints?.some(({ key }) => key === 'node.kubernetes.io/out-of-service') ?? false
+}

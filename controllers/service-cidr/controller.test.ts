@@ -1,0 +1,52 @@
+import t from 'tap'
+import { services } from '../../api/core/service.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
+import { ipAddresses } from '../../api/networking/ip-address.ts'
+import { serviceCIDRs } from '../../api/networking/service-cidr.ts'
+import type { Service, ServiceCIDR } from '../../api/types.ts'
+import { serviceCidrFinalizer } from './controller.ts'
+import { ClusterWorld } from '../testing/cluster-world.ts'
+
+const kind = anyKind(serviceCIDRs)
+
+const rangeOf = (name: string, cidr: string): ServiceCIDR => ({
+  apiVersion: 'networking.k8s.io/v1',
+  kind: 'ServiceCIDR',
+  metadata: { name },
+  spec: { cidrs: [cidr] },
+})
+
+t.test(
+  'ranges are ready, one in use stays until another covers it, and IPAddresses follow Services',
+  async (t) => {
+    const world = await ClusterWorld.start(1n, { controllers: ['service-cidr-controller'] })
+    const { cluster } = world
+    cluster.set(serviceCIDRs, rangeOf('kubernetes', '10.96.0.0/16'))
+    cluster.set(serviceCIDRs, rangeOf('more', '10.97.0.0/16'))
+    const metadata = { name: 'web', namespace: 'default' }
+    const service: Service = {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata,
+      spec: { clusterIPs: ['10.96.0.9'] },
+    }
+    cluster.set(services, service)
+    const ready = (name: string) => cluster.get(serviceCIDRs, undefined, name)?.status?.conditions?.[0]
+    await world.until(() => ready('kubernetes') !== undefined && ready('more') !== undefined, 'conditions')
+    t.match([ready('kubernetes'), ready('more')], [{ status: 'True' }, { status: 'True' }])
+    t.same(cluster.get(serviceCIDRs, undefined, 'more')?.metadata.finalizers, [serviceCidrFinalizer])
+    for (const name of ['kubernetes', 'more']) {
+      cluster.delete(kind, { kind, name, namespace: undefined, subresource: undefined }, {})
+    }
+    await world.until(
+      () => cluster.get(serviceCIDRs, undefined, 'more') === undefined,
+      'the free range to go',
+    )
+    await world.until(() => ready('kubernetes')?.reason === 'Terminating', 'the other to wait')
+    cluster.set(serviceCIDRs, rangeOf('wide', '10.96.0.0/12'))
+    await world.until(() => ready('kubernetes') === undefined, 'it to go too')
+    t.match(cluster.all(ipAddresses), [{ metadata: { name: '10.96.0.9' }, spec: { parentRef: metadata } }])
+    cluster.remove(services, 'default', 'web')
+    await world.until(() => cluster.all(ipAddresses).length === 0, 'the address to go with its Service')
+  },
+)

@@ -1,0 +1,55 @@
+/**
+ * Keeps an IPAddress for each address of a Service, for `kubectl get ipaddresses`. These objects follow the allocation
+ * and do not decide it: the API servers do that, by keys of their own. IPAddresses of others are never touched.
+ */
+import { services } from '../../api/core/service.ts'
+import { parseIpAddress } from '../../api/meta/ip-address.ts'
+import { ipAddresses, isOfService, ofServiceLabels } from '../../api/networking/ip-address.ts'
+import type { IPAddress, Service } from '../../api/types.ts'
+import { keyOf, objectKey } from '../../client/index.ts'
+import type { ControllerContext } from '../framework/controller.ts'
+import { createOnce, ignoreNotFound } from '../framework/errors.ts'
+
+const addressIndex = 'cluster-ip'
+
+/** Wires the loop; its keys are addresses. */
+export function publishAddresses(context: ControllerContext): void {
+  const queue = context.reconciler('ip-addresses', {
+    reconcile: (name, signal) => reconcile(context, name, signal),
+  })
+  const look = (...changed: readonly Service[]) => {
+    for (const address of changed.flatMap(addressesOf)) queue.add(address)
+  }
+  const enqueue = (address: IPAddress) => queue.add(keyOf(address))
+  context.informer(services).addIndex(addressIndex, addressesOf)
+  context.informer(services).onChange({ add: look, update: look, delete: look })
+  context.informer(ipAddresses).onChange({ add: enqueue, delete: enqueue })
+}
+
+function addressesOf({ spec }: Service): readonly string[] {
+  return (spec?.clusterIPs ?? []).filter((text) => parseIpAddress(text) !== undefined)
+}
+
+async function reconcile(context: ControllerContext, name: string, signal: AbortSignal): Promise<void> {
+  const resource = context.client.resource(ipAddresses)
+  const [service] = context.informer(services).byIndex(addressIndex, name)
+  const existing = context.informer(ipAddresses).get(undefined, name)
+  if (existing === undefined) {
+    if (service) await createOnce(resource.create(ipAddressOf(name, service), { signal }))
+    return
+  }
+  const parent = existing.spec?.parentRef
+  const isCurrent = service && parent && keyOf(service) === objectKey(parent.namespace, parent.name)
+  if (isCurrent || !isOfService(existing)) return
+  await ignoreNotFound(resource.delete(name, { preconditions: { uid: existing.metadata.uid }, signal }))
+}
+
+function ipAddressOf(address: string, { metadata: { namespace, name = '' } }: Service): IPAddress {
+  const family = address.includes(':') ? 'IPv6' : 'IPv4'
+  return {
+    apiVersion: 'networking.k8s.io/v1',
+    kind: 'IPAddress',
+    metadata: { name: address, labels: { ...ofServiceLabels, 'ipaddress.kubernetes.io/ip-family': family } },
+    spec: { parentRef: { group: '', resource: 'services', namespace, name } },
+  }
+}
