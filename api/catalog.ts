@@ -3,8 +3,8 @@
  *
  * A new kind is a file in its group's folder and a line here; the conformance suite runs over all of them.
  */
-import type { Kind } from './kind.ts'
-import { anyKind } from './meta/kind-definition.ts'
+import { mutatingAdmissionPolicyBindings } from './admissionregistration/mutating-admission-policy-binding.ts'
+import { mutatingAdmissionPolicies } from './admissionregistration/mutating-admission-policy.ts'
 import { mutatingWebhookConfigurations } from './admissionregistration/mutating-webhook-configuration.ts'
 import { validatingAdmissionPolicyBindings } from './admissionregistration/validating-admission-policy-binding.ts'
 import { validatingAdmissionPolicies } from './admissionregistration/validating-admission-policy.ts'
@@ -49,6 +49,8 @@ import { endpointSlices } from './discovery/endpoint-slice.ts'
 import { eventsV1Events } from './events/event.ts'
 import { flowSchemas } from './flowcontrol/flow-schema.ts'
 import { priorityLevelConfigurations } from './flowcontrol/priority-level-configuration.ts'
+import type { Kind } from './kind.ts'
+import { anyKind } from './meta/kind-definition.ts'
 import { ingressClasses } from './networking/ingress-class.ts'
 import { ingresses } from './networking/ingress.ts'
 import { ipAddresses } from './networking/ip-address.ts'
@@ -130,6 +132,12 @@ export const catalog: readonly Kind[] = [
   anyKind(csiStorageCapacities),
   anyKind(storageClasses),
   anyKind(volumeAttachments),
+]
+
+/** Served only behind the feature gate MutatingAdmissionPolicy. */
+export const mutatingPolicyKinds: readonly Kind[] = [
+  anyKind(mutatingAdmissionPolicies),
+  anyKind(mutatingAdmissionPolicyBindings),
 ]
 
 const byResource = new Map(catalog.map((kind) => [`${kind.group}/${kind.version}/${kind.resource}`, kind]))

@@ -216,6 +216,118 @@ export interface WebhookClientConfig {
   readonly url?: string | undefined
 }
 
+/** io.k8s.api.admissionregistration.v1alpha1.ApplyConfiguration */
+export interface ApplyConfiguration {
+  readonly expression?: string | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.JSONPatch */
+export interface JSONPatch {
+  readonly expression?: string | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MatchCondition */
+export interface AdmissionregistrationV1alpha1MatchCondition {
+  readonly expression: string
+  readonly name: string
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MatchResources */
+export interface AdmissionregistrationV1alpha1MatchResources {
+  readonly excludeResourceRules?: readonly AdmissionregistrationV1alpha1NamedRuleWithOperations[] | undefined
+  readonly matchPolicy?: string | undefined
+  readonly namespaceSelector?: LabelSelector | undefined
+  readonly objectSelector?: LabelSelector | undefined
+  readonly resourceRules?: readonly AdmissionregistrationV1alpha1NamedRuleWithOperations[] | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicy */
+export interface MutatingAdmissionPolicy {
+  readonly apiVersion: string
+  readonly kind: string
+  readonly metadata: ObjectMeta
+  readonly spec?: MutatingAdmissionPolicySpec | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyBinding */
+export interface MutatingAdmissionPolicyBinding {
+  readonly apiVersion: string
+  readonly kind: string
+  readonly metadata: ObjectMeta
+  readonly spec?: MutatingAdmissionPolicyBindingSpec | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyBindingList */
+export interface MutatingAdmissionPolicyBindingList {
+  readonly apiVersion: string
+  readonly items: readonly MutatingAdmissionPolicyBinding[]
+  readonly kind: string
+  readonly metadata: ListMeta
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyBindingSpec */
+export interface MutatingAdmissionPolicyBindingSpec {
+  readonly matchResources?: AdmissionregistrationV1alpha1MatchResources | undefined
+  readonly paramRef?: AdmissionregistrationV1alpha1ParamRef | undefined
+  readonly policyName?: string | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicyList */
+export interface MutatingAdmissionPolicyList {
+  readonly apiVersion: string
+  readonly items: readonly MutatingAdmissionPolicy[]
+  readonly kind: string
+  readonly metadata: ListMeta
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.MutatingAdmissionPolicySpec */
+export interface MutatingAdmissionPolicySpec {
+  readonly failurePolicy?: string | undefined
+  readonly matchConditions?: readonly AdmissionregistrationV1alpha1MatchCondition[] | undefined
+  readonly matchConstraints?: AdmissionregistrationV1alpha1MatchResources | undefined
+  readonly mutations?: readonly Mutation[] | undefined
+  readonly paramKind?: AdmissionregistrationV1alpha1ParamKind | undefined
+  readonly reinvocationPolicy?: string | undefined
+  readonly variables?: readonly AdmissionregistrationV1alpha1Variable[] | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.Mutation */
+export interface Mutation {
+  readonly applyConfiguration?: ApplyConfiguration | undefined
+  readonly jsonPatch?: JSONPatch | undefined
+  readonly patchType: string
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.NamedRuleWithOperations */
+export interface AdmissionregistrationV1alpha1NamedRuleWithOperations {
+  readonly apiGroups?: readonly string[] | undefined
+  readonly apiVersions?: readonly string[] | undefined
+  readonly operations?: readonly string[] | undefined
+  readonly resourceNames?: readonly string[] | undefined
+  readonly resources?: readonly string[] | undefined
+  readonly scope?: string | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.ParamKind */
+export interface AdmissionregistrationV1alpha1ParamKind {
+  readonly apiVersion?: string | undefined
+  readonly kind?: string | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.ParamRef */
+export interface AdmissionregistrationV1alpha1ParamRef {
+  readonly name?: string | undefined
+  readonly namespace?: string | undefined
+  readonly parameterNotFoundAction?: string | undefined
+  readonly selector?: LabelSelector | undefined
+}
+
+/** io.k8s.api.admissionregistration.v1alpha1.Variable */
+export interface AdmissionregistrationV1alpha1Variable {
+  readonly expression: string
+  readonly name: string
+}
+
 /** io.k8s.api.apps.v1.ControllerRevision */
 export interface ControllerRevision {
   readonly apiVersion: string

@@ -4,6 +4,7 @@ import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import { readEvents, ServerWorld } from './server.fixture.ts'
 import { parseEncryptionConfiguration } from './storage/encryption-configuration.ts'
 import { keyBytes } from './storage/keys.ts'
+import { TestKmsPlugin } from './storage/kms-plugin.fixture.ts'
 
 const secrets = '/api/v1/namespaces/default/secrets'
 const data = { password: Buffer.from('correct horse').toString('base64') }
@@ -115,3 +116,56 @@ void t.test('a replica without the key says so for that Secret, and serves the o
   t.same((await world.call('GET', `${secrets}/locked`)).json['data'], data, 'it was not harmed')
   await world.close()
 })
+
+/** An API server whose secrets are encrypted through a plugin on its machine. */
+async function startWithPlugin(world: ServerWorld, name: string): Promise<TestKmsPlugin> {
+  const { powers } = world.world.startProcess({ name: `kms of ${name}`, machine: world.world.machine(name) })
+  const plugin = new TestKmsPlugin(powers)
+  const socketPath = `/run/${name}.sock`
+  await world.settle(plugin.listen(socketPath))
+  await world.start(name, {
+    encryption: [
+      { resources: ['secrets'], keys: [{ provider: 'kms', name: 'vault', socketPath, timeoutMs: 3000 }] },
+    ],
+  })
+  return plugin
+}
+
+void t.test('a KMS plugin is called once per seed, and its new key rewrites what is replaced', async (t) => {
+  const world = newWorld()
+  const [writer, reader] = [await startWithPlugin(world, 'a1'), await startWithPlugin(world, 'a2')]
+  for (const name of ['a', 'b']) await world.call('POST', secrets, secret(name))
+  t.match(await storedText(world, 'a'), /^k8s:enc:kms:v2:vault:.*first/s)
+  t.notMatch(await storedText(world, 'a'), data.password)
+  t.match((await world.call('GET', secrets, undefined, { server: 'a2' })).json, {
+    items: [{ data }, { data }],
+  })
+  t.same([writer.calls.Encrypt, writer.calls.Decrypt, reader.calls.Decrypt], [1, 0, 1])
+  writer.keyId = 'second'
+  await world.world.run(61_000)
+  await world.call('PUT', `${secrets}/a`, (await world.call('GET', `${secrets}/a`)).json)
+  t.match(await storedText(world, 'a'), /second/)
+  await world.close()
+})
+
+void t.test(
+  'without its KMS plugin a server is not ready, stops writing after three minutes, and recovers',
+  async (t) => {
+    const world = newWorld()
+    const plugin = await startWithPlugin(world, 'a1')
+    plugin.isDown = true
+    await world.world.run(61_000)
+    t.match((await world.call('GET', '/readyz')).text, '[-]kms-providers failed')
+    t.equal((await world.call('POST', secrets, secret('a'))).status, 201)
+    await world.world.run(120_000)
+    t.match(await world.call('POST', secrets, secret('b')), {
+      status: 500,
+      text: /vault at .*the vault is sealed/,
+    })
+    t.match((await world.call('GET', `${secrets}/a`)).json, { data })
+    plugin.isDown = false
+    await world.world.run(3_000)
+    t.equal((await world.call('POST', secrets, secret('b'))).status, 201)
+    await world.close()
+  },
+)

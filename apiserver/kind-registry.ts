@@ -16,9 +16,10 @@ export class KindRegistry {
   #version = 1
   #all: readonly Kind[] | undefined
 
-  constructor(builtIn: readonly Kind[] = [...catalog, ...metricsKinds]) {
-    this.#builtIn = builtIn
-    for (const kind of builtIn) this.#add(kind)
+  /** `gated`: built-in kinds that are served only because a feature gate is on. */
+  constructor(gated: readonly Kind[] = []) {
+    this.#builtIn = [...catalog, ...gated, ...metricsKinds]
+    for (const kind of this.#builtIn) this.#add(kind)
   }
 
   /** Grows with every change of the kinds. */

@@ -14,6 +14,7 @@ import type { CustomResources } from './custom-resources/custom-resources.ts'
 import type { HealthRecord } from './endpoints/health.ts'
 import type { KindRegistry } from './kind-registry.ts'
 import type { RegistryParts } from './registry/scope.ts'
+import type { Kms } from './storage/kms.ts'
 import type { ObjectStorage } from './storage/object-storage.ts'
 import type { RevisionReader } from './storage/revision-reader.ts'
 import type { WebhookClient } from './webhooks/webhook-client.ts'
@@ -27,6 +28,7 @@ export interface Parts {
   readonly customResources: CustomResources
   readonly store: StoreClient
   readonly storage: ObjectStorage
+  readonly kmsPlugins: readonly Kms[]
   readonly revisions: RevisionReader
   readonly cachers: CacherSet
   readonly registry: RegistryParts

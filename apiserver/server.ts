@@ -4,51 +4,53 @@
  *
  * Stateless: everything it knows it has read from the store, so any replica may die at any time.
  */
-import type { Powers } from '../platform/powers.ts'
-import { sleep } from '../platform/clock.ts'
+import { mutatingPolicyKinds } from '../api/catalog.ts'
 import { messageOf } from '../platform/assert.ts'
-import type { HttpHandler, Listener } from '../platform/network.ts'
+import { sleep } from '../platform/clock.ts'
+import type { HttpClient, HttpHandler, Listener, TlsIdentity } from '../platform/network.ts'
+import type { Powers } from '../platform/powers.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { Aggregator } from './aggregation/aggregator.ts'
 import { createAdmission } from './admission/catalog.ts'
+import { Aggregator } from './aggregation/aggregator.ts'
+import { Auditor } from './audit/audit.ts'
+import { createLogSink } from './audit/log-sink.ts'
+import { WebhookSink } from './audit/webhook-sink.ts'
 import { Authenticator } from './authn/authenticator.ts'
-import { createAuthentication, listenerTls } from './authn/catalog.ts'
 import { storedBoundObjects } from './authn/bound-objects.ts'
+import { createAuthentication, listenerTls } from './authn/catalog.ts'
 import { ServiceAccountTokens } from './authn/service-account-tokens.ts'
-import { createAuthorizer } from './authz/catalog.ts'
 import { cachedRbacObjects } from './authz/cached-rbac.ts'
+import { createAuthorizer } from './authz/catalog.ts'
 import { RbacAuthorizer } from './authz/rbac.ts'
 import { bootstrap } from './bootstrap/bootstrap.ts'
 import { keepFlowObjects } from './bootstrap/flow-control.ts'
 import { removeOwnLease, runIdentity } from './bootstrap/identity.ts'
 import { CacherSet } from './cacher/cacher-set.ts'
-import { Auditor } from './audit/audit.ts'
-import { createLogSink } from './audit/log-sink.ts'
-import { WebhookSink } from './audit/webhook-sink.ts'
 import type { Apiserver, ApiserverConfig, AuditOptions, FlowLimits } from './config.ts'
 import { CustomResources } from './custom-resources/custom-resources.ts'
 import { Discovery } from './discovery/discovery.ts'
 import { HealthRecord } from './endpoints/health.ts'
-import { exposeServer } from './endpoints/server-metrics.ts'
 import { type Documents, serveNonResource } from './endpoints/non-resource.ts'
+import { exposeServer } from './endpoints/server-metrics.ts'
+import { KindRegistry } from './kind-registry.ts'
 import { Descriptions } from './openapi/descriptions.ts'
 import { OpenApi } from './openapi/openapi.ts'
-import { KindRegistry } from './kind-registry.ts'
 import type { Parts } from './parts.ts'
+import type { Route } from './pipeline/exchange.ts'
 import { FlowControl } from './pipeline/fairness/flow-control.ts'
 import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
 import { followFlowConfig } from './pipeline/fairness/stored-flows.ts'
-import type { Route } from './pipeline/exchange.ts'
 import { createHandler } from './pipeline/handler.ts'
 import { besideFor } from './pipeline/weigh.ts'
 import { createHooks } from './registry/hook-catalog.ts'
 import { runCompactor } from './storage/compactor.ts'
 import { EventLeases } from './storage/event-leases.ts'
 import { kindPrefix } from './storage/keys.ts'
+import type { Kms } from './storage/kms.ts'
 import { measuredStore } from './storage/measured-store.ts'
 import { ObjectStorage } from './storage/object-storage.ts'
 import { RevisionReader } from './storage/revision-reader.ts'
-import { createTransformer } from './storage/value-transformer.ts'
+import { createTransformer, type ValueTransformer } from './storage/value-transformer.ts'
 import { serveUpgrade } from './subresources/upgrade.ts'
 import { isInstalled, serveResource } from './verbs/resource.ts'
 import { serviceResolver } from './webhooks/service-address.ts'
@@ -155,7 +157,7 @@ function flowControlOf({ powers, config, cachers, kinds }: Parts): FlowControl {
 export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskGroup): Parts {
   const { clock, metrics } = powers
   const store = measuredStore(config.store, clock, metrics)
-  const transformer = config.encryption && createTransformer(powers.crypto, config.encryption)
+  const transformer = config.encryption && createTransformer(powers, config.encryption)
   const storage = new ObjectStorage(clock, store, transformer)
   const revisions = new RevisionReader(store)
   const cachers = new CacherSet(powers, store, revisions, tasks, transformer)
@@ -178,16 +180,19 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
     config.authentication ?? {},
   )
   const authorizer = createAuthorizer({ ...powers, rbac, cachers, signal }, config.authorization)
-  const kinds = new KindRegistry()
+  const kinds = new KindRegistry(config.admission?.hasMutatingPolicies ? mutatingPolicyKinds : [])
   const resolve = serviceResolver({ storage, cachers }, random)
   const webhooks = new WebhookClient({ network: powers.network, clock, resolve })
   const looks = { storage, cachers, clock, random, rbac, authorizer, options: config.admission }
   const admission = createAdmission({ ...looks, kinds, webhooks, log: powers.log, metrics })
+  const dial = (tls: Partial<TlsIdentity>): HttpClient =>
+    powers.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
   const registry = { clock, random, storage, leases: new EventLeases(clock, store), admission, hooks }
   return {
     powers,
     config,
     tasks,
+    kmsPlugins: startPlugins(transformer, tasks),
     kinds,
     customResources: new CustomResources({
       powers,
@@ -204,14 +209,8 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
     revisions,
     cachers,
     registry,
-    kubelets: powers.network.httpClient({
-      tls: config.kubeletClientTls,
-      connectTimeoutMs: kubeletConnectTimeoutMs,
-    }),
-    plain: powers.network.httpClient({
-      tls: { isUnverified: true },
-      connectTimeoutMs: kubeletConnectTimeoutMs,
-    }),
+    kubelets: dial(config.kubeletClientTls),
+    plain: dial({ isUnverified: true }),
     webhooks,
     aggregator: new Aggregator({ powers, cachers, registry, resolve, proxyTls: config.proxyClientTls }),
     tokens,
@@ -221,6 +220,12 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
     readiness: { isBootstrapped: false, isShuttingDown: false },
     health: new HealthRecord(metrics.another()),
   }
+}
+
+function startPlugins(transformer: ValueTransformer | undefined, tasks: TaskGroup): readonly Kms[] {
+  const plugins = transformer?.plugins ?? []
+  for (const plugin of plugins) tasks.run('KMS plugin', (signal) => plugin.run(signal))
+  return plugins
 }
 
 function addressText(config: ApiserverConfig): string {

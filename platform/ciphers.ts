@@ -1,13 +1,15 @@
 /**
- * AES with a key that both sides hold: the same on real machines and on simulated ones, for it draws nothing itself.
- * The whole message is one `Uint8Array`: the nonce, then what OpenSSL made of the bytes, then GCM's tag.
+ * AES and NaCl's secretbox, with a key that both sides hold: the same on real machines and on simulated ones, for it draws nothing itself.
+ * The whole message is one `Uint8Array`: the nonce, then the ciphertext with its tag.
  */
-import { createCipheriv, createDecipheriv } from 'node:crypto'
+import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
+import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js'
 import type { CipherKey } from './crypto.ts'
 
 const gcmNonceBytes = 12
 const gcmTagBytes = 16
 const cbcNonceBytes = 16
+const secretboxNonceBytes = 24
 
 /** `randomBytes`: where the nonce comes from. */
 export function encrypt(
@@ -15,6 +17,10 @@ export function encrypt(
   bytes: Uint8Array,
   randomBytes: (length: number) => Uint8Array,
 ): Uint8Array {
+  if (by.cipher === 'secretbox') {
+    const nonce = randomBytes(secretboxNonceBytes)
+    return joined(nonce, xsalsa20poly1305(by.key, nonce).encrypt(bytes))
+  }
   const bits = by.key.length * 8
   if (by.cipher === 'aes-cbc') {
     const nonce = randomBytes(cbcNonceBytes)
@@ -30,6 +36,10 @@ export function encrypt(
 export function decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefined {
   const bits = by.key.length * 8
   try {
+    if (by.cipher === 'secretbox')
+      return xsalsa20poly1305(by.key, message.subarray(0, secretboxNonceBytes)).decrypt(
+        message.subarray(secretboxNonceBytes),
+      )
     if (by.cipher === 'aes-cbc') {
       const decipher = createDecipheriv(`aes-${bits}-cbc`, by.key, message.subarray(0, cbcNonceBytes))
       return joined(decipher.update(message.subarray(cbcNonceBytes)), decipher.final())
@@ -43,6 +53,11 @@ export function decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefi
   } catch {
     return undefined
   }
+}
+
+/** A key of 32 bytes from a seed: HKDF-Expand with SHA-256 (RFC 5869), which for this length is one block. */
+export function deriveKey(seed: Uint8Array, info: Uint8Array): Uint8Array {
+  return createHmac('sha256', seed).update(info).update(Uint8Array.of(1)).digest()
 }
 
 function gcmOf(bits: number): 'aes-128-gcm' | 'aes-192-gcm' | 'aes-256-gcm' {

@@ -20,7 +20,7 @@ export interface Crypto {
   publicKeyOf(pem: string): string
   /** The PEM public key (SPKI) of a JSON Web Key (RFC 7517). @throws on one that is malformed or symmetric */
   publicKeyOfJwk(jwk: Readonly<Record<string, unknown>>): string
-  /** AES with a nonce of its own, which the message begins with. @throws on a key of another length than 16, 24 or 32 bytes */
+  /** The message begins with a nonce of its own. @throws on a key of a length that the cipher does not take */
   encrypt(by: CipherKey, bytes: Uint8Array): Uint8Array
   /** What `encrypt` was given; undefined for another key or a changed message (`aes-cbc` notices most, not all). */
   decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefined
@@ -60,10 +60,11 @@ export const signMethods = [
 ] as const
 export type SignMethod = (typeof signMethods)[number]
 
-/** A key of 16, 24 or 32 bytes, and how it is used. `authenticated` has to be the same when the message is read. */
+/** A key (AES: 16, 24 or 32 bytes; secretbox: 32), and how it is used. `authenticated` has to be the same when the message is read. */
 export type CipherKey =
   | { readonly cipher: 'aes-gcm'; readonly key: Uint8Array; readonly authenticated: Uint8Array }
   | { readonly cipher: 'aes-cbc'; readonly key: Uint8Array }
+  | { readonly cipher: 'secretbox'; readonly key: Uint8Array }
 
 export interface Hasher {
   update(bytes: Uint8Array): void

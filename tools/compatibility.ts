@@ -89,17 +89,17 @@ const notes = `## Callers and permissions
 | client certificates, ServiceAccount tokens, bootstrap tokens, a token file, OpenID Connect, webhook, front proxy | work |
 | Node authorizer, RBAC, ABAC, webhook | work |
 | audit: policy, file, webhook | works |
-| encryption at rest | identity, aesgcm, aescbc; secretbox and KMS are refused |
+| encryption at rest | identity, aesgcm, aescbc, secretbox, KMS v2; KMS v1 is refused |
 
 ## Parts that are missing
 
 | | what happens |
 | --- | --- |
-| resource.k8s.io (dynamic resource allocation), VolumeAttributesClass, MutatingAdmissionPolicy | not served |
+| resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
+| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`--feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
 | volumes: NFS, iSCSI and other types in the tree, raw blocks, snapshots and clones | refused with the reason; CSI drivers work |
 | static pods, device plugins, huge pages, user namespaces, the CRI | absent; pods that ask for them are refused |
 | an Ingress controller | none comes with the cluster, as upstream |
-| watches in protobuf | answered as JSON |
 
 ## Conformance
 

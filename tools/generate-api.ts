@@ -131,6 +131,7 @@ const messages = read<Record<string, Message>>(process.argv[3])
 const definitions: Readonly<Record<string, Schema>> = { ...source.definitions, ...added }
 
 function isServed(name: string): boolean {
+  if (name.startsWith('io.k8s.api.admissionregistration.v1alpha1.')) return true
   const version = name.split('.').at(-2) ?? ''
   return !/alpha|beta/.test(version) && !name.startsWith('io.k8s.api.resource.')
 }

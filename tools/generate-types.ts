@@ -31,6 +31,9 @@ const primitives: Readonly<Record<string, string>> = {
   'io.k8s.apiextensions-apiserver.pkg.apis.apiextensions.v1.JSON': 'unknown',
 }
 
+/** Stable versions, and the one that is served behind a feature gate. */
+const served = /\.(v\d+|admissionregistration\.v1alpha1)\.\w+$/
+
 function partsOf(definition: string): { group: string; version: string; name: string } {
   const segments = definition.split('.')
   const name = segments.pop() ?? ''
@@ -45,6 +48,7 @@ function capitalise(text: string): string {
 function rank(definition: string): string {
   const { group, version } = partsOf(definition)
   if (group === 'core' || group === 'meta') return '0'
+  if (version.includes('alpha')) return '2'
   return `1${String(99 - Number(version.slice(1))).padStart(2, '0')}${group}`
 }
 
@@ -96,7 +100,7 @@ if (path === undefined)
   throw new Error('usage: node dist/tools/generate-types.js <schema.json> > api/types.ts')
 const document = JSON.parse(readFileSync(path, 'utf8')) as { definitions: Record<string, Schema> }
 const chosen = Object.keys(document.definitions)
-  .filter((definition) => /^v\d+$/.test(partsOf(definition).version) && !(definition in primitives))
+  .filter((definition) => served.test(definition) && !(definition in primitives))
   .sort()
 const names = nameTypes(chosen)
 process.stdout.write(

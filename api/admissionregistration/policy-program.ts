@@ -1,15 +1,16 @@
 /**
- * A ValidatingAdmissionPolicy's expressions, compiled: for its validation, its evaluation and its type check.
+ * An admission policy's expressions, compiled: for its validation, its evaluation and its type check.
  *
  * `variables.x` is what the expression named x gives; each may use those before it. Source: k8s.io/apiserver
  * pkg/admission/plugin/cel/composition.go, pkg/admission/plugin/policy/validating/plugin.go (compilePolicy).
  */
-import { compile } from '../cel/program.ts'
-import type { Program } from '../cel/program.ts'
-import { bool, dyn, nullType, objectOf, string } from '../cel/types.ts'
-import type { CelType } from '../cel/types.ts'
+import { compile, type Program } from '../cel/program.ts'
+import { bool, type CelType, dyn, nullType, objectOf, string } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicySpec, Validation, Variable } from '../types.ts'
 import { compileCondition, namespaceType, requestVariableTypes } from './expressions.ts'
+import type { PolicySpec } from './policy-validation.ts'
+
+export type VariableTypes = ReadonlyMap<string, CelType>
 
 export interface NamedProgram {
   readonly name: string
@@ -22,9 +23,13 @@ export interface ValidationProgram {
   readonly message: Program | undefined
 }
 
-export interface PolicyProgram {
+/** What both sorts of policy evaluate before their own expressions. */
+export interface PolicyPreamble {
   readonly conditions: readonly NamedProgram[]
   readonly variables: readonly NamedProgram[]
+}
+
+export interface PolicyProgram extends PolicyPreamble {
   readonly validations: readonly ValidationProgram[]
   readonly auditAnnotations: readonly NamedProgram[]
 }
@@ -39,7 +44,7 @@ export interface PolicyTypes {
 export function policyVariableTypes(
   spec: Pick<ValidatingAdmissionPolicySpec, 'paramKind'>,
   known: PolicyTypes = {},
-): ReadonlyMap<string, CelType> {
+): VariableTypes {
   const types = new Map(requestVariableTypes)
   types.set('namespaceObject', namespaceType)
   if (known.object !== undefined) types.set('object', known.object).set('oldObject', known.object)
@@ -48,10 +53,7 @@ export function policyVariableTypes(
 }
 
 /** The scope with `variables` as an object of the fields that are there so far. */
-function withVariables(
-  types: ReadonlyMap<string, CelType>,
-  variables: readonly NamedProgram[],
-): ReadonlyMap<string, CelType> {
+function withVariables(types: VariableTypes, variables: readonly NamedProgram[]): VariableTypes {
   const fields = Object.fromEntries(variables.map(({ name, program }) => [name, program.type]))
   return new Map([...types, ['variables', objectOf('kubernetes.variables', fields)]])
 }
@@ -59,8 +61,8 @@ function withVariables(
 /** Compiles variables in their order. @throws CompileError of the first that cannot be */
 export function compileVariables(
   variables: readonly Variable[] | undefined,
-  types: ReadonlyMap<string, CelType>,
-): { readonly programs: readonly NamedProgram[]; readonly types: ReadonlyMap<string, CelType> } {
+  types: VariableTypes,
+): { readonly programs: readonly NamedProgram[]; readonly types: VariableTypes } {
   const programs: NamedProgram[] = []
   for (const { name, expression } of variables ?? []) {
     programs.push({ name, program: compile(expression, { variables: withVariables(types, programs) }) })
@@ -69,26 +71,32 @@ export function compileVariables(
 }
 
 /** A messageExpression, which may not ask the authorizer. @throws CompileError */
-export function compileMessage(expression: string, types: ReadonlyMap<string, CelType>): Program {
+export function compileMessage(expression: string, types: VariableTypes): Program {
   const variables = new Map([...types].filter(([name]) => name !== 'authorizer'))
   return compile(expression, { variables, resultTypes: [string] })
 }
 
 /** The value of an audit annotation: a text, or null for none. @throws CompileError */
-export function compileAnnotation(expression: string, types: ReadonlyMap<string, CelType>): Program {
+export function compileAnnotation(expression: string, types: VariableTypes): Program {
   return compile(expression, { variables: types, resultTypes: [string, nullType] })
 }
 
-/** Everything that a policy evaluates. @throws CompileError */
-export function compilePolicy(spec: ValidatingAdmissionPolicySpec): PolicyProgram {
+/** `types` is what the policy's own expressions may name. @throws CompileError */
+export function compilePreamble(spec: PolicySpec): PolicyPreamble & { readonly types: VariableTypes } {
   const base = policyVariableTypes(spec)
   const { programs, types } = compileVariables(spec.variables, base)
+  const conditions = (spec.matchConditions ?? []).map(({ name, expression }) => ({
+    name,
+    program: compileCondition(expression, base),
+  }))
+  return { conditions, variables: programs, types }
+}
+
+/** Everything that a validating policy evaluates. @throws CompileError */
+export function compilePolicy(spec: ValidatingAdmissionPolicySpec): PolicyProgram {
+  const { types, ...preamble } = compilePreamble(spec)
   return {
-    conditions: (spec.matchConditions ?? []).map(({ name, expression }) => ({
-      name,
-      program: compileCondition(expression, base),
-    })),
-    variables: programs,
+    ...preamble,
     validations: (spec.validations ?? []).map((validation) => ({
       validation,
       program: compile(validation.expression, { variables: types, resultTypes: [bool] }),

@@ -1,44 +1,14 @@
 /** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where a policy holds, and what follows. */
-import type { Column } from '../kind.ts'
-import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { withFields } from '../meta/json.ts'
+import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import { validateLabelSelector } from '../meta/label-selector-validation.ts'
-import type { ParamRef, ValidatingAdmissionPolicyBinding } from '../types.ts'
-import { setMatchDefaults } from './webhook-configuration.ts'
+import type { ValidatingAdmissionPolicyBinding } from '../types.ts'
+import { policyBindingColumns, setPolicyBindingDefaults, validatePolicyBinding } from './policy-validation.ts'
 
 const actions = ['Audit', 'Deny', 'Warn']
-const notFoundActions = ['Allow', 'Deny']
-
-function setDefaults(binding: ValidatingAdmissionPolicyBinding): ValidatingAdmissionPolicyBinding {
-  const match = binding.spec?.matchResources
-  if (binding.spec === undefined || match === undefined) return binding
-  return withFields(binding, { spec: withFields(binding.spec, { matchResources: setMatchDefaults(match) }) })
-}
-
-function validateParamRef(ref: ParamRef | undefined): FieldError[] {
-  if (ref === undefined) return []
-  const { name = '', selector, parameterNotFoundAction } = ref
-  const problems: FieldError[] = []
-  if (name !== '' && selector !== undefined) {
-    problems.push(forbiddenField('spec.paramRef.name', 'name and selector are mutually exclusive'))
-  } else if (name === '' && selector === undefined) {
-    problems.push(required('spec.paramRef', 'one of name or selector must be specified'))
-  }
-  if (parameterNotFoundAction === undefined) problems.push(required('spec.paramRef.parameterNotFoundAction'))
-  else if (!notFoundActions.includes(parameterNotFoundAction)) {
-    const field = 'spec.paramRef.parameterNotFoundAction'
-    problems.push(notSupported(field, parameterNotFoundAction, notFoundActions))
-  }
-  return [...problems, ...validateLabelSelector(selector, 'spec.paramRef.selector')]
-}
 
 function validate({ spec }: ValidatingAdmissionPolicyBinding): readonly FieldError[] {
   const chosen = spec?.validationActions ?? []
   const problems: FieldError[] = []
-  if ((spec?.policyName ?? '') === '') problems.push(required('spec.policyName'))
   if (chosen.length === 0) problems.push(required('spec.validationActions'))
   chosen.forEach((action, index) => {
     const at = `spec.validationActions[${index}]`
@@ -54,17 +24,8 @@ function validate({ spec }: ValidatingAdmissionPolicyBinding): readonly FieldErr
       ),
     )
   }
-  return [...problems, ...validateParamRef(spec?.paramRef)]
+  return [...problems, ...validatePolicyBinding(spec ?? {})]
 }
-
-const columns: readonly Column<ValidatingAdmissionPolicyBinding>[] = [
-  nameColumn(),
-  column('PolicyName', 'The policy.', ({ spec }) => spec?.policyName ?? ''),
-  column('ParamRef', 'Its settings.', ({ spec }) =>
-    spec?.paramRef?.name === undefined ? unset : `${spec.paramRef.namespace ?? '*'}/${spec.paramRef.name}`,
-  ),
-  ageColumn(),
-]
 
 /** The resource `validatingadmissionpolicybindings`. */
 export const validatingAdmissionPolicyBindings = defineKind<ValidatingAdmissionPolicyBinding>({
@@ -77,7 +38,7 @@ export const validatingAdmissionPolicyBindings = defineKind<ValidatingAdmissionP
   categories: ['api-extensions'],
   hasGeneration: true,
   updatesUnconditionally: false,
-  setDefaults,
+  setDefaults: setPolicyBindingDefaults,
   validate,
-  columns,
+  columns: policyBindingColumns,
 })

@@ -1,52 +1,18 @@
 /** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): expressions that what is written must meet. */
-import { allMetadata } from '../kind.ts'
-import type { Column } from '../kind.ts'
-import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { allMetadata, type Column } from '../kind.ts'
+import { ageColumn, column, nameColumn } from '../meta/columns.ts'
+import { checkEach, collect, type Problems } from '../meta/field-checks.ts'
+import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
-import type { CelType } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicy, ValidatingAdmissionPolicySpec, Validation } from '../types.ts'
-import { compileCondition, expressionProblems, validateMatchConditions } from './expressions.ts'
-import { compileAnnotation, compileMessage, compileVariables, policyVariableTypes } from './policy-program.ts'
-import { setMatchDefaults, validateRule } from './webhook-configuration.ts'
+import { compileCondition, expressionProblems } from './expressions.ts'
+import { compileAnnotation, compileMessage, type VariableTypes } from './policy-program.ts'
+import { paramKindColumn, setPolicyDefaults, validatePolicy } from './policy-validation.ts'
 
-function setDefaults(policy: ValidatingAdmissionPolicy): ValidatingAdmissionPolicy {
-  const spec = withDefaults(policy.spec ?? {}, { failurePolicy: 'Fail' })
-  return withFields(policy, {
-    spec: withFields(spec, {
-      matchConstraints: spec.matchConstraints && setMatchDefaults(spec.matchConstraints),
-    }),
-  })
-}
-
-const failurePolicies = ['Fail', 'Ignore']
 const reasons = ['Forbidden', 'Invalid', 'RequestEntityTooLarge', 'Unauthorized']
-const variableName = /^[_a-zA-Z][_a-zA-Z0-9]*$/
 
-type Types = ReadonlyMap<string, CelType>
-
-function validateVariables(spec: ValidatingAdmissionPolicySpec, types: Types): FieldError[] {
-  const seen = new Set<string>()
-  return (spec.variables ?? []).flatMap(({ name, expression }, index) => {
-    const at = `spec.variables[${index}]`
-    const problems: FieldError[] = []
-    if ((name ?? '') === '') problems.push(required(`${at}.name`, 'name is not specified'))
-    else if (!variableName.test(name))
-      problems.push(invalidValue(`${at}.name`, name, 'name is not a valid CEL identifier'))
-    if (seen.has(name)) problems.push(duplicate(`${at}.name`, name))
-    seen.add(name)
-    const upTo = (spec.variables ?? []).slice(0, index + 1)
-    return [
-      ...problems,
-      ...expressionProblems(expression ?? '', `${at}.expression`, () => compileVariables(upTo, types)),
-    ]
-  })
-}
-
-function validateValidation(validation: Validation, at: string, types: Types): FieldError[] {
+function validateValidation(validation: Validation, at: string, types: VariableTypes): FieldError[] {
   const { message = '', messageExpression = '', reason } = validation
   const expression = validation.expression ?? ''
   const problems = expressionProblems(expression, `${at}.expression`, () =>
@@ -68,7 +34,7 @@ function validateValidation(validation: Validation, at: string, types: Types): F
   return problems
 }
 
-function validateAnnotations(spec: ValidatingAdmissionPolicySpec, types: Types): FieldError[] {
+function validateAnnotations(spec: ValidatingAdmissionPolicySpec, types: VariableTypes): FieldError[] {
   const seen = new Set<string>()
   return (spec.auditAnnotations ?? []).flatMap(({ key, valueExpression }, index) => {
     const at = `spec.auditAnnotations[${index}]`
@@ -83,49 +49,20 @@ function validateAnnotations(spec: ValidatingAdmissionPolicySpec, types: Types):
   })
 }
 
-function validateExpressions(spec: ValidatingAdmissionPolicySpec): FieldError[] {
-  const base = policyVariableTypes(spec)
-  const problems = [
-    ...validateMatchConditions(spec.matchConditions, 'spec.matchConditions', base),
-    ...validateVariables(spec, base),
-  ]
-  // What names a variable cannot be judged while the variables are wrong.
-  if (problems.length > 0) return problems
-  const { types } = compileVariables(spec.variables, base)
-  return [
-    ...(spec.validations ?? []).flatMap((validation, index) =>
-      validateValidation(validation, `spec.validations[${index}]`, types),
-    ),
-    ...validateAnnotations(spec, types),
-  ]
-}
-
-function validateParamKind({ paramKind }: ValidatingAdmissionPolicySpec): FieldError[] {
-  if (paramKind === undefined) return []
-  return (['apiVersion', 'kind'] as const)
-    .filter((field) => (paramKind[field] ?? '') === '')
-    .map((field) => required(`spec.paramKind.${field}`))
-}
-
-function validate({ spec = {} }: ValidatingAdmissionPolicy): readonly FieldError[] {
-  const problems: FieldError[] = []
-  if ((spec.validations ?? []).length === 0 && (spec.auditAnnotations ?? []).length === 0) {
-    problems.push(
+function validate({ spec = {} }: ValidatingAdmissionPolicy): Problems {
+  return collect(
+    !spec.validations?.length &&
+      !spec.auditAnnotations?.length &&
       required('spec.validations', 'validations or auditAnnotations must contain at least one item'),
-    )
-  }
-  if (!failurePolicies.includes(spec.failurePolicy ?? 'Fail')) {
-    problems.push(notSupported('spec.failurePolicy', spec.failurePolicy ?? '', failurePolicies))
-  }
-  const rules = spec.matchConstraints?.resourceRules ?? []
-  if (spec.matchConstraints === undefined) problems.push(required('spec.matchConstraints'))
-  else if (rules.length === 0) problems.push(required('spec.matchConstraints.resourceRules'))
-  return [
-    ...problems,
-    ...validateParamKind(spec),
-    ...rules.flatMap((rule, index) => validateRule(rule, `spec.matchConstraints.resourceRules[${index}]`)),
-    ...validateExpressions(spec),
-  ]
+    validatePolicy(spec, (types) =>
+      collect(
+        checkEach('spec.validations', spec.validations, (at, validation) =>
+          validateValidation(validation, at, types),
+        ),
+        validateAnnotations(spec, types),
+      ),
+    ),
+  )
 }
 
 const columns: readonly Column<ValidatingAdmissionPolicy>[] = [
@@ -133,9 +70,7 @@ const columns: readonly Column<ValidatingAdmissionPolicy>[] = [
   column('Validations', 'Number of expressions.', ({ spec }) => (spec?.validations ?? []).length, {
     type: 'integer',
   }),
-  column('ParamKind', 'Kind of its settings.', ({ spec }) =>
-    spec?.paramKind === undefined ? unset : `${spec.paramKind.apiVersion ?? ''}/${spec.paramKind.kind ?? ''}`,
-  ),
+  paramKindColumn,
   ageColumn(),
 ]
 
@@ -152,7 +87,7 @@ export const validatingAdmissionPolicies = defineKind<ValidatingAdmissionPolicy>
   hasStatus: true,
   hasGeneration: true,
   updatesUnconditionally: false,
-  setDefaults,
+  setDefaults: setPolicyDefaults,
   validate,
   columns,
 })

@@ -5,12 +5,11 @@
  */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach } from '../meta/field-checks.ts'
+import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
-import { validateMatchConditions } from './expressions.ts'
 import type {
   MatchResources,
   MutatingWebhook,
@@ -19,12 +18,12 @@ import type {
   ValidatingWebhook,
   WebhookClientConfig,
 } from '../types.ts'
+import { validateMatchConditions } from './expressions.ts'
+import { failurePolicies, matchPolicies, validateRule } from './match-validation.ts'
 
 const timeoutSecondsMax = 30
-const failurePolicies = ['Fail', 'Ignore']
-const matchPolicies = ['Equivalent', 'Exact']
+
 const sideEffects = ['None', 'NoneOnDryRun']
-const operations = ['*', 'CONNECT', 'CREATE', 'DELETE', 'UPDATE']
 
 function setRuleDefaults<R extends RuleWithOperations>(rule: R): R {
   return trusted<R>(withDefaults<RuleWithOperations>(rule, { scope: '*' }))
@@ -59,19 +58,6 @@ export function setWebhookDefaults<W extends ValidatingWebhook | MutatingWebhook
     rules: mapList(base.rules, setRuleDefaults),
   })
   return trusted<W>(next)
-}
-
-/** Problems of what a rule asks for. */
-export function validateRule(rule: RuleWithOperations, at: string): FieldError[] {
-  const problems: FieldError[] = []
-  for (const field of ['operations', 'apiGroups', 'apiVersions', 'resources'] as const) {
-    if ((rule[field] ?? []).length === 0) problems.push(required(`${at}.${field}`))
-  }
-  ;(rule.operations ?? []).forEach((operation, index) => {
-    if (!operations.includes(operation))
-      problems.push(notSupported(`${at}.operations[${index}]`, operation, operations))
-  })
-  return problems
 }
 
 function validateClient(client: WebhookClientConfig | undefined, at: string): FieldError[] {
@@ -121,7 +107,7 @@ function validateWebhook(webhook: ValidatingWebhook, at: string): FieldError[] {
   }
   return [
     ...problems,
-    ...(webhook.rules ?? []).flatMap((rule, index) => validateRule(rule, `${at}.rules[${index}]`)),
+    ...checkEach(`${at}.rules`, webhook.rules, validateRule),
     ...supported(webhook.failurePolicy, failurePolicies, `${at}.failurePolicy`),
     ...supported(webhook.matchPolicy, matchPolicies, `${at}.matchPolicy`),
     ...(webhook.sideEffects === undefined

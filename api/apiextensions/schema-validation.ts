@@ -9,12 +9,12 @@
  */
 import { CelError } from '../cel/errors.ts'
 import { compilePattern } from '../cel/library/regex.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import { defaultProblems } from './default-validation.ts'
 import { isIntOrString, metaFields, ownProperty, preserves, type Schema, valueSchema } from './json-schema.ts'
 import { listTypeProblems } from './list-type-validation.ts'
+import { costProblems, type ExpressionCost, ruleCosts } from './rule-cost.ts'
 import { ruleDefinitionProblems } from './rule-validation.ts'
 
 /** Where a schema stands. */
@@ -27,6 +27,8 @@ export interface SchemaPlace {
   readonly noDefaults: string | undefined
   /** The nearest list or map above whose parts cannot be told apart from one state to the next. */
   readonly uncorrelatable: string | undefined
+  /** How many values one object can have here; not finite below a list or map without a bound. */
+  readonly occurrences: number
 }
 
 /** The fields at the root that stay meaningful when the status is checked by itself. */
@@ -60,6 +62,7 @@ export function* schemaProblems(
     isInsideMeta: false,
     noDefaults: undefined,
     uncorrelatable: undefined,
+    occurrences: 1,
   }
   const ruled: (readonly [Schema, SchemaPlace])[] = []
   const pending: (readonly [Schema, SchemaPlace])[] = [[schema, root]]
@@ -70,12 +73,14 @@ export function* schemaProblems(
     if ((part['x-kubernetes-validations'] ?? []).length > 0) ruled.push(next)
     pending.push(...partsBelow(part, place).reverse())
   }
+  const costs: ExpressionCost[] = []
   for (const [part, place] of ruled) {
     yield
     const isBroken = problems.some(({ field }) => field.startsWith(place.path))
     problems.push(...ruleDefinitionProblems(part, place, isBroken))
+    if (!isBroken) costs.push(...ruleCosts(part, place))
   }
-  problems.push(...incompleteness(schema, schema, path, path))
+  problems.push(...costProblems(costs, path), ...incompleteness(schema, schema, path, path))
   if (problems.length === 0) problems.push(...defaultProblems(schema, path))
   return problems
 }
@@ -95,10 +100,14 @@ function partsBelow(schema: Schema, place: SchemaPlace): (readonly [Schema, Sche
   const { path, level } = place
   const parts: (readonly [Schema, SchemaPlace])[] = []
   const values = valueSchema(schema)
+  const occurrences = place.occurrences * ((values ? schema.maxProperties : schema.maxItems) ?? Infinity)
   if (values !== undefined) {
     const reason = 'inside additionalProperties applying to object metadata'
     const noDefaults = place.isInsideMeta ? reason : place.noDefaults
-    parts.push([values, { ...place, path: `${path}.additionalProperties`, level: 'field', noDefaults }])
+    parts.push([
+      values,
+      { ...place, path: `${path}.additionalProperties`, level: 'field', noDefaults, occurrences },
+    ])
   }
   const isResource = level === 'root' || schema['x-kubernetes-embedded-resource'] === true
   for (const [name, property] of Object.entries(schema.properties ?? {})) {
@@ -117,7 +126,10 @@ function partsBelow(schema: Schema, place: SchemaPlace): (readonly [Schema, Sche
   if (isObject(schema.items)) {
     const isMap = schema['x-kubernetes-list-type'] === 'map'
     const uncorrelatable = place.uncorrelatable ?? (isMap ? undefined : path)
-    parts.push([schema.items, { ...place, path: `${path}.items`, level: 'item', uncorrelatable }])
+    parts.push([
+      schema.items,
+      { ...place, path: `${path}.items`, level: 'item', uncorrelatable, occurrences },
+    ])
   }
   return parts
 }

@@ -90,6 +90,7 @@ function sameOrNone(left: CelType, right: CelType): CelType | undefined {
 
 class Checker {
   readonly issues: Issue[] = []
+  readonly inferred = new Map<Expression, CelType>()
   readonly #functions: FunctionTable
   readonly #messageType: MessageTypes
 
@@ -109,6 +110,12 @@ class Checker {
   }
 
   check(expression: Expression, scope: Scope): CelType {
+    const type = this.#infer(expression, scope)
+    this.inferred.set(expression, type)
+    return type
+  }
+
+  #infer(expression: Expression, scope: Scope): CelType {
     switch (expression.node) {
       case 'literal':
         return literalType(expression.value)
@@ -204,7 +211,11 @@ class Checker {
       case 'map':
         return operand.value
       case 'object':
-        return operand.fields.get(field)?.type ?? this.#fail(expression, `undefined field '${field}'`)
+        return (
+          operand.fields.get(field)?.type ??
+          operand.otherFields ??
+          this.#fail(expression, `undefined field '${field}'`)
+        )
       case 'opaque':
         if (operand.fields === undefined) break
         return operand.fields.get(field) ?? this.#fail(expression, `undefined field '${field}'`)
@@ -272,7 +283,7 @@ class Checker {
     for (const field of fields) {
       const found = this.#item(field, scope)
       if (type === undefined) continue
-      const wanted = type.fields.get(field.name)?.type
+      const wanted = type.fields.get(field.name)?.type ?? type.otherFields
       if (wanted === undefined) this.#fail(field.value, `undefined field '${field.name}'`)
       else if (!types.isAssignable(wanted, found, new Map())) {
         const [expected, actual] = [wanted, found].map(types.typeName)
@@ -393,12 +404,18 @@ export interface CheckRequest {
 }
 
 /**
- * The type of an expression.
+ * The types of an expression and of all its parts.
  * @throws CompileError with every issue
  */
-export function checkExpression({ text, expression, scope, functions, messageType }: CheckRequest): CelType {
+export function checkExpression({
+  text,
+  expression,
+  scope,
+  functions,
+  messageType,
+}: CheckRequest): ReadonlyMap<Expression, CelType> {
   const checker = new Checker(functions, messageType)
-  const type = checker.check(expression, scope)
+  checker.check(expression, scope)
   if (checker.issues.length > 0) throw new CompileError(text, checker.issues)
-  return type
+  return checker.inferred
 }

@@ -41,9 +41,9 @@ export interface Run {
   readonly meter: CostMeter
 }
 
-const listCost = 10
-const mapCost = 30
-const messageCost = 40
+export const listCost = 10
+export const mapCost = 30
+export const messageCost = 40
 /** What one round of a loop costs beside its body: its condition and its accumulator. */
 const roundCost = 3
 const traversalFactor = 0.1

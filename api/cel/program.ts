@@ -5,16 +5,15 @@
  * evaluation that costs more than its meter allows ends with a `CostError`.
  * Source: k8s.io/apiserver pkg/cel/environment/base.go (which libraries), pkg/apis/cel/config.go (the limits).
  */
+import type { Extent } from './call-estimate.ts'
 import { checkExpression, type MessageTypes } from './checker.ts'
+import { estimateCost } from './cost-estimate.ts'
 import { CompileError } from './errors.ts'
-import { CostMeter, Evaluator } from './evaluator.ts'
-import type { Variables } from './evaluator.ts'
-import { parseExpression } from './parser.ts'
+import { CostMeter, Evaluator, type Variables } from './evaluator.ts'
 import { kubernetesFunctions } from './library/catalog.ts'
-import { dyn, isAssignable, typeName, typeType } from './types.ts'
-import type { CelType } from './types.ts'
-import type { CelValue } from './values.ts'
-import { TypeValue } from './values.ts'
+import { parseExpression } from './parser.ts'
+import { type CelType, dyn, isAssignable, typeName, typeType } from './types.ts'
+import { type CelValue, TypeValue } from './values.ts'
 
 /** What one evaluation may cost. */
 export const costPerCallMax = 1_000_000
@@ -24,6 +23,8 @@ export const costPerObjectMax = 10_000_000
 export interface Program {
   readonly text: string
   readonly type: CelType
+  /** The most that an evaluation can cost when every variable has this extent. */
+  estimateCost(variable: Extent): number
   /**
    * The value for these variables.
    * @throws CelError when it has none, CostError when it costs more than the meter allows
@@ -80,16 +81,18 @@ export function compile(text: string, options: CompileOptions): Program {
   const scope = (name: string): CelType | undefined =>
     options.variables.get(name) ?? (typeNames.has(name) ? typeType : undefined)
   const messageType = options.messageTypes ?? (() => undefined)
-  const type = checkExpression({ text, expression, scope, functions, messageType })
+  const inferred = checkExpression({ text, expression, scope, functions, messageType })
+  const type = inferred.get(expression) ?? dyn
   const issue = options.resultTypes === undefined ? undefined : resultIssue(type, options.resultTypes)
   if (issue !== undefined) throw new CompileError(text, [{ message: issue, position: expression.position }])
   return {
     text,
     type,
+    estimateCost: (variable) => estimateCost(expression, inferred, variable),
     evaluate(variables, meter = new CostMeter(costPerCallMax)) {
       const read = typeof variables === 'function' ? variables : (name: string) => variables.get(name)
       const evaluator = new Evaluator({ functions, meter })
-      return evaluator.run(expression, (name) => read(name) ?? typeNames.get(name))
+      return evaluator.run(expression, (name) => typeNames.get(name) ?? read(name))
     },
   }
 }

@@ -16,6 +16,8 @@ export interface ObjectType {
   readonly name: string
   /** By the name that expressions use. */
   readonly fields: ReadonlyMap<string, ObjectField>
+  /** The type of any field that is not named; absent: there are none. */
+  readonly otherFields?: CelType
 }
 
 export interface ListType {

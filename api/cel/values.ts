@@ -15,12 +15,10 @@
  * JSON is converted when an expression reaches it, by its type where one is declared: a rule about one field
  * of a large object costs that field.
  */
-import { isArray, isObject } from '../meta/json.ts'
-import type { JsonObject } from '../meta/json.ts'
-import { parseDuration, parseTimestamp } from './time.ts'
-import type { Duration, Timestamp } from './time.ts'
-import { dyn } from './types.ts'
-import type { CelType, ListType, ObjectType } from './types.ts'
+import { isArray, isObject, type JsonObject } from '../meta/json.ts'
+import { CelError } from './errors.ts'
+import { type Duration, parseDuration, parseTimestamp, type Timestamp } from './time.ts'
+import { type CelType, dyn, type ListType, type ObjectType } from './types.ts'
 
 /** An unsigned integer. */
 export class Uint {
@@ -229,4 +227,21 @@ export function fromJson(value: unknown, type: CelType = dyn): CelValue {
   if (typeof value === 'boolean') return value
   if (isArray(value)) return CelList.fromJson(value, type.kind === 'list' ? type : undefined)
   return isObject(value) ? CelMap.fromJson(value, type) : null
+}
+
+/** A value as JSON. @throws CelError for one that JSON cannot hold */
+export function toJson(value: CelValue): unknown {
+  if (typeof value === 'bigint') return Number(value)
+  if (typeof value !== 'object' || value === null) return value
+  if (value instanceof Uint) return Number(value.value)
+  if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
+  if (value instanceof CelList) return Array.from(value, toJson)
+  if (!(value instanceof CelMap))
+    throw new CelError('the result holds a value that JSON has no form for; convert it with string()')
+  return Object.fromEntries(
+    value.keys().map((key) => {
+      if (typeof key !== 'string') throw new CelError('the result holds a map whose keys are not strings')
+      return [key, toJson(value.get(key) ?? null)]
+    }),
+  )
 }

@@ -1,5 +1,6 @@
 /** Checks the values of a configuration file. `at` is the path of the field, with which every error starts. */
 import { fieldOf, isArray, isObject, type JsonObject } from './json.ts'
+import { parseDuration } from './time.ts'
 
 /** The fields that are allowed there. @throws Error for any other */
 export function objectAt(value: unknown, at: string, allowed: readonly string[]): JsonObject {
@@ -19,4 +20,11 @@ export function listAt(value: unknown, at: string): readonly unknown[] {
 export function textAt(value: unknown, at: string, mayBeEmpty = false): string {
   if (typeof value === 'string' && (mayBeEmpty || value !== '')) return value
   throw new Error(`${at}: must be a text`)
+}
+
+/** Milliseconds, more than none. */
+export function durationAt(value: unknown, at: string): number {
+  const ms = typeof value === 'string' ? parseDuration(value) : undefined
+  if (ms === undefined || ms <= 0) throw new Error(`${at}: must be a duration like 3s`)
+  return ms
 }

@@ -165,6 +165,15 @@ export function ambiguities(value: unknown, typed: Typed, path: readonly string[
   return [...own, ...inner]
 }
 
+/** The paths of the lists, maps and structs in a value that a merge replaces whole. */
+export function atomicParts(value: unknown, typed: Typed, path: readonly string[] = []): readonly string[] {
+  const shape = shapeOf(value, typed)
+  if (shape.kind === 'atomic') return isObject(value) || isArray(value) ? [formatPath(path)] : []
+  return [...childrenOf(value, typed, shape).values()].flatMap((child) =>
+    atomicParts(child.value, child.typed, [...path, child.element]),
+  )
+}
+
 /** The fields that a value sets: leaves, empty containers, and the items of associative lists. */
 export function fieldsOf(value: unknown, typed: Typed): FieldSet {
   const shape = shapeOf(value, typed)

@@ -23,6 +23,7 @@ const usualPlugins = [
   'DefaultStorageClass',
   'DefaultTolerationSeconds',
   'LimitRanger',
+  'MutatingAdmissionPolicy',
   'MutatingAdmissionWebhook',
   'NamespaceLifecycle',
   'NodeRestriction',
@@ -47,6 +48,8 @@ export const admissionPluginNames: readonly string[] = [...usualPlugins, ...furt
 export interface AdmissionOptions {
   readonly enabled?: readonly string[]
   readonly disabled?: readonly string[]
+  /** The feature gate MutatingAdmissionPolicy: its kinds are served, and its plugin runs. */
+  readonly hasMutatingPolicies?: boolean
   readonly podSecurity?: PodSecurityConfig | undefined
 }
 

@@ -4,16 +4,13 @@
  * registry of the policies.
  * Source: k8s.io/kubernetes pkg/registry/admissionregistration/validatingadmissionpolicy{,binding}/authz.go.
  */
+import { mutatingAdmissionPolicies } from '../../api/admissionregistration/mutating-admission-policy.ts'
+import type { AdmissionPolicy, PolicyBinding } from '../../api/admissionregistration/policy-validation.ts'
 import { validatingAdmissionPolicies } from '../../api/admissionregistration/validating-admission-policy.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
 import { forbiddenField } from '../../api/meta/field-error.ts'
 import { deepEqual, trusted } from '../../api/meta/json.ts'
 import { invalid } from '../../api/meta/status.ts'
-import type {
-  ParamKind,
-  ValidatingAdmissionPolicy,
-  ValidatingAdmissionPolicyBinding,
-} from '../../api/types.ts'
+import type { ParamKind } from '../../api/types.ts'
 import { mastersGroup } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 import type { KindRegistry } from '../kind-registry.ts'
@@ -32,10 +29,10 @@ export function parameterAccess(parts: ParameterAccessParts): AdmissionPlugin {
       const { kind, object, operation, subresource, user } = attributes
       if (kind.group !== 'admissionregistration.k8s.io' || !object || operation === 'DELETE') return
       if (subresource !== '' || user.groups.includes(mastersGroup)) return
-      if (kind.resource === 'validatingadmissionpolicies')
-        await checkPolicy(parts, attributes, trusted<ValidatingAdmissionPolicy>(object))
-      if (kind.resource === 'validatingadmissionpolicybindings')
-        await checkBinding(parts, attributes, trusted<ValidatingAdmissionPolicyBinding>(object))
+      if (kind.kind.endsWith('AdmissionPolicy'))
+        await checkPolicy(parts, attributes, trusted<AdmissionPolicy>(object))
+      if (kind.kind.endsWith('AdmissionPolicyBinding'))
+        await checkBinding(parts, attributes, trusted<PolicyBinding>(object))
     },
   }
 }
@@ -43,9 +40,9 @@ export function parameterAccess(parts: ParameterAccessParts): AdmissionPlugin {
 async function checkPolicy(
   parts: ParameterAccessParts,
   attributes: Attributes,
-  { spec }: ValidatingAdmissionPolicy,
+  { spec }: AdmissionPolicy,
 ): Promise<void> {
-  const before = trusted<ValidatingAdmissionPolicy | undefined>(attributes.oldObject)?.spec?.paramKind
+  const before = trusted<AdmissionPolicy | undefined>(attributes.oldObject)?.spec?.paramKind
   const paramKind = spec?.paramKind
   if (!paramKind || deepEqual(paramKind, before)) return
   if (await mayRead(parts, attributes, paramKind, { verb: 'get', namespace: '*', name: '*' })) return
@@ -57,13 +54,16 @@ async function checkPolicy(
 async function checkBinding(
   parts: ParameterAccessParts,
   attributes: Attributes,
-  { spec }: ValidatingAdmissionPolicyBinding,
+  { spec }: PolicyBinding,
 ): Promise<void> {
-  const before = trusted<ValidatingAdmissionPolicyBinding | undefined>(attributes.oldObject)?.spec
+  const before = trusted<PolicyBinding | undefined>(attributes.oldObject)?.spec
   const { paramRef, policyName = '' } = spec ?? {}
   if (!paramRef || (deepEqual(paramRef, before?.paramRef) && policyName === before?.policyName)) return
-  const policy = await findObject(parts, anyKind(validatingAdmissionPolicies), '', policyName)
-  const paramKind = trusted<ValidatingAdmissionPolicy | undefined>(policy)?.spec?.paramKind
+  const policies = attributes.kind.kind.startsWith('Mutating')
+    ? mutatingAdmissionPolicies
+    : validatingAdmissionPolicies
+  const policy = await findObject(parts, policies, '', policyName)
+  const paramKind = trusted<AdmissionPolicy | undefined>(policy)?.spec?.paramKind
   const { name = '', namespace = '' } = paramRef
   const verb = name === '' ? 'list' : 'get'
   // Without a namespace it is that of each request.

@@ -3,9 +3,8 @@
  * in their order, several webhooks among them, each asked only about what its conditions match.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221). Pure.
  */
-import { parseDuration } from '../../api/meta/time.ts'
+import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import { configurationOf } from '../configuration-file.ts'
 import { compileCondition, type WebhookRules } from './webhook-authorizer.ts'
 
@@ -95,10 +94,4 @@ function kubeconfigAt(value: unknown, at: string): string {
   const path = textAt(kubeConfigFile, `${at}.kubeConfigFile`)
   if (!path.startsWith('/')) throw new Error(`${at}.kubeConfigFile: must be an absolute path`)
   return path
-}
-
-function durationAt(value: unknown, at: string): number {
-  const ms = typeof value === 'string' ? parseDuration(value) : undefined
-  if (ms === undefined || ms <= 0) throw new Error(`${at}: must be a duration like 3s`)
-  return ms
 }

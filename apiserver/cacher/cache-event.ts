@@ -1,7 +1,7 @@
 /** What the watch cache tells its watchers: one change of one key, with what was there before. */
 import type { StoredObject } from '../storage/stored-object.ts'
 
-export type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
+type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
 
 /** One change. Immutable but for memorised encodings, which all watchers share. */
 export class CacheEvent {
@@ -12,7 +12,7 @@ export class CacheEvent {
   /** Before the change; undefined when it created the key. */
   readonly previous: StoredObject | undefined
   #last: StoredObject | undefined
-  readonly #encoded = new Map<WatchType, Uint8Array>()
+  readonly #encoded = new Map<string, Uint8Array>()
 
   constructor(options: {
     revision: number
@@ -39,12 +39,12 @@ export class CacheEvent {
     this.previous?.forget()
   }
 
-  /** The bytes of this change as seen by a plain JSON watcher, encoded once. */
-  encoded(type: WatchType, encode: () => Uint8Array): Uint8Array {
-    const known = this.#encoded.get(type)
+  /** The bytes of this change in one form (event type and media type), encoded once for all watchers. */
+  encoded(form: string, encode: () => Uint8Array): Uint8Array {
+    const known = this.#encoded.get(form)
     if (known) return known
     const bytes = encode()
-    this.#encoded.set(type, bytes)
+    this.#encoded.set(form, bytes)
     return bytes
   }
 }

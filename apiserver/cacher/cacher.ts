@@ -240,7 +240,8 @@ export class Cacher {
       for (;;) {
         const batch = signal.aborted ? undefined : await watch.read()
         if (!batch) break
-        this.#apply(batch)
+        const kvs = batch.events.map(({ kv }) => kv)
+        this.#apply(batch, await fromStore(kvs, this.#options.transformer))
       }
     } catch (error) {
       if (signal.aborted) return
@@ -284,12 +285,13 @@ export class Cacher {
     return revision
   }
 
-  #apply(batch: WatchBatch): void {
+  /** `objects` are those of the batch's events, decrypted. */
+  #apply(batch: WatchBatch, objects: readonly StoredObject[]): void {
     const events: CacheEvent[] = []
-    for (const { type, kv } of batch.events) {
+    for (const [index, { type, kv }] of batch.events.entries()) {
       const key = keyText(kv.key)
       const previous = this.#objects.get(key)
-      const current = type === 'put' ? fromStore(kv, this.#options.transformer) : undefined
+      const current = type === 'put' ? objects[index] : undefined
       if (current) this.#objects.set(key, current)
       else this.#objects.delete(key)
       if (current || previous)

@@ -55,6 +55,14 @@ const flows: Check = {
       : 'FlowSchemas and PriorityLevelConfigurations are not loaded',
 }
 
+const kms: Check = {
+  name: 'kms-providers',
+  run: async ({ kmsPlugins }) =>
+    (await Promise.all(kmsPlugins.map((plugin) => plugin.problem()))).find(
+      (problem) => problem !== undefined,
+    ),
+}
+
 const shutdown: Check = {
   name: 'shutdown',
   run: async (parts) => (parts.readiness.isShuttingDown ? 'the apiserver is shutting down' : undefined),
@@ -67,6 +75,7 @@ const needed = [
   written('scheduling/bootstrap-system-priority-classes', 'priority classes'),
   written('priority-and-fairness-config-producer', 'flow schemas and priority levels'),
   flows,
+  kms,
 ]
 const checksByPath: Readonly<Record<string, readonly Check[]>> = {
   livez: [ping],
@@ -112,7 +121,8 @@ export async function serveHealth(
   query: URLSearchParams,
 ): Promise<HttpResponse | undefined> {
   const [root = '', ...rest] = path.split('/').filter((segment) => segment !== '')
-  const checks = Object.hasOwn(checksByPath, root) ? checksByPath[root] : undefined
+  const all = Object.hasOwn(checksByPath, root) ? checksByPath[root] : undefined
+  const checks = all?.filter((check) => check !== kms || parts.kmsPlugins.length > 0)
   if (!checks) return undefined
   if (rest.length > 0) return await oneCheck(parts, checks, rest.join('/'))
   const excluded = new Set(query.getAll('exclude').filter((name) => name !== ''))

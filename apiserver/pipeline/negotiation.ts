@@ -6,6 +6,7 @@
  * The first range that can be served wins, as in kube-apiserver. Source:
  * k8s.io/apiserver/pkg/endpoints/handlers/negotiation.
  */
+import { protobufMediaType } from '../../api/meta/codec.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
 
 export type MediaType = 'application/json' | 'application/yaml' | 'application/vnd.kubernetes.protobuf'
@@ -34,12 +35,15 @@ const transforms = new Set<string>(['Table', 'PartialObjectMetadata', 'PartialOb
 /** @throws ApiError 406 when nothing that is asked for can be served */
 export function negotiate(
   accept: string | undefined,
-  options: { readonly transforms: boolean },
+  options: { readonly transforms: boolean; readonly hasProtobuf?: boolean },
 ): Representation {
   for (const range of parseAccept(accept)) {
     const mediaType = matchType(range.type)
     if (!mediaType) continue
     const as = range.parameters.get('as') ?? ''
+    // Tables and custom resources have no protobuf message; the metadata of anything has.
+    const lacksMessage = as === 'Table' || (as === '' && options.hasProtobuf === false)
+    if (mediaType === protobufMediaType && lacksMessage) continue
     if (as === '') return { mediaType, as: 'none', asVersion: '' }
     const version = range.parameters.get('v') ?? ''
     const isMeta = range.parameters.get('g') === 'meta.k8s.io' && (version === 'v1' || version === 'v1beta1')

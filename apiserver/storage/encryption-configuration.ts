@@ -4,13 +4,27 @@
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
  * pkg/server/options/encryptionconfig/config.go. Pure.
  */
-import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
+import { fieldOf } from '../../api/meta/json.ts'
 import { configurationOf } from '../configuration-file.ts'
 
 /** One key of one provider, or none: plain text. */
-export type StorageKey =
-  | { readonly provider: 'identity' }
-  | { readonly provider: 'aesgcm' | 'aescbc'; readonly name: string; readonly secret: Uint8Array }
+export type StorageKey = { readonly provider: 'identity' } | LocalKey | KmsPlugin
+
+/** A key that stands in the file. */
+export interface LocalKey {
+  readonly provider: 'aesgcm' | 'aescbc' | 'secretbox'
+  readonly name: string
+  readonly secret: Uint8Array
+}
+
+/** A KMS v2 plugin, which keeps its key to itself. */
+export interface KmsPlugin {
+  readonly provider: 'kms'
+  readonly name: string
+  readonly socketPath: string
+  readonly timeoutMs: number
+}
 
 /** Plain data, so that it can go to another thread. */
 export interface EncryptionRule {
@@ -22,7 +36,7 @@ export interface EncryptionRule {
 
 const version = 'apiserver.config.k8s.io/v1'
 const providers = ['identity', 'aesgcm', 'aescbc', 'secretbox', 'kms']
-const aesKeyBytes = [16, 24, 32]
+const keyLengths = { aesgcm: [16, 24, 32], aescbc: [16, 24, 32], secretbox: [32] }
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 /** They lie in the store without being resources of the API. */
 const withoutApi = ['apiserveripinfo', 'serviceipallocations', 'servicenodeportallocations']
@@ -31,7 +45,13 @@ const withoutApi = ['apiserveripinfo', 'serviceipallocations', 'servicenodeporta
 export function parseEncryptionConfiguration(text: string): readonly EncryptionRule[] {
   const root = configurationOf(text, 'EncryptionConfiguration', ['resources'])
   if (root['apiVersion'] !== version) throw new Error(`apiVersion: must be ${version}`)
-  return filled(root['resources'], 'resources').map((item, index) => ruleAt(item, `resources[${index}]`))
+  const rules = filled(root['resources'], 'resources').map((item, index) =>
+    ruleAt(item, `resources[${index}]`),
+  )
+  const names = rules.flatMap(({ keys }) => keys.flatMap((key) => (key.provider === 'kms' ? [key.name] : [])))
+  const twice = names.find((name, index) => names.indexOf(name) < index)
+  if (twice !== undefined) throw new Error(`resources: two kms providers are named ${twice}`)
+  return rules
 }
 
 function ruleAt(value: unknown, at: string): EncryptionRule {
@@ -84,25 +104,43 @@ function providerAt(value: unknown, at: string): readonly StorageKey[] {
       objectAt(fields[provider], place, [])
       return [{ provider }]
     case 'aesgcm':
-    case 'aescbc': {
+    case 'aescbc':
+    case 'secretbox': {
       const { keys } = objectAt(fields[provider], place, ['keys'])
       return filled(keys, `${place}.keys`).map((item, index) => ({
         provider,
-        ...keyAt(item, `${place}.keys[${index}]`),
+        ...keyAt(item, `${place}.keys[${index}]`, keyLengths[provider]),
       }))
     }
     default:
-      throw new Error(`${place}: is not supported; use aesgcm or aescbc`)
+      return [pluginAt(fields['kms'], place)]
   }
 }
 
-function keyAt(value: unknown, at: string): { readonly name: string; readonly secret: Uint8Array } {
+function pluginAt(value: unknown, at: string): KmsPlugin {
+  if (fieldOf(value, 'apiVersion') !== 'v2')
+    throw new Error(`${at}.apiVersion: must be v2; KMS v1 is deprecated and not served`)
+  const fields = objectAt(value, at, ['apiVersion', 'name', 'endpoint', 'timeout'])
+  const name = textAt(fields['name'], `${at}.name`)
+  if (name.includes(':')) throw new Error(`${at}.name: must not contain ":", found ${name}`)
+  const endpoint = textAt(fields['endpoint'], `${at}.endpoint`)
+  if (!/^unix:\/\/\/[^@]/.test(endpoint))
+    throw new Error(`${at}.endpoint: must name a socket file, like unix:///run/kms.sock, found ${endpoint}`)
+  const timeoutMs = durationAt(fields['timeout'] ?? '3s', `${at}.timeout`)
+  return { provider: 'kms', name, socketPath: endpoint.slice('unix://'.length), timeoutMs }
+}
+
+function keyAt(
+  value: unknown,
+  at: string,
+  lengths: readonly number[],
+): { readonly name: string; readonly secret: Uint8Array } {
   const fields = objectAt(value, at, ['name', 'secret'])
   const text = textAt(fields['secret'], `${at}.secret`)
   if (!base64.test(text)) throw new Error(`${at}.secret: must be in base64`)
   const secret = new Uint8Array(Buffer.from(text, 'base64'))
-  if (!aesKeyBytes.includes(secret.length))
-    throw new Error(`${at}.secret: must have ${aesKeyBytes.join(', ')} bytes, found ${secret.length}`)
+  if (!lengths.includes(secret.length))
+    throw new Error(`${at}.secret: must have ${lengths.join(', ')} bytes, found ${secret.length}`)
   return { name: textAt(fields['name'], `${at}.name`), secret }
 }
 

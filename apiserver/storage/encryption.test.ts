@@ -1,9 +1,9 @@
 import t from 'tap'
-import { createNodeCrypto } from '../../platform/node/crypto.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
 import { parseEncryptionConfiguration } from './encryption-configuration.ts'
 import { createTransformer, keysOf, refuseEncrypted } from './value-transformer.ts'
 
-const crypto = createNodeCrypto()
+const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
 const encoder = new TextEncoder()
 const place = '/registry/secrets/default/a'
 const plain = encoder.encode('{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"}}')
@@ -19,70 +19,68 @@ function configuration(resources: string, ...providers: readonly string[]): stri
 }
 
 function transformer(resources: string, ...providers: readonly string[]) {
-  return createTransformer(crypto, parseEncryptionConfiguration(configuration(resources, ...providers)))
+  return createTransformer(powers, parseEncryptionConfiguration(configuration(resources, ...providers)))
 }
 
 // Made by the openssl tool: its IV, then aes-256-cbc, as upstream's aes.go lays them out.
 const cbcByOpenssl =
   'AAECAwQFBgcICQoLDA0OD5m/LLKKRIzxlVmFCAF+HnbLY+xO533T7ixnhuxpw5g2bvf0bSn2VY3QdGDKKtq5ihPUm/lbs1ZWanC5zP1R8/g='
 
-void t.test('a value that others encrypted by aescbc is read', (t) => {
+void t.test('a value that others encrypted by aescbc is read', async (t) => {
   const stored = Buffer.concat([
     encoder.encode('k8s:enc:aescbc:v1:key1:'),
     Buffer.from(cbcByOpenssl, 'base64'),
   ])
-  const read = transformer('secrets', aes('aescbc', 'key1', 'k')).fromStorage(place, stored)
+  const read = await transformer('secrets', aes('aescbc', 'key1', 'k')).fromStorage(place, stored)
   t.same(read, { value: plain, isStale: false })
-  t.end()
 })
 
-void t.test('each provider reads what it wrote, under its own prefix, never twice the same', (t) => {
-  for (const provider of ['aesgcm', 'aescbc']) {
+void t.test('each provider reads what it wrote, under its own prefix, never twice the same', async (t) => {
+  for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
     const { toStorage, fromStorage } = transformer('secrets', aes(provider, 'key1', 'k'))
-    const stored = toStorage(place, plain)
+    const stored = await toStorage(place, plain)
     const head = `k8s:enc:${provider}:v1:key1:`
     t.equal(Buffer.from(stored.subarray(0, head.length)).toString(), head)
     t.notOk(Buffer.from(stored).includes('Secret'))
-    t.notSame(toStorage(place, plain), stored)
-    t.same(fromStorage(place, stored), { value: plain, isStale: false })
+    t.notSame(await toStorage(place, plain), stored)
+    t.same(await fromStorage(place, stored), { value: plain, isStale: false })
   }
-  t.end()
 })
 
-void t.test('with aesgcm a value that was copied to another object is not read there', (t) => {
+void t.test('with aesgcm a value that was copied to another object is not read there', async (t) => {
   const { toStorage, fromStorage } = transformer('secrets', aes('aesgcm', 'key1', 'k'))
-  const stored = toStorage(place, plain)
-  t.equal(fromStorage('/registry/secrets/default/b', stored).value, stored)
+  const stored = await toStorage(place, plain)
+  t.equal((await fromStorage('/registry/secrets/default/b', stored)).value, stored)
   t.throws(() => refuseEncrypted('/registry/secrets/default/b', stored), /b is encrypted .* aesgcm .*"key1"/)
-  t.end()
 })
 
-void t.test('what another than the first key wrote is read and stale, plain text included', (t) => {
+void t.test('what another than the first key wrote is read and stale, plain text included', async (t) => {
   const old = aes('aesgcm', 'same', 'o')
-  const stored = transformer('secrets', old).toStorage(place, plain)
+  const stored = await transformer('secrets', old).toStorage(place, plain)
   const rotated = transformer('secrets', aes('aesgcm', 'same', 'n'), old, '{identity: {}}')
-  t.same(rotated.fromStorage(place, stored), { value: plain, isStale: true })
-  t.same(rotated.fromStorage(place, plain), { value: plain, isStale: true })
+  t.same(await rotated.fromStorage(place, stored), { value: plain, isStale: true })
+  t.same(await rotated.fromStorage(place, plain), { value: plain, isStale: true })
   const leaving = transformer('secrets', '{identity: {}}', old)
-  t.same(leaving.fromStorage(place, stored), { value: plain, isStale: true })
-  t.equal(leaving.toStorage(place, plain), plain)
-  t.end()
+  t.same(await leaving.fromStorage(place, stored), { value: plain, isStale: true })
+  t.equal(await leaving.toStorage(place, plain), plain)
 })
 
-void t.test('resources are known by where they lie, custom ones too, and other data is left alone', (t) => {
-  const encrypts = (resources: string, key: string) =>
-    transformer(resources, aes('aesgcm', 'key1', 'k')).toStorage(key, plain) !== plain
-  t.ok(encrypts('services', '/registry/services/specs/default/a'))
-  t.notOk(encrypts('services', '/registry/services/endpoints/default/a'))
-  t.ok(encrypts('deployments.apps', '/registry/deployments/default/a'))
-  t.ok(encrypts('"*.apps"', '/registry/deployments/default/a'))
-  t.notOk(encrypts('"*."', '/registry/deployments/default/a'))
-  t.ok(encrypts('"*."', '/registry/events/default/a'))
-  t.ok(encrypts('widgets.example.com', '/registry/example.com/widgets/default/a'))
-  t.ok(encrypts('"*.*"', '/registry/example.com/widgets/default/a'))
-  t.notOk(encrypts('"*.*"', '/registry/skedia/nodeports/30000'))
-  t.end()
-})
+void t.test(
+  'resources are known by where they lie, custom ones too, and other data is left alone',
+  async (t) => {
+    const encrypts = async (resources: string, key: string) =>
+      (await transformer(resources, aes('aesgcm', 'key1', 'k')).toStorage(key, plain)) !== plain
+    t.ok(await encrypts('services', '/registry/services/specs/default/a'))
+    t.notOk(await encrypts('services', '/registry/services/endpoints/default/a'))
+    t.ok(await encrypts('deployments.apps', '/registry/deployments/default/a'))
+    t.ok(await encrypts('"*.apps"', '/registry/deployments/default/a'))
+    t.notOk(await encrypts('"*."', '/registry/deployments/default/a'))
+    t.ok(await encrypts('"*."', '/registry/events/default/a'))
+    t.ok(await encrypts('widgets.example.com', '/registry/example.com/widgets/default/a'))
+    t.ok(await encrypts('"*.*"', '/registry/example.com/widgets/default/a'))
+    t.notOk(await encrypts('"*.*"', '/registry/skedia/nodeports/30000'))
+  },
+)
 
 void t.test('the first rule that names a resource decides; wildcards hide what comes later', (t) => {
   const rule = (resource: string, name: string) => ({
@@ -103,8 +101,8 @@ void t.test(
   (t) => {
     const good = aes('aesgcm', 'key1', 'k')
     const wrong: readonly (readonly [string, RegExp])[] = [
-      [configuration('secrets', '{kms: {apiVersion: v2, name: a}}'), /providers\[0\]\.kms: is not supported/],
-      [configuration('secrets', aes('secretbox', 'a', 'k')), /providers\[0\]\.secretbox: is not supported/],
+      [configuration('secrets', '{kms: {apiVersion: v2, name: a}}'), /providers\[0\]\.kms\.endpoint/],
+      [configuration('secrets', '{kms: {name: a}}'), /kms\.apiVersion: must be v2/],
       [configuration('secrets', '{}'), /exactly one of/],
       [configuration('secrets'), /providers: at least one/],
       [configuration('', good), /resources\[0\]\.resources: at least one/],

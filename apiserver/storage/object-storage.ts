@@ -76,7 +76,7 @@ export class ObjectStorage {
   /** The object now, linearizably. @throws StoreError */
   async get(key: string): Promise<StoredObject | undefined> {
     const response = await this.#store.range({ key: keyBytes(key), limit: 1 })
-    return this.#read(response.kvs[0])
+    return await this.#read(response.kvs[0])
   }
 
   /** A page of keys from `start` within `prefix`. @throws StoreError `compacted` for a forgotten revision */
@@ -92,7 +92,7 @@ export class ObjectStorage {
       ...(options.limit ? { limit: options.limit } : {}),
       ...(options.revision ? { revision: options.revision } : {}),
     })
-    const objects = response.kvs.map((kv) => fromStore(kv, this.#transformer))
+    const objects = await fromStore(response.kvs, this.#transformer)
     return { objects, revision: response.revision, more: response.more, count: response.count }
   }
 
@@ -108,7 +108,7 @@ export class ObjectStorage {
   async put(key: string, value: Uint8Array, expectedRevision: number, lease?: string): Promise<WriteResult> {
     const bytes = keyBytes(key)
     // Once for all attempts: encrypted again, our bytes would be others.
-    const sent = this.#transformer?.toStorage(key, value) ?? value
+    const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
       this.#store.txn(
         {
@@ -126,7 +126,7 @@ export class ObjectStorage {
       const ours = await this.#findOurs({ key, value: sent, expectedRevision, found })
       if (ours !== undefined) return { outcome: 'written', object: new StoredObject(key, ours, value) }
     }
-    return { outcome: 'stale', found: this.#read(found) }
+    return { outcome: 'stale', found: await this.#read(found) }
   }
 
   /** Deletes the key if it is at `expectedRevision`. @throws StoreError; OutcomeUnknown */
@@ -146,11 +146,11 @@ export class ObjectStorage {
     const found = rangeResult(response)
     const isGone = !found || (createRevision !== undefined && found.createRevision !== createRevision)
     if (hadUnknown && isGone) return { outcome: 'deleted', revision: response.revision }
-    return { outcome: 'stale', found: this.#read(found) }
+    return { outcome: 'stale', found: await this.#read(found) }
   }
 
-  #read(kv: KeyValue | undefined): StoredObject | undefined {
-    return kv && fromStore(kv, this.#transformer)
+  async #read(kv: KeyValue | undefined): Promise<StoredObject | undefined> {
+    return kv && (await fromStore([kv], this.#transformer))[0]
   }
 
   /** Sends a guarded transaction until its outcome is known. */

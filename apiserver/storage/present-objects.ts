@@ -32,7 +32,7 @@ export async function readPresent(
       { signal: options.signal },
     )
     revision ??= page.revision
-    for (const kv of page.kvs) objects.push(fromStore(kv, options.transformer))
+    objects.push(...(await fromStore(page.kvs, options.transformer)))
     const last = page.kvs.at(-1)
     if (!page.more || !last) return { objects, revision }
     key = Uint8Array.of(...last.key, 0)

@@ -24,12 +24,18 @@ export function encodeForStore(object: KubeObject): Uint8Array {
   return encoder.encode(escapeJson(JSON.stringify({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
-/** An object as the store gave it. `transformer`: how it may be encrypted there; none: it is not. */
-export function fromStore(kv: KeyValue, transformer: ValueTransformer | undefined): StoredObject {
-  const key = keyText(kv.key)
-  if (!transformer) return new StoredObject(key, kv.modRevision, kv.value)
-  const { value, isStale } = transformer.fromStorage(key, kv.value)
-  return new StoredObject(key, kv.modRevision, value, isStale)
+/** Objects as the store gave them, in the same order. `transformer`: how they may be encrypted there. */
+export async function fromStore(
+  kvs: readonly KeyValue[],
+  transformer: ValueTransformer | undefined,
+): Promise<readonly StoredObject[]> {
+  const objects: StoredObject[] = []
+  for (const kv of kvs) {
+    const key = keyText(kv.key)
+    const opened = transformer && (await transformer.fromStorage(key, kv.value))
+    objects.push(new StoredObject(key, kv.modRevision, opened?.value ?? kv.value, opened?.isStale))
+  }
+  return objects
 }
 
 interface View {

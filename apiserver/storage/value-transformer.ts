@@ -2,55 +2,77 @@
  * Encryption at rest: the bytes of an object on their way to and from the store.
  *
  *     k8s:enc:<provider>:v1:<key name>:<nonce><ciphertext>
+ *     k8s:enc:kms:v2:<plugin name>:<envelope>
  *
  * Byte for byte upstream's format, with the storage key as GCM's authenticated data, so that either API server reads
  * what the other one has written. A value that no key opens stays as it is: whoever decodes it hears why
  * (`refuseEncrypted`), and nobody else is disturbed.
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
-import { catalog } from '../../api/catalog.ts'
+import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
 import { internalError } from '../../api/meta/status.ts'
 import type { CipherKey, Crypto } from '../../platform/crypto.ts'
-import type { EncryptionRule, StorageKey } from './encryption-configuration.ts'
+import type { EncryptionRule, LocalKey, StorageKey } from './encryption-configuration.ts'
 import { keyBytes, keyText } from './keys.ts'
+import { Kms, type KmsPowers } from './kms.ts'
+
+interface Opened {
+  readonly value: Uint8Array
+  /** A write would use another key. */
+  readonly isStale: boolean
+}
+
+/** One key at work. `place` is the storage key. */
+interface Cipher {
+  seal(place: Uint8Array, value: Uint8Array): Promise<Uint8Array>
+  /** Undefined: the value is not of this key. */
+  open(place: Uint8Array, value: Uint8Array): Promise<Opened | undefined>
+}
 
 export interface ValueTransformer {
-  /** What is to lie in the store at `key`. */
-  toStorage(key: string, value: Uint8Array): Uint8Array
-  /** The plain text, or the same bytes if nobody can decrypt them. `isStale`: a write would use another key. */
-  fromStorage(key: string, value: Uint8Array): { readonly value: Uint8Array; readonly isStale: boolean }
+  /** What is to lie in the store at `key`. @throws ApiError 500 when a KMS plugin fails */
+  toStorage(key: string, value: Uint8Array): Promise<Uint8Array>
+  /** The plain text, or the same bytes if no key opens them. @throws ApiError 500 when a KMS plugin fails */
+  fromStorage(key: string, value: Uint8Array): Promise<Opened>
+  /** The owner runs them, and asks for their health. */
+  readonly plugins: readonly Kms[]
 }
 
 const encryptedPrefix = keyBytes('k8s:enc:')
 const headBytesMax = 512
 const identity: readonly StorageKey[] = [{ provider: 'identity' }]
 
+const plainText: Cipher = {
+  seal: async (_place, value) => value,
+  open: async (_place, value) => (startsWith(value, encryptedPrefix) ? undefined : { value, isStale: false }),
+}
+
 /** A transformer for all objects; those that no rule names are stored in plain text. */
-export function createTransformer(crypto: Crypto, rules: readonly EncryptionRule[]): ValueTransformer {
+export function createTransformer(powers: KmsPowers, rules: readonly EncryptionRule[]): ValueTransformer {
+  const plugins: Kms[] = []
+  const ciphers = new Map<StorageKey, Cipher>()
+  for (const key of rules.flatMap(({ keys }) => keys)) {
+    if (key.provider === 'kms') {
+      const plugin = new Kms(powers, key)
+      plugins.push(plugin)
+      ciphers.set(key, prefixed(`k8s:enc:kms:v2:${key.name}:`, plugin))
+    } else if (key.provider !== 'identity')
+      ciphers.set(key, prefixed(`k8s:enc:${key.provider}:v1:${key.name}:`, localCipher(powers.crypto, key)))
+  }
   const resources = storedResources()
-  const known = new Map<string, readonly StorageKey[]>()
-  const keysFor = (key: string): readonly StorageKey[] => {
-    const resource = resourceOf(resources, key)
-    if (resource === undefined) return identity
-    const keys = known.get(resource) ?? keysOf(rules, resource)
-    known.set(resource, keys)
-    return keys
+  const ciphersFor = (place: string): readonly Cipher[] => {
+    const resource = resourceOf(resources, place)
+    return (resource === undefined ? identity : keysOf(rules, resource)).map(
+      (key) => ciphers.get(key) ?? plainText,
+    )
   }
   return {
-    toStorage: (key, value) => {
-      const [first] = keysFor(key)
-      if (!first || first.provider === 'identity') return value
-      const head = headOf(first)
-      const message = crypto.encrypt(cipherOf(first, key), value)
-      const bytes = new Uint8Array(head.length + message.length)
-      bytes.set(head)
-      bytes.set(message, head.length)
-      return bytes
-    },
-    fromStorage: (key, value) => {
-      for (const [index, storageKey] of keysFor(key).entries()) {
-        const plain = open(crypto, storageKey, key, value)
-        if (plain) return { value: plain, isStale: index > 0 }
+    plugins,
+    toStorage: (key, value) => (ciphersFor(key)[0] ?? plainText).seal(keyBytes(key), value),
+    fromStorage: async (key, value) => {
+      for (const [index, cipher] of ciphersFor(key).entries()) {
+        const opened = await cipher.open(keyBytes(key), value)
+        if (opened) return { value: opened.value, isStale: opened.isStale || index > 0 }
       }
       return { value, isStale: false }
     },
@@ -87,7 +109,7 @@ export function keysOf(rules: readonly EncryptionRule[], resource: string): read
 function storedResources(): ReadonlyMap<string, string> {
   const resources = new Map<string, string>()
   const core = catalog.filter(({ group }) => group === '')
-  for (const { storagePath, group, resource } of [...core, ...catalog])
+  for (const { storagePath, group, resource } of [...core, ...catalog, ...mutatingPolicyKinds])
     if (!resources.has(storagePath))
       resources.set(storagePath, group === '' ? resource : `${resource}.${group}`)
   return resources
@@ -101,34 +123,32 @@ function resourceOf(resources: ReadonlyMap<string, string>, key: string): string
   return builtIn ?? (first.includes('.') ? `${second}.${first}` : undefined)
 }
 
-function open(
-  crypto: Crypto,
-  storageKey: StorageKey,
-  key: string,
-  value: Uint8Array,
-): Uint8Array | undefined {
-  if (storageKey.provider === 'identity') return startsWith(value, encryptedPrefix) ? undefined : value
-  const head = headOf(storageKey)
-  if (!startsWith(value, head)) return undefined
-  const plain = crypto.decrypt(cipherOf(storageKey, key), value.subarray(head.length))
-  return plain && isObjectLike(plain) ? plain : undefined
+function prefixed(prefix: string, cipher: Cipher): Cipher {
+  const head = keyBytes(prefix)
+  return {
+    seal: async (place, value) => Buffer.concat([head, await cipher.seal(place, value)]),
+    open: async (place, value) =>
+      startsWith(value, head) ? await cipher.open(place, value.subarray(head.length)) : undefined,
+  }
+}
+
+function localCipher(crypto: Crypto, { provider, secret: key }: LocalKey): Cipher {
+  const keyAt = (authenticated: Uint8Array): CipherKey =>
+    provider === 'aesgcm'
+      ? { cipher: 'aes-gcm', key, authenticated }
+      : { cipher: provider === 'aescbc' ? 'aes-cbc' : 'secretbox', key }
+  return {
+    seal: async (place, value) => crypto.encrypt(keyAt(place), value),
+    open: async (place, message) => {
+      const value = crypto.decrypt(keyAt(place), message)
+      return value && isObjectLike(value) ? { value, isStale: false } : undefined
+    },
+  }
 }
 
 /** JSON or `k8s\0`: CBC has no tag, and one wrong key in 256 gives noise in place of an error. */
 function isObjectLike(plain: Uint8Array): boolean {
   return plain[0] === 0x7b || (plain[0] === 0x6b && plain[3] === 0)
-}
-
-function headOf({ provider, name }: Exclude<StorageKey, { provider: 'identity' }>): Uint8Array {
-  return keyBytes(`k8s:enc:${provider}:v1:${name}:`)
-}
-
-function cipherOf(
-  { provider, secret }: Exclude<StorageKey, { provider: 'identity' }>,
-  key: string,
-): CipherKey {
-  if (provider === 'aescbc') return { cipher: 'aes-cbc', key: secret }
-  return { cipher: 'aes-gcm', key: secret, authenticated: keyBytes(key) }
 }
 
 function startsWith(value: Uint8Array, prefix: Uint8Array): boolean {

@@ -1,9 +1,10 @@
 /** One request for a resource, and how its response is to be encoded. */
 import type { Kind } from '../../api/kind.ts'
 import type { ExpectedKind } from '../../api/meta/codec.ts'
+import { findDefinition } from '../../api/meta/schema.ts'
+import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { negotiate } from '../pipeline/negotiation.ts'
-import type { Parts } from '../parts.ts'
 import type { EncodeContext } from './encode.ts'
 
 export interface ResourceExchange extends Exchange {
@@ -15,17 +16,16 @@ export function bodyKind({ group, version, kind, schema }: Kind): ExpectedKind {
   return { group, version, kind, schema }
 }
 
-/** How the response is to be encoded; watches are always streams of JSON. @throws ApiError 406 */
+/** How the response is to be encoded. @throws ApiError 406 */
 export function encodeContext(
   parts: Pick<Parts, 'powers'>,
-  request: ResourceExchange,
-  mode: 'object' | 'watch' = 'object',
+  { kind, http, info }: ResourceExchange,
 ): EncodeContext {
-  const representation = negotiate(request.http.headers['accept'], { transforms: true })
+  const hasProtobuf = findDefinition(kind.definition) !== undefined
   return {
-    kind: request.kind,
-    representation: mode === 'watch' ? { ...representation, mediaType: 'application/json' } : representation,
-    query: request.info.query,
+    kind,
+    representation: negotiate(http.headers['accept'], { transforms: true, hasProtobuf }),
+    query: info.query,
     nowMs: parts.powers.clock.wallMs(),
   }
 }

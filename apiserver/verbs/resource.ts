@@ -151,7 +151,7 @@ function bytesOf(objects: readonly { readonly value: Uint8Array }[]): number {
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const { kind, info, signal } = request
-  const context = encodeContext(parts, request, 'watch')
+  const context = encodeContext(parts, request)
   const options = parseListOptions(info.query, true)
   const selection = parseSelection(kind, info.namespace, info.query)
   return await watchObjects(parts.powers, parts, { kind, selection, options, context, signal })

@@ -1,5 +1,5 @@
 /**
- * WATCH: a stream of newline-separated events from the watch cache.
+ * WATCH: a stream of events (`watch-frames.ts`) from the watch cache.
  *
  *     resourceVersion "" or "0"      the present objects as ADDED, then changes
  *     resourceVersion N              changes after N, or one ERROR event 410 when N is too old
@@ -9,26 +9,25 @@
  * bookmarks, and at once when the reader is too slow. Source: k8s.io/apiserver pkg/endpoints/handlers/
  * watch.go, get.go; KEP-3157.
  */
-import { expired, internalError, timeout } from '../../api/meta/status.ts'
 import type { Kind } from '../../api/kind.ts'
+import { expired, internalError, timeout } from '../../api/meta/status.ts'
 import { type Clock, DeadlineExceeded } from '../../platform/clock.ts'
 import type { ByteSource, HttpResponse } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
+import { viewOf } from '../cacher/cache-event.ts'
 import { type Cacher, RevisionTooOld } from '../cacher/cacher.ts'
-import { viewOf, type WatchType } from '../cacher/cache-event.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
-import type { WatchItem, Watcher } from '../cacher/watcher.ts'
-import { concatBytes } from '../pipeline/read-body.ts'
+import type { Watcher, WatchItem } from '../cacher/watcher.ts'
 import { toApiError } from '../pipeline/error-response.ts'
-import { fromStorage, jsonFromStorage, prepare } from '../registry/conversion.ts'
+import { concatBytes } from '../pipeline/read-body.ts'
+import { fromStorage, prepare } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
-import type { PresentObjects } from '../storage/present-objects.ts'
 import { asObject } from '../storage/parse.ts'
+import type { PresentObjects } from '../storage/present-objects.ts'
 import { type EncodeContext, transformed } from './encode.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
+import { framingOf } from './watch-frames.ts'
 
-const encoder = new TextEncoder()
-const eventEnd = encoder.encode('}\n')
 /** Without timeoutSeconds a watch lives for a random time in [1800, 3600) s, so that clients spread. */
 const minRequestTimeoutSeconds = 1_800
 /** Items turned to bytes at once. */
@@ -53,7 +52,8 @@ export async function watchObjects(
   const { options, kind } = request
   const revision = parseRevision(options.resourceVersion)
   const cacher = sources.cachers.for(kind, revision === 0 ? undefined : revision)
-  const headers = { 'content-type': 'application/json' }
+  const framing = framingOf(request.context.representation)
+  const headers = { 'content-type': framing.contentType }
   try {
     const present = await becomeFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
@@ -63,7 +63,7 @@ export async function watchObjects(
   } catch (error) {
     if (!(error instanceof RevisionTooOld)) throw error
     const status = expired(error.message).status
-    return { status: 200, headers, body: `${JSON.stringify({ type: 'ERROR', object: status })}\n` }
+    return { status: 200, headers, body: framing.ofValue('ERROR', status) }
   }
 }
 
@@ -196,19 +196,22 @@ class WatchBody implements ByteSource {
 
   #bytesOf(item: WatchItem): Uint8Array {
     const { kind, context } = this.#options.request
+    const framing = framingOf(context.representation)
     if (item.kind === 'bookmark')
-      return eventBytes('BOOKMARK', this.#bookmarkValue(item.revision, item.isInitialEnd))
+      return framing.ofValue('BOOKMARK', this.#bookmarkValue(item.revision, item.isInitialEnd))
     try {
       if (context.representation.as !== 'none') {
         const value = transformed(context, fromStorage(kind, item.object), !this.#hasSentDefinitions)
         this.#hasSentDefinitions = true
-        return eventBytes(item.type, value)
+        return framing.ofValue(item.type, value)
       }
-      const encode = () => plainEventBytes(item.type, jsonFromStorage(kind, item.object))
+      const encode = () => framing.ofStored(item.type, kind, item.object)
       const isShared = item.source !== undefined && item.object.apiVersion === apiVersionOf(kind)
-      return isShared && item.source ? item.source.encoded(item.type, encode) : encode()
+      return isShared && item.source
+        ? item.source.encoded(`${item.type} ${framing.contentType}`, encode)
+        : encode()
     } catch (error) {
-      return eventBytes(
+      return framing.ofValue(
         'ERROR',
         toApiError(internalError(`cannot encode ${item.object.key}: ${String(error)}`)).error.status,
       )
@@ -235,12 +238,4 @@ class WatchBody implements ByteSource {
       rows: [{ cells: [], object }],
     }
   }
-}
-
-function plainEventBytes(type: WatchType, json: Uint8Array): Uint8Array {
-  return concatBytes([encoder.encode(`{"type":"${type}","object":`), json, eventEnd])
-}
-
-function eventBytes(type: string, value: unknown): Uint8Array {
-  return encoder.encode(`${JSON.stringify({ type, object: value })}\n`)
 }

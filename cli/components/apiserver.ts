@@ -8,14 +8,15 @@ import {
   startApiserver,
 } from '../../apiserver/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { readIdentity } from '../cluster/pki.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { CliError } from '../cli-error.ts'
+import { readIdentity } from '../cluster/pki.ts'
 import type { Shell } from '../shell.ts'
 import type { Verb } from '../verb.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAccess } from './access-flags.ts'
 import { addAdmissionFlags, type AdmissionFlags, readAdmission } from './admission-flags.ts'
 import { addComponentFlags, type ComponentFlags, parsePort, readFlagFile } from './component-flags.ts'
+import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
 import { liveIdentity } from './live-identity.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
@@ -27,6 +28,7 @@ export interface ApiserverFlags
     StoreFlags,
     AccessFlags,
     AdmissionFlags,
+    FeatureFlags,
     ServingFlags {
   readonly name: string
   readonly bindAddress: string
@@ -98,7 +100,7 @@ export const apiserver: Verb = {
         '--encryption-provider-config <file>',
         'an EncryptionConfiguration: what is encrypted in the store, and by which keys',
       )
-    addServingFlags(addAdmissionFlags(addAccessFlags(command)))
+    addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(command))))
     addComponentFlags(command).action(() =>
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
     )
@@ -123,7 +125,7 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
   const flags = {
     ...given,
     access: await readAccess(files, given, given.serviceAccountIssuer),
-    admission: readAdmission(files, given),
+    admission: { ...readAdmission(files, given), hasMutatingPolicies: hasMutatingPolicies(given) },
     encryption: readEncryption(given.encryptionProviderConfig),
     descriptionsFile: `${shell.root}/dist/descriptions.json`,
   }

@@ -1,6 +1,8 @@
 /** Sends every variation of a subject to an API server as a dry run: as a new object, an update, or a new status. */
+import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
 import type { Kind } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
+import { apiVersionOf } from '../../api/meta/owner.ts'
 import type { Subject } from './subjects.ts'
 import { type Variation, variationsOf, varied } from './variations.ts'
 
@@ -20,15 +22,17 @@ export interface Trial {
   readonly reply: Reply
 }
 
+export const comparedKinds: readonly Kind[] = [...catalog, ...mutatingPolicyKinds]
+
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 
 /** Leaves the subject's namespace behind, and its object if updates are tried. @throws when the subject is refused */
-export async function* trialsOf(
-  send: Send,
-  kind: Pick<Kind, 'resource' | 'namespaced' | 'isAction'>,
-  subject: Subject,
-): AsyncGenerator<Trial> {
+export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
   const { status, ...given } = subject.object
+  const kind = comparedKinds.find(
+    (each) => each.kind === given.kind && apiVersionOf(each) === given.apiVersion,
+  )
+  if (!kind) throw new Error(`${subject.name}: ${given.apiVersion} has no kind ${given.kind}`)
   const object = { ...given, metadata: kind.isAction ? {} : { name: subject.name, ...given.metadata } }
   const root = given.apiVersion === 'v1' ? '/api/v1' : `/apis/${given.apiVersion}`
   const collection = `${root}${kind.namespaced ? `/namespaces/${subject.name}` : ''}/${kind.resource}`

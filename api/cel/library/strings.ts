@@ -244,6 +244,11 @@ const change: readonly Overload[] = [
 
 /** The library. */
 export const stringLibrary: readonly Overload[] = [
+  globalFunction('jsonpatch.escapeKey', {
+    parameters: 'string',
+    result: 'string',
+    run: (key) => textOf(key).replaceAll('~', '~0').replaceAll('/', '~1'),
+  }),
   ...search,
   ...change,
   memberFunction('split', {

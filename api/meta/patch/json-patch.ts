@@ -26,6 +26,8 @@ interface Root {
 
 const operations = new Set<unknown>(['add', 'remove', 'replace', 'move', 'copy', 'test'])
 
+const testFailed = 'test failed'
+
 function parseOperation(operation: unknown, index: number): Operation {
   const refuse = (problem: string) => badRequest(`error decoding patch: operation ${index} ${problem}`)
   if (!isObject(operation)) throw refuse('is not an object')
@@ -158,7 +160,7 @@ class Application {
       case 'test': {
         const place = this.#placeOf(op, path)
         if (!deepEqual(valueAt(place.parent, place.key) ?? null, value ?? null))
-          throw rejected(`testing value ${path} failed: test failed`)
+          throw rejected(`testing value ${path} failed: ${testFailed}`)
       }
     }
   }
@@ -214,4 +216,9 @@ export function applyJsonPatch<T>(document: T, patch: unknown): T {
   const application = new Application(deepClone(document))
   for (const operation of parseOperations(patch)) application.apply(operation)
   return trusted<T>(application.document)
+}
+
+/** True for the error of a `test` operation that did not hold. */
+export function isFailedTest(error: unknown): boolean {
+  return error instanceof ApiError && error.message.endsWith(testFailed)
 }

@@ -1,24 +1,25 @@
 /**
- * What a ValidatingAdmissionPolicy says of one request with one set of parameters.
+ * What an admission policy says of one request with one set of parameters.
  *
  * All expressions of a policy share a budget of cost; an expression that fails counts as `failurePolicy` says.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/validator.go, pkg/admission/plugin/cel/condition.go.
  */
-import type { PolicyProgram, ValidationProgram } from '../../../api/admissionregistration/policy-program.ts'
+import type {
+  PolicyPreamble,
+  PolicyProgram,
+  ValidationProgram,
+} from '../../../api/admissionregistration/policy-program.ts'
 import { CelError, CostError } from '../../../api/cel/errors.ts'
-import { CostMeter } from '../../../api/cel/evaluator.ts'
-import type { Variables } from '../../../api/cel/evaluator.ts'
-import { costPerCallMax, costPerObjectMax } from '../../../api/cel/program.ts'
-import type { Program } from '../../../api/cel/program.ts'
-import { CelMap } from '../../../api/cel/values.ts'
-import type { CelValue } from '../../../api/cel/values.ts'
+import { CostMeter, type Variables } from '../../../api/cel/evaluator.ts'
+import { costPerCallMax, costPerObjectMax, type Program } from '../../../api/cel/program.ts'
+import { CelMap, type CelValue, toJson } from '../../../api/cel/values.ts'
 
 const messageBytesMax = 5 * 1024
 const spentText =
   'validation failed due to running out of cost budget, no further validation rules will be run'
 
 /** One validation that does not hold. */
-export interface Violation {
+interface Violation {
   /** Which of the policy's validations. */
   readonly index: number
   readonly message: string
@@ -56,7 +57,7 @@ class Budget {
 }
 
 /** The request's variables and the policy's own, each computed when it is first read. */
-function withPolicyVariables(policy: PolicyProgram, given: Variables, budget: Budget): Variables {
+function withPolicyVariables(policy: PolicyPreamble, given: Variables, budget: Budget): Variables {
   const fields = new Map<string, () => CelValue>()
   const own = CelMap.lazy(fields)
   const all: Variables = (name) => (name === 'variables' ? own : given(name))
@@ -102,4 +103,12 @@ export function evaluatePolicy(policy: PolicyProgram, given: Variables): PolicyO
     }
   }
   return { violations, annotations, failures }
+}
+
+/** The patch that one mutation gives, as JSON. Each has a budget of its own. @throws CelError */
+export function evaluateMutation(policy: PolicyPreamble, program: Program, given: Variables): unknown {
+  const budget = new Budget()
+  const result = budget.evaluate(program, withPolicyVariables(policy, given, budget))
+  if ('failure' in result) throw new CelError(result.failure)
+  return toJson(result.value)
 }

@@ -1,10 +1,7 @@
 /**
  * MutatingAdmissionWebhook: one webhook after the other, each seeing what the one before made, with defaults
  * filled in again.
- *
- * When a webhook has changed the object, the built-in plugins look at it once more, and with them the webhooks
- * that wish it (`reinvocationPolicy: IfNeeded`) and have not seen the last change.
- * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/{dispatcher,reinvocationcontext}.go.
+ * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/dispatcher.go.
  */
 import type { KubeObject } from '../../../api/kind.ts'
 import { decodeValue } from '../../../api/meta/codec.ts'
@@ -12,26 +9,13 @@ import { deepClone, deepEqual } from '../../../api/meta/json.ts'
 import { applyJsonPatch } from '../../../api/meta/patch/json-patch.ts'
 import { internalError } from '../../../api/meta/status.ts'
 import { messageOf } from '../../../platform/assert.ts'
-import type { AdmissionPlugin, Attributes } from '../plugin.ts'
 import { isExempt } from '../matching/rules.ts'
+import type { AdmissionPlugin, Attributes } from '../plugin.ts'
+import { mutateInTurn, type Mutator } from '../reinvocation.ts'
 import { ask, type Invocation, invocationOf, type WebhookParts } from './dispatcher.ts'
 import { configuredHooks, type Hook } from './hooks.ts'
 
 const pluginName = 'MutatingAdmissionWebhook'
-
-/** What the first round leaves to the second. */
-class Progress {
-  /** Webhooks that wish to be asked again and have not seen a change made since. */
-  readonly due = new Set<string>()
-  readonly asked = new Set<string>()
-  last: KubeObject | undefined
-
-  /** All that were asked and wish it are due again. */
-  requireAll(): void {
-    for (const id of this.asked) this.due.add(id)
-    this.asked.clear()
-  }
-}
 
 export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
   const listHooks = configuredHooks(parts, 'mutating')
@@ -39,8 +23,8 @@ export function mutatingWebhooks(parts: WebhookParts): AdmissionPlugin {
     name: pluginName,
     async mutate(attributes, object) {
       if (isExempt(attributes)) return object
-      const hooks = await listHooks()
-      return hooks.length === 0 ? object : await mutateByAll(parts, hooks, attributes, object)
+      const mutators = (await listHooks()).map((hook) => mutatorOf(parts, hook, attributes))
+      return await mutateInTurn(pluginName, mutators, attributes, object)
     },
     // There is nothing to change of a deletion, but something to refuse.
     async validate(attributes) {
@@ -60,34 +44,16 @@ async function refuseDeletion(parts: WebhookParts, hook: Hook, attributes: Attri
   )
 }
 
-async function mutateByAll(
-  parts: WebhookParts,
-  hooks: readonly Hook[],
-  attributes: Attributes,
-  given: KubeObject,
-): Promise<KubeObject> {
-  const memory = attributes.rounds?.memory
-  const before = memory?.get(pluginName)
-  const isSecondRound = before instanceof Progress
-  const progress = isSecondRound ? before : new Progress()
-  memory?.set(pluginName, progress)
-  if (isSecondRound && !deepEqual(given, progress.last)) progress.requireAll()
-  let object = given
-  for (const hook of hooks) {
-    if (isSecondRound && !progress.due.has(hook.id)) continue
-    const current = { ...attributes, object }
-    const invocation = await invocationOf(parts, hook, current)
-    if (invocation === undefined) continue
-    const next = await mutateByOne(parts, invocation, current, object)
-    if (next !== object) {
-      object = next
-      progress.requireAll()
-      attributes.rounds?.askForAnother()
-    }
-    if (hook.webhook.reinvocationPolicy === 'IfNeeded') progress.asked.add(hook.id)
+function mutatorOf(parts: WebhookParts, hook: Hook, attributes: Attributes): Mutator {
+  return {
+    id: hook.id,
+    reinvocationPolicy: hook.webhook.reinvocationPolicy,
+    mutate: async (object) => {
+      const current = { ...attributes, object }
+      const invocation = await invocationOf(parts, hook, current)
+      return invocation && (await mutateByOne(parts, invocation, current, object))
+    },
   }
-  progress.last = object
-  return object
 }
 
 async function mutateByOne(

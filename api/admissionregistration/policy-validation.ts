@@ -1,0 +1,134 @@
+/**
+ * What validating and mutating policies, and their bindings, have in common: defaults and problems.
+ * Source: kubernetes pkg/apis/admissionregistration/validation/validation.go.
+ */
+import type { Column } from '../kind.ts'
+import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
+import {
+  checkEnum,
+  checkText,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { forbiddenField, required } from '../meta/field-error.ts'
+import { trusted, withDefaults, withFields } from '../meta/json.ts'
+import { validateLabelSelector } from '../meta/label-selector-validation.ts'
+import { dns1035LabelProblems, dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
+import { parseApiVersion } from '../meta/owner.ts'
+import type {
+  ObjectMeta,
+  ParamRef,
+  ValidatingAdmissionPolicyBindingSpec,
+  ValidatingAdmissionPolicySpec,
+  Variable,
+} from '../types.ts'
+import { expressionProblems, validateMatchConditions } from './expressions.ts'
+import { failurePolicies, validateMatchResources } from './match-validation.ts'
+import { compileVariables, policyVariableTypes, type VariableTypes } from './policy-program.ts'
+import { setMatchDefaults } from './webhook-configuration.ts'
+
+export type PolicySpec = Pick<
+  ValidatingAdmissionPolicySpec,
+  'failurePolicy' | 'matchConditions' | 'matchConstraints' | 'paramKind' | 'variables'
+>
+export type BindingSpec = Omit<ValidatingAdmissionPolicyBindingSpec, 'validationActions'>
+
+export interface AdmissionPolicy<Spec extends PolicySpec = PolicySpec> {
+  readonly metadata: ObjectMeta
+  readonly spec?: Spec | undefined
+}
+
+export interface PolicyBinding<Spec extends BindingSpec = BindingSpec> {
+  readonly metadata: ObjectMeta
+  readonly spec?: Spec | undefined
+}
+
+export function setPolicyDefaults<P extends AdmissionPolicy>(policy: P): P {
+  const spec = withDefaults<PolicySpec>(policy.spec ?? {}, { failurePolicy: 'Fail' })
+  const matchConstraints = spec.matchConstraints && setMatchDefaults(spec.matchConstraints)
+  return trusted<P>(withFields<AdmissionPolicy>(policy, { spec: withFields(spec, { matchConstraints }) }))
+}
+
+export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B {
+  const { spec } = binding
+  if (!spec?.matchResources) return binding
+  return trusted<B>(
+    withFields<PolicyBinding>(binding, {
+      spec: withFields(spec, { matchResources: setMatchDefaults(spec.matchResources) }),
+    }),
+  )
+}
+
+/** `checkOwn` judges the policy's other expressions, once the variables that they may name are known to compile. */
+export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes) => Problems): Problems {
+  const { matchConstraints: match, paramKind } = spec
+  const base = policyVariableTypes(spec)
+  const ofVariables = variableProblems(spec.variables ?? [], base)
+  return collect(
+    checkEnum('spec.failurePolicy', spec.failurePolicy, failurePolicies),
+    paramKind && requireText('spec.paramKind.apiVersion', paramKind.apiVersion, apiVersionProblems),
+    paramKind &&
+      requireText('spec.paramKind.kind', paramKind.kind, (kind) => dns1035LabelProblems(kind.toLowerCase())),
+    !match?.resourceRules?.length && required(`spec.matchConstraints${match ? '.resourceRules' : ''}`),
+    validateMatchResources('spec.matchConstraints', match),
+    validateMatchConditions(spec.matchConditions, 'spec.matchConditions', base),
+    ofVariables.length > 0 ? ofVariables : checkOwn(compileVariables(spec.variables, base).types),
+  )
+}
+
+export function validatePolicyBinding({ policyName, paramRef, matchResources }: BindingSpec): Problems {
+  return collect(
+    requireText('spec.policyName', policyName, dns1123SubdomainProblems),
+    paramRef && paramRefProblems('spec.paramRef', paramRef),
+    validateMatchResources('spec.matchResources', matchResources),
+  )
+}
+
+export const paramKindColumn: Column<AdmissionPolicy> = column(
+  'ParamKind',
+  'Kind of its settings.',
+  ({ spec }) => (spec?.paramKind ? `${spec.paramKind.apiVersion ?? ''}/${spec.paramKind.kind ?? ''}` : unset),
+)
+
+export const policyBindingColumns: readonly Column<PolicyBinding>[] = [
+  nameColumn(),
+  column('PolicyName', 'The policy.', ({ spec }) => spec?.policyName ?? ''),
+  column('ParamRef', 'Its settings.', ({ spec }) =>
+    spec?.paramRef?.name === undefined ? unset : `${spec.paramRef.namespace ?? '*'}/${spec.paramRef.name}`,
+  ),
+  ageColumn(),
+]
+
+function apiVersionProblems(apiVersion: string): readonly string[] {
+  const { group, version } = parseApiVersion(apiVersion)
+  return [...(group === '' ? [] : dns1123SubdomainProblems(group)), ...dns1035LabelProblems(version)]
+}
+
+function variableProblems(variables: readonly Variable[], types: VariableTypes): Problems {
+  return variables.flatMap(({ name, expression }, index) =>
+    collect(
+      requireText(`spec.variables[${index}].name`, name, (text) =>
+        /^[_a-zA-Z]\w*$/.test(text) ? [] : ['name is not a valid CEL identifier'],
+      ),
+      expressionProblems(expression ?? '', `spec.variables[${index}].expression`, () =>
+        compileVariables(variables.slice(0, index + 1), types),
+      ),
+    ),
+  )
+}
+
+function paramRefProblems(at: string, { name, selector, parameterNotFoundAction }: ParamRef): Problems {
+  return collect(
+    checkText(`${at}.name`, name, pathSegmentProblems),
+    name !== undefined &&
+      selector &&
+      ['name', 'selector'].map((field) =>
+        forbiddenField(`${at}.${field}`, 'name and selector are mutually exclusive'),
+      ),
+    !name && !selector && required(at, 'one of name or selector must be specified'),
+    validateLabelSelector(selector, `${at}.selector`),
+    requireEnum(`${at}.parameterNotFoundAction`, parameterNotFoundAction, ['Allow', 'Deny']),
+  )
+}

@@ -1,0 +1,71 @@
+/**
+ * Refuses a schema whose rules could cost too much: each by its worst case times the number of values that it can apply
+ * to, and all together. Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
+ */
+import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
+import { collect, type Problems } from '../meta/field-checks.ts'
+import { forbiddenField } from '../meta/field-error.ts'
+import type { Schema } from './json-schema.ts'
+import { compiledRules } from './rules.ts'
+import type { SchemaPlace } from './schema-validation.ts'
+
+const expressionCostMax = 10_000_000
+const schemaCostMax = 100_000_000
+/** How many of the dearest expressions are named when the total is too high. */
+const blamedMax = 4
+
+export interface ExpressionCost {
+  readonly path: string
+  readonly field: 'rule' | 'messageExpression'
+  readonly cost: number
+}
+
+/** The worst cases of the expressions of one schema, those below it aside. */
+export function ruleCosts(schema: Schema, place: SchemaPlace): readonly ExpressionCost[] {
+  const extent = schemaExtent(schema)
+  const occurrences = Number.isFinite(place.occurrences) ? place.occurrences : occurrencesMax(schema)
+  return compiledRules(schema, place.level === 'root').flatMap(
+    ({ program, message }, index): readonly ExpressionCost[] => {
+      const path = `${place.path}.x-kubernetes-validations[${index}]`
+      return [
+        { path, field: 'rule', cost: (program?.estimateCost(extent) ?? 0) * occurrences },
+        { path, field: 'messageExpression', cost: message?.estimateCost(extent) ?? 0 },
+      ]
+    },
+  )
+}
+
+export function costProblems(costs: readonly ExpressionCost[], rootPath: string): Problems {
+  const single = costs
+    .filter(({ cost }) => cost > expressionCostMax)
+    .map(({ path, field, cost }) =>
+      forbiddenField(`${path}.${field}`, excess(`estimated ${field} cost`, cost / expressionCostMax)),
+    )
+  const total = costs.reduce((sum, { cost }) => sum + cost, 0)
+  if (total <= schemaCostMax) return single
+  const dearest = costs
+    .filter(({ cost }) => cost >= schemaCostMax / 100)
+    .sort((a, b) => b.cost - a.cost)
+    .slice(0, blamedMax)
+  return collect(
+    single,
+    dearest.map(({ path, field }) =>
+      forbiddenField(
+        `${path}.${field}`,
+        'contributed to estimated rule cost total exceeding cost limit for entire OpenAPIv3 schema',
+      ),
+    ),
+    forbiddenField(
+      rootPath,
+      excess(
+        'x-kubernetes-validations estimated rule cost total for entire OpenAPIv3 schema',
+        total / schemaCostMax,
+      ),
+    ),
+  )
+}
+
+function excess(what: string, factor: number): string {
+  const times = factor > 100 ? 'more than 100' : factor.toFixed(factor < 1.5 ? 6 : 1)
+  return `${what} exceeds budget by factor of ${times}x (try simplifying the rule, or adding maxItems, maxProperties, and maxLength where arrays, maps, and strings are declared)`
+}

@@ -1,0 +1,103 @@
+/**
+ * The checks that validation is made of. Each takes the field's path first and gives its problems in upstream's words.
+ * `check…` lets an absent value pass, `require…` does not.
+ */
+import {
+  duplicate,
+  type FieldError,
+  forbiddenField,
+  invalidValue,
+  notSupported,
+  required,
+  tooLong,
+} from './field-error.ts'
+import { canonicalJson } from './json.ts'
+
+export type Problems = readonly FieldError[]
+/** Says what is wrong with a text, as the functions of `names.ts` do. */
+export type TextRule = (text: string) => readonly string[]
+
+/** One list of all findings, so that a rule reads `isWrong && invalidValue(…)`. */
+export function collect(...findings: readonly (FieldError | Problems | false | undefined)[]): FieldError[] {
+  const problems: FieldError[] = []
+  for (const finding of findings) {
+    if (!finding) continue
+    if ('field' in finding) problems.push(finding)
+    else for (const problem of finding) problems.push(problem)
+  }
+  return problems
+}
+
+export function checkText(field: string, text: string | undefined, rule: TextRule): Problems {
+  return text === undefined ? [] : rule(text).map((problem) => invalidValue(field, text, problem))
+}
+
+export function requireText(field: string, text: string | undefined, rule?: TextRule): Problems {
+  if (!text) return [required(field)]
+  return rule ? checkText(field, text, rule) : []
+}
+
+export function checkLength(field: string, text: string | undefined, bytesMax: number): Problems {
+  return text !== undefined && Buffer.byteLength(text) > bytesMax ? [tooLong(field, bytesMax)] : []
+}
+
+export function checkEnum(field: string, text: string | undefined, supported: readonly string[]): Problems {
+  return text === undefined || supported.includes(text) ? [] : [notSupported(field, text, supported)]
+}
+
+export function requireEnum(field: string, text: string | undefined, supported: readonly string[]): Problems {
+  return text ? checkEnum(field, text, supported) : [required(field)]
+}
+
+/** Both bounds are inclusive. */
+export function checkRange(field: string, value: number | undefined, min: number, max = Infinity): Problems {
+  if (value === undefined || (value >= min && value <= max)) return []
+  return [
+    invalidValue(
+      field,
+      value,
+      max === Infinity
+        ? `must be greater than or equal to ${min}`
+        : `must be between ${min} and ${max}, inclusive`,
+    ),
+  ]
+}
+
+/** The problems of every item; `at` is `field[index]`. */
+export function checkEach<T>(
+  field: string,
+  items: readonly T[] | undefined,
+  check: (at: string, item: T) => Problems,
+): Problems {
+  return items?.flatMap((item, index) => check(`${field}[${index}]`, item)) ?? []
+}
+
+/** Items that repeat an earlier one, as a whole or in the field `key`. Those that lack the key repeat nothing. */
+export function checkUnique<T>(
+  field: string,
+  items: readonly T[] | undefined,
+  key?: keyof T & string,
+): Problems {
+  if (items === undefined || items.length < 2) return []
+  const seen = new Set<string>()
+  return checkEach(field, items, (at, item) => {
+    const value = key === undefined ? item : item[key]
+    if (value === undefined) return []
+    const text = canonicalJson(value)
+    if (seen.has(text)) return [duplicate(key === undefined ? at : `${at}.${key}`, value)]
+    seen.add(text)
+    return []
+  })
+}
+
+/** Those of the named fields of `object` that are set. */
+export function forbidFields<T>(
+  at: string,
+  object: T | undefined,
+  names: readonly (keyof T & string)[],
+  why: string,
+): Problems {
+  return names
+    .filter((name) => object?.[name] !== undefined)
+    .map((name) => forbiddenField(`${at}.${name}`, why))
+}

@@ -1,0 +1,139 @@
+/**
+ * How often a policy is evaluated for a request, and with what: once for each parameter of each binding, where the
+ * constraints of both policy and binding match. Validating and mutating policies share this.
+ * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go.
+ */
+import { namespaceType } from '../../../api/admissionregistration/expressions.ts'
+import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
+import type { Variables } from '../../../api/cel/evaluator.ts'
+import { fromJson } from '../../../api/cel/values.ts'
+import type { Kind, KubeObject } from '../../../api/kind.ts'
+import { ApiError, forbidden } from '../../../api/meta/status.ts'
+import type { MatchResources } from '../../../api/types.ts'
+import type { Log } from '../../../platform/log.ts'
+import type { Authorizer } from '../../authz/authorizer.ts'
+import type { KindRegistry } from '../../kind-registry.ts'
+import type { Lookup } from '../lookup.ts'
+import type { AccessAnswers } from '../matching/asking.ts'
+import type { Equivalents } from '../matching/equivalents.ts'
+import { requestVariables } from '../matching/match-conditions.ts'
+import { matchedKind } from '../matching/rules.ts'
+import { matchesNamespace, matchesObjects, namespaceOf } from '../matching/selectors.ts'
+import type { Attributes } from '../plugin.ts'
+import { collectParameters, ParameterError } from './parameters.ts'
+import type { BoundPolicy } from './stored-policies.ts'
+
+export interface PolicyParts extends Lookup {
+  readonly kinds: KindRegistry
+  readonly authorizer: Authorizer
+  readonly equivalents: Equivalents
+  readonly log: Log
+}
+
+export interface PolicyInvocation<B, Compiled> {
+  readonly binding: B
+  readonly program: Compiled
+  /** The version in which the policy sees the object. */
+  readonly kind: Kind
+  readonly params: KubeObject | undefined
+}
+
+/** What one policy holds against a request. `binding` is absent where the policy itself is at fault. */
+export interface Objection {
+  readonly policy: string
+  readonly binding?: string | undefined
+  readonly message: string
+  readonly reason: string
+}
+
+const codes: Readonly<Record<string, number>> = {
+  Forbidden: 403,
+  Unauthorized: 401,
+  RequestEntityTooLarge: 413,
+}
+
+/** The invocations of a policy; in their place an objection where one cannot be set up and the policy's failures deny. */
+export async function* invocationsOf<B extends PolicyBinding, Compiled extends object>(
+  parts: PolicyParts,
+  { policy, program, bindings }: BoundPolicy<AdmissionPolicy, B, Compiled>,
+  attributes: Attributes,
+): AsyncGenerator<PolicyInvocation<B, Compiled> | Objection> {
+  const kind = await matchedBy(parts, policy.spec?.matchConstraints, attributes)
+  if (kind === undefined) return
+  if (typeof program === 'string') {
+    yield* failureOf(policy, undefined, `failed to configure policy: ${program}`)
+    return
+  }
+  for (const binding of bindings) {
+    if ((await matchedBy(parts, binding.spec?.matchResources, attributes)) === undefined) continue
+    const wanted = {
+      paramKind: policy.spec?.paramKind,
+      paramRef: binding.spec?.paramRef,
+      namespace: attributes.namespace,
+    }
+    try {
+      for (const params of await collectParameters(parts, wanted)) yield { binding, program, kind, params }
+    } catch (error) {
+      if (!(error instanceof ParameterError)) throw error
+      yield* failureOf(policy, binding, `failed to configure binding: ${error.message}`)
+    }
+  }
+}
+
+/** A failure as an objection, or none where the policy ignores its failures. */
+export function failureOf(
+  policy: AdmissionPolicy,
+  binding: PolicyBinding | undefined,
+  message: string,
+): readonly Objection[] {
+  if (policy.spec?.failurePolicy === 'Ignore') return []
+  return [{ policy: policy.metadata.name ?? '', binding: binding?.metadata.name, message, reason: 'Invalid' }]
+}
+
+/** The object in the policy's version, and everything that its expressions may name. */
+export async function inputsOf(
+  parts: PolicyParts,
+  { kind, params }: PolicyInvocation<unknown, unknown>,
+  attributes: Attributes,
+  answers: AccessAnswers,
+): Promise<{ readonly object: KubeObject | undefined; readonly variables: Variables }> {
+  const { convert } = parts.equivalents
+  const object = attributes.object && (await convert(attributes.object, attributes.kind, kind))
+  const oldObject = attributes.oldObject && (await convert(attributes.oldObject, attributes.kind, kind))
+  const namespace = kind.namespaced ? await namespaceOf(parts, attributes) : undefined
+  const request = requestVariables({ ...attributes, object, oldObject }, kind, answers)
+  const own = new Map([
+    ['params', fromJson(params)],
+    ['namespaceObject', fromJson(namespace, namespaceType)],
+  ])
+  return { object, variables: (name) => (own.has(name) ? own.get(name) : request(name)) }
+}
+
+/** `subject` is what the message calls the policy. */
+export function denial(
+  attributes: Attributes,
+  subject: string,
+  { policy, binding, message, reason }: Objection,
+): ApiError {
+  const by = binding === undefined ? '' : ` with binding '${binding}'`
+  const text = `${subject} '${policy}'${by} denied request: ${message}`
+  const { status } = forbidden(attributes.kind, attributes.name, text)
+  const details = { ...status.details, causes: [{ message: text }] }
+  return new ApiError({ ...status, reason, code: codes[reason] ?? 422, details })
+}
+
+/** The kind in which constraints match, or undefined. */
+async function matchedBy(
+  parts: PolicyParts,
+  match: MatchResources | undefined,
+  attributes: Attributes,
+): Promise<Kind | undefined> {
+  if (match === undefined) return attributes.kind
+  const { resourceRules, excludeResourceRules, matchPolicy } = match
+  const find = (rules: MatchResources['resourceRules']): Kind | undefined =>
+    matchedKind({ rules, matchPolicy }, attributes, parts.equivalents.of)
+  if (find(excludeResourceRules) !== undefined) return undefined
+  const kind = (resourceRules ?? []).length === 0 ? attributes.kind : find(resourceRules)
+  if (kind === undefined || !matchesObjects(match.objectSelector, attributes)) return undefined
+  return (await matchesNamespace(parts, match.namespaceSelector, attributes)) ? kind : undefined
+}

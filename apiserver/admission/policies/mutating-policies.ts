@@ -1,0 +1,134 @@
+/**
+ * MutatingAdmissionPolicy: expressions that change an object before the mutating webhooks see it. Each mutation sees what
+ * the one before made, with defaults filled in again.
+ * Source: KEP-3962; k8s.io/apiserver pkg/admission/plugin/policy/mutating.
+ */
+import { mutatingAdmissionPolicyBindings } from '../../../api/admissionregistration/mutating-admission-policy-binding.ts'
+import { mutatingAdmissionPolicies } from '../../../api/admissionregistration/mutating-admission-policy.ts'
+import {
+  compileMutatingPolicy,
+  type MutatingProgram,
+  type MutationProgram,
+} from '../../../api/admissionregistration/mutation-program.ts'
+import type { AdmissionPolicy, PolicyBinding } from '../../../api/admissionregistration/policy-validation.ts'
+import { CelError } from '../../../api/cel/errors.ts'
+import type { Kind, KubeObject } from '../../../api/kind.ts'
+import { decodeValue } from '../../../api/meta/codec.ts'
+import { deepClone, deepEqual } from '../../../api/meta/json.ts'
+import { parseApiVersion } from '../../../api/meta/owner.ts'
+import { applyJsonPatch, isFailedTest } from '../../../api/meta/patch/json-patch.ts'
+import { definitionByGvk } from '../../../api/meta/schema.ts'
+import { ApiError, badRequest } from '../../../api/meta/status.ts'
+import {
+  ambiguities,
+  atomicParts,
+  mergeValues,
+  type Typed,
+  typedRoot,
+} from '../../../api/meta/typed-value.ts'
+import { AccessAnswers } from '../matching/asking.ts'
+import { evaluateConditions } from '../matching/match-conditions.ts'
+import { isExempt } from '../matching/rules.ts'
+import type { AdmissionPlugin, Attributes } from '../plugin.ts'
+import { mutateInTurn, type Mutator } from '../reinvocation.ts'
+import { evaluateMutation } from './evaluate.ts'
+import {
+  denial,
+  failureOf,
+  inputsOf,
+  invocationsOf,
+  type PolicyInvocation,
+  type PolicyParts,
+} from './invocations.ts'
+import { boundPolicies } from './stored-policies.ts'
+
+const pluginName = 'MutatingAdmissionPolicy'
+
+type Invocation = PolicyInvocation<PolicyBinding, MutatingProgram> & { readonly policy: AdmissionPolicy }
+
+export function mutatingPolicies(parts: PolicyParts): AdmissionPlugin {
+  const kinds = { policies: mutatingAdmissionPolicies, bindings: mutatingAdmissionPolicyBindings }
+  const listPolicies = boundPolicies(parts, kinds, ({ spec = {} }) => compileMutatingPolicy(spec))
+  return {
+    name: pluginName,
+    async mutate(attributes, given) {
+      if (isExempt(attributes)) return given
+      const mutators: Mutator[] = []
+      for (const bound of await listPolicies()) {
+        const { policy } = bound
+        for await (const next of invocationsOf(parts, bound, attributes)) {
+          if ('message' in next) throw denial(attributes, 'policy', next)
+          mutators.push({
+            id: `${next.binding.metadata.name}/${next.params?.metadata.name}`,
+            reinvocationPolicy: policy.spec?.reinvocationPolicy,
+            mutate: (object) => invoke(parts, { ...next, policy }, attributes, object),
+          })
+        }
+      }
+      return await mutateInTurn(pluginName, mutators, attributes, given)
+    },
+  }
+}
+
+async function invoke(
+  parts: PolicyParts,
+  invocation: Invocation,
+  attributes: Attributes,
+  given: KubeObject,
+): Promise<KubeObject | undefined> {
+  const { policy, binding, program, kind } = invocation
+  const fail = (message: string): void => {
+    const [objection] = failureOf(policy, binding, message)
+    if (objection) throw denial(attributes, 'policy', objection)
+    parts.log.warn('a mutating policy failed and is ignored', { policy: policy.metadata.name, message })
+  }
+  const answers = new AccessAnswers(parts.authorizer, attributes.user)
+  const inputs = (object: KubeObject) => inputsOf(parts, invocation, { ...attributes, object }, answers)
+  const matching = await evaluateConditions(program.conditions, (await inputs(given)).variables, answers)
+  if (matching.outcome === 'failed') fail(matching.message)
+  if (matching.outcome !== 'matches') return undefined
+  let current = given
+  for (const mutation of program.mutations) {
+    const { object = current, variables } = await inputs(current)
+    try {
+      const patch = await answers.settle(() => evaluateMutation(program, mutation.program, variables))
+      const next = patched(kind, object, mutation, patch)
+      if (!deepEqual(next, object)) current = await parts.equivalents.convert(next, kind, attributes.kind)
+    } catch (error) {
+      if (!(error instanceof CelError || error instanceof ApiError)) throw error
+      // A test that does not hold is how a JSON patch says that it is not meant for this object.
+      if (!isFailedTest(error)) fail(error.message)
+    }
+  }
+  return current
+}
+
+/** The result is read as if it had been sent. A subresource may have a form of its own. @throws ApiError */
+function patched(
+  kind: Kind,
+  object: KubeObject,
+  { isJsonPatch }: MutationProgram,
+  patch: unknown,
+): KubeObject {
+  const isWhole = object.kind === kind.kind
+  const form = {
+    ...parseApiVersion(object.apiVersion),
+    kind: object.kind,
+    schema: isWhole ? kind.schema : undefined,
+  }
+  const result = isJsonPatch
+    ? applyJsonPatch(object, patch)
+    : merged(object, patch, typedRoot(definitionByGvk(form)?.name, form.schema))
+  const next = decodeValue(result, form, 'Strict').object
+  return isWhole ? kind.setDefaults(next) : next
+}
+
+/** A merge would drop, unseen, what an atomic part held before: that takes a JSON patch. */
+function merged(object: KubeObject, patch: unknown, typed: Typed): unknown {
+  const problems = [
+    ...ambiguities(patch, typed),
+    ...atomicParts(patch, typed).map((path) => `may not mutate atomic arrays, maps or structs: ${path}`),
+  ]
+  if (problems.length > 0) throw badRequest(`invalid ApplyConfiguration: ${problems.join(', ')}`)
+  return deepClone(mergeValues(object, patch, typed))
+}

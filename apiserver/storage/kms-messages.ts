@@ -1,0 +1,33 @@
+/**
+ * The messages of KMS v2: those of a plugin's gRPC service, and the envelope that lies in the store.
+ * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
+ */
+import type { Field, MessageTable } from '../../api/meta/protobuf-table.ts'
+
+const text = (number: number): Field => ({ number, type: 'string' })
+const bytes = (number: number): Field => ({ number, type: 'bytes' })
+/** A map that only the plugin reads: its entries are passed back as the bytes that they came in. */
+const entries = (number: number): Field => ({ ...bytes(number), isRepeated: true })
+
+export const kmsService = '/v2.KeyManagementService/'
+
+export const kmsMethods = {
+  Status: { request: {}, response: { version: text(1), healthz: text(2), keyId: text(3) } },
+  Encrypt: {
+    request: { plaintext: bytes(1), uid: text(2) },
+    response: { ciphertext: bytes(1), keyId: text(2), annotations: entries(3) },
+  },
+  Decrypt: {
+    request: { ciphertext: bytes(1), uid: text(2), keyId: text(3), annotations: entries(4) },
+    response: { plaintext: bytes(1) },
+  },
+} as const
+
+/** `ciphertext` is the wrapped secret: a seed that keys are derived from, or, as Kubernetes 1.27 wrote it, the key itself. */
+export const envelopeTable: MessageTable = {
+  data: bytes(1),
+  keyId: text(2),
+  ciphertext: bytes(3),
+  annotations: entries(4),
+  isSeed: { number: 5, type: 'bool' },
+}

@@ -1,0 +1,185 @@
+/**
+ * Envelope encryption with a KMS v2 plugin. The server draws a seed, has the plugin wrap it, and encrypts each value
+ * with a key of its own that is derived from the seed. The wrapped seed is stored beside every value, so the plugin is
+ * called once per seed and not per object.
+ *
+ * The plugin's status is polled. A new key id leads to a new seed and makes older values stale. Writes go on for three
+ * minutes after the last healthy status; reads go on for the seeds that are known.
+ * Source: KEP-3299; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2, encrypt/aes/aes_extended_nonce.go.
+ */
+import type { JsonObject } from '../../api/meta/json.ts'
+import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
+import { internalError } from '../../api/meta/status.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { deriveKey } from '../../platform/ciphers.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { GrpcChannel } from '../../platform/grpc.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { uuid } from '../../platform/random.ts'
+import type { KmsPlugin } from './encryption-configuration.ts'
+import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
+
+const healthyPollMs = 60_000
+const unhealthyPollMs = 2_000
+const seedLifeMs = 3 * 60_000
+const seedBytes = 32
+const infoBytes = 32
+/** Unwrapped seeds that are kept; beyond this the oldest is asked for again when it is needed. */
+const seedsMax = 10_000
+const messageBytesMax = 64 * 1024
+
+export type KmsPowers = Pick<Powers, 'clock' | 'crypto' | 'log' | 'network' | 'random'>
+
+interface Seed {
+  readonly secret: Uint8Array
+  /** The fields of an envelope that let the plugin give the secret back. */
+  readonly wrapped: JsonObject
+  readonly expiresAtMs: number
+}
+
+export class Kms {
+  readonly #powers: KmsPowers
+  readonly #plugin: KmsPlugin
+  readonly #channel: GrpcChannel
+  readonly #secrets = new Map<string, Promise<Uint8Array>>()
+  #seed: Seed | undefined
+  #firstPoll: Promise<void> | undefined
+  #problem: string | undefined
+
+  constructor(powers: KmsPowers, plugin: KmsPlugin) {
+    this.#powers = powers
+    this.#plugin = plugin
+    this.#channel = powers.network.grpcChannel({
+      address: { host: plugin.socketPath, port: 0 },
+      connectTimeoutMs: plugin.timeoutMs,
+      messageBytesMax,
+    })
+  }
+
+  /** Polls the plugin until the signal aborts, then closes the connection. */
+  async run(signal: AbortSignal): Promise<void> {
+    signal.addEventListener('abort', () => this.#channel.close(), { once: true })
+    for (;;) {
+      const isHealthy = (await this.problem()) === undefined
+      await sleep(this.#powers.clock, isHealthy ? healthyPollMs : unhealthyPollMs, signal)
+      await this.#poll()
+    }
+  }
+
+  /** What was wrong at the last poll. Waits for the first one. */
+  async problem(): Promise<string | undefined> {
+    this.#firstPoll ??= this.#poll()
+    await this.#firstPoll
+    return this.#problem
+  }
+
+  /** The envelope of a value. @throws ApiError 500 when the plugin has not been healthy lately */
+  async seal(authenticated: Uint8Array, value: Uint8Array): Promise<Uint8Array> {
+    const { clock, crypto } = this.#powers
+    const problem = await this.problem()
+    const seed = this.#seed
+    if (!seed || clock.monotonicMs() > seed.expiresAtMs)
+      throw internalError(
+        `nothing was written, because it cannot be encrypted: ${problem ?? this.#describe('its status is overdue')}`,
+      )
+    const info = crypto.randomBytes(infoBytes)
+    const message = crypto.encrypt(
+      { cipher: 'aes-gcm', key: deriveKey(seed.secret, info), authenticated },
+      value,
+    )
+    return encodeMessage(envelopeTable, { ...seed.wrapped, data: Buffer.concat([info, message]) })
+  }
+
+  /** What an envelope holds; undefined when it is damaged. @throws ApiError 500 when the plugin does not unwrap its seed */
+  async open(
+    authenticated: Uint8Array,
+    envelope: Uint8Array,
+  ): Promise<{ readonly value: Uint8Array; readonly isStale: boolean } | undefined> {
+    const { data, ...wrapped } = parseEnvelope(envelope)
+    if (!(data instanceof Uint8Array)) return undefined
+    await this.problem()
+    const secret = await this.#secretOf(wrapped)
+    const isSeed = wrapped['isSeed'] === true
+    const key = isSeed ? deriveKey(secret, data.subarray(0, infoBytes)) : secret
+    const value = this.#powers.crypto.decrypt(
+      { cipher: 'aes-gcm', key, authenticated },
+      data.subarray(isSeed ? infoBytes : 0),
+    )
+    return value && { value, isStale: !isSeed || wrapped['keyId'] !== this.#seed?.wrapped['keyId'] }
+  }
+
+  async #poll(): Promise<void> {
+    const { clock, log } = this.#powers
+    try {
+      const { version, healthz, keyId } = await this.#call('Status', {})
+      if (version !== 'v2' && version !== 'v2beta1')
+        throw new Error(`its version is ${JSON.stringify(version)}, not v2`)
+      if (healthz !== 'ok') throw new Error(`its health is ${JSON.stringify(healthz)}`)
+      if (typeof keyId !== 'string') throw new Error('its status names no key')
+      const seed = this.#seed?.wrapped['keyId'] === keyId ? this.#seed : await this.#drawSeed(keyId)
+      this.#seed = { ...seed, expiresAtMs: clock.monotonicMs() + seedLifeMs }
+      this.#problem = undefined
+    } catch (error) {
+      const problem = this.#describe(messageOf(error))
+      if (problem !== this.#problem) log.warn('a KMS plugin is not healthy', { problem })
+      this.#problem = problem
+    }
+  }
+
+  async #drawSeed(keyId: string): Promise<Omit<Seed, 'expiresAtMs'>> {
+    const secret = this.#powers.crypto.randomBytes(seedBytes)
+    const answer = await this.#call('Encrypt', { plaintext: secret })
+    if (answer['keyId'] !== keyId || answer['ciphertext'] === undefined)
+      throw new Error(`it did not encrypt with the key ${keyId} that its status names`)
+    const wrapped = { ...answer, isSeed: true }
+    this.#secrets.set(idOf(wrapped), Promise.resolve(secret))
+    return { secret, wrapped }
+  }
+
+  /** Readers of one seed share one call. A failure is not remembered. */
+  #secretOf(wrapped: JsonObject): Promise<Uint8Array> {
+    const id = idOf(wrapped)
+    const known = this.#secrets.get(id)
+    if (known) return known
+    const secret = this.#unwrap(wrapped).catch((error: unknown) => {
+      this.#secrets.delete(id)
+      throw internalError(`a stored object cannot be decrypted: ${this.#describe(messageOf(error))}`)
+    })
+    const [oldest = ''] = this.#secrets.keys()
+    if (this.#secrets.size >= seedsMax) this.#secrets.delete(oldest)
+    this.#secrets.set(id, secret)
+    return secret
+  }
+
+  async #unwrap(wrapped: JsonObject): Promise<Uint8Array> {
+    const { plaintext } = await this.#call('Decrypt', wrapped)
+    if (!(plaintext instanceof Uint8Array)) throw new Error('its answer holds no plain text')
+    return plaintext
+  }
+
+  async #call(method: keyof typeof kmsMethods, fields: JsonObject): Promise<JsonObject> {
+    const { request, response } = kmsMethods[method]
+    const message = encodeMessage(request, { ...fields, uid: uuid(this.#powers.random) })
+    return decodeMessage(
+      response,
+      await this.#channel.unary(kmsService + method, message, { timeoutMs: this.#plugin.timeoutMs }),
+    )
+  }
+
+  #describe(problem: string): string {
+    return `KMS plugin ${this.#plugin.name} at ${this.#plugin.socketPath}: ${problem}`
+  }
+}
+
+function idOf(wrapped: JsonObject): string {
+  return Buffer.from(encodeMessage(envelopeTable, wrapped)).toString('base64')
+}
+
+/** Bytes that are no envelope have no fields. */
+function parseEnvelope(bytes: Uint8Array): JsonObject {
+  try {
+    return decodeMessage(envelopeTable, bytes)
+  } catch {
+    return {}
+  }
+}

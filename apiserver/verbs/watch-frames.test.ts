@@ -1,0 +1,56 @@
+import t from 'tap'
+import { protobufMediaType } from '../../api/meta/codec.ts'
+import { fieldOf, trusted } from '../../api/meta/json.ts'
+import { decodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
+import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { definitionOf } from '../custom-resources/definitions.fixture.ts'
+import { readBody } from '../pipeline/read-body.ts'
+import { readEvents, ServerWorld } from '../server.fixture.ts'
+import { parseObject } from '../storage/parse.ts'
+
+const path = '/api/v1/namespaces/default/configmaps'
+const asClientGo = { headers: { accept: `${protobufMediaType}, application/json` } }
+const watchEvent: MessageTable = {
+  type: { number: 1, type: 'string' },
+  object: { number: 2, type: { message: { raw: { number: 1, type: 'bytes' } } } },
+}
+
+function started(): Promise<ServerWorld> {
+  return new ServerWorld({ world: new SimWorld(3n), identity: simIdentity, tokenKey: simTokenKey }).start()
+}
+
+void t.test('one change reaches a watcher in protobuf and one in JSON, each in its own form', async (t) => {
+  const world = await started()
+  const binary = await world.open('GET', `${path}?watch=1&timeoutSeconds=1&allowWatchBookmarks=1`, asClientGo)
+  const text = await world.open('GET', `${path}?watch=1`)
+  await world.call('POST', path, { metadata: { name: 'a' }, data: { b: 'c' } })
+  const added = {
+    type: 'ADDED',
+    object: { kind: 'ConfigMap', metadata: { resourceVersion: /^\d+$/ }, data: { b: 'c' } },
+  }
+  t.match(await readEvents(world, text, 1), [added])
+  const events: object[] = []
+  for (let rest = Buffer.from(await world.settle(readBody(binary))); rest.length > 0; ) {
+    const end = 4 + rest.readUInt32BE()
+    const { type, object } = decodeMessage(watchEvent, rest.subarray(4, end))
+    events.push({ type, object: parseObject(trusted(fieldOf(object, 'raw'))) })
+    rest = rest.subarray(end)
+  }
+  t.match(events, [added, { type: 'BOOKMARK' }])
+  await world.close()
+})
+
+void t.test(
+  'custom resources, which have no protobuf message, come in the next media type that is accepted',
+  async (t) => {
+    const world = await started()
+    await world.call('POST', '/apis/apiextensions.k8s.io/v1/customresourcedefinitions', definitionOf())
+    await world.world.run(500)
+    for (const query of ['', '?watch=1&timeoutSeconds=1'])
+      t.match(await world.call('GET', `/apis/example.test/v1/widgets${query}`, undefined, asClientGo), {
+        status: 200,
+        headers: { 'content-type': 'application/json' },
+      })
+    await world.close()
+  },
+)

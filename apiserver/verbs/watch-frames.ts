@@ -1,0 +1,49 @@
+/**
+ * One event of a watch as bytes. In JSON it is a line. In protobuf it is a `metav1.WatchEvent` behind its length in four
+ * bytes, whose object stands in the usual envelope. Source: k8s.io/apiserver pkg/endpoints/handlers/watch.go.
+ */
+import type { Kind } from '../../api/kind.ts'
+import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
+import { encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
+import type { Representation } from '../pipeline/negotiation.ts'
+import { concatBytes } from '../pipeline/read-body.ts'
+import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
+
+export interface WatchFraming {
+  readonly contentType: string
+  ofValue(type: string, value: unknown): Uint8Array
+  ofStored(type: string, kind: Kind, stored: StoredObject): Uint8Array
+}
+
+const encoder = new TextEncoder()
+const lineEnd = encoder.encode('}\n')
+const eventTable: MessageTable = {
+  type: { number: 1, type: 'string' },
+  object: { number: 2, type: { message: { raw: { number: 1, type: 'bytes' } } } },
+}
+
+const json: WatchFraming = {
+  contentType: jsonMediaType,
+  ofValue: (type, object) => encoder.encode(`${JSON.stringify({ type, object })}\n`),
+  ofStored: (type, kind, stored) =>
+    concatBytes([encoder.encode(`{"type":"${type}","object":`), jsonFromStorage(kind, stored), lineEnd]),
+}
+
+const protobuf: WatchFraming = {
+  contentType: `${protobufMediaType};stream=watch`,
+  ofValue: protobufFrame,
+  ofStored: (type, kind, stored) => protobufFrame(type, fromStorage(kind, stored)),
+}
+
+/** A client that asked for YAML gets JSON, which is YAML too. */
+export function framingOf({ mediaType }: Representation): WatchFraming {
+  return mediaType === protobufMediaType ? protobuf : json
+}
+
+function protobufFrame(type: string, value: unknown): Uint8Array {
+  const event = encodeMessage(eventTable, { type, object: { raw: encode(value, protobufMediaType) } })
+  const length = Buffer.alloc(4)
+  length.writeUInt32BE(event.length)
+  return concatBytes([length, event])
+}

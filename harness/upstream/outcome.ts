@@ -1,0 +1,41 @@
+/**
+ * What of a reply is compared between two servers, as one line: the status code; for a refusal, whether it names the
+ * varied field; for an accepted object, what the server set or dropped, and its warnings. Pure.
+ */
+import { fieldOf, isArray, valueAt } from '../../api/meta/json.ts'
+import type { Trial } from './trials.ts'
+
+/** Ends the outcome of a refusal that names the varied field. */
+export const atField = ' here'
+
+/** What differs from one run, or one cluster, to the next. */
+const volatile =
+  /^metadata\.(uid|resourceVersion|managedFields)|creationTimestamp$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete)\b/
+const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid|last\w+Time)$/
+
+export function outcomeOf({ variation, expected, reply: { status, body, warnings } }: Trial): string {
+  if (status >= 300 || status === 0) {
+    const causes = valueAt(body, ['details', 'causes'])
+    const fields = (isArray(causes) ? causes : []).map((cause) =>
+      String(fieldOf(cause, 'field')).replace(/\[(.*?)\]/g, '.$1'),
+    )
+    return `${status}${fields.includes(variation.path.join('.')) ? atField : ''}`
+  }
+  const [before, after] = [new Map(leavesOf(expected, '')), new Map(leavesOf(body, ''))]
+  const changes = [...new Set([...before.keys(), ...after.keys()])]
+    .sort()
+    .filter((path) => before.get(path) !== after.get(path))
+    .map((path) => `${path}=${after.get(path) ?? ''}`)
+  // What Skedia does not carry out it says in warnings of its own.
+  const told = warnings.filter((text) => !text.includes(': accepted, but ')).map((text) => `! ${text}`)
+  return [status, ...changes, ...told.sort()].join(' | ').replace(/a{64,}/g, 'a…')
+}
+
+/** An empty text, list or object counts as absent: Go writes them or not by the field's type. */
+function* leavesOf(value: unknown, path: string): Generator<readonly [string, string]> {
+  if (value === null || value === undefined || value === '' || volatile.test(path)) return
+  if (typeof value !== 'object') yield [path, drawn.test(path) && value !== 'None' ? '*' : String(value)]
+  else
+    for (const [field, child] of Object.entries(value))
+      yield* leavesOf(child, path === '' ? field : `${path}.${field}`)
+}
