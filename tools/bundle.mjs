@@ -11,8 +11,11 @@ import { join } from 'node:path'
 /** The packages that an installation needs besides the bundle; `dependencies` in package.json. */
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
 
+/** What `exports` in package.json names. */
+export const frontDoors = ['library/index.ts']
+
 /** Every entry lies flat beside its chunks, where `new URL('./x.js', import.meta.url)` finds the others. */
-const entries = ['cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']
+const entries = [...frontDoors, 'cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']
 
 /** Packages of CommonJS ask for Node's own modules by `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"

@@ -13,7 +13,7 @@ import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cli', 'dashboard', 'harness', 'tools']
+const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cli', 'dashboard', 'harness', 'library', 'tools']
 
 /** What the node needs of the system: the program that is looked for, its Debian package, and why. */
 const systemPackages = [
@@ -167,6 +167,8 @@ async function build() {
   // Loaded here: before the first `npm ci` there is no esbuild.
   const { bundle } = await import('./bundle.mjs')
   await bundle(root)
+  const { writeDeclarations } = await import('./declarations.mjs')
+  writeDeclarations(root, compiler)
   const { writeDescriptions } = await import('./descriptions.mjs')
   writeDescriptions(root)
   writeFileSync(stamp, `${builtFrom.toISOString()} ${JSON.parse(readFileSync(join(root, 'package.json'), 'utf8')).version}\n`)

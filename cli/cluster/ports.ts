@@ -3,7 +3,7 @@
  * is, with a note that says so. A port counts as taken when something listens on it now or when another
  * cluster of this machine has it in its `cluster.json`, for its process may just be down.
  */
-import type { Network } from '../../platform/network.ts'
+import type { Listener, Network } from '../../platform/network.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { Processes } from '../../platform/processes.ts'
 import { CliError } from '../cli-error.ts'
@@ -40,16 +40,21 @@ export async function busyPorts(
 }
 
 async function isFree(network: Network, port: number): Promise<boolean> {
+  const listener = await holdPort(network, port)
+  await listener?.close()
+  return listener !== undefined
+}
+
+/** Listens on a port of loopback and serves nobody; undefined when it is taken. */
+export async function holdPort(network: Network, port: number): Promise<Listener | undefined> {
   try {
-    const listener = await network.listenBytes({
+    return await network.listenBytes({
       address: { host: '127.0.0.1', port },
       onConnection: (connection) => connection.cancel(),
     })
-    await listener.close()
-    return true
   } catch (error) {
     if (error instanceof NetworkError && (error.code === 'EADDRINUSE' || error.code === 'EACCES'))
-      return false
+      return undefined
     throw error
   }
 }

@@ -80,7 +80,8 @@ async function stopCluster(powers: Powers, found: FoundCluster, isPurge: boolean
   await (isPurge ? endPods : stopPods)(powers, found)
 }
 
-async function purge(powers: Powers, shell: Shell, found: FoundCluster): Promise<void> {
+/** Removes a cluster whose processes have ended. */
+export async function purge(powers: Powers, shell: Shell, found: FoundCluster): Promise<void> {
   if (found.cluster.network !== undefined && shell.uid !== 0) {
     throw new CliError({
       code: 'E_PERMISSION',

@@ -7,6 +7,7 @@
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { type Address, formatAddress } from '../../platform/network.ts'
+import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
 import { CliError, exitCodes } from '../cli-error.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../cluster/cluster-plan.ts'
@@ -24,6 +25,7 @@ import { detach } from '../supervisor/detach.ts'
 import type { Verb } from '../verb.ts'
 import { wholeNumber } from './cluster-flags.ts'
 import { version } from '../version.ts'
+import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
 interface UpFlags extends NodeSettings {
   readonly name?: string
@@ -43,6 +45,7 @@ interface UpFlags extends NodeSettings {
   readonly runtime?: string
   readonly timeout: number
   readonly mergeKubeconfig?: boolean
+  readonly ephemeral?: boolean
   readonly detach?: boolean
   readonly json?: boolean
   readonly plain?: boolean
@@ -100,6 +103,7 @@ export const up: Verb = {
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
       .option('--detach', 'return when Ready; the cluster goes on in the background')
+      .addOption(ephemeralOption())
       .option('--merge-kubeconfig', 'keep a context in your own kubeconfig, until down --purge')
       .option('--json', 'one JSON object per step')
       .option('--plain', 'no colours')
@@ -122,7 +126,8 @@ async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
   const form = outputForm(shell, flags)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
-  return stayInForeground(shell, flags, dir, form)
+  const stay = (): Promise<number> => stayInForeground(shell, flags, dir, form)
+  return flags.ephemeral ? runEphemeral(shell, dir, stay) : stay()
 }
 
 async function stayInForeground(
@@ -152,6 +157,7 @@ async function stayInForeground(
     stopping.abort(interrupted())
   }
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) shell.onSignal(signal, ask)
+  if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
 
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
   const running = await bringUp({
@@ -184,7 +190,7 @@ async function stayInForeground(
   write(
     form === 'json'
       ? `${JSON.stringify({ v: 1, type: 'stopped', ms: stopMs })}\n`
-      : ` stopped in ${stopMs} ms · all data kept in ${dir}\n`,
+      : ` stopped in ${stopMs} ms · ${flags.ephemeral ? 'removing' : 'all data kept in'} ${dir}\n`,
   )
   return code
 }

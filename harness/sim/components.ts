@@ -1,0 +1,100 @@
+/** How the components above the store start in a simulated world, where each one's host has its name. */
+import { type Apiserver, type ApiserverConfig, startApiserver } from '../../apiserver/index.ts'
+import { type ApiClient, createAccountClients, createApiClient } from '../../client/index.ts'
+import { startControllerManager } from '../../controllers/index.ts'
+import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
+import type { TlsIdentity } from '../../platform/network.ts'
+import type { Component, Powers } from '../../platform/powers.ts'
+import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
+import { startScheduler } from '../../scheduler/index.ts'
+
+/** A process, and the names of the apiservers that it may use. */
+interface Placement {
+  readonly powers: Powers
+  readonly name: string
+  readonly apiservers: readonly string[]
+}
+
+/** Short Leases, so that a run of seconds sees leaders change hands. */
+const leaderElection = { leaseDurationMs: 3000, renewDeadlineMs: 2000, retryPeriodMs: 500 }
+const clusterCa = 'cluster-ca'
+const apiPort = 6443
+
+export const adminIdentity: TlsIdentity = simIdentity(clusterCa, 'kubernetes-admin', ['system:masters'])
+
+export function apiserverUrl(name: string): string {
+  return `https://${name}:${apiPort}`
+}
+
+export function simApiClient({ powers, apiservers }: Omit<Placement, 'name'>, tls: TlsIdentity, userAgent: string): ApiClient {
+  return createApiClient(powers, { servers: apiservers.map(apiserverUrl), tls, userAgent })
+}
+
+/** `keyName` is the secret behind the ServiceAccounts' tokens. */
+export function startSimApiserver(
+  powers: Powers,
+  config: Pick<ApiserverConfig, 'name' | 'store'> & Partial<ApiserverConfig>,
+  keyName = 'service accounts',
+): Promise<Apiserver> {
+  const { name } = config
+  const key = simTokenKey(keyName)
+  return startApiserver(powers, {
+    bindAddresses: [{ host: name, port: apiPort }],
+    // Endpoints must be IP addresses; nobody in the simulation goes through Service `kubernetes`.
+    advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: apiPort },
+    tls: simIdentity(clusterCa, `apiserver ${name}`),
+    clientCa: clusterCa,
+    serviceAccountKey: { privateKey: key.privateKey, publicKeys: [key.publicKey] },
+    serviceAccountIssuer: 'https://kubernetes.default.svc.cluster.local',
+    kubeletClientTls: simIdentity(clusterCa, 'kube-apiserver-kubelet-client', ['system:masters']),
+    serviceCidr: '10.96.0.0/16',
+    clusterDomain: 'cluster.local',
+    ...config,
+  })
+}
+
+export function startSimControllers(placement: Placement): ReturnType<typeof startControllerManager> {
+  const { powers, name: identity, apiservers } = placement
+  const userAgent = 'kube-controller-manager'
+  const client = simApiClient(placement, simIdentity(clusterCa, `system:${userAgent}`), userAgent)
+  const accounts = createAccountClients(powers, {
+    root: client,
+    namespace: 'kube-system',
+    servers: apiservers.map(apiserverUrl),
+    certificateAuthority: clusterCa,
+    userAgent,
+  })
+  const clientOf = (account: string): ApiClient => accounts.for(account)
+  return startControllerManager(powers, { identity, client, clientOf, rootCa: clusterCa, leaderElection })
+}
+
+export function startSimScheduler(placement: Placement): ReturnType<typeof startScheduler> {
+  const client = simApiClient(placement, simIdentity(clusterCa, 'system:kube-scheduler'), 'kube-scheduler')
+  return startScheduler(placement.powers, { identity: placement.name, client, leaderElection })
+}
+
+/** The containers belong to the machine, not to the kubelet: give it powers that outlive the kubelet's. */
+export function createSimNodeHost(hardware: Powers, nodeName: string): NodeHost {
+  return createFakeNodeHost(hardware, { podCidr: podCidrOf(nodeName) })
+}
+
+export function startSimKubelet(placement: Placement, host: NodeHost): Promise<Component> {
+  const { powers, name: nodeName } = placement
+  const identity = simIdentity(clusterCa, `system:node:${nodeName}`, ['system:nodes'])
+  const config = {
+    nodeName,
+    client: simApiClient(placement, identity, 'kubelet'),
+    rootDir: '/var/lib/kubelet',
+    address: nodeName,
+    port: undefined,
+    podCidr: podCidrOf(nodeName),
+    clusterDomain: 'cluster.local',
+    serverTls: identity,
+    nodeLabels: {},
+  }
+  return startKubelet(powers, config, host)
+}
+
+function podCidrOf(nodeName: string): string {
+  return `10.244.${nodeName.slice(1)}.0/24`
+}

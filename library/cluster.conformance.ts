@@ -1,0 +1,55 @@
+/** What a cluster does in every isolation. */
+import type { Test } from 'tap'
+import { type ClusterOptions, resources, startCluster } from './index.ts'
+
+export const configMap = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }) as const
+
+export async function clusterConformance(t: Test, options: ClusterOptions): Promise<void> {
+  const cluster = await startCluster({ ...options, nodes: 2, manifests: ['examples/manifests'] })
+  t.teardown(() => cluster.close())
+  const { client, faults } = cluster
+  const maps = client.resource(resources.configMaps, 'default')
+  /** A write that meets a change of leader may fail with its outcome unknown. */
+  const write = (name: string) => cluster.waitFor(name, () => cluster.apply(configMap(name)).then(() => true))
+
+  t.match(await client.read('/apis/example.com/v1/namespaces/default/boats/ida'), { spec: { length: 7 } })
+  await t.rejects(cluster.apply({ ...configMap('x'), dta: {} }), /cannot apply ConfigMap x: .*dta/)
+  await t.rejects(cluster.apply({ ...configMap('x'), apiVersion: 'a.b/v1' }), /a.b\/v1 has no kind ConfigMap/)
+
+  const pods = client.resource(resources.pods, 'default')
+  const spec = { containers: [{ name: 'web', image: 'skedia.local/web:1' }] }
+  await pods.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web' }, spec })
+  await cluster.waitFor('the pod to run', async () => (await pods.get('web')).status?.phase === 'Running')
+
+  const watch = await maps.watch({ fieldSelector: 'metadata.name=after' })
+  await maps.create(configMap('before'))
+  const killed = await faults.kill('leader')
+  t.not(await cluster.leader(), killed)
+  await write('after')
+  t.match(await watch.read(), { type: 'ADDED', object: configMap('after') })
+  watch.cancel()
+  await t.rejects(
+    cluster.waitFor('Godot', () => new Promise(() => {}), { timeoutMs: 50 }),
+    new RegExp(`waited 50 ms in vain for Godot[^]*${killed}: down`),
+  )
+
+  await faults.heal()
+  await cluster.waitFor('two followers', async () => {
+    return (await cluster.status()).filter(({ state }) => state === 'follower').length === 2
+  })
+  const cutOff = await cluster.leader()
+  await faults.partition([[cutOff], 'rest'])
+  t.not(await cluster.leader({ not: cutOff }), cutOff)
+  await faults.heal()
+  const paused = await faults.pause('leader')
+  t.not(await cluster.leader(), paused, 'the healed member makes the quorum')
+  await faults.resume(paused)
+  await write('healed')
+  t.match(await maps.get('before'), configMap('before'))
+
+  await t.rejects(faults.kill('m9'), /cannot kill m9: name the leader or one of m1, m2, m3, /)
+  await t.rejects(faults.partition([['m1', 'm2', 'm3'], 'rest']), /two or more groups/)
+  await cluster.close()
+  await t.rejects(cluster.status(), /closed/)
+  await t.rejects(maps.list(), /closed/)
+}

@@ -1,0 +1,130 @@
+/** A `Cluster` on any backend: waits, targets of faults, and closing once. */
+import { messageOf } from '../platform/assert.ts'
+import type { Backend, ProcessAction } from './backend.ts'
+import { applyObjects, readManifests } from './manifests.ts'
+import type { Settings } from './settings.ts'
+import type { Cluster, Faults, ProcessState } from './types.ts'
+
+const pollMs = 25
+
+export function createCluster(backend: Backend, settings: Settings): Cluster {
+  let closing: Promise<void> | undefined
+  const close = (): Promise<void> => {
+    settings.signal?.removeEventListener('abort', close)
+    closing ??= backend.close()
+    return closing
+  }
+  const open = (): Backend => {
+    settings.signal?.throwIfAborted()
+    if (closing) throw new Error('the cluster is closed')
+    return backend
+  }
+  settings.signal?.addEventListener('abort', close)
+  const waitFor = createWait(open, settings)
+  const leader: Cluster['leader'] = (options = {}) => {
+    const what = options.not === undefined ? 'a leader' : `another leader than ${options.not}`
+    const probe = async (): Promise<string | undefined> => {
+      const name = leaderOf(await backend.status())
+      return name === options.not ? undefined : name
+    }
+    return waitFor(what, probe, options)
+  }
+  return {
+    client: backend.client,
+    get kubeconfig() {
+      return open().kubeconfig()
+    },
+    get kubeconfigPath() {
+      return open().kubeconfigPath()
+    },
+    faults: createFaults(open, leader),
+    apply: async (...manifests) => applyObjects({ client: open().client, waitFor }, readManifests(manifests)),
+    status: async () => open().status(),
+    leader,
+    waitFor,
+    sleep: async (durationMs) => open().sleep(durationMs),
+    close,
+    [Symbol.asyncDispose]: close,
+  }
+}
+
+function createWait(open: () => Backend, settings: Settings): Cluster['waitFor'] {
+  return async (what, probe, { timeoutMs = settings.timeoutMs, signal } = {}) => {
+    const { clock } = open()
+    const deadlineMs = clock.monotonicMs() + timeoutMs
+    let lastError: unknown
+    let found: unknown
+    let isProbing = false
+    const attempt = async (): Promise<void> => {
+      isProbing = true
+      try {
+        found = await probe()
+      } catch (error) {
+        lastError = error
+      }
+      isProbing = false
+    }
+    // Probes run beside the pauses, so the deadline also holds for one that never settles.
+    while (clock.monotonicMs() < deadlineMs) {
+      signal?.throwIfAborted()
+      if (!isProbing) void attempt()
+      await open().sleep(pollMs)
+      if (found) return found as never // unsafe: what `probe` gave, and truthy
+    }
+    const lines = [
+      `waited ${timeoutMs} ms in vain for ${what}`,
+      ...(lastError === undefined ? [] : [`last error: ${messageOf(lastError)}`]),
+      ...(await open().status()).map(describe),
+      ...(settings.isolation === 'sim' ? [`seed: ${settings.seed}`] : []),
+    ]
+    throw new Error(lines.join('\n  '), { cause: lastError })
+  }
+}
+
+function describe({ name, state, term, commitIndex }: ProcessState): string {
+  return `${name}: ${state}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
+}
+
+/** A leader that was cut off may not know yet that there is a later term. */
+function leaderOf(processes: readonly ProcessState[]): string | undefined {
+  const latestTerm = Math.max(...processes.map(({ term = 0 }) => term))
+  return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
+}
+
+function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
+  const names = async (): Promise<readonly string[]> => (await open().status()).map(({ name }) => name)
+  const resolve = async (verb: string, target: string, known: readonly string[]): Promise<string> => {
+    if (target === 'leader') return leader()
+    if (known.includes(target)) return target
+    throw new Error(`cannot ${verb} ${target}: name the leader or one of ${known.join(', ')}`)
+  }
+  const act = async (action: ProcessAction, target: string): Promise<string> => {
+    const name = await resolve(action, target, await names())
+    await open().act(action, name)
+    return name
+  }
+  return {
+    kill: (target) => act('kill', target),
+    pause: (target) => act('pause', target),
+    start: async (name) => void (await act('start', name)),
+    resume: async (name) => void (await act('resume', name)),
+    partition: async (groups) => {
+      const members = (await names()).filter((name) => /^m\d+$/.test(name))
+      const sides: string[][] = []
+      for (const group of groups.filter((group) => group !== 'rest'))
+        sides.push(await Promise.all([group].flat().map((target) => resolve('partition', target, members))))
+      const named = sides.flat()
+      if (groups.includes('rest')) sides.push(members.filter((name) => !named.includes(name)))
+      if (sides.length < 2 || sides.some((side) => side.length === 0) || new Set(named).size < named.length)
+        throw new Error(`cannot partition into ${JSON.stringify(sides)}: it takes two or more groups of different members`)
+      await open().partition(sides)
+    },
+    heal: async () => {
+      for (const { name, state } of await open().status()) {
+        if (state === 'down') await open().act('start', name)
+        if (state === 'paused') await open().act('resume', name)
+      }
+      await open().healLinks()
+    },
+  }
+}

@@ -1,0 +1,103 @@
+/** Reads manifests and applies them, as `kubectl apply --server-side --force-conflicts -f` does. */
+import { readdirSync, readFileSync, statSync } from 'node:fs'
+import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
+import { customResourceDefinitions } from '../api/apiextensions/custom-resource-definition.ts'
+import type { Resource } from '../api/kind.ts'
+import { fieldOf, trusted } from '../api/meta/json.ts'
+import { isNotFound } from '../api/meta/status.ts'
+import { parseYaml } from '../api/meta/yaml.ts'
+import type { ApiClient, ApiObject } from '../client/index.ts'
+import { groupVersionPath } from '../client/resource-client.ts'
+import { messageOf } from '../platform/assert.ts'
+import type { Cluster, Manifest } from './types.ts'
+
+type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
+
+const nestingMax = 1000
+/** Other objects live in these, or are of their kinds. */
+const firstKinds = ['Namespace', customResourceDefinitions.kind]
+
+/** @throws with the file and the document that cannot be read */
+export function readManifests(manifests: readonly Manifest[]): readonly NamedObject[] {
+  return manifests.flatMap((manifest) => {
+    const path = manifest instanceof URL ? fileURLToPath(manifest) : manifest
+    return typeof path === 'string' ? filesAt(path).flatMap(readFile) : objectsOf(manifest)
+  })
+}
+
+function filesAt(path: string): readonly string[] {
+  if (!statSync(path).isDirectory()) return [path]
+  const names = readdirSync(path).filter((name) => /\.(ya?ml|json)$/.test(name))
+  if (names.length === 0) throw new Error(`cannot read manifests from ${path}: it has no .yaml, .yml or .json file`)
+  return names.sort().map((name) => join(path, name))
+}
+
+function readFile(path: string): readonly NamedObject[] {
+  const bytes = readFileSync(path)
+  // PowerShell redirects into UTF-16, which begins with this byte.
+  const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes)
+  return text.split(/^(?=---(?:\s|$))/m).flatMap((document, index) => {
+    try {
+      const { value } = parseYaml(document, nestingMax)
+      return value === null ? [] : objectsOf(value)
+    } catch (error) {
+      throw new Error(`cannot read document ${index + 1} of ${path}: ${messageOf(error)}`, { cause: error })
+    }
+  })
+}
+
+function objectsOf(value: unknown): readonly NamedObject[] {
+  const [items, kind] = [fieldOf(value, 'items'), fieldOf(value, 'kind')]
+  if (Array.isArray(items) && String(kind).endsWith('List')) return items.flatMap(objectsOf)
+  const needed = [fieldOf(value, 'apiVersion'), kind, fieldOf(fieldOf(value, 'metadata'), 'name')]
+  if (needed.every((field) => typeof field === 'string')) return [trusted<NamedObject>(value)]
+  throw new Error(`a manifest needs apiVersion, kind and metadata.name, found ${JSON.stringify(value)?.slice(0, 200)}`)
+}
+
+/** @throws with the first object that is refused; its `cause` is the API's error */
+export async function applyObjects(
+  cluster: Pick<Cluster, 'client' | 'waitFor'>,
+  objects: readonly NamedObject[],
+): Promise<void> {
+  const { client } = cluster
+  const isFirst = ({ kind }: NamedObject): boolean => firstKinds.includes(kind)
+  for (const object of objects.filter(isFirst)) await applyObject(client, object)
+  for (const { metadata } of objects.filter(({ kind }) => kind === customResourceDefinitions.kind))
+    await cluster.waitFor(`${metadata.name} to be served`, () => demandServed(client, metadata.name))
+  for (const object of objects.filter((object) => !isFirst(object))) await applyObject(client, object)
+}
+
+async function demandServed(client: ApiClient, name: string): Promise<true> {
+  const { spec, status } = await client.resource(customResourceDefinitions).get(name)
+  const conditions = status?.conditions ?? []
+  if (!conditions.some(({ type, status }) => type === 'Established' && status === 'True'))
+    throw new Error(`it is not Established: ${conditions.map(({ message }) => message).join('; ')}`)
+  for (const version of spec.versions.filter(({ served }) => served))
+    await discover(client, { apiVersion: `${spec.group}/${version.name}`, kind: spec.names.kind })
+  return true
+}
+
+async function applyObject(client: ApiClient, object: NamedObject): Promise<void> {
+  const { name, namespace = 'default' } = object.metadata
+  try {
+    const options = { type: 'apply', force: true, fieldManager: 'skedia', fieldValidation: 'Strict' } as const
+    await client.resource(await discover(client, object), namespace).patch(name, object, options)
+  } catch (error) {
+    throw new Error(`cannot apply ${object.kind} ${name}: ${messageOf(error)}`, { cause: error })
+  }
+}
+
+async function discover(
+  client: ApiClient,
+  { apiVersion, kind }: Pick<ApiObject, 'apiVersion' | 'kind'>,
+): Promise<Resource<ApiObject>> {
+  const [version = '', group = ''] = apiVersion.split('/').reverse()
+  const list = await client.read(groupVersionPath({ group, version })).catch((error: unknown) => {
+    if (!isNotFound(error)) throw error
+  })
+  const served = trusted<readonly { name: string; kind: string; namespaced: boolean }[]>(fieldOf(list, 'resources') ?? [])
+  const found = served.find((one) => one.kind === kind && !one.name.includes('/'))
+  if (!found) throw new Error(`${apiVersion} has no kind ${kind}; apply its CustomResourceDefinition too`)
+  return { group, version, kind, resource: found.name, namespaced: found.namespaced }
+}

@@ -1,0 +1,78 @@
+/**
+ * What `inproc` and `sim` share. Every promise that a test gets from the world passes through `track`, which
+ * settles it even when the world stops.
+ */
+import type { ApiClient } from '../client/index.ts'
+import { sleep } from '../platform/clock.ts'
+import type { Backend } from './backend.ts'
+import type { MemoryCluster } from './memory-cluster.ts'
+
+type Track = <T>(call: Promise<T>) => Promise<T>
+
+export function memoryBackend(cluster: MemoryCluster, track: Track): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
+  const { clock } = cluster.powers
+  return {
+    client: trackedClient(cluster.client, track),
+    clock,
+    status: async () => cluster.status(),
+    act: async (action, name) => cluster.act(action, name),
+    partition: async (groups) => cluster.partition(groups),
+    healLinks: async () => cluster.healLinks(),
+    sleep: (durationMs) => track(sleep(clock, durationMs)),
+  }
+}
+
+function trackedClient(client: ApiClient, track: Track): ApiClient {
+  /** The same plain object, with every promise that one of its functions gives tracked. */
+  const tracked = <T extends object>(functions: T): T =>
+    new Proxy(functions, {
+      get: (target, name) => {
+        const value: unknown = Reflect.get(target, name)
+        if (typeof value !== 'function') return value
+        return (...args: unknown[]): unknown => {
+          const result: unknown = Reflect.apply(value, target, args)
+          return result instanceof Promise ? track(result) : result
+        }
+      },
+    })
+  return tracked<ApiClient>({
+    ...client,
+    resource: (resource, namespace) => {
+      const verbs = client.resource(resource, namespace)
+      return tracked<typeof verbs>({ ...verbs, watch: async (options) => tracked(await verbs.watch(options)) })
+    },
+    raw: async (request) => {
+      const response = await client.raw(request)
+      return { ...response, body: tracked(response.body) }
+    },
+  })
+}
+
+/** Calls into a world that may stop before it has answered them. */
+export class PendingCalls {
+  readonly #rejections = new Set<(reason: unknown) => void>()
+  #end: { readonly reason: unknown } | undefined
+
+  get count(): number {
+    return this.#rejections.size
+  }
+
+  get hasEnded(): boolean {
+    return this.#end !== undefined
+  }
+
+  track<T>(call: Promise<T>): Promise<T> {
+    return new Promise((resolve, reject) => {
+      if (this.#end) reject(this.#end.reason)
+      else this.#rejections.add(reject)
+      call.finally(() => this.#rejections.delete(reject)).then(resolve, reject)
+    })
+  }
+
+  /** Rejects all calls, those to come too. */
+  end(reason: unknown): void {
+    this.#end ??= { reason }
+    for (const reject of this.#rejections) reject(reason)
+    this.#rejections.clear()
+  }
+}

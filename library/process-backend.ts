@@ -1,0 +1,115 @@
+/** `isolation: 'process'`: a child that runs `skedia up --ephemeral`, asked through its supervisor's port. */
+import { mkdtempSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { fileURLToPath } from 'node:url'
+import { clusterPaths, readClusterFile } from '../cli/cluster/cluster-file.ts'
+import { endpointOf } from '../cli/cluster/configuration.ts'
+import { clusterIdentity } from '../cli/cluster/pki.ts'
+import { demandControl } from '../cli/supervisor/control-client.ts'
+import type { ClusterStatus } from '../cli/supervisor/cluster-status.ts'
+import { createApiClient } from '../client/index.ts'
+import { defined } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
+import { createNodePowers } from '../platform/node/powers.ts'
+import type { Powers } from '../platform/powers.ts'
+import type { ChildProcess } from '../platform/processes.ts'
+import type { Backend } from './backend.ts'
+import { claimPortBlock, exclusively } from './port-block.ts'
+import type { Settings } from './settings.ts'
+import type { ProcessState } from './types.ts'
+
+/** The supervisor is killed when it has not removed the cluster by then. */
+const closeTimeoutMs = 30_000
+
+export async function startProcessBackend(settings: Settings): Promise<Backend> {
+  const powers = createNodePowers({ component: 'library', logLevel: 'silent' })
+  const ports = await claimPortBlock(powers)
+  const dir = mkdtempSync(`${tmpdir()}/skedia-`)
+  let child: ChildProcess | undefined
+  const stop = async (): Promise<void> => {
+    const timer = powers.clock.setTimer(closeTimeoutMs, () => child?.kill('SIGKILL'))
+    child?.kill('SIGTERM')
+    await child?.exited
+    timer.cancel()
+    await ports.release()
+    // The supervisor removes the folder, unless it was killed or never got that far.
+    if (!powers.files.exists(clusterPaths(dir).clusterFile)) powers.files.remove(dir)
+    else await powers.processes.run({ ...skedia('down', '--purge', '--dir', dir), timeoutMs: closeTimeoutMs })
+  }
+  try {
+    const { members, apiservers, nodes, runtime } = settings
+    const timeout = Math.ceil(settings.timeoutMs / 1000)
+    const values = { name: `test-${ports.basePort}`, dir, members, apiservers, nodes, runtime, timeout, 'base-port': ports.basePort }
+    const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
+    const start = async (): Promise<void> => {
+    child = await powers.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
+    await untilAnnounced(child, settings.signal)
+}
+    // Real nodes take the machine's first free address range: two starts at once would take the same.
+    await (runtime === 'runc' ? exclusively(powers, settings.timeoutMs, start) : start())
+    return connect(powers, dir, stop)
+  } catch (error) {
+    await stop()
+    throw error
+  }
+}
+
+function skedia(...args: readonly string[]): { readonly command: string; readonly args: readonly string[] } {
+  // Both dist/library and dist/bundle lie two folders below the package.
+  const entry = fileURLToPath(new URL('../../bin/skedia.js', import.meta.url))
+  // The test runner's loaders and debugger are not for a dozen servers.
+  return { command: 'env', args: ['-u', 'NODE_OPTIONS', '-u', 'NODE_V8_COVERAGE', process.execPath, entry, ...args] }
+}
+
+/** Resolves when the cluster is Ready. @throws with all that `skedia up` has said */
+function untilAnnounced(child: ChildProcess, signal: AbortSignal | undefined): Promise<void> {
+  const lines: string[] = []
+  const settled = new AbortController()
+  return new Promise<void>((resolve, reject) => {
+    const fail = (): void => reject(new Error(`the cluster did not start; skedia up said:\n${lines.join('\n')}`))
+    signal?.throwIfAborted()
+    signal?.addEventListener('abort', () => reject(signal.reason), { signal: settled.signal })
+    void child.exited.then(fail)
+    child.onLine = (line) => {
+      lines.push(line)
+      if (line.includes('"type":"ready"')) resolve()
+      if (line.includes('"type":"degraded"')) fail()
+    }
+  }).finally(() => settled.abort())
+}
+
+function connect(powers: Powers, dir: string, stop: () => Promise<void>): Backend {
+  const { clock, files } = powers
+  const cluster = defined(readClusterFile(files, dir), 'the file of a running cluster')
+  const control = demandControl(powers, { dir, cluster })
+  const tls = clusterIdentity(files, dir, 'admin')
+  const client = createApiClient(powers, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
+  const { kubeconfig } = clusterPaths(dir)
+  const closed = new AbortController()
+  return {
+    client,
+    clock,
+    kubeconfig: () => files.readText(kubeconfig),
+    kubeconfigPath: () => kubeconfig,
+    status: async () => statesOf(await control.status()),
+    act: async (action, name) => void (await control.act(action, name)),
+    partition: async (groups) => void (await control.impair({ kind: 'partition', groups })),
+    healLinks: async () => void (await control.mend()),
+    sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
+    close: () => {
+      closed.abort(new Error('the cluster is closed'))
+      client.close()
+      control.close()
+      return stop()
+    },
+  }
+}
+
+function statesOf({ members, processes }: ClusterStatus): readonly ProcessState[] {
+  return [
+    ...members.map(({ name, role, term, commitIndex }) => {
+      return { name, state: role, term: term ?? undefined, commitIndex: commitIndex ?? undefined }
+    }),
+    ...processes.map(({ name, ready, state }) => ({ name, state: ready ? 'running' : state })),
+  ]
+}

@@ -1,0 +1,48 @@
+/** From options to a cluster that serves. Only the code of the chosen isolation is loaded. */
+import { nodes } from '../api/core/node.ts'
+import { serviceAccounts } from '../api/core/service-account.ts'
+import type { Node } from '../api/types.ts'
+import type { Backend } from './backend.ts'
+import { createCluster } from './cluster.ts'
+import { readManifests } from './manifests.ts'
+import { type Settings, settingsOf } from './settings.ts'
+import type { Cluster, ClusterOptions } from './types.ts'
+
+/**
+ * Starts a cluster of the caller's own. It resolves when a pod can be created, the nodes are Ready and the
+ * manifests are applied. When it rejects, nothing is left running.
+ */
+export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
+  const settings = settingsOf(options)
+  const objects = readManifests(settings.manifests)
+  settings.signal?.throwIfAborted()
+  const cluster = createCluster(await startBackend(settings), settings)
+  try {
+    const { client } = cluster
+    await cluster.waitFor('the default ServiceAccount', () => client.resource(serviceAccounts, 'default').get('default'))
+    await cluster.waitFor(`${settings.nodes} Ready nodes`, async () => {
+      const { items } = await client.resource(nodes).list()
+      return items.filter(isReady).length >= settings.nodes
+    })
+    await cluster.apply(...objects)
+    return cluster
+  } catch (error) {
+    await cluster.close()
+    throw error
+  }
+}
+
+async function startBackend(settings: Settings): Promise<Backend> {
+  switch (settings.isolation) {
+    case 'process':
+      return (await import('./process-backend.ts')).startProcessBackend(settings)
+    case 'inproc':
+      return (await import('./inproc-backend.ts')).startInprocBackend(settings)
+    case 'sim':
+      return (await import('./sim-backend.ts')).startSimBackend(settings)
+  }
+}
+
+function isReady(node: Node): boolean {
+  return node.status?.conditions?.some(({ type, status }) => type === 'Ready' && status === 'True') ?? false
+}

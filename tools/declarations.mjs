@@ -1,0 +1,22 @@
+/** Writes the types of the package's front doors into `dist/types`: their declarations and what these import. */
+import { execFileSync } from 'node:child_process'
+import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { dirname, join } from 'node:path'
+import { frontDoors } from './bundle.mjs'
+
+export function writeDeclarations(root, compiler) {
+  const [all, shipped, project] = ['declarations', 'types', 'declarations.json'].map((name) => join(root, 'dist', name))
+  const compilerOptions = { outDir: all, declaration: true, emitDeclarationOnly: true, noCheck: true, incremental: false, tsBuildInfoFile: null }
+  const files = frontDoors.map((path) => join(root, path))
+  writeFileSync(project, JSON.stringify({ extends: '../tsconfig.json', compilerOptions, files, include: [] }))
+  execFileSync(process.execPath, [compiler, '-p', project], { stdio: 'inherit' })
+  rmSync(shipped, { recursive: true, force: true })
+  const needed = new Set(frontDoors)
+  for (const source of needed) {
+    const declaration = source.replace(/\.ts$/, '.d.ts')
+    cpSync(join(all, declaration), join(shipped, declaration))
+    const imports = readFileSync(join(all, declaration), 'utf8').matchAll(/(?:from |import\(|import )['"](\.[^'"]*)\.[jt]s['"]/g)
+    for (const [, path] of imports) needed.add(join(dirname(source), `${path}.ts`))
+  }
+  for (const path of [all, project]) rmSync(path, { recursive: true })
+}
