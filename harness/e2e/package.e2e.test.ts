@@ -1,56 +1,66 @@
-/** The package as its users get it: packed, installed in an empty folder without scripts, and brought up from there. */
-import { mkdtempSync, rmSync, statSync, writeFileSync } from 'node:fs'
+/** A stranger's first minutes: the package, installed without scripts in an empty folder, and used from there. */
+import { execFile } from 'node:child_process'
+import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { resolve } from 'node:path'
+import { promisify } from 'node:util'
 import t from 'tap'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 
 t.setTimeout(testTimeoutMs)
 
-/** Ours and what it needs at run time, unpacked, stay far below what other tools of the kind download. */
 const tarballBytesMax = 3_000_000
+const folder = mkdtempSync(`${tmpdir()}/skedia-package-`)
+const cluster = new E2eCluster('package', 28_900)
+t.teardown(async () => {
+  await cluster.purge()
+  rmSync(folder, { recursive: true, force: true })
+})
 
-void t.test('a packed Skedia comes up from an empty folder', async (t) => {
-  const folder = mkdtempSync(`${tmpdir()}/skedia-package-`)
-  const cluster = new E2eCluster('package', 28_900)
-  t.teardown(() => rmSync(folder, { recursive: true, force: true }))
-  t.teardown(() => cluster.purge())
-  const must = async (command: string, ...args: readonly string[]): Promise<string> => {
-    const { code, stdout, stderr } = await cluster.run(command, args)
-    if (code !== 0) throw new Error(`${command} ${args.join(' ')}: exit ${code}\n${stdout}${stderr}`)
-    return stdout
-  }
-  const name = (
-    await must('npm', 'pack', '--silent', '--ignore-scripts', '--pack-destination', folder)
-  ).trim()
-  const { size } = statSync(`${folder}/${name}`)
-  t.ok(size < tarballBytesMax, `the tarball has ${Math.round(size / 1000)} kB`)
-  writeFileSync(`${folder}/package.json`, '{"private":true}')
-  await must(
-    'npm',
-    'install',
-    '--prefix',
-    folder,
-    '--ignore-scripts',
-    '--no-audit',
-    '--no-fund',
-    `${folder}/${name}`,
-  )
-  const skedia = `${folder}/node_modules/.bin/skedia`
-  const where = ['--name', cluster.name, '--dir', cluster.dir]
-  await must(
-    skedia,
-    'up',
-    '--detach',
-    '--members',
-    '1',
-    '--apiservers',
-    '1',
-    '--runtime',
-    'fake',
-    '--base-port',
-    '28900',
-    ...where,
-  )
-  t.match(await must(skedia, 'status', ...where), /m1 leads/)
-  await must(skedia, 'down', '--purge', ...where)
+async function run(command: string, ...args: readonly string[]): Promise<string> {
+  const env = { ...process.env, XDG_STATE_HOME: cluster.stateHome, NO_COLOR: '1' }
+  return (await promisify(execFile)(command, args, { cwd: folder, env, timeout: 120_000 })).stdout
+}
+
+t.test('it is packed and installed', async (t) => {
+  const { stdout } = await cluster.run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder])
+  const tarball = `${folder}/${stdout.trim()}`
+  const { size } = statSync(tarball)
+  t.comment(`note: the tarball has ${Math.round(size / 1000)} kB`)
+  t.ok(size < tarballBytesMax)
+  writeFileSync(`${folder}/package.json`, '{"private":true,"type":"module"}')
+  await run('npm', 'install', '--ignore-scripts', '--prefer-offline', '--no-audit', '--no-fund', tarball)
+})
+
+t.test('its command brings a cluster up and kills the leader', async (t) => {
+  const skedia = (...args: readonly string[]) => run('npx', '--no', 'skedia', ...args, '--name', cluster.name)
+  await cluster.purge()
+  await skedia('up', '--detach', '--apiservers=1', '--runtime=fake', '--base-port=28900')
+  t.match(await skedia('kill', 'leader'), /0 lost/)
+  t.match(await skedia('down', '--purge'), /nothing left/)
+})
+
+t.test("the examples pass, and the README's test is one of them", async (t) => {
+  cpSync('examples', folder, { recursive: true })
+  const installed = readdirSync(`${folder}/node_modules`)
+  for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check'])
+    if (!installed.includes(name)) symlinkSync(resolve('node_modules', name), `${folder}/node_modules/${name}`)
+  const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
+  t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
+  t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
+  t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
+  t.match(await run(process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--testTimeout=60000'), /2 passed/)
+})
+
+t.test('its types are whole', async (t) => {
+  const program = `
+    import { type Kubernetes, resources, startCluster } from 'skedia'
+    const cluster = await startCluster({ members: 3 })
+    export const pod: Kubernetes.Pod = await cluster.client.resource(resources.pods).get('a')
+    await cluster.apply(pod)
+    // @ts-expect-error
+    pod.spec?.contianers`
+  writeFileSync(`${folder}/typed.ts`, program)
+  const flags = ['--noEmit', '--strict', '--module', 'nodenext', '--types', 'node']
+  t.equal(await run(process.execPath, resolve('node_modules/typescript7/bin/tsc'), ...flags, 'typed.ts'), '')
 })
