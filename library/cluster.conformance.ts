@@ -2,7 +2,8 @@
 import type { Test } from 'tap'
 import { type ClusterOptions, resources, startCluster } from './index.ts'
 
-export const configMap = (name: string) => ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }) as const
+export const configMap = (name: string) =>
+  ({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } }) as const
 
 export async function clusterConformance(t: Test, options: ClusterOptions): Promise<void> {
   const cluster = await startCluster({ ...options, nodes: 2, manifests: ['examples/manifests'] })

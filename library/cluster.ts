@@ -116,7 +116,9 @@ function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
       const named = sides.flat()
       if (groups.includes('rest')) sides.push(members.filter((name) => !named.includes(name)))
       if (sides.length < 2 || sides.some((side) => side.length === 0) || new Set(named).size < named.length)
-        throw new Error(`cannot partition into ${JSON.stringify(sides)}: it takes two or more groups of different members`)
+        throw new Error(
+          `cannot partition into ${JSON.stringify(sides)}: it takes two or more groups of different members`,
+        )
       await open().partition(sides)
     },
     heal: async () => {

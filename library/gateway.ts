@@ -21,7 +21,11 @@ export async function openGateway(
   calls: PendingCalls,
 ): Promise<{ readonly kubeconfig: string; close(): Promise<void> }> {
   const authority = await createAuthority({ commonName: 'skedia' })
-  const leaf = await issueCertificate(authority, { commonName: 'admin', ipAddresses: [host], usages: ['server', 'client'] })
+  const leaf = await issueCertificate(authority, {
+    commonName: 'admin',
+    ipAddresses: [host],
+    usages: ['server', 'client'],
+  })
   const tls = { ...leaf, certificateAuthority: authority.certificate }
   const { network } = cluster.powers
   const { certificateAuthority } = adminIdentity

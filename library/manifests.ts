@@ -29,7 +29,8 @@ export function readManifests(manifests: readonly Manifest[]): readonly NamedObj
 function filesAt(path: string): readonly string[] {
   if (!statSync(path).isDirectory()) return [path]
   const names = readdirSync(path).filter((name) => /\.(ya?ml|json)$/.test(name))
-  if (names.length === 0) throw new Error(`cannot read manifests from ${path}: it has no .yaml, .yml or .json file`)
+  if (names.length === 0)
+    throw new Error(`cannot read manifests from ${path}: it has no .yaml, .yml or .json file`)
   return names.sort().map((name) => join(path, name))
 }
 
@@ -52,7 +53,9 @@ function objectsOf(value: unknown): readonly NamedObject[] {
   if (Array.isArray(items) && String(kind).endsWith('List')) return items.flatMap(objectsOf)
   const needed = [fieldOf(value, 'apiVersion'), kind, fieldOf(fieldOf(value, 'metadata'), 'name')]
   if (needed.every((field) => typeof field === 'string')) return [trusted<NamedObject>(value)]
-  throw new Error(`a manifest needs apiVersion, kind and metadata.name, found ${JSON.stringify(value)?.slice(0, 200)}`)
+  throw new Error(
+    `a manifest needs apiVersion, kind and metadata.name, found ${JSON.stringify(value)?.slice(0, 200)}`,
+  )
 }
 
 /** @throws with the first object that is refused; its `cause` is the API's error */
@@ -96,7 +99,9 @@ async function discover(
   const list = await client.read(groupVersionPath({ group, version })).catch((error: unknown) => {
     if (!isNotFound(error)) throw error
   })
-  const served = trusted<readonly { name: string; kind: string; namespaced: boolean }[]>(fieldOf(list, 'resources') ?? [])
+  const served = trusted<readonly { name: string; kind: string; namespaced: boolean }[]>(
+    fieldOf(list, 'resources') ?? [],
+  )
   const found = served.find((one) => one.kind === kind && !one.name.includes('/'))
   if (!found) throw new Error(`${apiVersion} has no kind ${kind}; apply its CustomResourceDefinition too`)
   return { group, version, kind, resource: found.name, namespaced: found.namespaced }

@@ -9,7 +9,10 @@ import type { MemoryCluster } from './memory-cluster.ts'
 
 type Track = <T>(call: Promise<T>) => Promise<T>
 
-export function memoryBackend(cluster: MemoryCluster, track: Track): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
+export function memoryBackend(
+  cluster: MemoryCluster,
+  track: Track,
+): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
   const { clock } = cluster.powers
   return {
     client: trackedClient(cluster.client, track),
@@ -39,7 +42,10 @@ function trackedClient(client: ApiClient, track: Track): ApiClient {
     ...client,
     resource: (resource, namespace) => {
       const verbs = client.resource(resource, namespace)
-      return tracked<typeof verbs>({ ...verbs, watch: async (options) => tracked(await verbs.watch(options)) })
+      return tracked<typeof verbs>({
+        ...verbs,
+        watch: async (options) => tracked(await verbs.watch(options)),
+      })
     },
     raw: async (request) => {
       const response = await client.raw(request)

@@ -38,7 +38,11 @@ export class MemoryCluster {
     this.#memberNames = numbered('m', settings.members)
     this.#apiservers = apiservers
     this.powers = this.#newProcess('test').powers
-    this.client = components.simApiClient({ powers: this.powers, apiservers }, components.adminIdentity, 'skedia')
+    this.client = components.simApiClient(
+      { powers: this.powers, apiservers },
+      components.adminIdentity,
+      'skedia',
+    )
     const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
     const endpoints = this.#memberNames.map((host) => ({ host, port: clientPort }))
     const keyName = world.random.fork('token key').bytes(16).join()
@@ -50,11 +54,15 @@ export class MemoryCluster {
         return components.startSimApiserver({ ...powers, network }, { name, store }, keyName)
       })
     }
-    for (const name of ['c1', 'c2']) add(name, ({ powers }) => components.startSimControllers({ powers, name, apiservers }))
-    for (const name of ['s1', 's2']) add(name, ({ powers }) => components.startSimScheduler({ powers, name, apiservers }))
+    for (const name of ['c1', 'c2'])
+      add(name, ({ powers }) => components.startSimControllers({ powers, name, apiservers }))
+    for (const name of ['s1', 's2'])
+      add(name, ({ powers }) => components.startSimScheduler({ powers, name, apiservers }))
     for (const name of numbered('n', settings.nodes)) {
       const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).powers, name)
-      add(name, (process) => components.startSimKubelet({ powers: process.powers, name, apiservers }, guardService(process, host)))
+      add(name, (process) =>
+        components.startSimKubelet({ powers: process.powers, name, apiservers }, guardService(process, host)),
+      )
     }
   }
 

@@ -33,7 +33,12 @@ t.test('a seed gives the same run, however long the test takes between its calls
 
 t.test('in this process, real clients come in and webhooks on loopback are called', async (t) => {
   const controller = new AbortController()
-  await using cluster = await startCluster({ isolation: 'inproc', members: 1, nodes: 0, signal: controller.signal })
+  await using cluster = await startCluster({
+    isolation: 'inproc',
+    members: 1,
+    nodes: 0,
+    signal: controller.signal,
+  })
   const { server, tls } = await parseKubeconfig(cluster.kubeconfig, { readFile: () => '' })
   const mapsWith = (identity: typeof tls) => {
     const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
@@ -43,7 +48,12 @@ t.test('in this process, real clients come in and webhooks on loopback are calle
   }
   await t.rejects(mapsWith({ certificateAuthority: tls?.certificateAuthority }).list(), /system:anonymous/)
 
-  const leaf = await createSelfSigned({ commonName: 'hook', dnsNames: [], ipAddresses: ['127.0.0.1'], days: 1 })
+  const leaf = await createSelfSigned({
+    commonName: 'hook',
+    dnsNames: [],
+    ipAddresses: ['127.0.0.1'],
+    days: 1,
+  })
   const hook = createServer({ cert: leaf.certificate, key: leaf.privateKey }, async (incoming, outgoing) => {
     const { request, ...review } = (await json(incoming)) as { request: { uid: string } }
     const response = { uid: request.uid, allowed: false, status: { message: 'not today' } }

@@ -19,11 +19,16 @@ export async function claimPortBlock(powers: Powers): Promise<PortBlock> {
   for (let basePort = range.first + 1; basePort + portBlockSize < range.end; basePort += portBlockSize + 1) {
     const claim = await holdPort(powers.network, basePort - 1)
     if (claim === undefined) continue
-    const ports = Array.from({ length: portBlockSize }, (_, offset) => ({ name: '', port: basePort + offset }))
+    const ports = Array.from({ length: portBlockSize }, (_, offset) => ({
+      name: '',
+      port: basePort + offset,
+    }))
     if ((await busyPorts(powers, ports)).length === 0) return { basePort, release: () => claim.close() }
     await claim.close()
   }
-  throw new Error(`found no ${portBlockSize} free ports in a row from ${range.first} to ${range.end}; close some clusters`)
+  throw new Error(
+    `found no ${portBlockSize} free ports in a row from ${range.first} to ${range.end}; close some clusters`,
+  )
 }
 
 /** Runs `work` while no other caller on this machine does, by the same kind of claim. */
@@ -35,5 +40,7 @@ export async function exclusively<T>(powers: Powers, timeoutMs: number, work: ()
     if (claim) return work().finally(() => claim.close())
     await sleep(powers.clock, 50)
   }
-  throw new Error(`waited ${timeoutMs} ms for another cluster's start, which holds port ${port}; raise timeoutMs`)
+  throw new Error(
+    `waited ${timeoutMs} ms for another cluster's start, which holds port ${port}; raise timeoutMs`,
+  )
 }

@@ -39,12 +39,21 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
   try {
     const { members, apiservers, nodes, runtime } = settings
     const timeout = Math.ceil(settings.timeoutMs / 1000)
-    const values = { name: `test-${ports.basePort}`, dir, members, apiservers, nodes, runtime, timeout, 'base-port': ports.basePort }
+    const values = {
+      name: `test-${ports.basePort}`,
+      dir,
+      members,
+      apiservers,
+      nodes,
+      runtime,
+      timeout,
+      'base-port': ports.basePort,
+    }
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
     const start = async (): Promise<void> => {
-    child = await powers.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
-    await untilAnnounced(child, settings.signal)
-}
+      child = await powers.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
+      await untilAnnounced(child, settings.signal)
+    }
     // Real nodes take the machine's first free address range: two starts at once would take the same.
     await (runtime === 'runc' ? exclusively(powers, settings.timeoutMs, start) : start())
     return connect(powers, dir, stop)
@@ -58,7 +67,10 @@ function skedia(...args: readonly string[]): { readonly command: string; readonl
   // Both dist/library and dist/bundle lie two folders below the package.
   const entry = fileURLToPath(new URL('../../bin/skedia.js', import.meta.url))
   // The test runner's loaders and debugger are not for a dozen servers.
-  return { command: 'env', args: ['-u', 'NODE_OPTIONS', '-u', 'NODE_V8_COVERAGE', process.execPath, entry, ...args] }
+  return {
+    command: 'env',
+    args: ['-u', 'NODE_OPTIONS', '-u', 'NODE_V8_COVERAGE', process.execPath, entry, ...args],
+  }
 }
 
 /** Resolves when the cluster is Ready. @throws with all that `skedia up` has said */
@@ -66,7 +78,8 @@ function untilAnnounced(child: ChildProcess, signal: AbortSignal | undefined): P
   const lines: string[] = []
   const settled = new AbortController()
   return new Promise<void>((resolve, reject) => {
-    const fail = (): void => reject(new Error(`the cluster did not start; skedia up said:\n${lines.join('\n')}`))
+    const fail = (): void =>
+      reject(new Error(`the cluster did not start; skedia up said:\n${lines.join('\n')}`))
     signal?.throwIfAborted()
     signal?.addEventListener('abort', () => reject(signal.reason), { signal: settled.signal })
     void child.exited.then(fail)

@@ -17,11 +17,15 @@ t.test('two tests start at once, and the one that is killed leaves nothing', { t
     const cluster = await startCluster({ members: 1, nodes: 0 })
     await cluster.faults.pause('s1')
     process.stdout.write(cluster.kubeconfigPath)`
-  const other = spawn(process.execPath, ['--input-type=module', '-e', program], { stdio: ['ignore', 'pipe', 'inherit'] })
+  const other = spawn(process.execPath, ['--input-type=module', '-e', program], {
+    stdio: ['ignore', 'pipe', 'inherit'],
+  })
   t.teardown(() => other.kill('SIGKILL'))
   await using cluster = await startCluster({ members: 1, nodes: 0 })
   const dir = dirname(String(await once(other.stdout, 'data')))
-  const started: { pid: number }[] = ['processes', 'supervisor'].flatMap((name) => JSON.parse(readFileSync(`${dir}/run/${name}.json`, 'utf8')))
+  const started: { pid: number }[] = ['processes', 'supervisor'].flatMap((name) =>
+    JSON.parse(readFileSync(`${dir}/run/${name}.json`, 'utf8')),
+  )
   t.ok(started.length > 5)
   other.kill('SIGKILL')
   const processes = createNodeProcesses()
@@ -30,7 +34,12 @@ t.test('two tests start at once, and the one that is killed leaves nothing', { t
 
   const own = dirname(cluster.kubeconfigPath)
   const args = ['bin/skedia.js', 'up', '--ephemeral', '--dir', own]
-  const refused = await processes.run({ command: process.execPath, args, timeoutMs: timeout, allowFailure: true })
+  const refused = await processes.run({
+    command: process.execPath,
+    args,
+    timeoutMs: timeout,
+    allowFailure: true,
+  })
   t.match(refused, { code: 64, stderr: /--ephemeral would remove/ })
   t.equal(await cluster.leader(), 'm1')
   await cluster.close()

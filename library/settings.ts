@@ -27,14 +27,26 @@ export function settingsOf(options: ClusterOptions): Settings {
   const demand = (name: keyof Settings, holds: boolean, expected: string): void => {
     if (!holds) throw new TypeError(`startCluster: ${name} must be ${expected}, found ${settings[name]}`)
   }
-  const demandWhole = (name: 'apiservers' | 'nodes' | 'seed' | 'timeoutMs', min: number, max: number): void => {
+  const demandWhole = (
+    name: 'apiservers' | 'nodes' | 'seed' | 'timeoutMs',
+    min: number,
+    max: number,
+  ): void => {
     const value = settings[name]
-    demand(name, Number.isInteger(value) && value >= min && value <= max, `a whole number from ${min} to ${max}`)
+    demand(
+      name,
+      Number.isInteger(value) && value >= min && value <= max,
+      `a whole number from ${min} to ${max}`,
+    )
   }
   const { isolation, members, runtime, manifests } = settings
   demand('isolation', ['process', 'inproc', 'sim'].includes(isolation), 'process, inproc or sim')
   demand('members', [1, 3, 5].includes(members), '1, 3 or 5')
-  demand('runtime', runtime === 'fake' || (runtime === 'runc' && isolation === 'process'), 'fake, or runc with isolation process')
+  demand(
+    'runtime',
+    runtime === 'fake' || (runtime === 'runc' && isolation === 'process'),
+    'fake, or runc with isolation process',
+  )
   demand('seed', options.seed === undefined || isolation === 'sim', 'left out unless isolation is sim')
   demand('manifests', Array.isArray(manifests), 'a list of objects and paths')
   demandWhole('apiservers', 1, apiserversMax)

@@ -19,7 +19,9 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
   const cluster = createCluster(await startBackend(settings), settings)
   try {
     const { client } = cluster
-    await cluster.waitFor('the default ServiceAccount', () => client.resource(serviceAccounts, 'default').get('default'))
+    await cluster.waitFor('the default ServiceAccount', () =>
+      client.resource(serviceAccounts, 'default').get('default'),
+    )
     await cluster.waitFor(`${settings.nodes} Ready nodes`, async () => {
       const { items } = await client.resource(nodes).list()
       return items.filter(isReady).length >= settings.nodes

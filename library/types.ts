@@ -2,7 +2,11 @@
 import type { ApiClient } from '../client/api-client.ts'
 
 /** An object, or the path of a YAML or JSON file, or of a folder of such files. */
-export type Manifest = string | URL | { readonly apiVersion: string; readonly kind: string } | Readonly<Record<string, unknown>>
+export type Manifest =
+  | string
+  | URL
+  | { readonly apiVersion: string; readonly kind: string }
+  | Readonly<Record<string, unknown>>
 
 export interface ClusterOptions {
   /**
@@ -77,7 +81,11 @@ export interface Cluster {
    * Calls `probe` until it gives something truthy; an error counts as "not yet".
    * @throws after the timeout, with the last error and the state of every process
    */
-  waitFor<T>(what: string, probe: () => T | Promise<T>, options?: WaitOptions): Promise<Exclude<NonNullable<T>, false>>
+  waitFor<T>(
+    what: string,
+    probe: () => T | Promise<T>,
+    options?: WaitOptions,
+  ): Promise<Exclude<NonNullable<T>, false>>
   /** By the cluster's clock, so in `sim` by virtual time. */
   sleep(durationMs: number): Promise<void>
   /** Ends everything and removes all data. Idempotent. */

@@ -68,7 +68,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
   const missing = event.missing.map((name) =>
     row(
       form === 'colour' ? paint('red', 'Missing') : 'Missing',
-      `${name}: ${event.reasons[name] ?? `skedia logs ${name}${flag}`}`,
+      `${name}: ${event.reasons[name] ?? `skedia logs${isProcessName(name) ? ` ${name}` : ''}${flag}`}`,
     ),
   )
   const lines = [
@@ -111,4 +111,9 @@ function row(label: string, text: string): string {
 function podsText(runtime: RuntimeChoice): string {
   if (runtime.kind === 'runc') return 'real containers (runc), one network namespace per node'
   return `SIMULATED by the fake runtime: no container runs (${runtime.reason ?? 'asked for'})`
+}
+
+/** What is missing may also be a step of the start, which has no log of its own. */
+function isProcessName(name: string): boolean {
+  return /^([a-z]\d+|fake)$/.test(name)
 }

@@ -1,6 +1,6 @@
 /**
  * When a cluster is Ready: every process answers and serves, one member leads and has committed a write,
- * and every node that the cluster has is Ready in the API, asked through kubectl's own address.
+ * a pod can be created, and every node that the cluster has is Ready in the API, asked through kubectl's own address.
  *
  * A process that keeps ending is given up after `failuresMax` tries, so that a member with a broken disk
  * does not hold up the two others: the cluster is then up without it, and says so.
@@ -49,7 +49,7 @@ export interface Readiness {
 /** Polls until every stage is reached, given up, or the time is over. @throws the signal's reason */
 export async function awaitReady(options: ReadinessOptions): Promise<Readiness> {
   const { powers, supervisor } = options
-  const api = powers.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 1_000 })
+  const api = powers.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 5_000 })
   const stages = stagesOf(options, api)
   const startMs = powers.clock.monotonicMs()
   let stageStartMs = startMs
@@ -86,7 +86,17 @@ function stagesOf(options: ReadinessOptions, api: HttpClient): readonly Stage[] 
       kinds: ['apiserver', 'front'],
       reached: async (all) => whenReady(all, 'ready'),
     },
-    { name: 'controllers, scheduler', kinds: managers, reached: async (all) => leadersOf(all, managers) },
+    {
+      name: 'controllers, scheduler',
+      kinds: managers,
+      reached: async (all) => {
+        const leaders = leadersOf(all, managers)
+        // No pod is admitted before a controller has made this account.
+        const account =
+          leaders && (await readApi(options, api, '/api/v1/namespaces/default/serviceaccounts/default'))
+        return account === undefined ? undefined : leaders
+      },
+    },
     {
       name: options.cluster.runtime.kind === 'runc' ? 'nodes' : 'nodes (fake runtime)',
       kinds: onNodes,
@@ -139,20 +149,28 @@ async function readyNodes(
   api: HttpClient,
   all: readonly Observation[],
 ): Promise<string | undefined> {
-  const { powers, cluster, signal } = options
+  const { cluster } = options
   const wanted = [
     ...all.flatMap((one) =>
       one.view.kind === 'kubelet' && !isGivenUp(one) && one.view.name !== 'fake' ? [one.view.name] : [],
     ),
     ...Array.from({ length: cluster.shape.fakeNodes }, (_, index) => `fake-${index + 1}`),
   ]
+  const list = await readApi(options, api, '/api/v1/nodes')
+  const ready = new Set(namesOfReadyNodes(list))
+  if (list === undefined || !wanted.every((name) => ready.has(name))) return undefined
+  return wanted.length > 4 ? `${wanted.length} Ready` : `${wanted.join(' ')} Ready`
+}
+
+async function readApi(
+  { powers, cluster, signal }: ReadinessOptions,
+  api: HttpClient,
+  path: string,
+): Promise<unknown> {
   try {
-    const url = `${endpointOf(cluster)}/api/v1/nodes`
-    const { status, text } = await fetchText(powers, api, { url, timeoutMs: 2_000, signal })
-    if (status !== 200) return undefined
-    const ready = new Set(namesOfReadyNodes(JSON.parse(text)))
-    if (!wanted.every((name) => ready.has(name))) return undefined
-    return wanted.length > 4 ? `${wanted.length} Ready` : `${wanted.join(' ')} Ready`
+    const url = `${endpointOf(cluster)}${path}`
+    const { status, text } = await fetchText(powers, api, { url, timeoutMs: 5_000, signal })
+    return status === 200 ? JSON.parse(text) : undefined
   } catch {
     return undefined // the front or an apiserver is not there yet
   }

@@ -1,6 +1,15 @@
 /** A stranger's first minutes: the package, installed without scripts in an empty folder, and used from there. */
 import { execFile } from 'node:child_process'
-import { cpSync, mkdtempSync, readdirSync, readFileSync, rmSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
+import {
+  cpSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  rmSync,
+  statSync,
+  symlinkSync,
+  writeFileSync,
+} from 'node:fs'
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import { promisify } from 'node:util'
@@ -23,7 +32,13 @@ async function run(command: string, ...args: readonly string[]): Promise<string>
 }
 
 t.test('it is packed and installed', async (t) => {
-  const { stdout } = await cluster.run('npm', ['pack', '--silent', '--ignore-scripts', '--pack-destination', folder])
+  const { stdout } = await cluster.run('npm', [
+    'pack',
+    '--silent',
+    '--ignore-scripts',
+    '--pack-destination',
+    folder,
+  ])
   const tarball = `${folder}/${stdout.trim()}`
   const { size } = statSync(tarball)
   t.comment(`note: the tarball has ${Math.round(size / 1000)} kB`)
@@ -44,12 +59,16 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   cpSync('examples', folder, { recursive: true })
   const installed = readdirSync(`${folder}/node_modules`)
   for (const name of ['tap', 'vitest', '@kubernetes', '@types', 'fast-check'])
-    if (!installed.includes(name)) symlinkSync(resolve('node_modules', name), `${folder}/node_modules/${name}`)
+    if (!installed.includes(name))
+      symlinkSync(resolve('node_modules', name), `${folder}/node_modules/${name}`)
   const shown = /```js\n([^`]+)```/.exec(readFileSync('README.md', 'utf8'))?.[1] ?? 'no example'
   t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
   t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
-  t.match(await run(process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--testTimeout=60000'), /2 passed/)
+  t.match(
+    await run(process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--testTimeout=60000'),
+    /2 passed/,
+  )
 })
 
 t.test('its types are whole', async (t) => {

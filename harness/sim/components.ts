@@ -26,7 +26,11 @@ export function apiserverUrl(name: string): string {
   return `https://${name}:${apiPort}`
 }
 
-export function simApiClient({ powers, apiservers }: Omit<Placement, 'name'>, tls: TlsIdentity, userAgent: string): ApiClient {
+export function simApiClient(
+  { powers, apiservers }: Omit<Placement, 'name'>,
+  tls: TlsIdentity,
+  userAgent: string,
+): ApiClient {
   return createApiClient(powers, { servers: apiservers.map(apiserverUrl), tls, userAgent })
 }
 
