@@ -46,6 +46,9 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
       message: `Pod was rejected: it is bound to ${pod.spec?.nodeName}, not to ${nodeName}`,
     }
   }
+  const os = pod.spec.os?.name ?? 'linux'
+  if (os !== 'linux')
+    return { reason: 'PodOSNotSupported', message: `Pod was rejected: it asks for ${os}, and this node runs linux` }
   if (node !== undefined && !matchesRequiredNodeAffinity(pod, node)) {
     return {
       reason: 'NodeAffinity',

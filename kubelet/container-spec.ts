@@ -11,6 +11,7 @@ import type { Image } from './images/image-service.ts'
 import { parseReference } from './images/reference.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import type {
+  ContainerDevice,
   ContainerKind,
   ContainerMount,
   ContainerResources,
@@ -19,6 +20,9 @@ import type {
   ResourceTexts,
 } from './runtime/oci-runtime.ts'
 import { containerSpecHash } from './spec-hash.ts'
+import type { DeviceGrant } from './devices/messages.ts'
+import { hugePageLimitsOf, type HugePagePool } from './huge-pages.ts'
+import { sysctlsOf } from './sandbox-request.ts'
 
 export interface ContainerSpecInput {
   readonly id: string
@@ -27,11 +31,14 @@ export interface ContainerSpecInput {
   readonly kind: ContainerKind
   readonly attempt: number
   readonly sandbox: Sandbox
-  /** A PID namespace that it joins: the pod's, or another container's. */
-  readonly pidPath: string | undefined
+  readonly sharesPidsWith: ContainerSpec['sharesPidsWith']
   readonly image: Image
   readonly environment: readonly EnvVariable[]
   readonly mounts: readonly ContainerMount[]
+  readonly blockDevices: readonly ContainerDevice[]
+  /** What device plugins add. The pod's own variables and mounts win over theirs. */
+  readonly grants: readonly DeviceGrant[]
+  readonly hugePages: readonly HugePagePool[]
   readonly hostname: string
   /** The node's memory, for the out-of-memory score of burstable pods. */
   readonly nodeMemoryBytes: number
@@ -76,21 +83,38 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
       ...(fsGroup === undefined ? [] : [fsGroup]),
     ],
     hostname: input.hostname,
-    namespaces: {
-      ...sandbox.namespaces,
-      ...(input.pidPath === undefined ? {} : { pidPath: input.pidPath }),
-    },
-    mounts: input.mounts,
+    hasStrictGroups: podSecurity?.supplementalGroupsPolicy === 'Strict',
+    namespaces: sandbox.namespaces,
+    sharesPidsWith: input.sharesPidsWith,
+    ...withGrants(input),
+    hugePageLimits: hugePageLimitsOf(container, input.hugePages),
     imageVolumes: image.config.volumes.filter(
       (path) => path.startsWith('/') && !input.mounts.some(({ destination }) => destination === path),
     ),
     resources: containerResources(pod, container, input.nodeMemoryBytes),
-    security: securityOf(pod, container, sandbox),
+    security: securityOf(pod, container),
     cgroupParent: podGroupPath(pod),
     hasStdin: container.stdin === true,
+    isStdinOnce: container.stdinOnce === true,
     hasTty: container.tty === true,
     terminationMessagePath: container.terminationMessagePath ?? '/dev/termination-log',
     fallsBackToLogs: container.terminationMessagePolicy === 'FallbackToLogsOnError',
+  }
+}
+
+function withGrants({ grants, mounts, blockDevices }: ContainerSpecInput): Pick<ContainerSpec, 'mounts' | 'devices' | 'cdiDevices' | 'annotations'> {
+  const granted = grants
+    .flatMap((grant) => grant.mounts ?? [])
+    .filter(({ containerPath }) => !mounts.some(({ destination }) => destination === containerPath))
+    .map(({ containerPath: destination = '', hostPath: source = '', readOnly }): ContainerMount => ({ type: 'bind', destination, source, isReadOnly: readOnly === true }))
+  const devices = grants
+    .flatMap((grant) => grant.devices ?? [])
+    .map(({ hostPath = '', containerPath = hostPath, permissions = 'rw' }) => ({ hostPath, containerPath, permissions }))
+  return {
+    mounts: [...mounts, ...granted],
+    devices: [...blockDevices, ...devices],
+    cdiDevices: grants.flatMap(({ cdiDevices = [] }) => cdiDevices.map(({ name = '' }) => name)),
+    annotations: Object.fromEntries(grants.flatMap(({ annotations = {} }) => Object.entries(annotations))),
   }
 }
 
@@ -151,6 +175,7 @@ function withImageEnvironment(input: ContainerSpecInput): readonly EnvVariable[]
     const equals = line.indexOf('=')
     if (equals > 0) values.set(line.slice(0, equals), line.slice(equals + 1))
   }
+  for (const { envs = {} } of input.grants) for (const [name, value] of Object.entries(envs)) values.set(name, value)
   for (const { name, value } of environment) values.set(name, value)
   return Array.from(values, ([name, value]) => ({ name, value }))
 }
@@ -197,13 +222,7 @@ export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: n
   return Math.min(999, Math.max(2, score))
 }
 
-/** Without root, containers may listen on any port and ping: in a network of their own that harms nobody. */
-const networkSysctls = {
-  'net.ipv4.ip_unprivileged_port_start': '0',
-  'net.ipv4.ping_group_range': '0 2147483647',
-} as const
-
-function securityOf(pod: Pod, container: Container, sandbox: Sandbox): ContainerSecurity {
+function securityOf(pod: Pod, container: Container): ContainerSecurity {
   const own = container.securityContext
   const ofPod = pod.spec?.securityContext
   const profile = own?.seccompProfile ?? ofPod?.seccompProfile
@@ -227,10 +246,7 @@ function securityOf(pod: Pod, container: Container, sandbox: Sandbox): Container
         ? { profile: appArmor.localhostProfile ?? '' }
         : appArmor?.type === 'RuntimeDefault'
           ? 'runtime-default'
-          : 'unconfined',
-    sysctls: {
-      ...(sandbox.namespaces.networkPath === undefined ? {} : networkSysctls),
-      ...Object.fromEntries((ofPod?.sysctls ?? []).map(({ name, value }) => [name, value])),
-    },
+          : appArmor && 'unconfined',
+    sysctls: sysctlsOf(pod),
   }
 }

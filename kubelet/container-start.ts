@@ -4,12 +4,11 @@ import type { Container, ObjectReference, Pod } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { NetworkError } from '../platform/network.ts'
 import { containerSpecOf } from './container-spec.ts'
-import { podGroupPath } from './control-groups.ts'
 import { ContainerConfigError, containerEnvironment } from './environment.ts'
 import { runHook } from './lifecycle-hooks.ts'
 import type { Sandbox } from './network/pod-network.ts'
 import { ephemeralContainersOf, type Waiting } from './pod-model.ts'
-import type { ContainerKind, ContainerMount } from './runtime/oci-runtime.ts'
+import type { ContainerKind, ContainerMount, ContainerSpec } from './runtime/oci-runtime.ts'
 import { hostnameOf, hostsFile, kernelNameOf, resolvConf } from './volumes/pod-files.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
@@ -108,7 +107,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     throw new ContainerConfigError(`image "${container.image}" is gone from this node since it was pulled`)
   const objects = await volumes.fetchObjects('environment', signal)
   const podIP = sandbox.ip === '' ? config.address : sandbox.ip
-  const facts = context.facts(pod, podIP)
+  const facts = context.facts(sandbox)
   const environment = containerEnvironment(container, {
     pod,
     facts,
@@ -123,37 +122,36 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
     kind: request.kind,
     attempt: request.attempt,
     sandbox,
-    pidPath: await pidPathOf(context, request),
+    sharesPidsWith: await pidSharingOf(context, request),
     image,
     environment,
     mounts: [...own, ...(await systemMounts(context, request, podIP, own))],
+    blockDevices: volumes.devicesOf(container),
+    grants: (await context.devices?.prepare(pod, container, signal)) ?? [],
+    hugePages: context.hugePages,
     hostname: kernelName(pod, config),
     nodeMemoryBytes: context.nodeMemoryBytes,
   })
 }
 
 /** The processes that a container sees beside its own: the pod's, or those of the container that it debugs. */
-async function pidPathOf(context: WorkerContext, request: StartRequest): Promise<string | undefined> {
-  const { pod, container, sandbox } = request
+async function pidSharingOf(context: WorkerContext, request: StartRequest): Promise<ContainerSpec['sharesPidsWith']> {
+  const { pod, container } = request
   const { runtime } = context.host
   const podUid = pod.metadata.uid ?? ''
   if (pod.spec?.shareProcessNamespace === true)
-    return await runtime.openPidNamespace(podUid, podGroupPath(pod), sandbox.namespaces)
+    return 'pod'
   const target = ephemeralContainersOf(pod).find(({ name }) => name === container.name)?.targetContainerName
   if (!target) return undefined
   const records = await runtime.list(podUid)
   const found = records.find(({ containerName, state }) => containerName === target && state === 'running')
-  if (found?.pid === undefined)
+  if (found === undefined)
     throw new ContainerConfigError(`unable to find target container ${target}: it does not run`)
-  return `/proc/${found.pid}/ns/pid`
+  return { containerId: found.id }
 }
 
 function kernelName(pod: Pod, config: WorkerContext['config']): string {
-  try {
-    return kernelNameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
-  } catch (error) {
-    throw new ContainerConfigError(messageOf(error))
-  }
+  return kernelNameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
 }
 
 /** /etc/hosts, /etc/resolv.conf, /etc/hostname and the pod's /dev/shm, unless the pod mounts its own there. */

@@ -58,9 +58,9 @@ export function containerStatusOf(
   }
 }
 
-/** `skedia://<id>`, as the status shows it. */
-export function containerIdText(record: { readonly id: string }): string {
-  return `skedia://${record.id}`
+/** `skedia://<id>` or the runtime's own, as the status shows it. */
+export function containerIdText(record: Pick<ContainerRecord, 'id' | 'runtimeId'>): string {
+  return record.runtimeId ?? `skedia://${record.id}`
 }
 
 function statesOf(

@@ -4,12 +4,14 @@
  */
 import type { Container, Pod, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
 import { withAnySignal } from '../platform/signals.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import { type Backoff, backoffAfterRestarts, type BackoffLimits, nextBackoff } from './backoff.ts'
 import { Grace, killContainer } from './container-kill.ts'
 import { containerResources, resourceTextsOf } from './container-spec.ts'
 import { startContainer } from './container-start.ts'
+import { containerIdText } from './container-status.ts'
 import { podGroup } from './control-groups.ts'
 import { ensureImage } from './image-puller.ts'
 import type { Sandbox } from './network/pod-network.ts'
@@ -134,6 +136,10 @@ export class ContainerWorker implements ContainerWork {
     this.#side.tasks.run(operation, async (signal) => {
       try {
         await work(signal)
+      } catch (error) {
+        // The plan asks for the same again at once, and a runtime that is down would be called without a pause.
+        await sleep(this.#side.context.powers.clock, quickBackoff.initialMs, signal)
+        throw error
       } finally {
         this.#operation = undefined
         if (!this.#side.tasks.isClosed) this.#side.notify()
@@ -233,7 +239,7 @@ export class ContainerWorker implements ContainerWork {
     const { context, notify, tasks } = this.#side
     const status = this.#side.status()
     const known = [...(status?.containerStatuses ?? []), ...(status?.initContainerStatuses ?? [])].find(
-      (one) => one.containerID?.endsWith(record.id) === true,
+      (one) => one.containerID === containerIdText(record),
     )
     return new ContainerProbes({
       context,

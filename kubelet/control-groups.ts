@@ -36,10 +36,16 @@ export function cpuQuotaOf(cpuMillis: number): number {
   return Math.max(1000, Math.floor((cpuMillis * cpuPeriodUs) / 1000))
 }
 
+const classPaths = { Guaranteed: 'kubepods', Burstable: 'kubepods/burstable', BestEffort: 'kubepods/besteffort' }
+
 /** `kubepods[/burstable|/besteffort]/pod<uid>` */
 export function podGroupPath(pod: Pod): string {
-  const qos = { Guaranteed: '', Burstable: '/burstable', BestEffort: '/besteffort' }[qosClass(pod)]
-  return `kubepods${qos}/pod${pod.metadata.uid ?? ''}`
+  return `${classPaths[qosClass(pod)]}/pod${pod.metadata.uid ?? ''}`
+}
+
+/** Where the group of a pod may be whose class is no longer known. */
+export function possibleGroupPaths(podUid: string): readonly string[] {
+  return Object.values(classPaths).map((path) => `${path}/pod${podUid}`)
 }
 
 /** The pod's own group. It is limited where each of its containers is. */

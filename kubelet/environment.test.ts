@@ -6,11 +6,10 @@ import { containerOf, podOf } from './testing/pod-fixtures.ts'
 const base: EnvironmentSources = {
   pod: podOf(),
   facts: {
-    podIP: '10.244.0.2',
-    hostIP: '192.168.0.1',
+    podIPs: ['10.244.0.2'],
+    hostIPs: ['192.168.0.1'],
     nodeName: 'n1',
-    allocatableCpuMillis: 2000,
-    allocatableMemoryBytes: 1024,
+    allocatable: { cpu: '2000m', memory: '1024' },
   },
   services: [],
   configMap: (name) =>

@@ -33,12 +33,12 @@ export class ContainerConfigError extends Error {
 
 /** What only the node knows of a pod. */
 export interface PodFacts {
-  readonly podIP: string
-  readonly hostIP: string
+  /** One address per IP family, the main one first. */
+  readonly podIPs: readonly string[]
+  readonly hostIPs: readonly string[]
   readonly nodeName: string
-  /** In thousandths of a core and bytes: what a container without limits may use. */
-  readonly allocatableCpuMillis: number
-  readonly allocatableMemoryBytes: number
+  /** What a container without limits may use. */
+  readonly allocatable: Readonly<Record<string, string>>
 }
 
 export interface EnvironmentSources {
@@ -173,11 +173,13 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
     case 'spec.serviceAccountName':
       return spec?.serviceAccountName ?? ''
     case 'status.hostIP':
+      return facts.hostIPs[0] ?? ''
     case 'status.hostIPs':
-      return facts.hostIP
+      return facts.hostIPs.join(',')
     case 'status.podIP':
+      return facts.podIPs[0] ?? ''
     case 'status.podIPs':
-      return facts.podIP
+      return facts.podIPs.join(',')
     default:
       throw new ContainerConfigError(
         `fieldRef names "${path}", which is not a field that a pod can read of itself`,
@@ -209,7 +211,7 @@ export function resourceValue(
       `resourceFieldRef names ${selector.resource} of container ${selector.containerName}: there is none`,
     )
   }
-  const fallback = { cpu: `${facts.allocatableCpuMillis}m`, memory: `${facts.allocatableMemoryBytes}` }[name]
+  const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name) ? facts.allocatable[name] : undefined
   const text = named.resources?.[list]?.[name] ?? (list === 'limits' ? fallback : undefined) ?? '0'
   try {
     const amount = parseQuantity(text).nano

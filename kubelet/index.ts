@@ -1,4 +1,5 @@
 /** The front door of the kubelet. */
+export { createCriNodeHost } from './cri-node-host.ts'
 export {
   buildWebImages,
   type Image,

@@ -23,12 +23,12 @@ import type { Component } from '../platform/powers.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { CsiRegistry } from './csi/csi-registry.ts'
 import { CsiVolumes } from './csi/csi-volumes.ts'
+import { DeviceManager } from './devices/device-manager.ts'
 import { EvictionManager } from './eviction/eviction-manager.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import { cleanImages } from './images/image-clean-up.ts'
 import { NodeAgent } from './node/node-agent.ts'
 import { allocatableOf, capacityOf } from './node/node-object.ts'
-import { parseQuantity, toMilli, toWhole } from '../api/meta/quantity.ts'
 import type { MachineFacts, NodeHost } from './node-host.ts'
 import { PodManager } from './pod-manager.ts'
 import { StatusManager } from './status-manager.ts'
@@ -116,6 +116,7 @@ class RunningKubelet implements Kubelet {
       tasks: this.#tasks,
       port: () => this.port ?? 0,
       pressures: () => this.#eviction.pressures(),
+      devices: () => this.#context.devices?.counts(),
       volumesInUse: () => this.#context.storage.volumesInUse(),
       watched: () => own.list().find((node) => node.metadata.name === config.nodeName),
       onRegistered: () => {
@@ -166,6 +167,7 @@ class RunningKubelet implements Kubelet {
         hostProcesses,
       })
     }
+    await this.#context.devices?.start()
     await this.#manager.adopt()
     this.#subscription = host.runtime.subscribe((podUid) => this.#manager.notify(podUid))
     this.#followFiles(hostProcesses)
@@ -190,6 +192,7 @@ class RunningKubelet implements Kubelet {
     this.#subscription?.close()
     await this.#server?.close()
     await this.#manager.close()
+    await this.#context.devices?.close()
     await this.#status.close()
     await this.#tasks.close()
     await this.#events.close()
@@ -231,6 +234,7 @@ class RunningKubelet implements Kubelet {
 
   #contextOf(allocatable: Readonly<Record<string, string>>): WorkerContext {
     const { powers, config, host, facts, runtime } = this.#parts
+    const hostIPs = [config.address, config.otherAddress].filter((ip) => ip !== undefined)
     const common = { client: config.client, crypto: powers.crypto, nodeName: config.nodeName }
     return {
       powers,
@@ -246,18 +250,25 @@ class RunningKubelet implements Kubelet {
         csi:
           host.csi && this.#drivers && new CsiVolumes({ ...common, host: host.csi, registry: this.#drivers }),
       }),
+      devices: runtime.isReal ? new DeviceManager({
+        powers,
+        tasks: this.#tasks,
+        directory: `${config.rootDir}/device-plugins`,
+        isActive: (podUid) => this.#manager.worker(podUid)?.isFinished === false,
+        onChange: () => this.#agent.notify(),
+      }) : undefined,
       events: this.#events,
       isSimulated: !runtime.isReal,
       nodeMemoryBytes: facts.memoryBytes,
+      hugePages: facts.hugePages,
       hasAppArmor: facts.hasAppArmor,
       mayStart: () => this.#mayStart,
       services: () => this.#services.list(),
-      facts: (_, podIP) => ({
-        podIP,
-        hostIP: config.address,
+      facts: (sandbox) => ({
+        podIPs: sandbox?.ip === '' ? hostIPs : [sandbox?.ip, sandbox?.otherIp].filter((ip) => ip !== undefined),
+        hostIPs,
         nodeName: config.nodeName,
-        allocatableCpuMillis: toMilli(parseQuantity(allocatable.cpu ?? '0')),
-        allocatableMemoryBytes: toWhole(parseQuantity(allocatable.memory ?? '0')),
+        allocatable,
       }),
       report: (pod, next, isFinished) =>
         isStaticPod(pod) ? this.#mirrors.report(pod, next) : this.#status.set(pod, next, isFinished),

@@ -7,12 +7,13 @@ import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { openImageStore } from './images/index.ts'
 import type { RegistryOptions } from './images/registry.ts'
 import { createCniNetwork } from './network/cni-network.ts'
-import type { NodeHost, PodCheckpoints } from './node-host.ts'
+import type { MachineFacts, NodeHost, PodCheckpoints } from './node-host.ts'
 import { openCgroups } from './runtime/oci/cgroups.ts'
 import { logViews } from './runtime/oci/container-logs.ts'
 import { connectInside } from './runtime/oci/inside-connection.ts'
 import { openLinuxRuntime, type RuntimePrograms } from './runtime/oci/linux-runtime.ts'
 import { machineFacts, machineUsage } from './runtime/oci/machine.ts'
+import type { OciRuntime } from './runtime/oci-runtime.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
@@ -44,15 +45,16 @@ export interface LinuxNodeHostOptions {
 
 export type LinuxNodePowers = Pick<Powers, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
+export const logDirDefault = '/var/log'
 const pluginDirsDefault = ['/usr/lib/cni', '/opt/cni/bin']
 
 /** Opens the machine over its directory. @throws Error that says what is missing */
 export async function createLinuxNodeHost(
   powers: LinuxNodePowers,
   options: LinuxNodeHostOptions,
-): Promise<NodeHost> {
+): Promise<NodeHost<OciRuntime>> {
   const { clock, files, processes, log, network } = powers
-  const { rootDir, logDir = '/var/log' } = options
+  const { rootDir, logDir = logDirDefault } = options
   checkPrograms(files, options.runtime ?? 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
   const facts = await machineFacts(powers, rootDir)
@@ -88,6 +90,19 @@ export async function createLinuxNodeHost(
       mtu: options.mtu,
       connectInside,
     }),
+    ...linuxMachineOf(powers, options, facts),
+  }
+}
+
+/** The parts of a Linux machine that are the same with every runtime. */
+export function linuxMachineOf(
+  powers: LinuxNodePowers,
+  options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay'>,
+  facts: MachineFacts,
+): Omit<NodeHost, 'runtime' | 'images' | 'network'> {
+  const { files, processes } = powers
+  const { rootDir, logDir = logDirDefault } = options
+  return {
     volumes: new LinuxVolumeHost({ files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
     storage: new LinuxStorageHost({ files, processes, rootDir }),
     csi: new LinuxCsiHost({ files, processes, rootDir }),

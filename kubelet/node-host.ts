@@ -1,14 +1,16 @@
 /**
  * The machine below a kubelet, as one bundle of powers. It outlives the kubelet: whoever starts a second
- * kubelet on the same host finds the same containers. Bodies: `createLinuxNodeHost`, `createFakeNodeHost`.
+ * kubelet on the same host finds the same containers. Bodies: `createLinuxNodeHost`, `createCriNodeHost`,
+ * `createFakeNodeHost`.
  */
 import type { Pod } from '../api/types.ts'
 import type { ImageService } from './images/image-service.ts'
 import type { PodNetwork } from './network/pod-network.ts'
-import type { OciRuntime } from './runtime/oci-runtime.ts'
+import type { OciRuntime, RemoteRuntime } from './runtime/oci-runtime.ts'
 import type { StorageHost } from './volumes/storage-host.ts'
 import type { CsiHost } from './csi/csi-host.ts'
 import type { VolumeHost } from './volumes/volume-host.ts'
+import type { HugePagePool } from './huge-pages.ts'
 
 /** The pods that this node was last told to run, for a kubelet that starts while no apiserver answers. */
 export interface PodCheckpoints {
@@ -21,6 +23,7 @@ export interface PodCheckpoints {
 export interface MachineFacts {
   readonly cpuMillis: number
   readonly memoryBytes: number
+  readonly hugePages: readonly HugePagePool[]
   readonly ephemeralStorageBytes: number
   readonly architecture: string
   readonly operatingSystem: string
@@ -46,8 +49,8 @@ export interface MachineUsage {
   readonly cpuNanoseconds: number
 }
 
-export interface NodeHost {
-  readonly runtime: OciRuntime
+export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
+  readonly runtime: Runtime
   readonly images: ImageService
   readonly network: PodNetwork
   readonly volumes: VolumeHost

@@ -247,7 +247,7 @@ export class PodManager {
     return {
       nodeName: context.config.nodeName,
       node,
-      allocatable,
+      allocatable: { ...allocatable, ...context.devices?.counts().allocatable },
       hasAppArmor: context.hasAppArmor,
       pressures: this.#options.pressures(),
       others: others.filter((other) => !isPodTerminal(other)),

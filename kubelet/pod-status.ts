@@ -29,6 +29,8 @@ export interface PodStatusInput {
   readonly observed: PodObservation
   readonly nowMs: number
   readonly hostIP: string
+  /** The node's address of the other IP family. */
+  readonly otherHostIP?: string | undefined
   readonly qosClass: string
   /** What was told last; the API's view at the start. */
   readonly previous: PodStatus | undefined
@@ -69,7 +71,7 @@ export function podStatusOf(input: PodStatusInput): PodStatus {
     ...(reason === undefined ? {} : { reason }),
     startTime: previous?.startTime ?? formatTime(input.nowMs),
     hostIP: input.hostIP,
-    hostIPs: [{ ip: input.hostIP }],
+    hostIPs: [input.hostIP, input.otherHostIP].filter((ip) => ip !== undefined).map((ip) => ({ ip })),
     ...(ip === '' ? {} : { podIP: ip, podIPs: podIpsOf(input, ip) }),
     qosClass: input.qosClass,
     conditions: conditionsOf(withRecords),
@@ -88,11 +90,11 @@ function podIpOf({ pod, observed, previous, hostIP }: PodStatusInput): string {
 
 /** The main address, and that of the other IP family where there is one. */
 function podIpsOf(
-  { pod, observed, previous }: PodStatusInput,
+  { pod, observed, previous, otherHostIP }: PodStatusInput,
   ip: string,
 ): readonly { readonly ip: string }[] {
   if (observed.sandbox === undefined) return previous?.podIPs ?? [{ ip }]
-  const other = pod.spec?.hostNetwork === true ? undefined : observed.sandbox.otherIp
+  const other = pod.spec?.hostNetwork === true ? otherHostIP : observed.sandbox.otherIp
   return other === undefined ? [{ ip }] : [{ ip }, { ip: other }]
 }
 

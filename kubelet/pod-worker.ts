@@ -13,7 +13,7 @@ import { qosClass } from '../api/core/pod-resources.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import type { Pod, PodStatus } from '../api/types.ts'
 import { messageOf, unreachable } from '../platform/assert.ts'
-import { parseTime, type Timer } from '../platform/clock.ts'
+import { parseTime, sleep, type Timer } from '../platform/clock.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { nextBackoff, retryAtMs } from './backoff.ts'
 import { pullErrorShownMs } from './container-status.ts'
@@ -37,6 +37,7 @@ import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
 import { isStaticPod } from './static/local-pod.ts'
+import { sandboxRequestOf } from './sandbox-request.ts'
 
 /** Volumes' content is looked at again this often. */
 const refreshMs = 60_000
@@ -201,6 +202,8 @@ export class PodWorker {
     const { clock } = this.#context.powers
     const uid = this.#pod.metadata.uid ?? ''
     const containers = await this.#context.host.runtime.list(uid)
+    if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
+      this.#sandbox = { ...this.#sandbox, isReady: false }
     this.#watchDeadline()
     this.#tend(containers)
     const nowMs = clock.wallMs()
@@ -277,9 +280,12 @@ export class PodWorker {
   #operate(operation: SandboxOperation, work: () => Promise<void>): void {
     if (this.#sandboxOperation !== undefined) return
     this.#sandboxOperation = operation
-    this.#tasks.run(`${operation} the sandbox`, async () => {
+    this.#tasks.run(`${operation} the sandbox`, async (signal) => {
       try {
         await work()
+      } catch (error) {
+        await sleep(this.#context.powers.clock, quickBackoff.initialMs, signal)
+        throw error
       } finally {
         this.#sandboxOperation = undefined
         if (!this.#tasks.isClosed) this.notify()
@@ -288,7 +294,7 @@ export class PodWorker {
   }
 
   async #createSandbox(): Promise<void> {
-    const { host, powers, events } = this.#context
+    const { host, powers, events, config } = this.#context
     const { metadata, spec } = this.#pod
     const nowMs = powers.clock.wallMs()
     const bytes = powers.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
@@ -299,17 +305,13 @@ export class PodWorker {
     try {
       const runtimeHandler = await runtimeHandlerOf(this.#context, this.#pod, this.#tasks.signal)
       await host.runtime.setGroup(group.path, group.resources)
-      this.#sandbox = await host.network.setUp({
-        id,
-        podUid: metadata.uid ?? '',
-        podNamespace: metadata.namespace ?? '',
-        podName: metadata.name ?? '',
-        usesHostNetwork: spec?.hostNetwork === true,
-        usesHostIpc: spec?.hostIPC === true,
-        usesHostPid: spec?.hostPID === true,
-        runtimeHandler,
-        hostPorts: hostPortsOf(this.#pod),
-      })
+      this.#sandbox = await host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler }))
+      const policy = spec?.dnsPolicy
+      const wantsClusterDns = policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
+      if (wantsClusterDns && !config.clusterDns?.length && !this.#context.isSimulated) {
+        const message = "the kubelet has no --cluster-dns: the pod asks the node's name servers and finds no Service"
+        events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
+      }
       this.#sandboxFailure = undefined
     } catch (error) {
       const message = messageOf(error)
@@ -338,7 +340,7 @@ export class PodWorker {
   /** Makes the volumes once; a failed try is forgotten, so the next start tries again. */
   #loadVolumes(): Promise<void> {
     if (this.#volumesReady === undefined) {
-      const facts = this.#context.facts(this.#pod, this.#sandbox?.ip ?? '')
+      const facts = this.#context.facts(this.#sandbox)
       const loading = this.#volumes.refresh(facts, this.#tasks.signal)
       this.#volumesReady = loading
       loading.catch(() => {
@@ -352,7 +354,7 @@ export class PodWorker {
     const dueMs = Math.min(this.#refreshAtMs, this.#volumes.renewAtMs ?? Number.POSITIVE_INFINITY)
     if (nowMs < dueMs || this.#volumesReady === undefined || this.#termination !== undefined) return
     this.#refreshAtMs = nowMs + refreshMs
-    const facts = this.#context.facts(this.#pod, this.#sandbox?.ip ?? '')
+    const facts = this.#context.facts(this.#sandbox)
     this.#tasks.run('refresh volumes', async (signal) => {
       await this.#volumes.refresh(facts, signal)
     })
@@ -381,6 +383,7 @@ export class PodWorker {
       observed,
       nowMs,
       hostIP: this.#context.config.address,
+      otherHostIP: this.#context.config.otherAddress,
       qosClass: qosClass(this.#pod),
       previous: this.#status,
       resizePending: this.#resizePending,
@@ -416,16 +419,3 @@ export class PodWorker {
   }
 }
 
-function hostPortsOf(pod: Pod) {
-  if (pod.spec?.hostNetwork === true) return []
-  return (pod.spec?.containers ?? []).flatMap((container) =>
-    (container.ports ?? [])
-      .filter((port) => port.hostPort)
-      .map((port) => ({
-        hostPort: port.hostPort ?? 0,
-        containerPort: port.containerPort,
-        protocol: (port.protocol ?? 'TCP').toLowerCase(),
-        hostIP: port.hostIP ?? '',
-      })),
-  )
-}

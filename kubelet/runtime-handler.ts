@@ -14,7 +14,8 @@ export async function runtimeHandlerOf(
   if (!spec?.runtimeClassName) return ''
   const { handler } = await client.resource(runtimeClasses).get(spec.runtimeClassName, { signal })
   const { handlers } = await host.runtime.info()
-  if (handlers.includes(handler)) return handler
+  // A runtime that does not list its handlers refuses an unknown one itself, when the sandbox is made.
+  if (handlers.length === 0 || handlers.includes(handler)) return handler
   const known = handlers.filter((name) => name !== '').join(', ')
   throw new Error(
     `no runtime for "${handler}" is configured on this node: it has ${known || 'only the usual one'}`,

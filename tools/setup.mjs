@@ -26,10 +26,11 @@ const systemPackages = [
   { program: '/usr/lib/cni/bridge', package: 'containernetworking-plugins', why: 'connects pods to their node' },
 ]
 
-/** What only tests and benchmarks need. The etcd service of the package is never started, nor at the next boot. */
+/** What only tests and benchmarks need. The packages' services are never started, nor at the next boot. */
 const testPackages = [
   { program: 'etcd', package: 'etcd-server', why: 'is what the store is compared with' },
   { program: 'etcdctl', package: 'etcd-client', why: 'is the client that the store must serve' },
+  { program: 'containerd', package: 'containerd', why: 'is the CRI runtime that the kubelet is tested with' },
 ]
 
 function fail(message) {
@@ -84,23 +85,23 @@ function installPackages(packages, consequence) {
   if (!withoutServices(() => aptInstall(missing))) process.stdout.write(`setup: apt-get failed (above); ${consequence}\n`)
 }
 
-/** Runs `install` while no package may start a service, and keeps etcd's from starting at the next boot. */
+/** Runs `install` while no package may start a service, and keeps the new ones from starting at the next boot. */
 function withoutServices(install) {
   const policy = '/usr/sbin/policy-rc.d'
   const isOurs = !existsSync(policy)
   if (isOurs) writeFileSync(policy, '#!/bin/sh\nexit 101\n', { mode: 0o755 })
-  const hadEtcd = isInstalled({ program: 'etcd' })
+  const absent = ['etcd', 'containerd'].filter((program) => !isInstalled({ program }))
   try {
     return install()
   } finally {
     if (isOurs) rmSync(policy, { force: true })
-    if (!hadEtcd && isInstalled({ program: 'etcd' })) disableEtcd()
+    for (const program of absent) if (isInstalled({ program })) disableService(program)
   }
 }
 
 /** Neither tool needs its init system to run; which of them are there differs. */
-function disableEtcd() {
-  for (const [program, ...args] of [['systemctl', 'disable', 'etcd'], ['update-rc.d', 'etcd', 'disable']]) {
+function disableService(name) {
+  for (const [program, ...args] of [['systemctl', 'disable', name], ['update-rc.d', name, 'disable']]) {
     if (isInstalled({ program })) spawnSync(program, args, { stdio: 'ignore' })
   }
 }

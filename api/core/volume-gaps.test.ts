@@ -15,7 +15,7 @@ t.test('who makes a volume that no node mounts, or that nothing empties, hears o
       persistentVolumeReclaimPolicy: 'Recycle',
       volumeMode: 'Block',
     }),
-    ['spec.nfs', 'spec.persistentVolumeReclaimPolicy', 'spec.volumeMode'],
+    ['spec.nfs', 'spec.persistentVolumeReclaimPolicy'],
   )
   const volumes = [
     { name: 'a', emptyDir: {} },

@@ -60,14 +60,6 @@ export const volumeGaps: readonly Gap[] = [
         : undefined,
   },
   {
-    what: 'persistentvolumes, persistentvolumeclaims: volumeMode Block',
-    instead: 'no node gives block devices to containers; use Filesystem',
-    fieldIn: ({ kind, spec }) =>
-      kind.startsWith('PersistentVolume') && valueAt(spec, ['volumeMode']) === 'Block'
-        ? 'spec.volumeMode'
-        : undefined,
-  },
-  {
     what: 'persistentvolumeclaims: dataSource, dataSourceRef',
     instead: 'no volume is made from another one or from a snapshot, so the claim stays Pending',
     fieldIn: ({ kind, spec }) =>

@@ -42,9 +42,10 @@ export function encodeMessage(table: MessageTable, message: unknown): Uint8Array
   return writer.finish()
 }
 
-function writeField(writer: protobuf.Writer, { number, type }: Field, value: unknown): void {
+function writeField(writer: protobuf.Writer, { number, type, isRepeated }: Field, value: unknown): void {
   const tag = (wireType: number) => writer.uint32((number << 3) | wireType)
-  if (value === undefined || value === '' || value === 0 || value === false) return
+  const isZero = value === '' || value === 0 || value === false
+  if (value === undefined || (isZero && isRepeated !== true)) return
   if (type === 'string') tag(bytes).string(String(value))
   else if (type === 'bytes') tag(bytes).bytes(trusted<Uint8Array>(value))
   else if (type === 'bool') tag(varint).bool(true)

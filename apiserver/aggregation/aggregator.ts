@@ -31,7 +31,7 @@ import { readBody } from '../pipeline/read-body.ts'
 import type { RegistryParts } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
-import { join } from '../subresources/upgrade.ts'
+import { joinConnections } from '../../platform/join-connections.ts'
 import { type ResolveService, ServiceUnreachable } from '../webhooks/service-address.ts'
 import {
   availability,
@@ -141,7 +141,7 @@ export class Aggregator {
       })
       if (!('connection' in response)) return { ...response, headers: headersBack(response.headers) }
       const { connection } = response
-      return { status: 101, headers: response.headers, serve: (own) => join(own, connection) }
+      return { status: 101, headers: response.headers, serve: (own) => joinConnections(own, connection) }
     } catch (error) {
       signal.throwIfAborted()
       throw unavailable(api, messageOf(error))

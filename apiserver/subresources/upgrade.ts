@@ -3,7 +3,8 @@
  * byte for byte. What runs inside (WebSocket or SPDY frames) is between the client and the kubelet.
  */
 import { badRequest, methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
-import type { ByteConnection, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
+import { joinConnections } from '../../platform/join-connections.ts'
+import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
 import type { Parts } from '../parts.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
@@ -60,7 +61,7 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
     return {
       status: 101,
       headers: response.headers,
-      serve: (client) => join(client, connection),
+      serve: (client) => joinConnections(client, connection),
     }
   } catch (error) {
     throw kubeletError(error, base)
@@ -72,21 +73,3 @@ export function refusePlain(): Promise<HttpResponse> {
   return Promise.reject(badRequest('Upgrade request required'))
 }
 
-/** Copies both ways until either side is done with both. */
-export async function join(client: ByteConnection, kubelet: ByteConnection): Promise<void> {
-  await Promise.all([copy(client, kubelet), copy(kubelet, client)])
-}
-
-async function copy(from: ByteConnection, to: ByteConnection): Promise<void> {
-  try {
-    for (;;) {
-      const chunk = await from.read()
-      if (!chunk) break
-      await to.write(chunk)
-    }
-    to.end()
-  } catch {
-    from.cancel()
-    to.cancel()
-  }
-}

@@ -4,6 +4,7 @@
  */
 import { InvalidArgumentError, Option } from 'commander'
 import {
+  createCriNodeHost,
   createFakeNodeHost,
   createLinuxNodeHost,
   type KubeletConfig,
@@ -29,7 +30,7 @@ interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSet
   readonly port: number
   readonly podCidr: string
   readonly rootDir: string
-  readonly imageDir: string
+  readonly imageDir?: string
   readonly clusterDns?: string
   readonly clientCaFile: string
   readonly tlsCertFile: string
@@ -39,6 +40,8 @@ interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSet
   readonly evictionHard?: string
   readonly maxPods?: number
   readonly containerRuntime: 'runc' | 'fake'
+  readonly containerRuntimeEndpoint?: string
+  readonly podMaxPids?: number
   readonly runtimeRoot: string
   readonly cgroupRoot: string
   readonly podManifestPath?: string
@@ -59,7 +62,7 @@ export const kubelet: Verb = {
         '10.244.0.0/24',
       )
       .requiredOption('--root-dir <path>', "the node's own directory")
-      .requiredOption('--image-dir <path>', 'images; nodes of one machine may share it')
+      .option('--image-dir <path>', 'images; nodes of one machine may share it (default: <root-dir>/images)')
       .option('--cluster-dns <ip,…>', "the pods' name servers")
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
       .requiredOption('--client-ca-file <file>', 'who issues the certificates of those who may call it')
@@ -77,6 +80,12 @@ export const kubelet: Verb = {
           .choices(['runc', 'fake'])
           .default('runc'),
       )
+      .addOption(
+        new Option('--container-runtime-endpoint <unix:///path>', 'run pods by this CRI runtime, such as containerd')
+          .argParser(parseEndpoint)
+          .conflicts(['containerRuntime', 'fakeNodes', 'imageDir', 'registryCaFile', 'registryMirror', 'runtimeHandler', 'runtimeRoot']),
+      )
+      .option('--pod-max-pids <n>', 'processes that one pod may have', parseCount)
       .option('--runtime-root <path>', 'where runc keeps its state', '/run/runc')
       .option('--cgroup-root <path>', "control group above all of this node's pods", '/skedia/node')
       .option('--pod-manifest-path <path>', 'a folder of static pods, which run without an apiserver')
@@ -115,6 +124,12 @@ function parseCount(text: string): number {
   throw new InvalidArgumentError('expected a whole number above 0.')
 }
 
+function parseEndpoint(text: string): string {
+  const path = text.replace(/^unix:\/\//, '')
+  if (path.startsWith('/')) return path
+  throw new InvalidArgumentError('expected a socket, such as unix:///run/containerd/containerd.sock.')
+}
+
 function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
   const isMany = flags.fakeNodes !== undefined
   return runComponent({
@@ -142,6 +157,7 @@ async function startOne(powers: Powers, flags: KubeletFlags): Promise<Component>
     close: async () => {
       await standby?.close()
       await running.close()
+      await host.runtime.close()
       client.close()
     },
   }
@@ -169,6 +185,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
     registerWithTaints: flags.registerWithTaints,
     evictionHard: flags.evictionHard,
     maxPods: flags.maxPods,
+    podPidsLimit: flags.podMaxPids,
     podManifestPath: flags.podManifestPath,
     hostProcessesFile: flags.hostProcessesFile,
     version: kubernetesVersion,
@@ -177,19 +194,19 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
 
 async function hostOf(powers: Powers, flags: KubeletFlags): Promise<NodeHost> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(powers, { podCidr: flags.podCidr })
+  const { containerRuntimeEndpoint: endpoint, hostnameOverride: nodeName, rootDir, podCidr, cgroupRoot, dnsRelay } = flags
+  const machine = { rootDir, podCidr, cgroupRoot, dnsRelay }
+  if (endpoint !== undefined) return createCriNodeHost(powers, { ...machine, endpoint, nodeName })
   const mirrors = new Map<string, readonly string[]>()
   for (const [registry, url] of flags.registryMirror ?? [])
     mirrors.set(registry, [...(mirrors.get(registry) ?? []), url])
   return createLinuxNodeHost(powers, {
-    rootDir: flags.rootDir,
-    podCidr: flags.podCidr,
+    ...machine,
     imagesDir: flags.imageDir,
     runtimeRoot: flags.runtimeRoot,
     runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),
-    cgroupRoot: flags.cgroupRoot,
     registryMirrors: Object.fromEntries(mirrors),
     registryAuthority: readRegistryAuthorities(powers.files, flags),
-    dnsRelay: flags.dnsRelay,
   })
 }
 

@@ -3,29 +3,13 @@
  * beside the kubelet see it where it is; a driver's endpoint tells which, and paths are said as it sees them.
  */
 import { trusted } from '../../api/meta/json.ts'
-import { type GrpcChannel, grpcCodes, GrpcError } from '../../platform/grpc.ts'
 import type { Network } from '../../platform/network.ts'
 import { type MethodName, methods } from './messages.ts'
-import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
+import { RpcClient } from '../rpc/socket-rpc.ts'
+import type { Method } from '../rpc/tables.ts'
 
 /** Where kubelets live everywhere else. */
 export const usualRoot = '/var/lib/kubelet'
-const connectTimeoutMs = 5000
-const callTimeoutMs = 120_000
-const messageBytesMax = 4 << 20
-
-/** A driver's refusal, in the words of Go's gRPC, which people search for. */
-export class CsiError extends Error {
-  /** One of `grpcCodes`. */
-  readonly code: number
-  constructor(method: string, error: GrpcError) {
-    const [name = 'unknown'] = Object.entries(grpcCodes).find(([, code]) => code === error.code) ?? []
-    const codeName = `${name.charAt(0).toUpperCase()}${name.slice(1)}`
-    super(`${method}: rpc error: code = ${codeName} desc = ${error.message}`, { cause: error })
-    this.name = 'CsiError'
-    this.code = error.code
-  }
-}
 
 export interface CsiDriverOptions {
   readonly network: Pick<Network, 'grpcChannel'>
@@ -35,7 +19,7 @@ export interface CsiDriverOptions {
 }
 
 export class CsiDriver {
-  readonly #channel: GrpcChannel
+  readonly #client: RpcClient
   readonly #rootDir: string
   readonly #isInPod: boolean
 
@@ -44,7 +28,7 @@ export class CsiDriver {
     this.#rootDir = rootDir
     this.#isInPod = rootDir !== usualRoot && endpoint.startsWith(`${usualRoot}/`)
     const host = this.#isInPod ? `${rootDir}${endpoint.slice(usualRoot.length)}` : endpoint
-    this.#channel = network.grpcChannel({ address: { host, port: 0 }, connectTimeoutMs, messageBytesMax })
+    this.#client = new RpcClient(network, host)
   }
 
   /** A path below the node's directory, as the driver sees it. */
@@ -54,19 +38,13 @@ export class CsiDriver {
       : path
   }
 
-  /** Calls one of its methods; `T` is what the method's table says. @throws CsiError; the signal's reason */
+  /** Calls one of its methods; `T` is what the method's table says. @throws RpcError; the signal's reason */
   async call<T>(name: MethodName, request: object, signal?: AbortSignal): Promise<T> {
-    const { path, request: requestTable, response } = methods[name]
-    try {
-      const options = { timeoutMs: callTimeoutMs, signal }
-      const answer = await this.#channel.unary(path, encodeMessage(requestTable, request), options)
-      return trusted<T>(decodeMessage(response, answer))
-    } catch (error) {
-      throw error instanceof GrpcError ? new CsiError(name, error) : error
-    }
+    const method: Method = methods[name]
+    return trusted<T>(await this.#client.call(method, { ...request }, { signal }))
   }
 
   close(): void {
-    this.#channel.close()
+    this.#client.close()
   }
 }

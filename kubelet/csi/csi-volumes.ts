@@ -26,7 +26,7 @@ import type { Crypto } from '../../platform/crypto.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import { toHex } from '../../platform/hex.ts'
 import { VolumeError } from '../volumes/volume-content.ts'
-import { CsiError } from './csi-driver.ts'
+import { RpcError } from '../rpc/socket-rpc.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
 import type { CsiRegistry, RegisteredDriver } from './csi-registry.ts'
 
@@ -70,12 +70,12 @@ export class CsiVolumes {
     return [...new Set(attached.map(uniqueVolumeName))].sort()
   }
 
-  /** Gives the host path. Idempotent. @throws VolumeError, CsiError, ApiError, NetworkError */
+  /** Gives the host path. Idempotent. @throws VolumeError, RpcError, ApiError, NetworkError */
   mount(mount: CsiMount, signal: AbortSignal): Promise<string> {
     return this.#inTurn(mount.csi, () => this.#mount(mount, signal))
   }
 
-  /** Passes a call of the controllers on to a driver's controller service. @throws ApiError; CsiError */
+  /** Passes a call of the controllers on to a driver's controller service. @throws ApiError; RpcError */
   async call({ driver: name, method, request }: CsiCall, signal: AbortSignal): Promise<unknown> {
     const found = this.#options.registry.get(name)
     if (found === undefined) throw notFound(csiDrivers, name)
@@ -85,13 +85,13 @@ export class CsiVolumes {
       return await found.driver.call(method, request, signal)
     } catch (error) {
       // Node plugins often come without the controller service: another node may have it.
-      if (error instanceof CsiError && error.code === grpcCodes.unimplemented)
+      if (error instanceof RpcError && error.code === grpcCodes.unimplemented)
         throw notFound(csiDrivers, name)
       throw error
     }
   }
 
-  /** Makes the file system as large as its volume. Gives the size, 0 for as asked. @throws VolumeError, CsiError */
+  /** Makes the file system as large as its volume. Gives the size, 0 for as asked. @throws VolumeError, RpcError */
   expand(mount: CsiMount, sizeBytes: number, signal: AbortSignal): Promise<number> {
     const { csi, pod, volume } = mount
     return this.#inTurn(csi, async () => {
@@ -114,12 +114,13 @@ export class CsiVolumes {
 
   /** Whether the pod's group is to be given the volume, by what its driver says. */
   async takesGroup({ csi, spec }: CsiMount, signal: AbortSignal): Promise<boolean> {
+    if (spec.volumeMode === 'Block') return false
     const { fsGroupPolicy } = await this.#featuresOf(csi.driver, signal)
     if (fsGroupPolicy === 'File' || fsGroupPolicy === 'None') return fsGroupPolicy === 'File'
     return (csi.fsType ?? '') !== '' && spec.accessModes?.join() === 'ReadWriteOnce'
   }
 
-  /** Takes back all that was mounted for a pod. Idempotent. @throws VolumeError, CsiError */
+  /** Takes back all that was mounted for a pod. Idempotent. @throws VolumeError, RpcError */
   async release(podUid: string): Promise<void> {
     const own = this.#options.host.publications().filter((one) => one.podUid === podUid)
     for (const publication of own) await this.#inTurn(publication, () => this.#unmount(publication))

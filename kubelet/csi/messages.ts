@@ -2,14 +2,8 @@
  * The storage interface's messages as tables, and its methods. Source: container-storage-interface/spec 1.x, csi.proto;
  * k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in `api/storage/csi-calls.ts`.
  */
-import type { Field, FieldType, MessageTable } from '../../api/meta/protobuf-table.ts'
-
-const field = (number: number, type: FieldType): Field => ({ number, type })
-const list = (number: number, type: FieldType): Field => ({ number, type, isRepeated: true })
-const text = (number: number) => field(number, 'string')
-const map = (number: number) => field(number, 'map')
-const one = (number: number, message: MessageTable) => field(number, { message })
-const many = (number: number, message: MessageTable) => list(number, { message })
+import type { MessageTable } from '../../api/meta/protobuf-table.ts'
+import { field, list, many, map, method, one, text } from '../rpc/tables.ts'
 
 const nothing: MessageTable = {}
 
@@ -39,17 +33,6 @@ const volume: MessageTable = {
   accessibleTopology: many(5, topology),
 }
 const amount: MessageTable = { value: field(1, 'int64') }
-
-/** A method's path and both of its messages. */
-export interface Method {
-  readonly path: string
-  readonly request: MessageTable
-  readonly response: MessageTable
-}
-
-function method(service: string, name: string, request: MessageTable, response: MessageTable): Method {
-  return { path: `/${service}/${name}`, request, response }
-}
 
 /** What a driver can do, by the names of its RPCs. */
 const capabilities = (names: Readonly<Record<string, number>>): MessageTable => ({

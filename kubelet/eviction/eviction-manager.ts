@@ -114,8 +114,8 @@ export class EvictionManager {
     }
     const { runtime } = this.#context.host
     const records = await runtime.list(worker.pod.metadata.uid ?? '')
-    return records.reduce((sum, { id }) => {
-      const usage = runtime.usage(id)
+    const usages = await Promise.all(records.map(({ id }) => runtime.usage(id)))
+    return usages.reduce((sum, usage) => {
       return sum + (pressure === 'Memory' ? (usage?.workingSetBytes ?? 0) : (usage?.processes ?? 0))
     }, 0)
   }
@@ -128,7 +128,8 @@ export class EvictionManager {
       const path = emptyDir === undefined ? undefined : await volumes.find(uid, name)
       if (path !== undefined) places.set(`volume/${name}`, path)
     }
-    for (const { id, containerName } of await runtime.list(uid))
+    const records = await runtime.list(uid)
+    for (const { id, containerName } of records)
       for (const [index, path] of runtime.writablePaths(id).entries())
         places.set(`container/${containerName}/${id}/${index}`, path)
     const sizes = await volumes.measure([...places.values()])
@@ -138,6 +139,8 @@ export class EvictionManager {
       const group = kind === 'volume' ? use.volumes : use.containers
       group.set(name, (group.get(name) ?? 0) + (sizes[index] ?? 0))
     }
+    for (const { id, containerName: name } of records)
+      use.containers.set(name, (use.containers.get(name) ?? 0) + ((await runtime.layerBytes?.(id)) ?? 0))
     return use
   }
 

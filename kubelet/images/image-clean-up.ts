@@ -8,7 +8,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { MachineUsage, NodeHost } from '../node-host.ts'
-import type { Image } from './image-service.ts'
+import type { ImageSummary } from './image-service.ts'
 
 const highShare = 0.85
 const lowShare = 0.8
@@ -33,7 +33,7 @@ export async function cleanImages(
 }
 
 /** Which images may go, in the order in which they should. Pure. */
-export function removable(images: readonly Image[], usedIds: ReadonlySet<string>): readonly Image[] {
+export function removable(images: readonly ImageSummary[], usedIds: ReadonlySet<string>): readonly ImageSummary[] {
   return images
     .filter((image) => image.digests.length > 0 && !usedIds.has(image.id))
     .sort((a, b) => b.sizeBytes - a.sizeBytes)

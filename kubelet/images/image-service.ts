@@ -1,6 +1,6 @@
 /**
  * Images, as the kubelet sees them: a name becomes unpacked layers and a configuration.
- * Bodies: `images/image-store` over OCI registries and archives; the fake host's, which has every image.
+ * Bodies: `images/image-store` over OCI registries and archives; a CRI runtime's; the fake host's, which has every image.
  */
 
 /** What of an image's configuration a container starts from (OCI image-spec, config.md). */
@@ -29,6 +29,8 @@ export interface Image {
   readonly layers: readonly string[]
 }
 
+export type ImageSummary = Omit<Image, 'config' | 'layers'>
+
 /** Why an image could not be had; `reason` is the container's waiting reason. */
 export class ImageError extends Error {
   readonly reason: 'ErrImagePull' | 'InvalidImageName' | 'ErrImageNeverPull' | 'RegistryUnavailable'
@@ -52,7 +54,7 @@ export interface ImageService {
     name: string,
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image>
-  list(): Promise<readonly Image[]>
+  list(): Promise<readonly ImageSummary[]>
   /** False when a running container still needs it; it stays then. */
   remove(id: string): Promise<boolean>
 }

@@ -36,6 +36,12 @@ export interface SandboxRequest {
     readonly protocol: string
     readonly hostIP: string
   }[]
+  /** These five are for runtimes whose sandbox is a process; the others find them in each container's spec. */
+  readonly hostname: string
+  readonly cgroupParent: string
+  readonly sysctls: Readonly<Record<string, string>>
+  readonly sharesPids: boolean
+  readonly isPrivileged: boolean
 }
 
 export interface PodNetwork {
@@ -46,6 +52,8 @@ export interface PodNetwork {
   /** Frees address and namespaces. Idempotent. */
   tearDown(sandboxId: string): Promise<void>
   list(): Promise<readonly Sandbox[]>
+  /** Whether its process has died, where a sandbox has one. */
+  hasEnded?(sandboxId: string): boolean
   /** One HTTP GET to a pod, as probes and hooks make it. @throws NetworkError, DeadlineExceeded */
   get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }>
   /** Resolves when a pod's server says by gRPC that it serves. @throws Error fit for a probe's event */

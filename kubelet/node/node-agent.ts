@@ -11,6 +11,7 @@ import type { Lease, Node } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep } from '../../platform/clock.ts'
+import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
@@ -18,6 +19,7 @@ import type { NodeHost } from '../node-host.ts'
 import type { KubeletPowers } from '../worker-context.ts'
 import {
   comparableStatus,
+  type DeviceCounts,
   newNode,
   type NodeObservation,
   nodeLabelsOf,
@@ -40,6 +42,7 @@ export interface NodeAgentOptions {
   readonly tasks: TaskGroup
   readonly port: () => number
   readonly pressures: () => ReadonlySet<Pressure>
+  readonly devices: () => DeviceCounts | undefined
   readonly volumesInUse: () => readonly string[]
   /** The node's object as a watch has it: others write capacity, labels and taints. */
   readonly watched: () => Node | undefined
@@ -50,6 +53,8 @@ export class NodeAgent {
   readonly #options: NodeAgentOptions
   #node: Node | undefined
   #lease: Lease | undefined
+  /** Ends the wait for the next status. */
+  #news = new AbortController()
   #reportedAtMs = 0
   #isRegistered = false
 
@@ -80,20 +85,32 @@ export class NodeAgent {
     }
   }
 
+  /** The status has changed in a way that the scheduler should know at once. */
+  notify(): void {
+    this.#news.abort()
+  }
+
   /** Runs until the task group closes. */
   start(): void {
-    const { tasks } = this.#options
+    const { tasks, powers } = this.#options
+    const { clock } = powers
     tasks.run('node status', (signal) =>
-      this.#repeat('node status', statusMs, signal, () => this.#tell(signal)),
+      this.#repeat('node status', signal, async () => {
+        this.#news = new AbortController()
+        await this.#tell(signal)
+        await withAnySignal([signal, this.#news.signal], (either) => sleep(clock, statusMs, either)).catch(() => signal.throwIfAborted())
+      }),
     )
     tasks.run('node lease', (signal) =>
-      this.#repeat('node lease', renewMs, signal, () => this.#renew(signal)),
+      this.#repeat('node lease', signal, async () => {
+ await this.#renew(signal)
+ await sleep(clock, renewMs, signal)
+}),
     )
   }
 
   async #repeat(
     what: string,
-    periodMs: number,
     signal: AbortSignal,
     work: () => Promise<void>,
   ): Promise<void> {
@@ -103,7 +120,6 @@ export class NodeAgent {
       try {
         await work()
         retryMs = retryMinMs
-        await sleep(clock, periodMs, signal)
       } catch (error) {
         if (signal.aborted) return
         log.debug(`the ${what} could not be written; it is tried again`, { error: messageOf(error) })
@@ -137,10 +153,12 @@ export class NodeAgent {
 
   async #observe(): Promise<NodeObservation> {
     const { config, host, powers, port, volumesInUse } = this.#options
+    const problem = host.network.problem()
     const [facts, runtime, images] = await Promise.all([
       host.facts(),
       host.runtime.info(),
-      host.images.list(),
+      // A runtime that is down lists no images, and the node must still say that it is not ready.
+      problem === undefined ? host.images.list() : [],
     ])
     return {
       config,
@@ -148,7 +166,8 @@ export class NodeAgent {
       pressures: this.#options.pressures(),
       runtime,
       images,
-      problem: host.network.problem(),
+      devices: this.#options.devices(),
+      problem,
       port: port(),
       volumesInUse: volumesInUse(),
       nowMs: powers.clock.wallMs(),

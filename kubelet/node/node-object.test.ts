@@ -31,6 +31,7 @@ const observation: NodeObservation = {
   facts: {
     cpuMillis: 2000,
     memoryBytes: 4 * gibibyte,
+    hugePages: [1 << 30, 2 << 20].map((pageBytes) => ({ pageBytes, count: 0 })),
     ephemeralStorageBytes: 10 * gibibyte,
     architecture: 'amd64',
     operatingSystem: 'linux',

@@ -13,12 +13,19 @@ import {
 import type { ContainerImage, Node, NodeCondition } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
-import type { Image } from '../images/image-service.ts'
+import type { ImageSummary } from '../images/image-service.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { MachineFacts } from '../node-host.ts'
 import type { RuntimeInfo } from '../runtime/oci-runtime.ts'
+import { hugePageCapacity, isHugePageResource } from '../huge-pages.ts'
 
 export type ResourceMap = Readonly<Record<string, string>>
+
+/** The resources of device plugins: all devices, and the healthy ones. */
+export interface DeviceCounts {
+  readonly capacity: ResourceMap
+  readonly allocatable: ResourceMap
+}
 
 export const versionDefault = 'v1.33.0'
 const imagesShownMax = 50
@@ -30,20 +37,19 @@ export function capacityOf(config: KubeletConfig, facts: MachineFacts): Resource
     memory: `${Math.floor(facts.memoryBytes / 1024)}Ki`,
     'ephemeral-storage': `${Math.floor(facts.ephemeralStorageBytes / 1024)}Ki`,
     pods: String(config.maxPods ?? 110),
-    'hugepages-1Gi': '0',
-    'hugepages-2Mi': '0',
+    ...hugePageCapacity(facts.hugePages),
     ...config.capacity,
   }
 }
 
-/** Capacity less what is held back. */
+/** Capacity less what is held back. Huge pages are no memory that others could have. */
 export function allocatableOf(config: KubeletConfig, capacity: ResourceMap): ResourceMap {
-  const reserved = config.reserved ?? {}
+  const hugePages = Object.entries(capacity).flatMap(([name, text]) => (isHugePageResource(name) ? [text] : []))
   return Object.fromEntries(
     Object.entries(capacity).map(([name, text]) => {
-      const held = reserved[name]
-      if (held === undefined) return [name, text]
-      const left = subtractQuantities(parseQuantity(text), parseQuantity(held))
+      const held = [config.reserved?.[name] ?? '0', ...(name === 'memory' ? hugePages : [])].filter((one) => one !== '0')
+      if (held.length === 0) return [name, text]
+      const left = held.reduce((rest, one) => subtractQuantities(rest, parseQuantity(one)), parseQuantity(text))
       return [name, formatQuantity(compareQuantities(left, zeroQuantity) < 0 ? zeroQuantity : left)]
     }),
   )
@@ -80,7 +86,8 @@ export interface NodeObservation {
   /** What the node has too little of. */
   readonly pressures: ReadonlySet<Pressure>
   readonly runtime: RuntimeInfo
-  readonly images: readonly Image[]
+  readonly images: readonly ImageSummary[]
+  readonly devices?: DeviceCounts | undefined
   /** Why pods cannot run here, or undefined. */
   readonly problem: string | undefined
   /** The port of the kubelet's server, 0 without one. */
@@ -113,15 +120,15 @@ export function newNode(observation: NodeObservation): Node {
 
 /** The node with its present status; every heartbeat time is `nowMs`. */
 export function withNodeStatus(node: Node, observation: NodeObservation): Node {
-  const { config, facts, runtime } = observation
-  const capacity = { ...extendedOf(node), ...capacityOf(config, facts) }
+  const { config, facts, runtime, devices } = observation
+  const capacity = { ...extendedOf(node), ...capacityOf(config, facts), ...devices?.capacity }
   const version = config.version ?? versionDefault
   return {
     ...node,
     status: {
       ...node.status,
       capacity,
-      allocatable: allocatableOf(config, capacity),
+      allocatable: { ...allocatableOf(config, capacity), ...devices?.allocatable },
       conditions: nodeConditions(node.status?.conditions ?? [], observation),
       addresses: [
         { type: 'InternalIP', address: config.address },
@@ -151,7 +158,7 @@ export function withNodeStatus(node: Node, observation: NodeObservation): Node {
   }
 }
 
-function imagesOf(images: readonly Image[]): readonly ContainerImage[] {
+function imagesOf(images: readonly ImageSummary[]): readonly ContainerImage[] {
   return [...images]
     .sort((a, b) => b.sizeBytes - a.sizeBytes)
     .slice(0, imagesShownMax)

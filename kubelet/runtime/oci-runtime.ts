@@ -1,6 +1,6 @@
 /**
  * The runtime as the kubelet sees it: OCI's verbs over containers that outlive the kubelet. Bodies:
- * `runtime/oci` (runc or crun below a shim) and `runtime/fake` (the same in memory).
+ * `runtime/oci` (runc or crun below a shim), `runtime/cri` (containerd or another daemon), `runtime/fake` (in memory).
  *
  * What is promised: `create` of an id that exists fails, so a container is never started twice; a
  * container that exits is announced to subscribers at once, and its exit code is known after any number
@@ -9,6 +9,7 @@
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
 import type { EnvVariable } from '../environment.ts'
+import type { WantedStreams } from '../streaming/command-streams.ts'
 
 /** Ephemeral ones come to a pod that runs (`kubectl debug`) and run once. */
 export type ContainerKind = 'init' | 'main' | 'ephemeral'
@@ -63,6 +64,22 @@ export interface ContainerResources extends GroupResources {
   readonly oomScoreAdj: number
 }
 
+export interface HugePageLimit {
+  /** As the hugetlb controller names it: `2MB`. */
+  readonly pageSize: string
+  /** Bytes. */
+  readonly limit: number
+}
+
+/** A device of the machine in a container. */
+export interface ContainerDevice {
+  /** A device, a link to one, or a directory of them below /dev. */
+  readonly hostPath: string
+  readonly containerPath: string
+  /** Of `r`, `w` and `m` (mknod). */
+  readonly permissions: string
+}
+
 export interface ContainerSecurity {
   readonly isPrivileged: boolean
   readonly addedCapabilities: readonly string[]
@@ -73,8 +90,8 @@ export interface ContainerSecurity {
   readonly isProcUnmasked: boolean
   /** The runtime's list of system calls that are refused, a profile of the node by its name, or none. */
   readonly seccomp: 'runtime-default' | 'unconfined' | { readonly file: string }
-  /** `profile`: one that the node's AppArmor has loaded. */
-  readonly appArmor: 'unconfined' | 'runtime-default' | { readonly profile: string }
+  /** `profile`: one that the node's AppArmor has loaded. Undefined: the runtime's, if it has one. */
+  readonly appArmor: 'unconfined' | 'runtime-default' | { readonly profile: string } | undefined
   readonly sysctls: Readonly<Record<string, string>>
 }
 
@@ -91,9 +108,19 @@ export interface ContainerSpec {
   readonly user: string
   readonly group?: number
   readonly supplementalGroups: readonly number[]
+  /** The groups that the image gives its user are left out. */
+  readonly hasStrictGroups: boolean
   readonly hostname: string
   readonly namespaces: SandboxNamespaces
+  /** Whose processes it sees beside its own: all of the pod, or those of one running container. */
+  readonly sharesPidsWith: 'pod' | { readonly containerId: string } | undefined
   readonly mounts: readonly ContainerMount[]
+  readonly devices: readonly ContainerDevice[]
+  /** Names by the Container Device Interface, which the runtime looks up. */
+  readonly cdiDevices: readonly string[]
+  /** For the runtime and its hooks. */
+  readonly annotations: Readonly<Record<string, string>>
+  readonly hugePageLimits: readonly HugePageLimit[]
   /** Directories of the image that get a place of their own, writable, with what the image has there. */
   readonly imageVolumes: readonly string[]
   readonly resources: ContainerResources
@@ -102,6 +129,8 @@ export interface ContainerSpec {
   readonly cgroupParent: string
   /** The container's standard input stays open for `attach`. */
   readonly hasStdin: boolean
+  /** It is closed when the first client has gone. */
+  readonly isStdinOnce: boolean
   /** A terminal instead of three streams. */
   readonly hasTty: boolean
   /** Where in the container it may leave a last word. */
@@ -123,6 +152,8 @@ export interface SandboxNamespaces {
 
 export interface ContainerRecord extends ContainerOwner {
   readonly id: string
+  /** `containerd://…`, where the runtime has an id of its own for it. */
+  readonly runtimeId?: string
   readonly state: 'created' | 'running' | 'exited'
   /** All times are wall clock milliseconds. */
   readonly createdAtMs: number
@@ -139,9 +170,11 @@ export interface ContainerRecord extends ContainerOwner {
   readonly pid?: number
 }
 
+export const execOutputMax = 10 * 1024
+
 export interface ExecResult {
   readonly exitCode: number
-  /** Standard output and error together, cut at 10 KiB. */
+  /** Standard output and error together, cut at `execOutputMax`. */
   readonly output: string
 }
 
@@ -183,13 +216,13 @@ export interface RuntimeInfo {
   readonly name: string
   /** As nodeInfo shows it: `runc://1.1.5`. */
   readonly version: string
-  /** Names that a RuntimeClass may give; '' is the usual one. */
+  /** Names that a RuntimeClass may give; '' is the usual one. Empty: the runtime does not tell. */
   readonly handlers: readonly string[]
   /** False where containers are simulated: events and node conditions then say so. */
   readonly isReal: boolean
 }
 
-export interface OciRuntime {
+export interface ContainerRuntime {
   info(): Promise<RuntimeInfo>
   /**
    * Makes the container's root file system and all that its first process will see. Gives what the node cannot
@@ -209,12 +242,7 @@ export interface OciRuntime {
   remove(id: string): Promise<void>
   /** Makes a control group above containers, below the node's own, and sets its weight and limits. */
   setGroup(path: string, resources: GroupResources): Promise<void>
-  /**
-   * The path of one PID namespace for all containers of a pod; made when it has none. It lives until
-   * `closePidNamespace`. `group` as for `setGroup`.
-   */
-  openPidNamespace(podUid: string, group: string, namespaces: SandboxNamespaces): Promise<string>
-  /** Ends whatever lives in there. Idempotent. */
+  /** Ends the PID namespace that a pod's containers shared, and whatever lives in it. Idempotent. */
   closePidNamespace(podUid: string): Promise<void>
   /** Frees what the pod's containers shared: its cgroup, its log directory. Idempotent. */
   releasePod(podUid: string): Promise<void>
@@ -224,6 +252,26 @@ export interface OciRuntime {
     command: readonly string[],
     limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
   ): Promise<ExecResult>
+  /** The log in CRI's format, from a byte position; empty at its present end. */
+  readLog(id: string, position: number, lengthMax: number): Uint8Array
+  /** Its present length; shrinks when the log is rotated. */
+  logLength(id: string): number
+  /** Calls back after the log grew or the container ended. */
+  watchLog(id: string, onChange: () => void): { close(): void }
+  /** What the container has used, where known. */
+  usage(id: string): Promise<ContainerUse | undefined>
+  /** Where on the disk lies what it has written outside of volumes: its layer and its logs. */
+  writablePaths(id: string): readonly string[]
+  /** The size of its layer, where that is not among those paths because the runtime measures it. */
+  layerBytes?(id: string): Promise<number>
+  /** Hears of every container that changes by itself. `undefined`: something may have been missed, list again. */
+  subscribe(onChange: (podUid: string | undefined) => void): { close(): void }
+  /** Releases watches; containers go on. */
+  close(): Promise<void>
+}
+
+/** A runtime for which the kubelet itself serves exec and attach. */
+export interface OciRuntime extends ContainerRuntime {
   /** @throws RuntimeError */
   openExec(
     id: string,
@@ -235,18 +283,15 @@ export interface OciRuntime {
   closeInput(id: string): Promise<void>
   /** Sets the size of the terminal of a container made with `hasTty`. */
   resize(id: string, size: { readonly width: number; readonly height: number }): Promise<void>
-  /** The log in CRI's format, from a byte position; empty at its present end. */
-  readLog(id: string, position: number, lengthMax: number): Uint8Array
-  /** Its present length; shrinks when the log is rotated. */
-  logLength(id: string): number
-  /** Calls back after the log grew or the container ended. */
-  watchLog(id: string, onChange: () => void): { close(): void }
-  /** What the container has used, where known. */
-  usage(id: string): ContainerUse | undefined
-  /** Where on the disk lies what it has written outside of volumes: its layer and its logs. */
-  writablePaths(id: string): readonly string[]
-  /** Hears of every container that changes by itself. `undefined`: something may have been missed, list again. */
-  subscribe(onChange: (podUid: string | undefined) => void): { close(): void }
-  /** Releases watches; containers go on. */
-  close(): Promise<void>
+}
+
+export type StreamRequest =
+  | { readonly kind: 'exec'; readonly id: string; readonly command: readonly string[]; readonly streams: WantedStreams }
+  | { readonly kind: 'attach'; readonly id: string; readonly streams: WantedStreams }
+  | { readonly kind: 'port-forward'; readonly sandboxId: string; readonly ports: readonly number[] }
+
+/** A runtime with a streaming server of its own, to which the kubelet passes its clients. */
+export interface RemoteRuntime extends ContainerRuntime {
+  /** Where one client may connect for this request. */
+  streamUrl(request: StreamRequest): Promise<string>
 }

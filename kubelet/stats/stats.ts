@@ -112,8 +112,9 @@ export class Stats {
     for (const pod of this.#manager.pods) {
       const records = await this.#context.host.runtime.list(pod.metadata.uid ?? '')
       const running = records.filter(({ state }) => state === 'running')
-      const containers = running.flatMap((record): readonly ContainerUsage[] => {
-        const usage = this.#usageOf(record.id)
+      const usages = await Promise.all(running.map(({ id }) => this.#usageOf(id)))
+      const containers = running.flatMap((record, index): readonly ContainerUsage[] => {
+        const usage = usages[index]
         if (usage === undefined) return []
         seen.add(record.id)
         const image = pod.spec?.containers.find(({ name }) => name === record.containerName)?.image ?? ''
@@ -126,8 +127,8 @@ export class Stats {
     return pods
   }
 
-  #usageOf(id: string): Usage | undefined {
-    const found = this.#context.host.runtime.usage(id)
+  async #usageOf(id: string): Promise<Usage | undefined> {
+    const found = await this.#context.host.runtime.usage(id)
     if (found === undefined) return undefined
     const atMs = this.#context.powers.clock.wallMs()
     return {

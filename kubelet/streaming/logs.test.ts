@@ -74,7 +74,7 @@ async function containerSaying(t: SimWorld) {
     supplementalGroups: [],
     hostname: 'p',
     namespaces: { usesHostIpc: false, usesHostPid: false, runtimeHandler: '' },
-    mounts: [],
+    sharesPidsWith: undefined, hasStrictGroups: false, mounts: [], devices: [], cdiDevices: [], annotations: {}, hugePageLimits: [], isStdinOnce: false,
     imageVolumes: [],
     resources: { cpuShares: 2, cpuPeriodUs: 1, oomScoreAdj: 0 },
     security: none,

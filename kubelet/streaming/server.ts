@@ -24,6 +24,8 @@ import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { LogSource } from './logs.ts'
 import { isAsked, wantedStreams } from './command-streams.ts'
+import { portsOf } from './port-channels.ts'
+import { relayStream } from './relay.ts'
 import { serveAttach, serveExec } from './remote-command.ts'
 import { type Refusal, upgradeCommand, upgradeLog, upgradePortForward } from './upgrades.ts'
 
@@ -131,7 +133,7 @@ class KubeletServer {
       case 'attach':
         return await this.#attach(asked)
       case 'portforward':
-        return this.#portForward(asked)
+        return await this.#portForward(asked)
       case 'containerLogs': {
         const log = await this.#log(asked.path, asked.query)
         return 'refusal' in log ? log.refusal : upgradeLog(asked.request, log.source)
@@ -141,7 +143,7 @@ class KubeletServer {
     }
   }
 
-  #portForward({ path, query, request }: Asked): HttpResponse | HttpUpgrade | Refusal {
+  async #portForward({ path, query, request }: Asked): Promise<HttpResponse | HttpUpgrade | Refusal> {
     const [namespace = '', name = ''] = path
     const worker = this.#manager.find(namespace, name)
     if (worker === undefined) return this.#noContainers({ namespace, name })
@@ -149,7 +151,8 @@ class KubeletServer {
     if (sandbox === undefined)
       return { status: 400, message: `unable to forward port because pod "${name}" is not running` }
     const { signal } = this.#tasks
-    const { network } = this.#context.host
+    const { network, runtime } = this.#context.host
+    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'port-forward', sandboxId: sandbox.id, ports: portsOf(query) ?? [] })
     const host = sandbox.ip || this.#context.config.address
     const dial = (port: number, timeoutMs: number) =>
       network.dial({ host, port, timeoutMs, signal, inside: sandbox })
@@ -163,7 +166,9 @@ class KubeletServer {
     if (command.length === 0)
       return { status: 400, message: 'you must specify at least 1 command for the container' }
     const wanted = wantedStreams(query)
-    const session = await this.#context.host.runtime.openExec(found.record.id, {
+    const { runtime } = this.#context.host
+    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'exec', id: found.record.id, command, streams: wanted })
+    const session = await runtime.openExec(found.record.id, {
       command,
       hasTty: wanted.tty,
       hasStdin: wanted.stdin,
@@ -184,6 +189,7 @@ class KubeletServer {
     if ('refusal' in found) return found.refusal
     const { runtime } = this.#context.host
     const { id } = found.record
+    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'attach', id, streams: wantedStreams(query) })
     const worker = this.#manager.find(path[0] ?? '', path[1] ?? '')
     const { containers = [], ephemeralContainers = [] } = worker?.pod.spec ?? {}
     const container = [...containers, ...ephemeralContainers].find((one) => one.name === path[2])

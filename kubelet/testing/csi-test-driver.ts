@@ -9,6 +9,7 @@ import type { Powers } from '../../platform/powers.ts'
 import { usualRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
 import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
+import { listenRpc } from '../rpc/socket-rpc.ts'
 
 export interface TestDriverOptions {
   readonly powers: Pick<Powers, 'files' | 'network' | 'processes'>
@@ -85,15 +86,7 @@ export class CsiTestDriver {
   async #listen(path: string): Promise<void> {
     const { network, files } = this.#options.powers
     files.remove(path)
-    const listener = await network.listenClients({
-      address: { host: path, port: 0 },
-      tls: undefined,
-      frameBytesMax: 1,
-      messageBytesMax: 1 << 20,
-      onFrames: (connection) => connection.close(),
-      http: { request: async () => ({ status: 404, headers: {} }) },
-      grpc: (call) => this.#serve(call),
-    })
+    const listener = await listenRpc(network, path, (call) => this.#serve(call))
     this.#listeners.push(listener)
   }
 

@@ -41,9 +41,12 @@ export class LinuxVolumeHost implements VolumeHost {
     const path = this.#volume(options.podUid, options.volume)
     if (this.#files.exists(path) && (options.medium === 'disk' || this.#isMounted(path))) return path
     this.#files.makeDirectory(path)
-    if (options.medium === 'memory') {
+    const { medium } = options
+    if (medium !== 'disk') {
       const size = options.sizeLimitBytes === undefined ? [] : [`size=${options.sizeLimitBytes}`]
-      const args = ['-t', 'tmpfs', '-o', ['mode=0777', ...size].join(','), 'tmpfs', path]
+      const type = medium === 'memory' ? 'tmpfs' : 'hugetlbfs'
+      const pages = medium === 'memory' ? [] : [`pagesize=${medium.hugePageBytes}`]
+      const args = ['-t', type, '-o', ['mode=0777', ...pages, ...size].join(','), type, path]
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
     }
     if (options.fsGroup !== undefined) this.#files.chown(path, 0, options.fsGroup)

@@ -111,7 +111,7 @@ t.test('what the node cannot mount is refused with the reason', async (t) => {
     t.rejects((await nodeIn(t)).mount(spec), reason)
   await refused({ nfs: { server: 'a', path: '/' } }, /of type nfs, which this node cannot mount/)
   await refused({ local: { path: '/does/not/exist' } }, /local volume "pv": .*nothing/)
-  await refused({ local: { path: '/tmp' }, volumeMode: 'Block' }, /volumeMode Block/)
+  await refused({ local: { path: '/tmp' }, volumeMode: 'Block' }, /not a blockdevice but directory/)
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['n2'] }]
   const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } }
   await refused({ local: { path: '/tmp' }, nodeAffinity }, /its nodeAffinity names other nodes/)

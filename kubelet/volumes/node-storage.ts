@@ -31,6 +31,7 @@ import { type DriverCall, localPathCall, unknownDriver } from './driver-calls.ts
 import type { StorageHost } from './storage-host.ts'
 import { VolumeError } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
+import { allContainersOf } from '../pod-model.ts'
 
 export interface NodeStorageOptions {
   readonly client: ApiClient
@@ -78,7 +79,7 @@ export class NodeStorage {
     return this.#options.csi?.inUse() ?? []
   }
 
-  /** Unmounts and removes all of a pod. Idempotent. @throws VolumeError, CsiError, Error */
+  /** Unmounts and removes all of a pod. Idempotent. @throws VolumeError, RpcError, Error */
   async removePod(podUid: string): Promise<void> {
     await this.#options.csi?.release(podUid)
     await this.#options.volumes.removePod(podUid)
@@ -86,7 +87,7 @@ export class NodeStorage {
 
   /**
    * The host path of a pod's volume: of its claim, or of an inline CSI volume. Idempotent; called again while the pod runs.
-   * @throws VolumeError, CsiError, ApiError, NetworkError
+   * @throws VolumeError, RpcError, ApiError, NetworkError
    */
   async mount(pod: Pod, volume: Volume, signal: AbortSignal): Promise<string> {
     const podUid = pod.metadata.uid ?? ''
@@ -101,6 +102,8 @@ export class NodeStorage {
       throw new VolumeError(`can't start pod because PVC ${namespace}/${name} is being deleted`)
     const bound = await this.#volumeOf(claim, signal)
     const { csi, ...spec } = bound.spec ?? {}
+    const isBlock = spec.volumeMode === 'Block'
+    checkUse(pod, volume.name, isBlock)
     if (csi !== undefined) {
       const isReadOnly = volume.persistentVolumeClaim?.readOnly === true || csi.readOnly === true
       const specName = bound.metadata.name ?? ''
@@ -111,8 +114,8 @@ export class NodeStorage {
     }
     const path = await this.#pathOf(bound)
     if (isMounted) return path
-    // Host paths stay whose they are.
-    if (spec.hostPath === undefined) await this.#giveToGroup(pod, path)
+    // Host paths and devices stay whose they are.
+    if (spec.hostPath === undefined && !isBlock) await this.#giveToGroup(pod, path)
     this.#options.host.remember(podUid, volume.name, path)
     return path
   }
@@ -174,14 +177,10 @@ export class NodeStorage {
     const { client, nodeName } = this.#options
     const name = claim.spec?.volumeName ?? ''
     const volume = await client.resource(persistentVolumes).get(name, { signal })
-    const { claimRef, nodeAffinity, volumeMode } = volume.spec ?? {}
+    const { claimRef, nodeAffinity } = volume.spec ?? {}
     if (claimRef?.uid !== claim.metadata.uid)
       throw new VolumeError(
         `PersistentVolume "${name}" is bound to another claim than "${claim.metadata.name}"`,
-      )
-    if (volumeMode === 'Block')
-      throw new VolumeError(
-        `volume "${name}" has volumeMode Block, which this node cannot give to containers`,
       )
     if (nodeAffinity !== undefined) {
       const node = await client.resource(nodes).get(nodeName, { signal })
@@ -195,15 +194,16 @@ export class NodeStorage {
 
   async #pathOf({ metadata, spec = {} }: PersistentVolume): Promise<string> {
     const { volumes } = this.#options
+    const device = spec.volumeMode === 'Block' ? 'BlockDevice' : undefined
     if ((spec.hostPath ?? spec.local) !== undefined && (spec.mountOptions ?? []).length > 0)
       throw new VolumeError(`volume "${metadata.name}": Mount options are not supported for this volume type`)
     if (spec.hostPath !== undefined) {
-      await volumes.checkHostPath(spec.hostPath.path, spec.hostPath.type ?? '')
+      await volumes.checkHostPath(spec.hostPath.path, device ?? spec.hostPath.type ?? '')
       return spec.hostPath.path
     }
     if (spec.local !== undefined) {
       try {
-        await volumes.checkHostPath(spec.local.path, 'Directory')
+        await volumes.checkHostPath(spec.local.path, device ?? 'Directory')
       } catch (error) {
         throw new VolumeError(`local volume "${metadata.name}": ${messageOf(error)}`)
       }
@@ -222,4 +222,11 @@ export class NodeStorage {
     if (fsGroupChangePolicy === 'OnRootMismatch' && host.belongsToGroup(path, fsGroup)) return
     await host.giveToGroup(path, fsGroup)
   }
+}
+
+/** A block volume goes into volumeDevices and a file system into volumeMounts. @throws VolumeError */
+function checkUse(pod: Pod, volume: string, isBlock: boolean): void {
+  const wrong = isBlock ? 'volumeMounts' : 'volumeDevices'
+  if (allContainersOf(pod).some((container) => container[wrong]?.some(({ name }) => name === volume)))
+    throw new VolumeError(`volume "${volume}" has volumeMode ${isBlock ? 'Block' : 'Filesystem'}, but is specified in ${wrong}`)
 }

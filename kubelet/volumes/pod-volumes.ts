@@ -15,10 +15,11 @@ import { type Clock, parseTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
 import { allContainersOf } from '../pod-model.ts'
-import type { ContainerMount } from '../runtime/oci-runtime.ts'
+import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
 import type { NodeStorage } from './node-storage.ts'
 import { VolumeError, volumeContent } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
+import { hugePageVolumeOf } from '../huge-pages.ts'
 
 interface Token {
   readonly text: string
@@ -162,6 +163,8 @@ export class PodVolumes {
       const path = this.#paths.get(mount.name)
       if (path === undefined)
         throw new ContainerConfigError(`volumeMounts names "${mount.name}", which is no volume of the pod`)
+      if (mount.recursiveReadOnly === 'Enabled')
+        throw new ContainerConfigError(`volumeMount "${mount.name}" asks for recursiveReadOnly, which this node cannot give; use IfPossible`)
       const subPath = subPathOf(mount, values)
       const view = this.#isHostPath(mount.name) ? this.#host.viewOf(path) : { source: path, inner: [] }
       const destination = mount.mountPath.startsWith('/') ? mount.mountPath : `/${mount.mountPath}`
@@ -180,6 +183,17 @@ export class PodVolumes {
       }
     }
     return mounts
+  }
+
+  /** The container's raw block volumes. After `refresh`. @throws ContainerConfigError */
+  devicesOf(container: Container): readonly ContainerDevice[] {
+    return (container.volumeDevices ?? []).map(({ name, devicePath }) => {
+      const volume = this.#pod.spec?.volumes?.find((one) => one.name === name)
+      const hostPath = this.#paths.get(name)
+      if (hostPath === undefined || (volume?.persistentVolumeClaim ?? volume?.ephemeral) === undefined)
+        throw new ContainerConfigError(`volumeDevices names "${name}", which is no claim of the pod`)
+      return { hostPath, containerPath: devicePath, permissions: this.#isReadOnlyVolume(name) ? 'r' : 'rwm' }
+    })
   }
 
   async #mountSubPath(
@@ -214,17 +228,15 @@ export class PodVolumes {
     const podUid = this.#pod.metadata.uid ?? ''
     const fsGroup = this.#pod.spec?.securityContext?.fsGroup
     if (volume.emptyDir !== undefined) {
-      const { medium } = volume.emptyDir
-      if (medium?.startsWith('HugePages') === true)
-        throw new VolumeError(
-          `volume "${volume.name}" asks for medium ${medium}, and this node has no huge pages`,
-        )
-      const limit = volume.emptyDir.sizeLimit
+      const { medium = '', sizeLimit } = volume.emptyDir
+      const huge = medium.startsWith('HugePages') ? hugePageVolumeOf(this.#pod, medium) : undefined
+      const usual = medium === 'Memory' ? 'memory' : 'disk'
+      const limitBytes = sizeLimit === undefined ? undefined : toWhole(parseQuantity(sizeLimit))
       return await this.#host.prepareDirectory({
         podUid,
         volume: volume.name,
-        medium: volume.emptyDir.medium === 'Memory' ? 'memory' : 'disk',
-        sizeLimitBytes: limit === undefined ? undefined : toWhole(parseQuantity(limit)),
+        medium: huge === undefined ? usual : { hugePageBytes: huge.pageBytes },
+        sizeLimitBytes: huge?.limitBytes ?? limitBytes,
         fsGroup,
       })
     }

@@ -5,7 +5,7 @@ import { volumeContent, VolumeError, type VolumeSources } from './volume-content
 
 const sources: VolumeSources = {
   pod: { ...podOf(), metadata: { ...podOf().metadata, labels: { b: '2', a: '1' } } },
-  facts: { podIP: '', hostIP: '', nodeName: 'n1', allocatableCpuMillis: 1000, allocatableMemoryBytes: 1 },
+  facts: { podIPs: [''], hostIPs: [''], nodeName: 'n1', allocatable: { cpu: '1000m', memory: '1' } },
   configMap: (name) =>
     name === 'settings'
       ? {

@@ -15,7 +15,7 @@ export interface VolumeHost {
   prepareDirectory(options: {
     readonly podUid: string
     readonly volume: string
-    readonly medium: 'disk' | 'memory'
+    readonly medium: 'disk' | 'memory' | { readonly hugePageBytes: number }
     readonly sizeLimitBytes: number | undefined
     readonly fsGroup: number | undefined
   }): Promise<string>

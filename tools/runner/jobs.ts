@@ -87,7 +87,7 @@ function testFiles(
 /** What this machine lacks for real containers; empty when it can run them. */
 export function missingForKernelTests(): readonly string[] {
   const folders = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
-  const programs = ['runc', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
+  const programs = ['runc', 'containerd', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
   const missing = programs.filter((program) => !folders.some((folder) => existsSync(`${folder}/${program}`)))
   if (process.getuid?.() !== 0) return ['root', ...missing]
   if (missing.length === 0 && spawnSync('ip', ['netns', 'list']).status !== 0) return ['network namespaces']

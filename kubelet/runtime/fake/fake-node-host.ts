@@ -55,6 +55,7 @@ export function createFakeNodeHost(
     facts: async () => ({
       cpuMillis: 4000,
       memoryBytes: 8 * gibibyte,
+      hugePages: [gibibyte, 2 * 1024 ** 2].map((pageBytes) => ({ pageBytes, count: 0 })),
       ephemeralStorageBytes: 100 * gibibyte,
       architecture: 'amd64',
       operatingSystem: 'linux',

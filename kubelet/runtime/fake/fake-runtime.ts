@@ -106,10 +106,6 @@ export class FakeRuntime implements OciRuntime {
 
   async setGroup(): Promise<void> {}
 
-  async openPidNamespace(): Promise<string> {
-    return '/simulated'
-  }
-
   async closePidNamespace(): Promise<void> {}
 
   async releasePod(): Promise<void> {}
@@ -160,7 +156,7 @@ export class FakeRuntime implements OciRuntime {
     return []
   }
 
-  usage(): undefined {
+  async usage(): Promise<undefined> {
     return undefined
   }
 

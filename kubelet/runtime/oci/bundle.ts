@@ -9,18 +9,17 @@ import { capabilitiesOf, type NodeRights } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'
 import { configJson } from './config-json.ts'
 import { writeJson } from './container-directory.ts'
-import { hostDevices } from './host-devices.ts'
+import { grantedDevices, hostDevices } from './host-devices.ts'
 import { resolveUser } from './image-user.ts'
 import { type OpenedPath, openInside } from './open-inside.ts'
-import { seccompOf } from './seccomp.ts'
+import { seccompDirsOf, seccompOf } from './seccomp.ts'
 
 export interface BundlePowers {
   readonly files: Files
   readonly processes: Processes
   readonly cgroups: Cgroups
   readonly rights: NodeRights
-  /** Where the node's own seccomp profiles are. */
-  readonly seccompDirs: readonly string[]
+  readonly rootDir: string
 }
 
 const mountTimeoutMs = 120_000
@@ -37,12 +36,16 @@ export async function makeBundle(
 ): Promise<readonly string[]> {
   const { files, cgroups, rights } = powers
   const { directory, cgroupsPath } = place
+  if (spec.cdiDevices.length > 0)
+    throw new Error(`a device plugin asks for the CDI device ${spec.cdiDevices[0]}, which needs a CRI runtime; have the plugin name device files`)
+  const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
   const rootfs = await mountRoot(powers.processes, spec, directory)
   const user = resolveUser({
     user: spec.user,
     group: spec.group,
     supplementalGroups: spec.supplementalGroups,
+    isStrict: spec.hasStrictGroups,
     passwd: imageText(rootfs, 'etc/passwd'),
     groups: imageText(rootfs, 'etc/group'),
   })
@@ -55,7 +58,7 @@ export async function makeBundle(
   const wantedScore = spec.resources.oomScoreAdj
   const oomScoreAdj = Math.max(wantedScore, rights.oomScoreAdjMin)
   const config = configJson(
-    { ...spec, mounts: [...spec.mounts, ...imageVolumes] },
+    { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits },
     {
       rootfs,
       cgroupsPath,
@@ -64,9 +67,9 @@ export async function makeBundle(
       terminationFile,
       hasSharedMemoryMount: spec.mounts.some((mount) => mount.destination === '/dev/shm'),
       capabilities: granted,
-      devices: spec.security.isPrivileged ? hostDevices('/dev') : [],
+      devices: [...(spec.security.isPrivileged ? hostDevices('/dev') : []), ...spec.devices.flatMap(grantedDevices)],
       oomScoreAdj,
-      seccomp: seccompOf(files, powers.seccompDirs, spec.security, granted),
+      seccomp: seccompOf(files, seccompDirsOf(powers.rootDir), spec.security, granted),
     },
   )
   writeJson(files, `${directory}/config.json`, config)
@@ -79,6 +82,7 @@ export async function makeBundle(
       : [
           `the node's root may not lower the out-of-memory score (no CAP_SYS_RESOURCE): it is ${oomScoreAdj} instead of ${wantedScore}`,
         ]),
+    ...(hugePageLimits.length === 0 && spec.hugePageLimits.some(({ limit }) => limit > 0) ? ['the node has no hugetlb controller: huge pages are limited in volumes alone'] : []),
     ...(spec.security.appArmor === 'runtime-default'
       ? ['the node has no default AppArmor profile: the container runs without one']
       : []),

@@ -10,6 +10,7 @@ const mountPoint = '/sys/fs/cgroup'
 
 export interface Cgroups {
   readonly version: 1 | 2
+  has(controller: string): boolean
   /** How often the kernel killed a process of the group for want of memory. */
   oomKills(path: string): number
   usage(path: string): ContainerUse | undefined
@@ -30,6 +31,7 @@ export function openCgroups(files: Files): Cgroups {
   }
   return {
     version: isV2 ? 2 : 1,
+    has: (controller) => (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller),
     oomKills: (path) =>
       field(read('memory', path, isV2 ? 'memory.events' : 'memory.oom_control'), 'oom_kill') ?? 0,
     usage: (path) => {

@@ -43,7 +43,7 @@ function specOf(more: Partial<ContainerSpec> = {}): ContainerSpec {
       usesHostPid: false,
       runtimeHandler: '',
     },
-    mounts: [],
+    sharesPidsWith: undefined, hasStrictGroups: false, mounts: [], devices: [], cdiDevices: [], annotations: {}, hugePageLimits: [], isStdinOnce: false,
     imageVolumes: [],
     resources: { cpuShares: 256, cpuPeriodUs: 100_000, oomScoreAdj: 7 },
     security,

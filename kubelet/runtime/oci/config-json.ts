@@ -34,7 +34,7 @@ export interface ResolvedUser {
   readonly additionalGids: readonly number[]
 }
 
-const maskedPaths = [
+export const maskedPaths = [
   '/proc/acpi',
   '/proc/asound',
   '/proc/kcore',
@@ -47,22 +47,25 @@ const maskedPaths = [
   '/sys/firmware',
 ] as const
 
-const readonlyPaths = ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys', '/proc/sysrq-trigger'] as const
+export const readonlyPaths = ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys', '/proc/sysrq-trigger'] as const
 
 /** The document. Stable: the same input gives the same text. */
 export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<string, unknown>> {
   const { security } = spec
+  // Of two devices at one path the later one counts.
+  const devices = new Map(facts.devices.map(({ access: _access, ...device }) => [device.path, device]))
   return {
     ociVersion: '1.0.2',
     process: processOf(spec, facts),
     root: { path: facts.rootfs, readonly: security.hasReadOnlyRoot },
     hostname: spec.hostname,
     mounts: mountsOf(spec, facts),
+    annotations: spec.annotations,
     linux: {
       namespaces: namespacesOf(spec, facts),
       cgroupsPath: facts.cgroupsPath,
-      ...(facts.devices.length === 0 ? {} : { devices: facts.devices }),
-      resources: resourcesOf(spec.resources, security.isPrivileged),
+      ...(devices.size === 0 ? {} : { devices: [...devices.values()] }),
+      resources: resourcesOf(spec, facts),
       rootfsPropagation: spec.mounts.some((mount) => mount.propagation === 'rshared') ? 'rshared' : 'rslave',
       ...(security.isPrivileged || security.isProcUnmasked ? {} : { maskedPaths, readonlyPaths }),
       ...(facts.seccomp === undefined ? {} : { seccomp: facts.seccomp }),
@@ -87,7 +90,7 @@ function processOf(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<str
       : { bounding: capabilities },
     noNewPrivileges: !spec.security.allowsPrivilegeEscalation,
     oomScoreAdj,
-    ...(typeof appArmor === 'string' ? {} : { apparmorProfile: appArmor.profile }),
+    ...(typeof appArmor === 'object' ? { apparmorProfile: appArmor.profile } : {}),
   }
 }
 
@@ -189,11 +192,14 @@ function mountOf(mount: ContainerMount): OciMount {
   }
 }
 
-function resourcesOf(
-  resources: ContainerResources,
-  isPrivileged: boolean,
-): Readonly<Record<string, unknown>> {
-  return { devices: [{ allow: isPrivileged, access: 'rwm' }], ...groupLimits(resources) }
+function resourcesOf(spec: ContainerSpec, { devices }: BundleFacts): Readonly<Record<string, unknown>> {
+  const { isPrivileged } = spec.security
+  const granted = isPrivileged ? [] : devices.map(({ type, major, minor, access }) => ({ allow: true, type, major, minor, access }))
+  return {
+    devices: [{ allow: isPrivileged, access: 'rwm' }, ...granted],
+    ...(spec.hugePageLimits.length === 0 ? {} : { hugepageLimits: spec.hugePageLimits }),
+    ...groupLimits(spec.resources),
+  }
 }
 
 /** The part of `linux.resources` that may change while the container runs. */

@@ -16,15 +16,16 @@
 import type { Files } from '../../../platform/files.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import type { Log } from '../../../platform/log.ts'
-import type { Processes } from '../../../platform/processes.ts'
 import type { ContainerOwner } from '../oci-runtime.ts'
-import type { StoredContainer, StoredRecord } from './container-directory.ts'
+import type { StoredRecord } from './container-directory.ts'
+
+type LoggedContainer = Pick<StoredRecord, 'id' | 'owner' | 'logPath'>
+type LoggedPod = Pick<ContainerOwner, 'podNamespace' | 'podName' | 'podUid'>
 
 const logBytesMax = 10 * 1024 * 1024
 
 export interface ContainerLogsOptions {
   readonly files: Files
-  readonly processes: Processes
   readonly log: Log
   readonly rootDir: string
   /** Where the machine has its logs: `/var/log`. */
@@ -51,7 +52,6 @@ const fileNameMax = 255
 
 export class ContainerLogs {
   readonly #files: Files
-  readonly #processes: Processes
   readonly #directory: string
   readonly #names: string
   readonly #logDir: string
@@ -59,9 +59,8 @@ export class ContainerLogs {
   #published: string | undefined
 
   /** Makes the directories. */
-  constructor({ files, processes, log, rootDir, logDir }: ContainerLogsOptions) {
+  constructor({ files, log, rootDir, logDir }: ContainerLogsOptions) {
     this.#files = files
-    this.#processes = processes
     this.#directory = `${rootDir}/logs`
     this.#names = `${rootDir}/log-names`
     this.#logDir = logDir
@@ -74,12 +73,16 @@ export class ContainerLogs {
     }
   }
 
+  directoryOf(pod: LoggedPod): string {
+    return `${this.#directory}/${podName(pod)}`
+  }
+
   pathOf(owner: Omit<ContainerOwner, 'kind'>): string {
-    return `${this.#directory}/${podName(owner)}/${owner.containerName}/${owner.attempt}.log`
+    return `${this.directoryOf(owner)}/${owner.containerName}/${owner.attempt}.log`
   }
 
   /** Makes room for a container's log, and the names by which others find it. */
-  open({ id, owner, logPath }: StoredRecord): void {
+  open({ id, owner, logPath }: LoggedContainer): void {
     this.#files.makeDirectory(logPath.slice(0, logPath.lastIndexOf('/')))
     const pod = podName(owner)
     const target = `${this.#logDir}/pods/${pod}/${owner.containerName}/${owner.attempt}.log`
@@ -100,15 +103,15 @@ export class ContainerLogs {
     return this.#files.stat(path)?.sizeBytes ?? 0
   }
 
-  /** A long log is put aside, the shim begins a new one; one old log is kept. */
-  rotate({ record, process, end }: StoredContainer): void {
-    if (process === undefined || end !== undefined || this.length(record.logPath) < logBytesMax) return
-    this.#files.rename(record.logPath, `${record.logPath}.1`)
-    this.#files.write(record.logPath, '', { append: true })
-    this.#processes.kill(process.shimPid, 'SIGHUP')
+  /** Puts a long log aside, in the place of the one before. True: its writer must open the file again. */
+  rotate(path: string): boolean {
+    if (this.length(path) < logBytesMax) return false
+    this.#files.rename(path, `${path}.1`)
+    this.#files.write(path, '', { append: true })
+    return true
   }
 
-  remove({ id, owner, logPath }: StoredRecord): void {
+  remove({ id, owner, logPath }: LoggedContainer): void {
     this.#files.remove(logPath)
     this.#files.remove(`${logPath}.1`)
     const name = linkName(id, owner)
@@ -125,7 +128,7 @@ export class ContainerLogs {
   }
 }
 
-function podName(owner: Omit<ContainerOwner, 'kind'>): string {
+function podName(owner: LoggedPod): string {
   return `${owner.podNamespace}_${owner.podName}_${owner.podUid}`
 }
 

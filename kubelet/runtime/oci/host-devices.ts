@@ -1,8 +1,9 @@
 /**
- * The machine's devices, for privileged containers.
+ * The machine's devices: all for privileged containers, single ones for those that were given them.
  * Source: containerd `oci.WithHostDevices`, which leaves out what a container has of its own.
  */
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync, readdirSync, realpathSync } from 'node:fs'
+import type { ContainerDevice } from '../oci-runtime.ts'
 
 /** An entry of OCI's `linux.devices`. */
 export interface OciDevice {
@@ -13,6 +14,8 @@ export interface OciDevice {
   readonly fileMode: number
   readonly uid: number
   readonly gid: number
+  /** What the devices controller allows, where the container is not privileged. */
+  readonly access?: string
 }
 
 const ownOfContainers: ReadonlySet<string> = new Set([
@@ -34,6 +37,15 @@ export function hostDevices(directory: string): readonly OciDevice[] {
       if (entry.isDirectory()) return hostDevices(path)
       return entry.isCharacterDevice() || entry.isBlockDevice() ? deviceAt(path) : []
     })
+}
+
+/** The devices at a host path, as the container shall see them. @throws Error when there is none */
+export function grantedDevices({ hostPath, containerPath, permissions }: ContainerDevice): readonly OciDevice[] {
+  const real = realpathSync(hostPath)
+  // Only the machine's own directories count: in a volume, a pod may have made any device file.
+  const found = real.startsWith('/dev/') && lstatSync(real).isDirectory() ? hostDevices(real) : deviceAt(real)
+  if (found.length === 0) throw new Error(`${hostPath} is no device`)
+  return found.map((device) => ({ ...device, path: `${containerPath}${device.path.slice(real.length)}`, access: permissions }))
 }
 
 /** The device at a path, or none. */

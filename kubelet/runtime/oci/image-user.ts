@@ -11,6 +11,8 @@ export interface UserRequest {
   /** Overrides the group. */
   readonly group: number | undefined
   readonly supplementalGroups: readonly number[]
+  /** The groups of which the image makes the user a member are left out. */
+  readonly isStrict?: boolean
   /** Texts of the image's files; empty when it has none. */
   readonly passwd: string
   readonly groups: string
@@ -29,7 +31,7 @@ export function resolveUser(request: UserRequest): ResolvedUser {
   }
   const uid = userPart === '' ? 0 : byNumber ? Number(userPart) : Number(entry?.[2])
   const gid = request.group ?? groupOf(groupPart, request.groups) ?? Number(entry?.[3] ?? 0)
-  const named = parse(request.groups)
+  const named = parse(request.isStrict ? '' : request.groups)
     .filter((fields) => entry?.[0] !== undefined && (fields[3] ?? '').split(',').includes(entry[0]))
     .map((fields) => Number(fields[2]))
   const additionalGids = [...new Set([gid, ...named, ...request.supplementalGroups])].sort((a, b) => a - b)

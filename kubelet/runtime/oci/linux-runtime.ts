@@ -16,6 +16,7 @@ import {
   type ContainerResources,
   type ContainerSpec,
   type ContainerUse,
+  execOutputMax,
   type ExecResult,
   type ExecSession,
   type GroupResources,
@@ -23,7 +24,6 @@ import {
   type ResourceTexts,
   RuntimeError,
   type RuntimeInfo,
-  type SandboxNamespaces,
 } from '../oci-runtime.ts'
 import { makeBundle, unmountRoot } from './bundle.ts'
 import { type NodeRights, nodeRights } from './capabilities.ts'
@@ -42,6 +42,7 @@ import { lastWords } from './last-words.ts'
 import { groupLimits } from './config-json.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
 import { parseExit, shimArguments, shimProgram } from './shim.ts'
+import { possibleGroupPaths } from '../../control-groups.ts'
 
 export interface LinuxRuntimeOptions {
   readonly clock: Clock
@@ -59,8 +60,6 @@ export interface LinuxRuntimeOptions {
   readonly architecture: string
 }
 
-/** Where Kubernetes' documentation tells users to put seccomp profiles. */
-const usualSeccompDir = '/var/lib/kubelet/seccomp'
 /** An OCI runtime, and where it keeps its own state (`/run/runc`). */
 export interface RuntimeProgram {
   readonly program: string
@@ -72,7 +71,6 @@ export type RuntimePrograms = Readonly<Record<string, RuntimeProgram>> & { reado
 const verbTimeoutMs = 120_000
 /** How often living containers are looked at, in case a shim was killed and cannot tell. */
 const relistMs = 10_000
-const execOutputMax = 10 * 1024
 
 /** Opens the runtime over its directory. */
 export async function openLinuxRuntime(options: LinuxRuntimeOptions): Promise<OciRuntime> {
@@ -150,8 +148,8 @@ class LinuxRuntime implements OciRuntime {
       this.#files.makeDirectory(directory)
       this.#files.chmod(directory, 0o711)
       writeJson(this.#files, `${directory}/record.json`, record)
-      const seccompDirs = [`${this.#options.rootDir}/seccomp`, usualSeccompDir]
-      return await makeBundle({ ...this.#options, rights: this.#rights, seccompDirs }, spec, {
+      const joined = { ...spec, namespaces: { ...spec.namespaces, pidPath: await this.#pidPathOf(spec) } }
+      return await makeBundle({ ...this.#options, rights: this.#rights }, joined, {
         directory,
         cgroupsPath: record.cgroupsPath,
       })
@@ -238,11 +236,6 @@ class LinuxRuntime implements OciRuntime {
     this.#options.cgroups.set(`${this.#options.cgroupRoot}/${path}`, resources)
   }
 
-  async openPidNamespace(podUid: string, group: string, namespaces: SandboxNamespaces): Promise<string> {
-    const path = `${this.#options.cgroupRoot}/${group}/pause`
-    return await this.#pidNamespaces.open(podUid, namespaces, (pid) => this.#options.cgroups.join(path, pid))
-  }
-
   async closePidNamespace(podUid: string): Promise<void> {
     this.#pidNamespaces.close(podUid)
   }
@@ -250,8 +243,7 @@ class LinuxRuntime implements OciRuntime {
   async releasePod(podUid: string): Promise<void> {
     this.#pidNamespaces.close(podUid)
     const { cgroupRoot, cgroups } = this.#options
-    for (const qos of ['', '/burstable', '/besteffort'])
-      cgroups.remove(`${cgroupRoot}/kubepods${qos}/pod${podUid}`)
+    for (const path of possibleGroupPaths(podUid)) cgroups.remove(`${cgroupRoot}/${path}`)
     this.#logs.removePod(podUid)
   }
 
@@ -343,7 +335,7 @@ class LinuxRuntime implements OciRuntime {
     }
   }
 
-  usage(id: string): ContainerUse | undefined {
+  async usage(id: string): Promise<ContainerUse | undefined> {
     const stored = this.#containers.get(id)
     return stored && this.#options.cgroups.usage(stored.record.cgroupsPath)
   }
@@ -370,6 +362,13 @@ class LinuxRuntime implements OciRuntime {
 
   get #shimPath(): string {
     return `${this.#options.rootDir}/shim.pl`
+  }
+
+  /** The PID namespace that a container joins; a pod's is made for its first container. */
+  async #pidPathOf({ sharesPidsWith: others, owner, cgroupParent, namespaces }: ContainerSpec): Promise<string | undefined> {
+    if (others !== 'pod') return others && `/proc/${this.#stored(others.containerId).process?.pid}/ns/pid`
+    const path = `${this.#options.cgroupRoot}/${cgroupParent}/pause`
+    return await this.#pidNamespaces.open(owner.podUid, namespaces, (pid) => this.#options.cgroups.join(path, pid))
   }
 
   #directory(id: string): string {
@@ -443,10 +442,9 @@ class LinuxRuntime implements OciRuntime {
     if (this.#isClosed) return
     this.#relist = this.#options.clock.setTimer(relistMs, () => {
       for (const [id, stored] of this.#containers) {
-        this.#logs.rotate(stored)
-        if (stored.end !== undefined || stored.process === undefined || this.#isRunning(stored.process))
-          continue
-        this.#settleLater(id)
+        if (stored.end !== undefined || stored.process === undefined) continue
+        if (!this.#isRunning(stored.process)) this.#settleLater(id)
+        else if (this.#logs.rotate(stored.record.logPath)) this.#options.processes.kill(stored.process.shimPid, 'SIGHUP')
       }
       this.#scheduleRelist()
     })

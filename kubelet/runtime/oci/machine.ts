@@ -21,6 +21,9 @@ export function machineArchitecture(): string {
   return architectures[arch()] ?? arch()
 }
 
+/** Has a directory for each size, such as `hugepages-2048kB`. */
+const hugePagesDir = '/sys/kernel/mm/hugepages'
+
 export async function machineFacts({ files }: MachinePowers, directory: string): Promise<MachineFacts> {
   const read = (path: string) => (files.exists(path) ? files.readText(path).trim() : '')
   const disk = statfsSync(directory)
@@ -28,6 +31,10 @@ export async function machineFacts({ files }: MachinePowers, directory: string):
   return {
     cpuMillis: availableParallelism() * 1000,
     memoryBytes: memory(read('/proc/meminfo'), 'MemTotal'),
+    hugePages: (files.exists(hugePagesDir) ? files.list(hugePagesDir) : []).map((name) => ({
+      pageBytes: Number(name.replace(/\D/g, '')) * 1024,
+      count: Number(read(`${hugePagesDir}/${name}/nr_hugepages`)),
+    })),
     ephemeralStorageBytes: disk.blocks * disk.bsize,
     architecture: machineArchitecture(),
     operatingSystem: 'linux',

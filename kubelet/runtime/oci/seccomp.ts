@@ -120,12 +120,7 @@ export function seccompOf(
   const { seccomp, isPrivileged } = security
   if (seccomp === 'unconfined' || isPrivileged) return undefined
   if (seccomp === 'runtime-default') return runtimeDefault(capabilities)
-  const path = directories.map((directory) => `${directory}/${seccomp.file}`).find((one) => files.exists(one))
-  if (path === undefined) {
-    throw new Error(
-      `cannot load seccomp profile "${seccomp.file}": it is not in ${directories.join(' or ')} of this node`,
-    )
-  }
+  const path = seccompPathOf(files, directories, seccomp.file)
   const profile: unknown = JSON.parse(files.readText(path))
   if (typeof profile !== 'object' || profile === null || !('defaultAction' in profile))
     throw new Error(`cannot load seccomp profile ${path}: it has no defaultAction`)
@@ -136,4 +131,16 @@ function runtimeDefault(capabilities: readonly string[]): object {
   const allowed = new Set(capabilities.flatMap((name) => allowedWith[name] ?? []))
   const names = refused.filter((name) => !allowed.has(name))
   return { defaultAction: 'SCMP_ACT_ALLOW', syscalls: [{ names, action: 'SCMP_ACT_ERRNO', errnoRet: 1 }] }
+}
+
+/** Where a node's own profiles are: in its directory, or where Kubernetes' documentation tells users to put them. */
+export function seccompDirsOf(rootDir: string): readonly string[] {
+  return [`${rootDir}/seccomp`, '/var/lib/kubelet/seccomp']
+}
+
+/** The file of a node's own profile. @throws Error when it is in none of the directories */
+export function seccompPathOf(files: Files, directories: readonly string[], name: string): string {
+  const path = directories.map((directory) => `${directory}/${name}`).find((one) => files.exists(one))
+  if (path !== undefined) return path
+  throw new Error(`cannot load seccomp profile "${name}": it is not in ${directories.join(' or ')} of this node`)
 }

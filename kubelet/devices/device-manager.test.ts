@@ -1,0 +1,86 @@
+import { mkdtempSync } from 'node:fs'
+import t, { type Test } from 'tap'
+import { sleep } from '../../platform/clock.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { containerOf, podOf } from '../testing/pod-fixtures.ts'
+import { dongles, TestDevicePlugin } from '../testing/test-device-plugin.ts'
+import { DeviceManager } from './device-manager.ts'
+
+const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+
+async function nodeIn(t: Test) {
+  const directory = mkdtempSync('/tmp/skedia-devices-')
+  const tasks = new TaskGroup((error) => t.error(error))
+  const finished = new Set<string>()
+  const options = { powers, tasks, directory, onChange: () => {}, isActive: (uid: string) => !finished.has(uid) }
+  const plugin = new TestDevicePlugin(powers.network, directory)
+  let manager = new DeviceManager(options)
+  t.teardown(async () => {
+    await plugin.close()
+    await manager.close()
+    await tasks.close()
+    powers.files.remove(directory)
+  })
+  const untilHealthy = async (count: number) => {
+    while (manager.counts().allocatable[dongles] !== String(count)) await sleep(powers.clock, 2, tasks.signal)
+    return manager.counts()
+  }
+  const start = async () => {
+    await manager.start()
+    await plugin.register()
+    await untilHealthy(3)
+  }
+  await start()
+  return {
+    plugin,
+    finished,
+    untilHealthy,
+    restart: async () => {
+      await plugin.close()
+      await manager.close()
+      manager = new DeviceManager(options)
+      await start()
+    },
+    give: async (pod: string, count: number, name = 'main') => {
+      const container = containerOf(name, { resources: { limits: { [dongles]: count, cpu: 1 } } })
+      const grants = await manager.prepare(podOf({ initContainers: [containerOf('init')] }, pod), container, tasks.signal)
+      return grants[0]?.envs?.['DONGLES']
+    },
+  }
+}
+
+void t.test('a device belongs to one pod until that has finished, also over a restart of the kubelet', async (t) => {
+  const node = await nodeIn(t)
+  t.same(await Promise.all([node.give('one', 2), node.give('two', 1)]), ['b,c', 'a'])
+  await node.restart()
+  t.equal(await node.give('two', 1), 'a')
+  await t.rejects(node.give('three', 1), /cannot give 1 of example.com\/dongle.*0 are healthy and free/)
+  node.finished.add('uid-one')
+  t.equal(await node.give('three', 1), 'c')
+  t.same(node.plugin.prepared, ['b,c', 'a', 'a', 'c'])
+})
+
+void t.test("an init container's devices go to its pod's next container, and to no other pod", async (t) => {
+  const node = await nodeIn(t)
+  t.equal(await node.give('one', 2, 'init'), 'b,c')
+  t.equal(await node.give('two', 1), 'a')
+  t.same([await node.give('one', 1), await node.give('one', 1, 'second')], ['b', 'c'])
+})
+
+void t.test('unhealthy devices, and those of a plugin that is gone, are not given out', async (t) => {
+  const node = await nodeIn(t)
+  node.plugin.setHealth({ c: 'Unhealthy' })
+  t.same((await node.untilHealthy(2)).capacity, { [dongles]: '3' })
+  t.equal(await node.give('one', 1), 'b')
+  await node.plugin.close()
+  await node.untilHealthy(0)
+  await t.rejects(node.give('two', 1), /not registered/)
+})
+
+void t.test('a bad registration is refused with the reason', async (t) => {
+  const { plugin } = await nodeIn(t)
+  await t.rejects(plugin.register({ version: 'v1alpha' }), /speaks version "v1alpha"/)
+  await t.rejects(plugin.register({ resourceName: 'cpu' }), /no name of an extended resource/)
+  await t.rejects(plugin.register({ endpoint: 'below/dongle.sock' }), /beside kubelet.sock/)
+})

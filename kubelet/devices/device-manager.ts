@@ -1,0 +1,148 @@
+/**
+ * Which container has which devices. A device belongs to one pod until that pod has finished, over restarts of its
+ * containers and of the kubelet: each assignment is in a file before its container is made.
+ */
+import { trusted } from '../../api/meta/json.ts'
+import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
+import type { Container, Pod } from '../../api/types.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import { ContainerConfigError } from '../environment.ts'
+import type { DeviceCounts } from '../node/node-object.ts'
+import { initContainersOf, isSidecar } from '../pod-model.ts'
+import type { KubeletPowers } from '../worker-context.ts'
+import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
+import { type DeviceGrant, deviceMethods } from './messages.ts'
+
+interface Assignment {
+  readonly podUid: string
+  readonly container: string
+  readonly ids: readonly string[]
+  /** Of an init container that ends before the next starts: the pod's later containers may have the same devices. */
+  readonly isReusable: boolean
+  readonly needsPreStart: boolean
+  readonly grant: DeviceGrant
+}
+
+interface DeviceRequest {
+  readonly pod: Pod
+  readonly container: Container
+  readonly resource: string
+  readonly count: number
+  readonly signal: AbortSignal
+}
+
+interface DeviceManagerOptions {
+  readonly powers: Pick<KubeletPowers, 'files' | 'log' | 'network'>
+  readonly tasks: TaskGroup
+  /** `<root-dir>/device-plugins` */
+  readonly directory: string
+  /** Whether a pod is on this node and has not finished. */
+  readonly isActive: (podUid: string) => boolean
+  /** `counts` may have changed. */
+  readonly onChange: () => void
+}
+
+export class DeviceManager {
+  readonly #options: DeviceManagerOptions
+  readonly #plugins: DevicePlugins
+  readonly #checkpoint: string
+  /** By resource. One whose plugin is gone stays, so that the node reports none of it. */
+  #assignments: ReadonlyMap<string, readonly Assignment[]> = new Map()
+  /** The last assignment that was begun, by resource: they are made one after the other. */
+  readonly #turns = new Map<string, Promise<unknown>>()
+
+  constructor(options: DeviceManagerOptions) {
+    this.#options = options
+    this.#checkpoint = `${options.directory}/assignments.json`
+    const onRegister = (resource: string) => this.#save(resource, this.#assignments.get(resource) ?? [])
+    this.#plugins = new DevicePlugins({ ...options, onRegister })
+  }
+
+  /** Reads what an earlier kubelet has assigned, and lets plugins register. */
+  async start(): Promise<void> {
+    const { files, log } = this.#options.powers
+    try {
+      if (files.exists(this.#checkpoint))
+        this.#assignments = new Map(trusted<[string, Assignment[]][]>(JSON.parse(files.readText(this.#checkpoint))))
+    } catch (error) {
+      // The file is replaced in one step. A power cut can tear it, and that ends all containers too.
+      log.error('devices are assigned anew', { path: this.#checkpoint, error: messageOf(error) })
+    }
+    await this.#plugins.start()
+  }
+
+  async close(): Promise<void> {
+    await this.#plugins.close()
+  }
+
+  counts(): DeviceCounts {
+    const by = (count: (plugin: DevicePlugin | undefined) => number | undefined) =>
+      Object.fromEntries([...this.#assignments.keys()].map((name) => [name, String(count(this.#plugins.get(name)) ?? 0)]))
+    return { capacity: by((plugin) => plugin?.count), allocatable: by((plugin) => plugin?.healthy.length) }
+  }
+
+  /** Called before each start of a container: one grant for each plugin's resource in its limits. @throws ContainerConfigError */
+  async prepare(pod: Pod, container: Container, signal: AbortSignal): Promise<readonly DeviceGrant[]> {
+    const grants: DeviceGrant[] = []
+    for (const [resource, amount] of Object.entries(container.resources?.limits ?? {})) {
+      const count = this.#assignments.has(resource) ? toWhole(parseQuantity(amount)) : 0
+      if (count === 0) continue
+      const assign = () => this.#assign({ pod, container, resource, count, signal })
+      const turn = (this.#turns.get(resource) ?? Promise.resolve()).then(assign, assign)
+      this.#turns.set(resource, turn)
+      try {
+        const { ids, needsPreStart, grant } = await turn
+        if (needsPreStart) await this.#plugin(resource).client.call(deviceMethods.preStart, { ids }, { signal })
+        grants.push(grant)
+      } catch (error) {
+        throw new ContainerConfigError(`cannot give ${count} of ${resource} to the container: ${messageOf(error)}`)
+      }
+    }
+    return grants
+  }
+
+  async #assign({ pod, container, resource, count, signal }: DeviceRequest): Promise<Assignment> {
+    const podUid = pod.metadata.uid ?? ''
+    const held = (this.#assignments.get(resource) ?? []).filter((one) => this.#options.isActive(one.podUid))
+    const known = held.find((one) => one.podUid === podUid && one.container === container.name)
+    if (known !== undefined) return known
+    const { client, healthy } = this.#plugin(resource)
+    const isReusable = (one: Assignment) => one.podUid === podUid && one.isReusable
+    const taken = new Set(held.filter((one) => !isReusable(one)).flatMap(({ ids }) => ids))
+    const available = healthy.filter((id) => !taken.has(id))
+    if (available.length < count) throw new Error(`${available.length} are healthy and free`)
+    // The scheduler counts a pod's init containers and the others as sharing their devices.
+    const mustInclude = available.filter((id) => held.some(({ ids }) => ids.includes(id))).slice(0, count)
+    const options = await client.call(deviceMethods.options, {}, { signal })
+    const question = { containers: [{ available, mustInclude, size: count }] }
+    const advice = options.hasPreferences ? await client.call(deviceMethods.prefer, question, { signal }) : {}
+    const preferred = (advice.containers?.[0]?.ids ?? []).filter((id) => available.includes(id))
+    const ids = [...new Set([...mustInclude, ...preferred, ...available])].slice(0, count)
+    const answer = await client.call(deviceMethods.allocate, { containers: [{ ids }] }, { signal })
+    const [grant] = answer.containers ?? []
+    if (grant === undefined) throw new Error('its device plugin answered Allocate for no container')
+    const assignment = {
+      podUid,
+      container: container.name,
+      ids,
+      isReusable: !isSidecar(container) && initContainersOf(pod).some(({ name }) => name === container.name),
+      needsPreStart: options.preStartRequired === true,
+      grant,
+    }
+    this.#save(resource, [...held, assignment])
+    return assignment
+  }
+
+  #plugin(resource: string): DevicePlugin {
+    const plugin = this.#plugins.get(resource)
+    if (plugin === undefined) throw new Error('its device plugin is not registered')
+    return plugin
+  }
+
+  #save(resource: string, assignments: readonly Assignment[]): void {
+    const next = new Map(this.#assignments).set(resource, assignments)
+    this.#options.powers.files.write(this.#checkpoint, JSON.stringify([...next]), { mode: 0o600 })
+    this.#assignments = next
+  }
+}

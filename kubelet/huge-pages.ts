@@ -1,0 +1,48 @@
+/**
+ * Huge pages as Kubernetes counts them: the resources `hugepages-<size>` and emptyDirs of medium `HugePages[-<size>]`. Pure.
+ * Source: kubelet `kuberuntime_container_linux.go` (GetHugepageLimitsFromResources), `volume/emptydir`.
+ */
+import { podLimits } from '../api/core/pod-resources.ts'
+import { formatQuantity, parseQuantity, quantityOf, toWhole } from '../api/meta/quantity.ts'
+import type { Container, Pod } from '../api/types.ts'
+import type { HugePageLimit } from './runtime/oci-runtime.ts'
+import { VolumeError } from './volumes/volume-content.ts'
+
+/** The pages of one size that the machine has set aside. */
+export interface HugePagePool {
+  readonly pageBytes: number
+  readonly count: number
+}
+
+const prefix = 'hugepages-'
+const binary = (bytes: number): string => formatQuantity(quantityOf(bytes, 'BinarySI'))
+
+export function isHugePageResource(name: string): boolean {
+  return name.startsWith(prefix)
+}
+
+/** The pools as a node's capacity. */
+export function hugePageCapacity(pools: readonly HugePagePool[]): Readonly<Record<string, string>> {
+  return Object.fromEntries(pools.map(({ pageBytes, count }) => [`${prefix}${binary(pageBytes)}`, binary(pageBytes * count)]))
+}
+
+/** A limit for each size of which the machine has pages; 0 where the container asks for none. */
+export function hugePageLimitsOf(container: Container, pools: readonly HugePagePool[]): readonly HugePageLimit[] {
+  return pools
+    .filter(({ count }) => count > 0)
+    .map(({ pageBytes }) => ({
+      pageSize: binary(pageBytes).replace(/i$/, 'B'),
+      limit: toWhole(parseQuantity(container.resources?.limits?.[`${prefix}${binary(pageBytes)}`] ?? 0)),
+    }))
+}
+
+/** The page size of an emptyDir, and the bytes of such pages that its pod may have. @throws VolumeError */
+export function hugePageVolumeOf(pod: Pod, medium: string): { readonly pageBytes: number; readonly limitBytes: number } {
+  const [, size] = medium.split('-')
+  const fitting = [...podLimits(pod)].filter(([name]) => (size === undefined ? isHugePageResource(name) : name === `${prefix}${size}`))
+  const [only] = fitting
+  if (only === undefined) throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
+  if (fitting.length > 1) throw new VolumeError(`the pod has huge pages of several sizes: name one, as in medium HugePages-2Mi`)
+  const [name, limit] = only
+  return { pageBytes: toWhole(parseQuantity(name.slice(prefix.length))), limitBytes: toWhole(limit) }
+}

@@ -1,0 +1,116 @@
+/**
+ * Sandboxes and containers in the words of the CRI. Pure. Each carries its node in a label, and in an annotation what
+ * the next kubelet needs to know it again.
+ * Source: kubelet `kuberuntime_sandbox.go`, `kuberuntime_container.go`, `security_context.go`.
+ */
+import { trusted } from '../../../api/meta/json.ts'
+import type { SandboxRequest } from '../../network/pod-network.ts'
+import { maskedPaths, readonlyPaths } from '../oci/config-json.ts'
+import type { ContainerResources, ContainerSpec } from '../oci-runtime.ts'
+import type { ContainerConfig, CriResources, SandboxConfig, SecurityContext } from './messages.ts'
+
+const noteAnnotation = 'skedia.dev/note'
+
+/** What is kept with a container. With a sandbox its whole request is. */
+export type ContainerNote = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
+
+/** The note of something that has this node's label. */
+export function noteOf<T extends ContainerNote | SandboxRequest>(annotations: Readonly<Record<string, string>> = {}): T {
+  return trusted<T>(JSON.parse(annotations[noteAnnotation] ?? ''))
+}
+
+/** Selects what this node has made. Whatever else the runtime holds is left alone. */
+export function nodeLabels(nodeName: string): Readonly<Record<string, string>> {
+  return { 'skedia.dev/node': nodeName }
+}
+
+export function sandboxConfigOf(
+  request: SandboxRequest,
+  place: { readonly nodeName: string; readonly cgroupRoot: string; readonly logDirectory: string; readonly attempt: number },
+): SandboxConfig {
+  const { podName: name, podUid: uid, podNamespace: namespace, usesHostNetwork } = request
+  const ownPids = request.sharesPids ? 'POD' : 'CONTAINER'
+  return {
+    metadata: { name, uid, namespace, attempt: place.attempt },
+    hostname: usesHostNetwork ? '' : request.hostname,
+    logDirectory: place.logDirectory,
+    portMappings: request.hostPorts.map(({ protocol, ...port }) => ({ ...port, protocol: protocol === 'udp' || protocol === 'sctp' ? protocol : 'tcp' })),
+    labels: { ...nodeLabels(place.nodeName), 'io.kubernetes.pod.name': name, 'io.kubernetes.pod.namespace': namespace, 'io.kubernetes.pod.uid': uid },
+    annotations: { [noteAnnotation]: JSON.stringify(request) },
+    linux: {
+      cgroupParent: `${place.cgroupRoot}/${request.cgroupParent}`,
+      sysctls: request.sysctls,
+      securityContext: {
+        privileged: request.isPrivileged,
+        seccomp: { type: 'RuntimeDefault' },
+        namespaces: { network: usesHostNetwork ? 'NODE' : 'POD', ipc: request.usesHostIpc ? 'NODE' : 'POD', pid: request.usesHostPid ? 'NODE' : ownPids },
+      },
+    },
+  }
+}
+
+/** What a container's spec leaves to the node. */
+interface ContainerFacts {
+  readonly sandbox: SandboxConfig
+  readonly terminationFile: string
+  /** The runtime's id of the container whose processes it sees. */
+  readonly targetId: string | undefined
+  /** The host path of a seccomp profile. */
+  readonly seccompPathOf: (name: string) => string
+}
+
+/** @throws Error when the spec asks for what a runtime might ignore */
+export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): ContainerConfig {
+  const { id, owner, fallsBackToLogs, terminationMessagePath, mounts } = spec
+  if (spec.hasStrictGroups) throw new Error('supplementalGroupsPolicy Strict is not passed to CRI runtimes; use Merge')
+  const note: ContainerNote = { id, owner, fallsBackToLogs }
+  const isCovered = mounts.some(({ destination }) => destination === terminationMessagePath)
+  return {
+    metadata: { name: owner.containerName, attempt: owner.attempt },
+    image: { image: owner.imageId },
+    command: spec.arguments,
+    workingDir: spec.workingDirectory,
+    envs: spec.environment,
+    mounts: isCovered ? mounts : [...mounts, { destination: terminationMessagePath, source: facts.terminationFile }],
+    devices: spec.devices,
+    cdiDevices: spec.cdiDevices.map((name) => ({ name })),
+    labels: { ...facts.sandbox.labels, 'io.kubernetes.container.name': owner.containerName },
+    annotations: { ...spec.annotations, [noteAnnotation]: JSON.stringify(note) },
+    logPath: `${owner.containerName}/${owner.attempt}.log`,
+    stdin: spec.hasStdin,
+    stdinOnce: spec.isStdinOnce,
+    tty: spec.hasTty,
+    linux: {
+      resources: { ...criResourcesOf(spec.resources), hugePageLimits: spec.hugePageLimits },
+      securityContext: securityContextOf(spec, facts),
+    },
+  }
+}
+
+/** A container gets no swap. */
+export function criResourcesOf(resources: ContainerResources): CriResources {
+  return { ...resources, memorySwapLimitBytes: resources.memoryLimitBytes }
+}
+
+function securityContextOf(spec: ContainerSpec, { sandbox, targetId, seccompPathOf }: ContainerFacts): SecurityContext {
+  const { security } = spec
+  const { seccomp, appArmor } = security
+  const [user = '', imageGroup = ''] = spec.user.split(':')
+  const group = spec.group ?? (/^\d+$/.test(imageGroup) ? Number(imageGroup) : undefined)
+  const types = { 'runtime-default': 'RuntimeDefault', unconfined: 'Unconfined' } as const
+  // The runtime puts CAP_ in front of each name.
+  const bare = (names: readonly string[]) => names.map((name) => name.replace(/^CAP_/i, ''))
+  return {
+    capabilities: { add: bare(security.addedCapabilities), drop: bare(security.droppedCapabilities) },
+    privileged: security.isPrivileged,
+    namespaces: { ...sandbox.linux?.securityContext?.namespaces, ...(targetId === undefined ? {} : { pid: 'TARGET', targetId }) },
+    ...(/^\d*$/.test(user) ? { runAsUser: { value: Number(user) } } : { runAsUsername: user }),
+    ...(group === undefined ? {} : { runAsGroup: { value: group } }),
+    supplementalGroups: spec.supplementalGroups,
+    readonlyRootfs: security.hasReadOnlyRoot,
+    noNewPrivs: !security.allowsPrivilegeEscalation,
+    ...(security.isProcUnmasked ? {} : { maskedPaths, readonlyPaths }),
+    seccomp: typeof seccomp === 'string' ? { type: types[seccomp] } : { type: 'Localhost', localhostRef: seccompPathOf(seccomp.file) },
+    apparmor: typeof appArmor === 'object' ? { type: 'Localhost', localhostRef: appArmor.profile } : appArmor && { type: types[appArmor] },
+  }
+}

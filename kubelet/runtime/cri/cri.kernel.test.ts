@@ -1,0 +1,45 @@
+/** The kubelet above a real containerd. */
+import t from 'tap'
+import { isPodReady } from '../../../api/core/pod-conditions.ts'
+import { createCriNodeHost } from '../../index.ts'
+import { Containerd } from '../../testing/containerd.ts'
+import { RealNode } from '../../testing/real-node.ts'
+import { testCleanUp, testRuntime } from '../runtime.conformance.ts'
+
+const open = () => createCriNodeHost(node.powers, { ...node.machine, endpoint: containerd.socket })
+const node: RealNode = new RealNode(open)
+const containerd: Containerd = new Containerd(node)
+
+t.before(async () => {
+  await containerd.start()
+  await node.start()
+})
+
+t.teardown(async () => {
+  await node.stop()
+  await containerd.kill()
+  await node.remove()
+})
+
+testRuntime(node)
+
+t.test('a pod whose sandbox dies gets a new one', async (t) => {
+  await node.create('again', { restartPolicy: 'Always' })
+  await node.untilPod('again', 'to run', isPodReady)
+  const [first] = await node.host.runtime.list('uid-again')
+  await containerd.ctr('tasks', 'kill', '--signal', 'SIGKILL', first?.sandboxId ?? '')
+  const pod = await node.untilPod('again', 'to run again', ({ status }) => status?.containerStatuses?.[0]?.restartCount === 1)
+  t.match(pod.status?.containerStatuses, [{ containerID: /^containerd:\/\/[0-9a-f]{64}$/, state: { running: {} } }])
+})
+
+t.test('while containerd is down the node says so, and its containers go on', async (t) => {
+  await containerd.kill()
+  t.match(await node.until('the problem', async () => node.host.network.problem()), /runtime is down/)
+  await t.rejects(open(), /cannot use the container runtime at .*containerd.sock/)
+  await containerd.start()
+  await node.until('the runtime', async () => node.host.network.problem() === undefined)
+  const result = await node.host.runtime.exec(await node.idOf('web', 'web'), ['hostname'], { timeoutMs: 60_000 })
+  t.same(result, { exitCode: 0, output: 'web\n' })
+})
+
+testCleanUp(node, ['terminations'])

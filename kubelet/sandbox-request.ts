@@ -1,0 +1,58 @@
+/** What a pod's containers share, from its spec. Pure. */
+import type { Pod } from '../api/types.ts'
+import { podGroupPath } from './control-groups.ts'
+import type { KubeletConfig } from './kubelet-config.ts'
+import type { SandboxRequest } from './network/pod-network.ts'
+import { allContainersOf } from './pod-model.ts'
+import { hostnameOf, kernelNameOf } from './volumes/pod-files.ts'
+
+/** @throws Error when the pod's full name is too long for a hostname */
+export function sandboxRequestOf(
+  pod: Pod,
+  { nodeName, clusterDomain = 'cluster.local' }: KubeletConfig,
+  chosen: Pick<SandboxRequest, 'id' | 'runtimeHandler'>,
+): SandboxRequest {
+  const { metadata, spec } = pod
+  return {
+    ...chosen,
+    podUid: metadata.uid ?? '',
+    podNamespace: metadata.namespace ?? '',
+    podName: metadata.name ?? '',
+    usesHostNetwork: spec?.hostNetwork === true,
+    usesHostIpc: spec?.hostIPC === true,
+    usesHostPid: spec?.hostPID === true,
+    hostPorts: hostPortsOf(pod),
+    hostname: kernelNameOf(pod, hostnameOf(pod, nodeName), clusterDomain),
+    cgroupParent: podGroupPath(pod),
+    sysctls: sysctlsOf(pod),
+    sharesPids: spec?.shareProcessNamespace === true,
+    isPrivileged: allContainersOf(pod).some(({ securityContext }) => securityContext?.privileged === true),
+  }
+}
+
+/** Without root, containers may listen on any port and ping: in a network of their own that harms nobody. */
+const networkSysctls = {
+  'net.ipv4.ip_unprivileged_port_start': '0',
+  'net.ipv4.ping_group_range': '0 2147483647',
+} as const
+
+export function sysctlsOf({ spec }: Pod): Readonly<Record<string, string>> {
+  return {
+    ...(spec?.hostNetwork === true ? {} : networkSysctls),
+    ...Object.fromEntries((spec?.securityContext?.sysctls ?? []).map(({ name, value }) => [name, value])),
+  }
+}
+
+function hostPortsOf(pod: Pod): SandboxRequest['hostPorts'] {
+  if (pod.spec?.hostNetwork === true) return []
+  return (pod.spec?.containers ?? []).flatMap((container) =>
+    (container.ports ?? [])
+      .filter((port) => port.hostPort)
+      .map((port) => ({
+        hostPort: port.hostPort ?? 0,
+        containerPort: port.containerPort,
+        protocol: (port.protocol ?? 'TCP').toLowerCase(),
+        hostIP: port.hostIP ?? '',
+      })),
+  )
+}

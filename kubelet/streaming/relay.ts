@@ -1,0 +1,33 @@
+/**
+ * exec, attach and port-forward with a runtime that serves them itself: the client's upgrade goes on to it, and the two
+ * connections are joined byte for byte. A protocol that the runtime lacks is refused, and kubectl then tries SPDY.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { joinConnections } from '../../platform/join-connections.ts'
+import type { HttpRequest, HttpUpgrade, Network } from '../../platform/network.ts'
+import type { RemoteRuntime, StreamRequest } from '../runtime/oci-runtime.ts'
+import type { Refusal } from './upgrades.ts'
+
+const connectTimeoutMs = 10_000
+const upgradeHeaders = /^(connection|upgrade|sec-websocket-.*|x-stream-protocol-version)$/
+
+export async function relayStream(
+  { network, runtime }: { readonly network: Network; readonly runtime: RemoteRuntime },
+  { method, headers: all, signal }: HttpRequest,
+  stream: StreamRequest,
+): Promise<HttpUpgrade | Refusal> {
+  const headers = Object.fromEntries(Object.entries(all).filter(([name]) => upgradeHeaders.test(name)))
+  const client = network.httpClient({ connectTimeoutMs })
+  try {
+    const response = await client.upgrade({ method, url: await runtime.streamUrl(stream), headers, signal })
+    if (!('connection' in response)) throw new Error(`it answered the upgrade with status ${response.status}`)
+    return {
+      status: 101,
+      headers: response.headers,
+      serve: (connection) => joinConnections(connection, response.connection).finally(() => client.close()),
+    }
+  } catch (error) {
+    client.close()
+    return { status: 502, message: `the container runtime refused ${stream.kind}: ${messageOf(error)}` }
+  }
+}

@@ -1,0 +1,134 @@
+/** A kubelet with real containers and an API in memory, for the tests on the kernel. Needs root. */
+import { mkdtempSync } from 'node:fs'
+import { pods } from '../../api/core/pod.ts'
+import { isPodTerminal } from '../../api/core/pod-conditions.ts'
+import type { Container, ContainerStateTerminated, Pod, PodSpec } from '../../api/types.ts'
+import { assert } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { TlsIdentity } from '../../platform/network.ts'
+import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { type Kubelet, type NodeHost, startKubelet } from '../index.ts'
+import { MemoryApi } from './memory-api.ts'
+import { podOf } from './pod-fixtures.ts'
+
+const patienceMs = 60_000
+
+export const script = (text: string): Partial<Container> => ({ command: ['sh', '-c', text] })
+
+export class RealNode<Host extends NodeHost = NodeHost> {
+  readonly powers = createNodePowers({ component: 'test', logLevel: 'error' })
+  readonly api = new MemoryApi(this.powers.clock)
+  readonly pods = this.api.resource(pods, 'default')
+  /** Short, because sockets lie below it. */
+  readonly dir = mkdtempSync('/tmp/skedia-node-')
+  readonly machine = {
+    nodeName: 'n1',
+    rootDir: `${this.dir}/n1`,
+    logDir: `${this.dir}/log`,
+    podCidr: `10.251.${this.powers.processes.pid % 250}.0/24`,
+    bridge: `skt${this.powers.processes.pid % 100_000}`,
+    cgroupRoot: `/skedia-test-${this.powers.processes.pid}`,
+  }
+  readonly #openHost: () => Promise<Host>
+  #running: { readonly host: Host; readonly kubelet: Kubelet; readonly tls: TlsIdentity } | undefined
+
+  constructor(openHost: () => Promise<Host>) {
+    this.#openHost = openHost
+  }
+
+  get host(): Host {
+    assert(this.#running !== undefined, 'the node has not been started')
+    return this.#running.host
+  }
+
+  async start(): Promise<void> {
+    const host = await this.#openHost()
+    const authority = await createAuthority({ commonName: 'test' })
+    const issued = await issueCertificate(authority, { commonName: 'test', organizations: ['system:masters'], dnsNames: ['n1'], ipAddresses: ['127.0.0.1'], usages: ['server', 'client'], days: 1 })
+    const tls = { ...issued, certificateAuthority: authority.certificate }
+    // A volume of huge pages can be mounted although the machine has set none aside.
+    const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
+    const kubelet = await startKubelet(this.powers, { ...config, client: this.api, serverTls: tls }, host)
+    this.#running = { host, kubelet, tls }
+  }
+
+  /** The containers go on. */
+  async stop(): Promise<void> {
+    await this.#running?.kubelet.close()
+    await this.#running?.host.runtime.close()
+    this.#running = undefined
+  }
+
+  /** Takes away bridge, control groups and directory, after `stop`. */
+  async remove(): Promise<void> {
+    const { bridge, cgroupRoot } = this.machine
+    this.api.close()
+    await this.shell(`ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`)
+    await this.shell(`rm -rf --one-file-system ${this.dir}`)
+  }
+
+  async until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
+    const { clock } = this.powers
+    const endMs = clock.monotonicMs() + patienceMs
+    while (clock.monotonicMs() < endMs) {
+      const found = await look()
+      if (found !== undefined && found !== false) return found
+      await sleep(clock, 20)
+    }
+    const statuses = (await this.pods.list()).items.map(({ metadata, status }) => [metadata.name, status?.reason, status?.containerStatuses?.map(({ state }) => state)])
+    throw new Error(`waited in vain for ${what}: ${JSON.stringify(statuses)}`)
+  }
+
+  untilPod(name: string, what: string, holds: (pod: Pod) => boolean): Promise<Pod> {
+    return this.until(`pod ${name} ${what}`, async () => {
+      const pod = await this.pods.get(name)
+      return holds(pod) && pod
+    })
+  }
+
+  async create(name: string, spec: Partial<PodSpec>): Promise<void> {
+    await this.pods.create(podOf({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name))
+  }
+
+  /** How the first container of a pod that runs to its end has ended. */
+  async endOf(name: string): Promise<ContainerStateTerminated | undefined> {
+    return (await this.untilPod(name, 'to end', isPodTerminal)).status?.containerStatuses?.[0]?.state?.terminated
+  }
+
+  async idOf(pod: string, container = 'c'): Promise<string> {
+    return (await this.host.runtime.list(`uid-${pod}`)).findLast(({ containerName }) => containerName === container)?.id ?? ''
+  }
+
+  /** The records as they are in the file. */
+  async logOf(pod: string, container = 'c'): Promise<string> {
+    return new TextDecoder().decode(this.host.runtime.readLog(await this.idOf(pod, container), 0, 100_000))
+  }
+
+  async linesOf(pod: string): Promise<readonly string[]> {
+    return (await this.logOf(pod)).trimEnd().split('\n').map((line) => line.split(' ').slice(3).join(' '))
+  }
+
+  /** All that the kubelet's server sends to a WebSocket client at `path`, frames and all, or its refusal. */
+  async stream(path: string): Promise<string> {
+    const client = this.powers.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: patienceMs })
+    const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': btoa('sixteen byte key'), 'sec-websocket-protocol': 'v4.channel.k8s.io' }
+    const response = await client.upgrade({ method: 'GET', url: `https://127.0.0.1:${this.#running?.kubelet.port}${path}`, headers })
+    const source = 'connection' in response ? response.connection : response.body
+    let text = ''
+    for (let bytes = await source.read(); bytes !== undefined; bytes = await source.read()) text += new TextDecoder().decode(bytes)
+    source.cancel()
+    client.close()
+    return text
+  }
+
+  async deletePod(name: string, gracePeriodSeconds: number): Promise<void> {
+    await this.pods.delete(name, { gracePeriodSeconds })
+    await this.until(`pod ${name} to be gone`, async () => (await this.pods.list()).items.every((pod) => pod.metadata.name !== name))
+  }
+
+  async shell(command: string): Promise<string> {
+    const { stdout } = await this.powers.processes.run({ command: 'sh', args: ['-c', command], timeoutMs: patienceMs, allowFailure: true })
+    return stdout.trim()
+  }
+}
