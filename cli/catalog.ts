@@ -18,7 +18,7 @@ export const catalog: readonly VerbEntry[] = [
   {
     name: 'image',
     group: 'Cluster',
-    summary: 'load and list container images',
+    summary: 'load, import and list container images',
     load: async () => (await import('./verbs/image.ts')).image,
   },
   {

@@ -48,7 +48,10 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
   }
   const os = pod.spec.os?.name ?? 'linux'
   if (os !== 'linux')
-    return { reason: 'PodOSNotSupported', message: `Pod was rejected: it asks for ${os}, and this node runs linux` }
+    return {
+      reason: 'PodOSNotSupported',
+      message: `Pod was rejected: it asks for ${os}, and this node runs linux`,
+    }
   if (node !== undefined && !matchesRequiredNodeAffinity(pod, node)) {
     return {
       reason: 'NodeAffinity',

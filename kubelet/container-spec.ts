@@ -97,19 +97,35 @@ export function containerSpecOf(input: ContainerSpecInput): ContainerSpec {
     hasStdin: container.stdin === true,
     isStdinOnce: container.stdinOnce === true,
     hasTty: container.tty === true,
+    stopSignal: container.lifecycle?.stopSignal || image.config.stopSignal,
     terminationMessagePath: container.terminationMessagePath ?? '/dev/termination-log',
     fallsBackToLogs: container.terminationMessagePolicy === 'FallbackToLogsOnError',
   }
 }
 
-function withGrants({ grants, mounts, blockDevices }: ContainerSpecInput): Pick<ContainerSpec, 'mounts' | 'devices' | 'cdiDevices' | 'annotations'> {
+function withGrants({
+  grants,
+  mounts,
+  blockDevices,
+}: ContainerSpecInput): Pick<ContainerSpec, 'mounts' | 'devices' | 'cdiDevices' | 'annotations'> {
   const granted = grants
     .flatMap((grant) => grant.mounts ?? [])
     .filter(({ containerPath }) => !mounts.some(({ destination }) => destination === containerPath))
-    .map(({ containerPath: destination = '', hostPath: source = '', readOnly }): ContainerMount => ({ type: 'bind', destination, source, isReadOnly: readOnly === true }))
+    .map(
+      ({ containerPath: destination = '', hostPath: source = '', readOnly }): ContainerMount => ({
+        type: 'bind',
+        destination,
+        source,
+        isReadOnly: readOnly === true,
+      }),
+    )
   const devices = grants
     .flatMap((grant) => grant.devices ?? [])
-    .map(({ hostPath = '', containerPath = hostPath, permissions = 'rw' }) => ({ hostPath, containerPath, permissions }))
+    .map(({ hostPath = '', containerPath = hostPath, permissions = 'rw' }) => ({
+      hostPath,
+      containerPath,
+      permissions,
+    }))
   return {
     mounts: [...mounts, ...granted],
     devices: [...blockDevices, ...devices],
@@ -175,7 +191,8 @@ function withImageEnvironment(input: ContainerSpecInput): readonly EnvVariable[]
     const equals = line.indexOf('=')
     if (equals > 0) values.set(line.slice(0, equals), line.slice(equals + 1))
   }
-  for (const { envs = {} } of input.grants) for (const [name, value] of Object.entries(envs)) values.set(name, value)
+  for (const { envs = {} } of input.grants)
+    for (const [name, value] of Object.entries(envs)) values.set(name, value)
   for (const { name, value } of environment) values.set(name, value)
   return Array.from(values, ([name, value]) => ({ name, value }))
 }

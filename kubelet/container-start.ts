@@ -135,12 +135,14 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
 }
 
 /** The processes that a container sees beside its own: the pod's, or those of the container that it debugs. */
-async function pidSharingOf(context: WorkerContext, request: StartRequest): Promise<ContainerSpec['sharesPidsWith']> {
+async function pidSharingOf(
+  context: WorkerContext,
+  request: StartRequest,
+): Promise<ContainerSpec['sharesPidsWith']> {
   const { pod, container } = request
   const { runtime } = context.host
   const podUid = pod.metadata.uid ?? ''
-  if (pod.spec?.shareProcessNamespace === true)
-    return 'pod'
+  if (pod.spec?.shareProcessNamespace === true) return 'pod'
   const target = ephemeralContainersOf(pod).find(({ name }) => name === container.name)?.targetContainerName
   if (!target) return undefined
   const records = await runtime.list(podUid)

@@ -36,7 +36,11 @@ export function cpuQuotaOf(cpuMillis: number): number {
   return Math.max(1000, Math.floor((cpuMillis * cpuPeriodUs) / 1000))
 }
 
-const classPaths = { Guaranteed: 'kubepods', Burstable: 'kubepods/burstable', BestEffort: 'kubepods/besteffort' }
+const classPaths = {
+  Guaranteed: 'kubepods',
+  Burstable: 'kubepods/burstable',
+  BestEffort: 'kubepods/besteffort',
+}
 
 /** `kubepods[/burstable|/besteffort]/pod<uid>` */
 export function podGroupPath(pod: Pod): string {

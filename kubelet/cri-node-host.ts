@@ -1,6 +1,11 @@
 /** A real machine whose containers, images and pod network are those of a CRI runtime, such as containerd. */
 import { messageOf } from '../platform/assert.ts'
-import { linuxMachineOf, type LinuxNodeHostOptions, type LinuxNodePowers, logDirDefault } from './linux-node-host.ts'
+import {
+  linuxMachineOf,
+  type LinuxNodeHostOptions,
+  type LinuxNodePowers,
+  logDirDefault,
+} from './linux-node-host.ts'
 import type { NodeHost } from './node-host.ts'
 import { RpcClient } from './rpc/socket-rpc.ts'
 import { createCriImages } from './runtime/cri/cri-images.ts'
@@ -12,14 +17,18 @@ import { ContainerLogs } from './runtime/oci/container-logs.ts'
 import { machineFacts } from './runtime/oci/machine.ts'
 import type { RemoteRuntime } from './runtime/oci-runtime.ts'
 
-interface CriNodeHostOptions extends Pick<LinuxNodeHostOptions, 'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay'> {
+interface CriNodeHostOptions
+  extends Pick<LinuxNodeHostOptions, 'rootDir' | 'podCidr' | 'cgroupRoot' | 'logDir' | 'dnsRelay'> {
   /** The path of the runtime's socket. */
   readonly endpoint: string
   readonly nodeName: string
 }
 
 /** Connects to the runtime and takes up what this node has in it. @throws Error when it does not answer */
-export async function createCriNodeHost(powers: LinuxNodePowers, options: CriNodeHostOptions): Promise<NodeHost<RemoteRuntime>> {
+export async function createCriNodeHost(
+  powers: LinuxNodePowers,
+  options: CriNodeHostOptions,
+): Promise<NodeHost<RemoteRuntime>> {
   const { files, network } = powers
   const { endpoint, rootDir, podCidr, logDir = logDirDefault } = options
   files.makeDirectory(rootDir, { mode: 0o711 })
@@ -30,13 +39,21 @@ export async function createCriNodeHost(powers: LinuxNodePowers, options: CriNod
     const { name = 'cri', version = 'unknown' } = await client.call(cri.version, {})
     await client.call(cri.updateConfig, { config: { network: { podCidr } } })
     const { handlers = [] } = await client.call(cri.status, {})
-    const info = { name, version: `${name}://${version.replace(/^v/, '')}`, handlers: handlers.map((handler) => handler.name ?? ''), isReal: true }
+    const info = {
+      name,
+      version: `${name}://${version.replace(/^v/, '')}`,
+      handlers: handlers.map((handler) => handler.name ?? ''),
+      isReal: true,
+    }
     const sandboxes = new CriSandboxes(common)
     const runtime = new CriRuntime({ ...common, info, sandboxes, cgroups: openCgroups(files) })
     await runtime.open()
     return { ...machine, runtime, network: sandboxes, images: createCriImages(client) }
   } catch (error) {
     client.close()
-    throw new Error(`cannot use the container runtime at ${endpoint}: ${messageOf(error)}; start it, with its CRI plugin enabled`, { cause: error })
+    throw new Error(
+      `cannot use the container runtime at ${endpoint}: ${messageOf(error)}; start it, with its CRI plugin enabled`,
+      { cause: error },
+    )
   }
 }

@@ -104,3 +104,25 @@ t.test('services of the namespace and the API server itself become variables', a
   t.notOk('MY_DB_SERVICE_HOST' in unlinked)
   t.equal(unlinked.KUBERNETES_SERVICE_HOST, '10.96.0.7')
 })
+
+t.test("both addresses and the node's disk can be read", async (t) => {
+  const facts = {
+    podIPs: ['10.0.0.2', 'fd00::2'],
+    hostIPs: [],
+    nodeName: 'n1',
+    allocatable: { 'ephemeral-storage': '1Ki' },
+  }
+  const env = [
+    { name: 'IPS', valueFrom: { fieldRef: { fieldPath: 'status.podIPs' } } },
+    { name: 'DISK', valueFrom: { resourceFieldRef: { resource: 'limits.ephemeral-storage' } } },
+  ]
+  const none = () => undefined
+  const found = containerEnvironment(
+    { name: 'c', env },
+    { pod: podOf(), facts, services: [], configMap: none, secret: none },
+  )
+  t.same(
+    found.map(({ value }) => value),
+    ['10.0.0.2,fd00::2', '1024'],
+  )
+})

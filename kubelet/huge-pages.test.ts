@@ -4,21 +4,33 @@ import { hugePageLimitsOf, hugePageVolumeOf } from './huge-pages.ts'
 import { containerOf, podOf } from './testing/pod-fixtures.ts'
 import { SimulatedNode } from './testing/simulated-node.ts'
 
-const hugePages = [{ pageBytes: 2 << 20, count: 512 }, { pageBytes: 1 << 30, count: 1 }]
-const asking = (limits: Readonly<Record<string, string>>) => containerOf('c', { resources: { limits, requests: limits } })
+const hugePages = [
+  { pageBytes: 2 << 20, count: 512 },
+  { pageBytes: 1 << 30, count: 1 },
+]
+const asking = (limits: Readonly<Record<string, string>>) =>
+  containerOf('c', { resources: { limits, requests: limits } })
 
 t.test("a node offers its machine's huge pages, and not as memory too", async (t) => {
   const node = new SimulatedNode({ hugePages })
   await node.start()
-  for (const name of ['first', 'second']) await node.create(name, { containers: [asking({ 'hugepages-2Mi': '600Mi' })] })
+  for (const name of ['first', 'second'])
+    await node.create(name, { containers: [asking({ 'hugepages-2Mi': '600Mi' })] })
   await node.run(1000)
-  t.has((await node.get(nodes, 'n1'))?.status?.allocatable, { 'hugepages-2Mi': '1Gi', 'hugepages-1Gi': '1Gi', memory: '6Gi' })
+  t.has((await node.get(nodes, 'n1'))?.status?.allocatable, {
+    'hugepages-2Mi': '1Gi',
+    'hugepages-1Gi': '1Gi',
+    memory: '6Gi',
+  })
   t.same(await node.running(), ['first/c/0'])
   t.equal((await node.pod('second'))?.status?.reason, 'OutOfhugepages-2Mi')
 })
 
 t.test('a container gets no pages of a size that it has not asked for', async (t) => {
-  t.same(hugePageLimitsOf(asking({ 'hugepages-2Mi': '4Mi' }), hugePages), [{ pageSize: '2MB', limit: 4 << 20 }, { pageSize: '1GB', limit: 0 }])
+  t.same(hugePageLimitsOf(asking({ 'hugepages-2Mi': '4Mi' }), hugePages), [
+    { pageSize: '2MB', limit: 4 << 20 },
+    { pageSize: '1GB', limit: 0 },
+  ])
 })
 
 t.test("a volume's page size is the one of its medium, or the only one of its pod", async (t) => {

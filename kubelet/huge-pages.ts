@@ -23,11 +23,16 @@ export function isHugePageResource(name: string): boolean {
 
 /** The pools as a node's capacity. */
 export function hugePageCapacity(pools: readonly HugePagePool[]): Readonly<Record<string, string>> {
-  return Object.fromEntries(pools.map(({ pageBytes, count }) => [`${prefix}${binary(pageBytes)}`, binary(pageBytes * count)]))
+  return Object.fromEntries(
+    pools.map(({ pageBytes, count }) => [`${prefix}${binary(pageBytes)}`, binary(pageBytes * count)]),
+  )
 }
 
 /** A limit for each size of which the machine has pages; 0 where the container asks for none. */
-export function hugePageLimitsOf(container: Container, pools: readonly HugePagePool[]): readonly HugePageLimit[] {
+export function hugePageLimitsOf(
+  container: Container,
+  pools: readonly HugePagePool[],
+): readonly HugePageLimit[] {
   return pools
     .filter(({ count }) => count > 0)
     .map(({ pageBytes }) => ({
@@ -37,12 +42,19 @@ export function hugePageLimitsOf(container: Container, pools: readonly HugePageP
 }
 
 /** The page size of an emptyDir, and the bytes of such pages that its pod may have. @throws VolumeError */
-export function hugePageVolumeOf(pod: Pod, medium: string): { readonly pageBytes: number; readonly limitBytes: number } {
+export function hugePageVolumeOf(
+  pod: Pod,
+  medium: string,
+): { readonly pageBytes: number; readonly limitBytes: number } {
   const [, size] = medium.split('-')
-  const fitting = [...podLimits(pod)].filter(([name]) => (size === undefined ? isHugePageResource(name) : name === `${prefix}${size}`))
+  const fitting = [...podLimits(pod)].filter(([name]) =>
+    size === undefined ? isHugePageResource(name) : name === `${prefix}${size}`,
+  )
   const [only] = fitting
-  if (only === undefined) throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
-  if (fitting.length > 1) throw new VolumeError(`the pod has huge pages of several sizes: name one, as in medium HugePages-2Mi`)
+  if (only === undefined)
+    throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
+  if (fitting.length > 1)
+    throw new VolumeError(`the pod has huge pages of several sizes: name one, as in medium HugePages-2Mi`)
   const [name, limit] = only
   return { pageBytes: toWhole(parseQuantity(name.slice(prefix.length))), limitBytes: toWhole(limit) }
 }

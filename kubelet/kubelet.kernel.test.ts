@@ -2,18 +2,31 @@
 import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
-import { buildWebImages, createLinuxNodeHost, machineArchitecture, type NodeHost } from './index.ts'
+import {
+  askContainersToEnd,
+  buildWebImages,
+  createLinuxNodeHost,
+  machineArchitecture,
+  type NodeHost,
+} from './index.ts'
 import type { OciRuntime } from './runtime/oci-runtime.ts'
 import { testCleanUp, testRuntime } from './runtime/runtime.conformance.ts'
 import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
 
 const node: RealNode<NodeHost<OciRuntime>> = new RealNode(() =>
-  createLinuxNodeHost(node.powers, { ...node.machine, runtimeRoot: `${node.dir}/runc`, runtimeHandlers: { second: 'runc' } }),
+  createLinuxNodeHost(node.powers, {
+    ...node.machine,
+    runtimeRoot: `${node.dir}/runc`,
+    runtimeHandlers: { second: 'runc' },
+  }),
 )
 
 t.before(async () => {
-  await buildWebImages(node.powers, { directory: `${node.machine.rootDir}/images`, architecture: machineArchitecture() })
+  await buildWebImages(node.powers, {
+    directory: `${node.machine.rootDir}/images`,
+    architecture: machineArchitecture(),
+  })
   await node.start()
 })
 
@@ -69,16 +82,48 @@ t.test('a container with a terminal has its size, and hears its keys', async (t)
   const type = (keys: string) => node.host.runtime.writeInput(id, new TextEncoder().encode(keys))
   await node.host.runtime.resize(id, { width: 99, height: 33 })
   await type('\n')
-  await node.until('the size', async () => ((await node.logOf('terminal')).includes('33 99') ? true : undefined))
+  await node.until('the size', async () =>
+    (await node.logOf('terminal')).includes('33 99') ? true : undefined,
+  )
   await type('\x03')
   t.match(await node.endOf('terminal'), { exitCode: 5 })
 })
 
 t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
-  await node.api.resource(runtimeClasses).create({ apiVersion: 'node.k8s.io/v1', kind: 'RuntimeClass', metadata: { name: 'other' }, handler: 'second' })
+  await node.api.resource(runtimeClasses).create({
+    apiVersion: 'node.k8s.io/v1',
+    kind: 'RuntimeClass',
+    metadata: { name: 'other' },
+    handler: 'second',
+  })
   await node.create('other', { runtimeClassName: 'other' })
   await node.untilPod('other', 'to run', isPodReady)
   t.same(node.powers.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
+})
+
+t.test('a node that stops runs preStop, sends the stop signal, and ends sidecars last', async (t) => {
+  const path = `${node.dir}/order`
+  const volumeMounts = [{ name: 'order', mountPath: '/order' }]
+  const listening = (signal: string) => ({
+    ...script(`trap "echo ${signal} >> /order; exit" ${signal}; echo up >> /order; sleep 1000 & wait`),
+    volumeMounts,
+  })
+  const lifecycle = {
+    stopSignal: 'SIGUSR1',
+    preStop: { exec: { command: ['sh', '-c', 'echo hook >> /order'] } },
+  }
+  await node.create('last', {
+    terminationGracePeriodSeconds: 60,
+    volumes: [{ name: 'order', hostPath: { path, type: 'FileOrCreate' } }],
+    initContainers: [containerOf('sidecar', { ...listening('TERM'), restartPolicy: 'Always' })],
+    containers: [containerOf('c', { ...listening('USR1'), lifecycle })],
+  })
+  await node.untilPod('last', 'to run', isPodReady)
+  await node.until('both traps', async () => node.powers.files.readText(path) === 'up\nup\n')
+  await node.stop()
+  await askContainersToEnd(node.powers, node.machine.rootDir)
+  t.equal(node.powers.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
+  await node.start()
 })
 
 testCleanUp(node, ['containers', 'exits', 'sandboxes'])

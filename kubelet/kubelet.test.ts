@@ -272,3 +272,19 @@ t.test('a pod that the node controller has marked as not ready becomes ready aga
   await node.run(1000)
   t.ok(isPodReady(await api.get('web')))
 })
+
+t.test('another operating system and a recursive read-only mount are refused', async (t) => {
+  const node = await nodeWith()
+  const volumeMounts = [{ name: 'v', mountPath: '/v', readOnly: true, recursiveReadOnly: 'Enabled' }]
+  await node.create('deep', {
+    volumes: [{ name: 'v', emptyDir: {} }],
+    containers: [containerOf('c', { volumeMounts })],
+  })
+  await node.create('windows', { os: { name: 'windows' } })
+  await node.run(1000)
+  t.match(
+    (await node.pod('deep'))?.status?.containerStatuses?.[0]?.state?.waiting?.message,
+    'recursiveReadOnly',
+  )
+  t.equal((await node.pod('windows'))?.status?.reason, 'PodOSNotSupported')
+})

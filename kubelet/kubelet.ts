@@ -250,13 +250,15 @@ class RunningKubelet implements Kubelet {
         csi:
           host.csi && this.#drivers && new CsiVolumes({ ...common, host: host.csi, registry: this.#drivers }),
       }),
-      devices: runtime.isReal ? new DeviceManager({
-        powers,
-        tasks: this.#tasks,
-        directory: `${config.rootDir}/device-plugins`,
-        isActive: (podUid) => this.#manager.worker(podUid)?.isFinished === false,
-        onChange: () => this.#agent.notify(),
-      }) : undefined,
+      devices: runtime.isReal
+        ? new DeviceManager({
+            powers,
+            tasks: this.#tasks,
+            directory: `${config.rootDir}/device-plugins`,
+            isActive: (podUid) => this.#manager.worker(podUid)?.isFinished === false,
+            onChange: () => this.#agent.notify(),
+          })
+        : undefined,
       events: this.#events,
       isSimulated: !runtime.isReal,
       nodeMemoryBytes: facts.memoryBytes,
@@ -265,7 +267,8 @@ class RunningKubelet implements Kubelet {
       mayStart: () => this.#mayStart,
       services: () => this.#services.list(),
       facts: (sandbox) => ({
-        podIPs: sandbox?.ip === '' ? hostIPs : [sandbox?.ip, sandbox?.otherIp].filter((ip) => ip !== undefined),
+        podIPs:
+          sandbox?.ip === '' ? hostIPs : [sandbox?.ip, sandbox?.otherIp].filter((ip) => ip !== undefined),
         hostIPs,
         nodeName: config.nodeName,
         allocatable,

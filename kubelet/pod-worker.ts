@@ -307,9 +307,11 @@ export class PodWorker {
       await host.runtime.setGroup(group.path, group.resources)
       this.#sandbox = await host.network.setUp(sandboxRequestOf(this.#pod, config, { id, runtimeHandler }))
       const policy = spec?.dnsPolicy
-      const wantsClusterDns = policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
+      const wantsClusterDns =
+        policy === 'ClusterFirstWithHostNet' || (policy === 'ClusterFirst' && !spec?.hostNetwork)
       if (wantsClusterDns && !config.clusterDns?.length && !this.#context.isSimulated) {
-        const message = "the kubelet has no --cluster-dns: the pod asks the node's name servers and finds no Service"
+        const message =
+          "the kubelet has no --cluster-dns: the pod asks the node's name servers and finds no Service"
         events.eventFor(referenceTo(this.#pod), 'Warning', 'MissingClusterDNS', message)
       }
       this.#sandboxFailure = undefined
@@ -418,4 +420,3 @@ export class PodWorker {
     this.#timer = this.#context.powers.clock.setTimer(Math.min(delayMs, wakeMaxMs), () => this.notify())
   }
 }
-

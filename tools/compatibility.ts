@@ -97,8 +97,8 @@ const notes = `## Callers and permissions
 | --- | --- |
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
 | MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`--feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
-| volumes: NFS, iSCSI and other types in the tree, raw blocks, snapshots and clones | refused with the reason; CSI drivers work |
-| static pods, device plugins, huge pages, user namespaces, the CRI | absent; pods that ask for them are refused |
+| volumes: NFS, iSCSI and other types in the tree, snapshots and clones | refused with the reason; CSI drivers work |
+| user namespaces, recursive read-only mounts | absent; pods that ask for them are refused |
 | an Ingress controller | none comes with the cluster, as upstream |
 
 ## Conformance

@@ -72,4 +72,3 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
 export function refusePlain(): Promise<HttpResponse> {
   return Promise.reject(badRequest('Upgrade request required'))
 }
-

@@ -81,9 +81,20 @@ export const kubelet: Verb = {
           .default('runc'),
       )
       .addOption(
-        new Option('--container-runtime-endpoint <unix:///path>', 'run pods by this CRI runtime, such as containerd')
+        new Option(
+          '--container-runtime-endpoint <unix:///path>',
+          'run pods by this CRI runtime, such as containerd',
+        )
           .argParser(parseEndpoint)
-          .conflicts(['containerRuntime', 'fakeNodes', 'imageDir', 'registryCaFile', 'registryMirror', 'runtimeHandler', 'runtimeRoot']),
+          .conflicts([
+            'containerRuntime',
+            'fakeNodes',
+            'imageDir',
+            'registryCaFile',
+            'registryMirror',
+            'runtimeHandler',
+            'runtimeRoot',
+          ]),
       )
       .option('--pod-max-pids <n>', 'processes that one pod may have', parseCount)
       .option('--runtime-root <path>', 'where runc keeps its state', '/run/runc')
@@ -194,7 +205,14 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
 
 async function hostOf(powers: Powers, flags: KubeletFlags): Promise<NodeHost> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(powers, { podCidr: flags.podCidr })
-  const { containerRuntimeEndpoint: endpoint, hostnameOverride: nodeName, rootDir, podCidr, cgroupRoot, dnsRelay } = flags
+  const {
+    containerRuntimeEndpoint: endpoint,
+    hostnameOverride: nodeName,
+    rootDir,
+    podCidr,
+    cgroupRoot,
+    dnsRelay,
+  } = flags
   const machine = { rootDir, podCidr, cgroupRoot, dnsRelay }
   if (endpoint !== undefined) return createCriNodeHost(powers, { ...machine, endpoint, nodeName })
   const mirrors = new Map<string, readonly string[]>()

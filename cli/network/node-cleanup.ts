@@ -10,7 +10,7 @@ import type { ClusterFile } from '../cluster/cluster-file.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
-type CleanupPowers = Pick<Powers, 'clock' | 'files' | 'processes'>
+type CleanupPowers = Pick<Powers, 'clock' | 'files' | 'log' | 'processes'>
 
 export interface CleanupTarget {
   readonly cluster: ClusterFile
@@ -32,44 +32,17 @@ const runtimeRoot = '/run/runc'
 /** Where nodes show their containers' logs to collectors. */
 const logDir = '/var/log'
 
-const graceSecondsDefault = 30
-const graceSecondsMax = 60
-const sigtermBit = 1n << 14n
-
-/**
- * Asks the containers that listen for SIGTERM to end and gives them their pod's grace: databases close their files.
- * Those that do not listen would only use the time up.
- */
-async function askPods(powers: CleanupPowers, { dir }: CleanupTarget): Promise<void> {
-  const { nodes } = clusterPaths(dir)
-  const numberIn = (text: string, name: string) =>
-    Number(new RegExp(`"${name}":(\\d+)`).exec(text)?.[1] ?? Number.NaN)
-  const asked: { readonly pid: number; readonly ticks: number }[] = []
-  let graceSeconds = 0
-  for (const node of listOr(powers, nodes)) {
-    for (const id of listOr(powers, `${nodes}/${node}/containers`)) {
-      const container = `${nodes}/${node}/containers/${id}`
-      const process = readOr(powers, `${container}/process.json`)
-      const [pid, ticks] = [numberIn(process, 'pid'), numberIn(process, 'pidStartTicks')]
-      if (Number.isNaN(pid) || powers.processes.find(pid)?.startTicks !== ticks) continue
-      const [, caught = '0'] = /^SigCgt:\s*([0-9a-f]+)$/m.exec(readOr(powers, `/proc/${pid}/status`)) ?? []
-      if ((BigInt(`0x${caught}`) & sigtermBit) === 0n || !powers.processes.kill(pid, 'SIGTERM')) continue
-      asked.push({ pid, ticks })
-      const [, podUid = ''] = /"podUid":"([^"]+)"/.exec(readOr(powers, `${container}/record.json`)) ?? []
-      const pod = readOr(powers, `${nodes}/${node}/checkpoints/${podUid}.json`)
-      const own = numberIn(pod, 'terminationGracePeriodSeconds')
-      graceSeconds = Math.max(graceSeconds, Number.isNaN(own) ? graceSecondsDefault : own)
-    }
-  }
-  const deadlineMs = powers.clock.monotonicMs() + Math.min(graceSeconds, graceSecondsMax) * 1000
-  const isAlive = ({ pid, ticks }: (typeof asked)[number]) => powers.processes.find(pid)?.startTicks === ticks
-  while (asked.some(isAlive) && powers.clock.monotonicMs() < deadlineMs) await sleep(powers.clock, pollMs)
-}
-
 /** Lets every pod end within its grace. Sandboxes stay, for the next start. */
 export async function stopPods(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  await askPods(powers, target)
+  const { nodes } = clusterPaths(target.dir)
+  const inUse = listOr(powers, nodes)
+    .map((node) => `${nodes}/${node}`)
+    .filter((rootDir) => listOr(powers, `${rootDir}/containers`).length > 0)
+  if (inUse.length > 0) {
+    const { askContainersToEnd } = await import('../../kubelet/index.ts')
+    await Promise.all(inUse.map((rootDir) => askContainersToEnd(powers, rootDir)))
+  }
   await endPods(powers, target)
 }
 

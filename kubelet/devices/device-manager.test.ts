@@ -13,7 +13,13 @@ async function nodeIn(t: Test) {
   const directory = mkdtempSync('/tmp/skedia-devices-')
   const tasks = new TaskGroup((error) => t.error(error))
   const finished = new Set<string>()
-  const options = { powers, tasks, directory, onChange: () => {}, isActive: (uid: string) => !finished.has(uid) }
+  const options = {
+    powers,
+    tasks,
+    directory,
+    onChange: () => {},
+    isActive: (uid: string) => !finished.has(uid),
+  }
   const plugin = new TestDevicePlugin(powers.network, directory)
   let manager = new DeviceManager(options)
   t.teardown(async () => {
@@ -44,22 +50,29 @@ async function nodeIn(t: Test) {
     },
     give: async (pod: string, count: number, name = 'main') => {
       const container = containerOf(name, { resources: { limits: { [dongles]: count, cpu: 1 } } })
-      const grants = await manager.prepare(podOf({ initContainers: [containerOf('init')] }, pod), container, tasks.signal)
+      const grants = await manager.prepare(
+        podOf({ initContainers: [containerOf('init')] }, pod),
+        container,
+        tasks.signal,
+      )
       return grants[0]?.envs?.['DONGLES']
     },
   }
 }
 
-void t.test('a device belongs to one pod until that has finished, also over a restart of the kubelet', async (t) => {
-  const node = await nodeIn(t)
-  t.same(await Promise.all([node.give('one', 2), node.give('two', 1)]), ['b,c', 'a'])
-  await node.restart()
-  t.equal(await node.give('two', 1), 'a')
-  await t.rejects(node.give('three', 1), /cannot give 1 of example.com\/dongle.*0 are healthy and free/)
-  node.finished.add('uid-one')
-  t.equal(await node.give('three', 1), 'c')
-  t.same(node.plugin.prepared, ['b,c', 'a', 'a', 'c'])
-})
+void t.test(
+  'a device belongs to one pod until that has finished, also over a restart of the kubelet',
+  async (t) => {
+    const node = await nodeIn(t)
+    t.same(await Promise.all([node.give('one', 2), node.give('two', 1)]), ['b,c', 'a'])
+    await node.restart()
+    t.equal(await node.give('two', 1), 'a')
+    await t.rejects(node.give('three', 1), /cannot give 1 of example.com\/dongle.*0 are healthy and free/)
+    node.finished.add('uid-one')
+    t.equal(await node.give('three', 1), 'c')
+    t.same(node.plugin.prepared, ['b,c', 'a', 'a', 'c'])
+  },
+)
 
 void t.test("an init container's devices go to its pod's next container, and to no other pod", async (t) => {
   const node = await nodeIn(t)

@@ -64,7 +64,9 @@ export class DeviceManager {
     const { files, log } = this.#options.powers
     try {
       if (files.exists(this.#checkpoint))
-        this.#assignments = new Map(trusted<[string, Assignment[]][]>(JSON.parse(files.readText(this.#checkpoint))))
+        this.#assignments = new Map(
+          trusted<[string, Assignment[]][]>(JSON.parse(files.readText(this.#checkpoint))),
+        )
     } catch (error) {
       // The file is replaced in one step. A power cut can tear it, and that ends all containers too.
       log.error('devices are assigned anew', { path: this.#checkpoint, error: messageOf(error) })
@@ -78,7 +80,9 @@ export class DeviceManager {
 
   counts(): DeviceCounts {
     const by = (count: (plugin: DevicePlugin | undefined) => number | undefined) =>
-      Object.fromEntries([...this.#assignments.keys()].map((name) => [name, String(count(this.#plugins.get(name)) ?? 0)]))
+      Object.fromEntries(
+        [...this.#assignments.keys()].map((name) => [name, String(count(this.#plugins.get(name)) ?? 0)]),
+      )
     return { capacity: by((plugin) => plugin?.count), allocatable: by((plugin) => plugin?.healthy.length) }
   }
 
@@ -93,10 +97,13 @@ export class DeviceManager {
       this.#turns.set(resource, turn)
       try {
         const { ids, needsPreStart, grant } = await turn
-        if (needsPreStart) await this.#plugin(resource).client.call(deviceMethods.preStart, { ids }, { signal })
+        if (needsPreStart)
+          await this.#plugin(resource).client.call(deviceMethods.preStart, { ids }, { signal })
         grants.push(grant)
       } catch (error) {
-        throw new ContainerConfigError(`cannot give ${count} of ${resource} to the container: ${messageOf(error)}`)
+        throw new ContainerConfigError(
+          `cannot give ${count} of ${resource} to the container: ${messageOf(error)}`,
+        )
       }
     }
     return grants

@@ -80,8 +80,13 @@ export class DevicePlugins {
 
   #register(request: Uint8Array): void {
     const { powers, tasks, directory, onRegister, onChange } = this.#options
-    const { version, endpoint = '', resourceName: resource = '' } = readMessage(deviceMethods.register.request, request)
-    if (version !== pluginVersion) throw new Error(`the plugin speaks version "${version}", the kubelet ${pluginVersion}`)
+    const {
+      version,
+      endpoint = '',
+      resourceName: resource = '',
+    } = readMessage(deviceMethods.register.request, request)
+    if (version !== pluginVersion)
+      throw new Error(`the plugin speaks version "${version}", the kubelet ${pluginVersion}`)
     if (!isExtendedResource(resource) || qualifiedNameProblems(resource).length > 0)
       throw new Error(`"${resource}" is no name of an extended resource, such as example.com/gpu`)
     if (endpoint === '' || endpoint.includes('/'))

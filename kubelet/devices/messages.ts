@@ -17,8 +17,18 @@ const grant = {
 export type DeviceGrant = MessageOf<typeof grant>
 
 export const deviceMethods = {
-  register: method(`${pluginVersion}.Registration`, 'Register', { version: text(1), endpoint: text(2), resourceName: text(3) }, {}),
-  options: method(plugin, 'GetDevicePluginOptions', {}, { preStartRequired: flag(1), hasPreferences: flag(2) }),
+  register: method(
+    `${pluginVersion}.Registration`,
+    'Register',
+    { version: text(1), endpoint: text(2), resourceName: text(3) },
+    {},
+  ),
+  options: method(
+    plugin,
+    'GetDevicePluginOptions',
+    {},
+    { preStartRequired: flag(1), hasPreferences: flag(2) },
+  ),
   listAndWatch: method(plugin, 'ListAndWatch', {}, { devices: many(1, { id: text(1), health: text(2) }) }),
   prefer: method(
     plugin,

@@ -68,7 +68,10 @@ export async function writeLayout(
       mediaTypes.ociManifest,
       json({ schemaVersion: 2, mediaType: mediaTypes.ociManifest, config, layers }),
     )
-    const annotations = { 'org.opencontainers.image.ref.name': image.name, 'io.containerd.image.name': image.name }
+    const annotations = {
+      'org.opencontainers.image.ref.name': image.name,
+      'io.containerd.image.name': image.name,
+    }
     manifests.push({ ...manifest, platform: { architecture: image.architecture, os: 'linux' }, annotations })
   }
   files.write(

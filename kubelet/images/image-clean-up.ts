@@ -33,7 +33,10 @@ export async function cleanImages(
 }
 
 /** Which images may go, in the order in which they should. Pure. */
-export function removable(images: readonly ImageSummary[], usedIds: ReadonlySet<string>): readonly ImageSummary[] {
+export function removable(
+  images: readonly ImageSummary[],
+  usedIds: ReadonlySet<string>,
+): readonly ImageSummary[] {
   return images
     .filter((image) => image.digests.length > 0 && !usedIds.has(image.id))
     .sort((a, b) => b.sizeBytes - a.sizeBytes)

@@ -98,22 +98,20 @@ export class NodeAgent {
       this.#repeat('node status', signal, async () => {
         this.#news = new AbortController()
         await this.#tell(signal)
-        await withAnySignal([signal, this.#news.signal], (either) => sleep(clock, statusMs, either)).catch(() => signal.throwIfAborted())
+        await withAnySignal([signal, this.#news.signal], (either) => sleep(clock, statusMs, either)).catch(
+          () => signal.throwIfAborted(),
+        )
       }),
     )
     tasks.run('node lease', (signal) =>
       this.#repeat('node lease', signal, async () => {
- await this.#renew(signal)
- await sleep(clock, renewMs, signal)
-}),
+        await this.#renew(signal)
+        await sleep(clock, renewMs, signal)
+      }),
     )
   }
 
-  async #repeat(
-    what: string,
-    signal: AbortSignal,
-    work: () => Promise<void>,
-  ): Promise<void> {
+  async #repeat(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
     const { clock, log } = this.#options.powers
     let retryMs = retryMinMs
     while (!signal.aborted) {

@@ -44,12 +44,19 @@ export function capacityOf(config: KubeletConfig, facts: MachineFacts): Resource
 
 /** Capacity less what is held back. Huge pages are no memory that others could have. */
 export function allocatableOf(config: KubeletConfig, capacity: ResourceMap): ResourceMap {
-  const hugePages = Object.entries(capacity).flatMap(([name, text]) => (isHugePageResource(name) ? [text] : []))
+  const hugePages = Object.entries(capacity).flatMap(([name, text]) =>
+    isHugePageResource(name) ? [text] : [],
+  )
   return Object.fromEntries(
     Object.entries(capacity).map(([name, text]) => {
-      const held = [config.reserved?.[name] ?? '0', ...(name === 'memory' ? hugePages : [])].filter((one) => one !== '0')
+      const held = [config.reserved?.[name] ?? '0', ...(name === 'memory' ? hugePages : [])].filter(
+        (one) => one !== '0',
+      )
       if (held.length === 0) return [name, text]
-      const left = held.reduce((rest, one) => subtractQuantities(rest, parseQuantity(one)), parseQuantity(text))
+      const left = held.reduce(
+        (rest, one) => subtractQuantities(rest, parseQuantity(one)),
+        parseQuantity(text),
+      )
       return [name, formatQuantity(compareQuantities(left, zeroQuantity) < 0 ? zeroQuantity : left)]
     }),
   )

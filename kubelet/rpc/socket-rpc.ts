@@ -50,10 +50,16 @@ export class RpcClient {
   async call<Request extends MessageTable, Response extends MessageTable>(
     method: Method<Request, Response>,
     request: NoInfer<MessageOf<Request>>,
-    { timeoutMs = callTimeoutMs, signal }: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
+    {
+      timeoutMs = callTimeoutMs,
+      signal,
+    }: { readonly timeoutMs?: number; readonly signal?: AbortSignal } = {},
   ): Promise<MessageOf<Response>> {
     try {
-      const answer = await this.#channel.unary(method.path, encodeMessage(method.request, request), { timeoutMs, signal })
+      const answer = await this.#channel.unary(method.path, encodeMessage(method.request, request), {
+        timeoutMs,
+        signal,
+      })
       return readMessage(method.response, answer)
     } catch (error) {
       throw error instanceof GrpcError ? new RpcError(method.name, error) : error
@@ -88,9 +94,15 @@ export class RpcClient {
 }
 
 /** Serves gRPC, and nothing else, at a Unix socket. @throws NetworkError; Error when the path is too long */
-export async function listenRpc(network: Pick<Network, 'listenClients'>, path: string, grpc: GrpcHandler): Promise<Listener> {
+export async function listenRpc(
+  network: Pick<Network, 'listenClients'>,
+  path: string,
+  grpc: GrpcHandler,
+): Promise<Listener> {
   if (new TextEncoder().encode(path).length > socketPathBytesMax)
-    throw new Error(`cannot listen at ${path}: a socket's path has at most ${socketPathBytesMax} bytes; use a shorter directory`)
+    throw new Error(
+      `cannot listen at ${path}: a socket's path has at most ${socketPathBytesMax} bytes; use a shorter directory`,
+    )
   return await network.listenClients({
     address: { host: path, port: 0 },
     tls: undefined,

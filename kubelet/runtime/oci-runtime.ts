@@ -133,6 +133,8 @@ export interface ContainerSpec {
   readonly isStdinOnce: boolean
   /** A terminal instead of three streams. */
   readonly hasTty: boolean
+  /** As the pod or the image names it; default SIGTERM. */
+  readonly stopSignal?: string | undefined
   /** Where in the container it may leave a last word. */
   readonly terminationMessagePath: string
   readonly fallsBackToLogs: boolean
@@ -286,7 +288,12 @@ export interface OciRuntime extends ContainerRuntime {
 }
 
 export type StreamRequest =
-  | { readonly kind: 'exec'; readonly id: string; readonly command: readonly string[]; readonly streams: WantedStreams }
+  | {
+      readonly kind: 'exec'
+      readonly id: string
+      readonly command: readonly string[]
+      readonly streams: WantedStreams
+    }
   | { readonly kind: 'attach'; readonly id: string; readonly streams: WantedStreams }
   | { readonly kind: 'port-forward'; readonly sandboxId: string; readonly ports: readonly number[] }
 

@@ -152,7 +152,12 @@ class KubeletServer {
       return { status: 400, message: `unable to forward port because pod "${name}" is not running` }
     const { signal } = this.#tasks
     const { network, runtime } = this.#context.host
-    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'port-forward', sandboxId: sandbox.id, ports: portsOf(query) ?? [] })
+    if ('streamUrl' in runtime)
+      return await relayStream({ ...this.#context.powers, runtime }, request, {
+        kind: 'port-forward',
+        sandboxId: sandbox.id,
+        ports: portsOf(query) ?? [],
+      })
     const host = sandbox.ip || this.#context.config.address
     const dial = (port: number, timeoutMs: number) =>
       network.dial({ host, port, timeoutMs, signal, inside: sandbox })
@@ -167,7 +172,13 @@ class KubeletServer {
       return { status: 400, message: 'you must specify at least 1 command for the container' }
     const wanted = wantedStreams(query)
     const { runtime } = this.#context.host
-    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'exec', id: found.record.id, command, streams: wanted })
+    if ('streamUrl' in runtime)
+      return await relayStream({ ...this.#context.powers, runtime }, request, {
+        kind: 'exec',
+        id: found.record.id,
+        command,
+        streams: wanted,
+      })
     const session = await runtime.openExec(found.record.id, {
       command,
       hasTty: wanted.tty,
@@ -189,7 +200,12 @@ class KubeletServer {
     if ('refusal' in found) return found.refusal
     const { runtime } = this.#context.host
     const { id } = found.record
-    if ('streamUrl' in runtime) return await relayStream({ ...this.#context.powers, runtime }, request, { kind: 'attach', id, streams: wantedStreams(query) })
+    if ('streamUrl' in runtime)
+      return await relayStream({ ...this.#context.powers, runtime }, request, {
+        kind: 'attach',
+        id,
+        streams: wantedStreams(query),
+      })
     const worker = this.#manager.find(path[0] ?? '', path[1] ?? '')
     const { containers = [], ephemeralContainers = [] } = worker?.pod.spec ?? {}
     const container = [...containers, ...ephemeralContainers].find((one) => one.name === path[2])

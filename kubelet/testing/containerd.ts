@@ -28,9 +28,17 @@ export class Containerd {
     files.makeDirectory(`${dir}/cni`)
     files.write(`${dir}/cni/pods.conflist`, JSON.stringify({ cniVersion: '1.0.0', name: 'skedia', plugins }))
     files.write(`${dir}/config.toml`, this.#configuration())
-    this.#process = await processes.spawn({ command: 'containerd', args: ['--config', `${dir}/config.toml`], output: { file: `${dir}/containerd.log` } })
+    this.#process = await processes.spawn({
+      command: 'containerd',
+      args: ['--config', `${dir}/config.toml`],
+      output: { file: `${dir}/containerd.log` },
+    })
     const client = new RpcClient(powers.network, this.socket)
-    const count = () => client.call(cri.listImages, {}).then(({ items = [] }) => items.length, () => undefined)
+    const count = () =>
+      client.call(cri.listImages, {}).then(
+        ({ items = [] }) => items.length,
+        () => undefined,
+      )
     try {
       if ((await this.#node.until('containerd', count)) === 0) await this.#importImages()
       await this.#node.until('its images', async () => (await count()) === 2)
@@ -46,7 +54,11 @@ export class Containerd {
   }
 
   async ctr(...args: readonly string[]): Promise<void> {
-    await this.#node.powers.processes.run({ command: 'ctr', args: ['--address', this.socket, '--namespace', 'k8s.io', ...args], timeoutMs: 60_000 })
+    await this.#node.powers.processes.run({
+      command: 'ctr',
+      args: ['--address', this.socket, '--namespace', 'k8s.io', ...args],
+      timeoutMs: 60_000,
+    })
   }
 
   async #importImages(): Promise<void> {

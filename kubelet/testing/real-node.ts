@@ -45,7 +45,14 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   async start(): Promise<void> {
     const host = await this.#openHost()
     const authority = await createAuthority({ commonName: 'test' })
-    const issued = await issueCertificate(authority, { commonName: 'test', organizations: ['system:masters'], dnsNames: ['n1'], ipAddresses: ['127.0.0.1'], usages: ['server', 'client'], days: 1 })
+    const issued = await issueCertificate(authority, {
+      commonName: 'test',
+      organizations: ['system:masters'],
+      dnsNames: ['n1'],
+      ipAddresses: ['127.0.0.1'],
+      usages: ['server', 'client'],
+      days: 1,
+    })
     const tls = { ...issued, certificateAuthority: authority.certificate }
     // A volume of huge pages can be mounted although the machine has set none aside.
     const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
@@ -64,7 +71,9 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   async remove(): Promise<void> {
     const { bridge, cgroupRoot } = this.machine
     this.api.close()
-    await this.shell(`ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`)
+    await this.shell(
+      `ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`,
+    )
     await this.shell(`rm -rf --one-file-system ${this.dir}`)
   }
 
@@ -76,7 +85,11 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       if (found !== undefined && found !== false) return found
       await sleep(clock, 20)
     }
-    const statuses = (await this.pods.list()).items.map(({ metadata, status }) => [metadata.name, status?.reason, status?.containerStatuses?.map(({ state }) => state)])
+    const statuses = (await this.pods.list()).items.map(({ metadata, status }) => [
+      metadata.name,
+      status?.reason,
+      status?.containerStatuses?.map(({ state }) => state),
+    ])
     throw new Error(`waited in vain for ${what}: ${JSON.stringify(statuses)}`)
   }
 
@@ -93,11 +106,16 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   /** How the first container of a pod that runs to its end has ended. */
   async endOf(name: string): Promise<ContainerStateTerminated | undefined> {
-    return (await this.untilPod(name, 'to end', isPodTerminal)).status?.containerStatuses?.[0]?.state?.terminated
+    return (await this.untilPod(name, 'to end', isPodTerminal)).status?.containerStatuses?.[0]?.state
+      ?.terminated
   }
 
   async idOf(pod: string, container = 'c'): Promise<string> {
-    return (await this.host.runtime.list(`uid-${pod}`)).findLast(({ containerName }) => containerName === container)?.id ?? ''
+    return (
+      (await this.host.runtime.list(`uid-${pod}`)).findLast(
+        ({ containerName }) => containerName === container,
+      )?.id ?? ''
+    )
   }
 
   /** The records as they are in the file. */
@@ -106,17 +124,31 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   }
 
   async linesOf(pod: string): Promise<readonly string[]> {
-    return (await this.logOf(pod)).trimEnd().split('\n').map((line) => line.split(' ').slice(3).join(' '))
+    return (await this.logOf(pod))
+      .trimEnd()
+      .split('\n')
+      .map((line) => line.split(' ').slice(3).join(' '))
   }
 
   /** All that the kubelet's server sends to a WebSocket client at `path`, frames and all, or its refusal. */
   async stream(path: string): Promise<string> {
     const client = this.powers.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: patienceMs })
-    const headers = { connection: 'Upgrade', upgrade: 'websocket', 'sec-websocket-version': '13', 'sec-websocket-key': btoa('sixteen byte key'), 'sec-websocket-protocol': 'v4.channel.k8s.io' }
-    const response = await client.upgrade({ method: 'GET', url: `https://127.0.0.1:${this.#running?.kubelet.port}${path}`, headers })
+    const headers = {
+      connection: 'Upgrade',
+      upgrade: 'websocket',
+      'sec-websocket-version': '13',
+      'sec-websocket-key': btoa('sixteen byte key'),
+      'sec-websocket-protocol': 'v4.channel.k8s.io',
+    }
+    const response = await client.upgrade({
+      method: 'GET',
+      url: `https://127.0.0.1:${this.#running?.kubelet.port}${path}`,
+      headers,
+    })
     const source = 'connection' in response ? response.connection : response.body
     let text = ''
-    for (let bytes = await source.read(); bytes !== undefined; bytes = await source.read()) text += new TextDecoder().decode(bytes)
+    for (let bytes = await source.read(); bytes !== undefined; bytes = await source.read())
+      text += new TextDecoder().decode(bytes)
     source.cancel()
     client.close()
     return text
@@ -124,11 +156,18 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   async deletePod(name: string, gracePeriodSeconds: number): Promise<void> {
     await this.pods.delete(name, { gracePeriodSeconds })
-    await this.until(`pod ${name} to be gone`, async () => (await this.pods.list()).items.every((pod) => pod.metadata.name !== name))
+    await this.until(`pod ${name} to be gone`, async () =>
+      (await this.pods.list()).items.every((pod) => pod.metadata.name !== name),
+    )
   }
 
   async shell(command: string): Promise<string> {
-    const { stdout } = await this.powers.processes.run({ command: 'sh', args: ['-c', command], timeoutMs: patienceMs, allowFailure: true })
+    const { stdout } = await this.powers.processes.run({
+      command: 'sh',
+      args: ['-c', command],
+      timeoutMs: patienceMs,
+      allowFailure: true,
+    })
     return stdout.trim()
   }
 }

@@ -27,7 +27,9 @@ export class TestDevicePlugin {
 
   async register(more: MessageOf<typeof deviceMethods.register.request> = {}): Promise<void> {
     const endpoint = 'dongle.sock'
-    this.#listener ??= await listenRpc(this.#network, `${this.#directory}/${endpoint}`, (call) => this.#serve(call))
+    this.#listener ??= await listenRpc(this.#network, `${this.#directory}/${endpoint}`, (call) =>
+      this.#serve(call),
+    )
     const kubelet = new RpcClient(this.#network, `${this.#directory}/kubelet.sock`)
     await kubelet
       .call(deviceMethods.register, { version: pluginVersion, endpoint, resourceName: dongles, ...more })
@@ -47,13 +49,21 @@ export class TestDevicePlugin {
   }
 
   #serve(call: GrpcServerCall): void {
-    const on = <In extends MessageTable, Out extends MessageTable>(method: Method<In, Out>, answer: (request: MessageOf<In>) => NoInfer<MessageOf<Out>>) => {
+    const on = <In extends MessageTable, Out extends MessageTable>(
+      method: Method<In, Out>,
+      answer: (request: MessageOf<In>) => NoInfer<MessageOf<Out>>,
+    ) => {
       if (call.path === method.path)
-        call.onMessage = (bytes) => call.reply(encodeMessage(method.response, answer(readMessage(method.request, bytes))))
+        call.onMessage = (bytes) =>
+          call.reply(encodeMessage(method.response, answer(readMessage(method.request, bytes))))
     }
     on(deviceMethods.options, () => ({ preStartRequired: true, hasPreferences: true }))
-    on(deviceMethods.prefer, ({ containers = [] }) => ({ containers: containers.map(({ available = [], size = 0 }) => ({ ids: available.slice(-size) })) }))
-    on(deviceMethods.allocate, ({ containers = [] }) => ({ containers: containers.map(({ ids = [] }) => ({ ...this.#grant, envs: { DONGLES: ids.join() } })) }))
+    on(deviceMethods.prefer, ({ containers = [] }) => ({
+      containers: containers.map(({ available = [], size = 0 }) => ({ ids: available.slice(-size) })),
+    }))
+    on(deviceMethods.allocate, ({ containers = [] }) => ({
+      containers: containers.map(({ ids = [] }) => ({ ...this.#grant, envs: { DONGLES: ids.join() } })),
+    }))
     on(deviceMethods.preStart, ({ ids = [] }) => {
       this.prepared.push(ids.join())
       return {}

@@ -228,5 +228,7 @@ export class NodeStorage {
 function checkUse(pod: Pod, volume: string, isBlock: boolean): void {
   const wrong = isBlock ? 'volumeMounts' : 'volumeDevices'
   if (allContainersOf(pod).some((container) => container[wrong]?.some(({ name }) => name === volume)))
-    throw new VolumeError(`volume "${volume}" has volumeMode ${isBlock ? 'Block' : 'Filesystem'}, but is specified in ${wrong}`)
+    throw new VolumeError(
+      `volume "${volume}" has volumeMode ${isBlock ? 'Block' : 'Filesystem'}, but is specified in ${wrong}`,
+    )
 }

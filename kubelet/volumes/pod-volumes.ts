@@ -164,7 +164,9 @@ export class PodVolumes {
       if (path === undefined)
         throw new ContainerConfigError(`volumeMounts names "${mount.name}", which is no volume of the pod`)
       if (mount.recursiveReadOnly === 'Enabled')
-        throw new ContainerConfigError(`volumeMount "${mount.name}" asks for recursiveReadOnly, which this node cannot give; use IfPossible`)
+        throw new ContainerConfigError(
+          `volumeMount "${mount.name}" asks for recursiveReadOnly, which this node cannot give; use IfPossible`,
+        )
       const subPath = subPathOf(mount, values)
       const view = this.#isHostPath(mount.name) ? this.#host.viewOf(path) : { source: path, inner: [] }
       const destination = mount.mountPath.startsWith('/') ? mount.mountPath : `/${mount.mountPath}`

@@ -15,7 +15,9 @@ const noteAnnotation = 'skedia.dev/note'
 export type ContainerNote = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
 
 /** The note of something that has this node's label. */
-export function noteOf<T extends ContainerNote | SandboxRequest>(annotations: Readonly<Record<string, string>> = {}): T {
+export function noteOf<T extends ContainerNote | SandboxRequest>(
+  annotations: Readonly<Record<string, string>> = {},
+): T {
   return trusted<T>(JSON.parse(annotations[noteAnnotation] ?? ''))
 }
 
@@ -26,7 +28,12 @@ export function nodeLabels(nodeName: string): Readonly<Record<string, string>> {
 
 export function sandboxConfigOf(
   request: SandboxRequest,
-  place: { readonly nodeName: string; readonly cgroupRoot: string; readonly logDirectory: string; readonly attempt: number },
+  place: {
+    readonly nodeName: string
+    readonly cgroupRoot: string
+    readonly logDirectory: string
+    readonly attempt: number
+  },
 ): SandboxConfig {
   const { podName: name, podUid: uid, podNamespace: namespace, usesHostNetwork } = request
   const ownPids = request.sharesPids ? 'POD' : 'CONTAINER'
@@ -34,8 +41,16 @@ export function sandboxConfigOf(
     metadata: { name, uid, namespace, attempt: place.attempt },
     hostname: usesHostNetwork ? '' : request.hostname,
     logDirectory: place.logDirectory,
-    portMappings: request.hostPorts.map(({ protocol, ...port }) => ({ ...port, protocol: protocol === 'udp' || protocol === 'sctp' ? protocol : 'tcp' })),
-    labels: { ...nodeLabels(place.nodeName), 'io.kubernetes.pod.name': name, 'io.kubernetes.pod.namespace': namespace, 'io.kubernetes.pod.uid': uid },
+    portMappings: request.hostPorts.map(({ protocol, ...port }) => ({
+      ...port,
+      protocol: protocol === 'udp' || protocol === 'sctp' ? protocol : 'tcp',
+    })),
+    labels: {
+      ...nodeLabels(place.nodeName),
+      'io.kubernetes.pod.name': name,
+      'io.kubernetes.pod.namespace': namespace,
+      'io.kubernetes.pod.uid': uid,
+    },
     annotations: { [noteAnnotation]: JSON.stringify(request) },
     linux: {
       cgroupParent: `${place.cgroupRoot}/${request.cgroupParent}`,
@@ -43,7 +58,11 @@ export function sandboxConfigOf(
       securityContext: {
         privileged: request.isPrivileged,
         seccomp: { type: 'RuntimeDefault' },
-        namespaces: { network: usesHostNetwork ? 'NODE' : 'POD', ipc: request.usesHostIpc ? 'NODE' : 'POD', pid: request.usesHostPid ? 'NODE' : ownPids },
+        namespaces: {
+          network: usesHostNetwork ? 'NODE' : 'POD',
+          ipc: request.usesHostIpc ? 'NODE' : 'POD',
+          pid: request.usesHostPid ? 'NODE' : ownPids,
+        },
       },
     },
   }
@@ -62,7 +81,8 @@ interface ContainerFacts {
 /** @throws Error when the spec asks for what a runtime might ignore */
 export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): ContainerConfig {
   const { id, owner, fallsBackToLogs, terminationMessagePath, mounts } = spec
-  if (spec.hasStrictGroups) throw new Error('supplementalGroupsPolicy Strict is not passed to CRI runtimes; use Merge')
+  if (spec.hasStrictGroups)
+    throw new Error('supplementalGroupsPolicy Strict is not passed to CRI runtimes; use Merge')
   const note: ContainerNote = { id, owner, fallsBackToLogs }
   const isCovered = mounts.some(({ destination }) => destination === terminationMessagePath)
   return {
@@ -71,7 +91,9 @@ export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): C
     command: spec.arguments,
     workingDir: spec.workingDirectory,
     envs: spec.environment,
-    mounts: isCovered ? mounts : [...mounts, { destination: terminationMessagePath, source: facts.terminationFile }],
+    mounts: isCovered
+      ? mounts
+      : [...mounts, { destination: terminationMessagePath, source: facts.terminationFile }],
     devices: spec.devices,
     cdiDevices: spec.cdiDevices.map((name) => ({ name })),
     labels: { ...facts.sandbox.labels, 'io.kubernetes.container.name': owner.containerName },
@@ -92,7 +114,10 @@ export function criResourcesOf(resources: ContainerResources): CriResources {
   return { ...resources, memorySwapLimitBytes: resources.memoryLimitBytes }
 }
 
-function securityContextOf(spec: ContainerSpec, { sandbox, targetId, seccompPathOf }: ContainerFacts): SecurityContext {
+function securityContextOf(
+  spec: ContainerSpec,
+  { sandbox, targetId, seccompPathOf }: ContainerFacts,
+): SecurityContext {
   const { security } = spec
   const { seccomp, appArmor } = security
   const [user = '', imageGroup = ''] = spec.user.split(':')
@@ -103,14 +128,23 @@ function securityContextOf(spec: ContainerSpec, { sandbox, targetId, seccompPath
   return {
     capabilities: { add: bare(security.addedCapabilities), drop: bare(security.droppedCapabilities) },
     privileged: security.isPrivileged,
-    namespaces: { ...sandbox.linux?.securityContext?.namespaces, ...(targetId === undefined ? {} : { pid: 'TARGET', targetId }) },
+    namespaces: {
+      ...sandbox.linux?.securityContext?.namespaces,
+      ...(targetId === undefined ? {} : { pid: 'TARGET', targetId }),
+    },
     ...(/^\d*$/.test(user) ? { runAsUser: { value: Number(user) } } : { runAsUsername: user }),
     ...(group === undefined ? {} : { runAsGroup: { value: group } }),
     supplementalGroups: spec.supplementalGroups,
     readonlyRootfs: security.hasReadOnlyRoot,
     noNewPrivs: !security.allowsPrivilegeEscalation,
     ...(security.isProcUnmasked ? {} : { maskedPaths, readonlyPaths }),
-    seccomp: typeof seccomp === 'string' ? { type: types[seccomp] } : { type: 'Localhost', localhostRef: seccompPathOf(seccomp.file) },
-    apparmor: typeof appArmor === 'object' ? { type: 'Localhost', localhostRef: appArmor.profile } : appArmor && { type: types[appArmor] },
+    seccomp:
+      typeof seccomp === 'string'
+        ? { type: types[seccomp] }
+        : { type: 'Localhost', localhostRef: seccompPathOf(seccomp.file) },
+    apparmor:
+      typeof appArmor === 'object'
+        ? { type: 'Localhost', localhostRef: appArmor.profile }
+        : appArmor && { type: types[appArmor] },
   }
 }

@@ -17,7 +17,11 @@ export function createCriImages(client: RpcClient): ImageService {
     async pull(name, { credentials: auth, signal }) {
       const image = specOf(name)
       try {
-        const { id = '' } = await client.call(cri.pullImage, { image, auth }, { signal, timeoutMs: pullTimeoutMs })
+        const { id = '' } = await client.call(
+          cri.pullImage,
+          { image, auth },
+          { signal, timeoutMs: pullTimeoutMs },
+        )
         const pulled = await describe(client, { image: id })
         if (pulled === undefined) throw new Error('the image was removed right after it was pulled')
         return pulled

@@ -14,7 +14,20 @@ import type { Cgroups } from '../oci/cgroups.ts'
 import type { ContainerLogs } from '../oci/container-logs.ts'
 import { lastWords } from '../oci/last-words.ts'
 import { seccompDirsOf, seccompPathOf } from '../oci/seccomp.ts'
-import { type ContainerRecord, type ContainerResources, type ContainerSpec, type ContainerUse, execOutputMax, type ExecResult, type GroupResources, type RemoteRuntime, type ResourceTexts, RuntimeError, type RuntimeInfo, type StreamRequest } from '../oci-runtime.ts'
+import {
+  type ContainerRecord,
+  type ContainerResources,
+  type ContainerSpec,
+  type ContainerUse,
+  execOutputMax,
+  type ExecResult,
+  type GroupResources,
+  type RemoteRuntime,
+  type ResourceTexts,
+  RuntimeError,
+  type RuntimeInfo,
+  type StreamRequest,
+} from '../oci-runtime.ts'
 import { containerConfigOf, type ContainerNote, criResourcesOf, nodeLabels, noteOf } from './configs.ts'
 import type { CriSandboxes } from './cri-sandboxes.ts'
 import { cri, type CriStatus } from './messages.ts'
@@ -55,7 +68,9 @@ export class CriRuntime implements RemoteRuntime {
   constructor(options: CriRuntimeOptions) {
     this.#options = options
     this.#client = options.client
-    this.#tasks = new TaskGroup((error, task) => options.log.warn('a call to the container runtime failed', { task, error: messageOf(error) }))
+    this.#tasks = new TaskGroup((error, task) =>
+      options.log.warn('a call to the container runtime failed', { task, error: messageOf(error) }),
+    )
   }
 
   /** Takes up what the daemon has, and follows it until `close`. @throws RpcError */
@@ -70,7 +85,8 @@ export class CriRuntime implements RemoteRuntime {
           await this.#relist()
           isDown = false
         } catch (error) {
-          if (!isDown && !signal.aborted) log.warn('containers cannot be listed; it is tried again', { error: messageOf(error) })
+          if (!isDown && !signal.aborted)
+            log.warn('containers cannot be listed; it is tried again', { error: messageOf(error) })
           isDown = true
         }
       }
@@ -96,7 +112,11 @@ export class CriRuntime implements RemoteRuntime {
       })
       files.write(terminationFile, '')
       files.chmod(terminationFile, 0o666)
-      const { id: criId = '' } = await this.#client.call(cri.create, { sandboxId: owner.sandboxId, config, sandboxConfig })
+      const { id: criId = '' } = await this.#client.call(cri.create, {
+        sandboxId: owner.sandboxId,
+        config,
+        sandboxConfig,
+      })
       this.#add(criId, spec)
       logs.open({ id: criId, owner, logPath: logs.pathOf(owner) })
       files.write(logs.pathOf(owner), '', { append: true, mode: 0o640 })
@@ -164,7 +184,11 @@ export class CriRuntime implements RemoteRuntime {
     logs.removePod(podUid)
   }
 
-  async exec(id: string, command: readonly string[], limits: Parameters<RemoteRuntime['exec']>[2]): Promise<ExecResult> {
+  async exec(
+    id: string,
+    command: readonly string[],
+    limits: Parameters<RemoteRuntime['exec']>[2],
+  ): Promise<ExecResult> {
     const request = { id: this.#entry(id).criId, command, timeoutSeconds: Math.ceil(limits.timeoutMs / 1000) }
     try {
       const { stdout, stderr, exitCode = 0 } = await this.#client.call(cri.execSync, request, limits)
@@ -177,7 +201,9 @@ export class CriRuntime implements RemoteRuntime {
 
   async streamUrl(request: StreamRequest): Promise<string> {
     if (request.kind === 'port-forward')
-      return (await this.#client.call(cri.portForward, { id: request.sandboxId, ports: request.ports })).url ?? ''
+      return (
+        (await this.#client.call(cri.portForward, { id: request.sandboxId, ports: request.ports })).url ?? ''
+      )
     const common = { ...request.streams, id: this.#entry(request.id).criId }
     if (request.kind === 'attach') return (await this.#client.call(cri.attach, common)).url ?? ''
     return (await this.#client.call(cri.exec, { ...common, command: request.command })).url ?? ''
@@ -207,12 +233,14 @@ export class CriRuntime implements RemoteRuntime {
     // A container that has just ended has no figures, and runtimes say so by errors of any code.
     const answer = await this.#client.call(cri.stats, { id: entry.criId }).catch(() => undefined)
     const { cpu, memory } = answer?.stats ?? {}
-    return memory && {
-      memoryBytes: memory.usageBytes?.value ?? 0,
-      workingSetBytes: memory.workingSetBytes?.value ?? 0,
-      cpuNanoseconds: cpu?.nanoseconds?.value ?? 0,
-      processes: 0,
-    }
+    return (
+      memory && {
+        memoryBytes: memory.usageBytes?.value ?? 0,
+        workingSetBytes: memory.workingSetBytes?.value ?? 0,
+        cpuNanoseconds: cpu?.nanoseconds?.value ?? 0,
+        processes: 0,
+      }
+    )
   }
 
   async layerBytes(id: string): Promise<number> {
@@ -257,7 +285,13 @@ export class CriRuntime implements RemoteRuntime {
 
   #add(criId: string, { id, owner, fallsBackToLogs }: ContainerNote): Entry {
     const { info, clock } = this.#options
-    const record = { ...owner, id, runtimeId: `${info.name}://${criId}`, state: 'created', createdAtMs: clock.wallMs() } as const
+    const record = {
+      ...owner,
+      id,
+      runtimeId: `${info.name}://${criId}`,
+      state: 'created',
+      createdAtMs: clock.wallMs(),
+    } as const
     const entry = { criId, fallsBackToLogs, record }
     this.#entries.set(id, entry)
     return entry
@@ -274,7 +308,9 @@ export class CriRuntime implements RemoteRuntime {
     for (const podUid of await sandboxes.relist()) this.#tell(podUid)
     // Taken before the list, so that one that is removed meanwhile is not taken up again.
     const known = new Map(Array.from(this.#entries.values(), (entry) => [entry.criId, entry]))
-    const { items = [] } = await this.#client.call(cri.listContainers, { filter: { labels: nodeLabels(nodeName) } })
+    const { items = [] } = await this.#client.call(cri.listContainers, {
+      filter: { labels: nodeLabels(nodeName) },
+    })
     for (const { id = '', annotations } of items) {
       const note = known.has(id) ? undefined : noteOf<ContainerNote>(annotations)
       if (note !== undefined && !this.#entries.has(note.id)) known.set(id, this.#add(id, note))
@@ -301,10 +337,16 @@ export class CriRuntime implements RemoteRuntime {
   /** `status` undefined: somebody else has removed the container. */
   #recordOf({ record, fallsBackToLogs }: Entry, status: CriStatus | undefined): ContainerRecord {
     const { clock, files, logs } = this.#options
-    if (status === undefined) return { ...record, state: 'exited', exitCode: 137, isExitUnknown: true, finishedAtMs: clock.wallMs() }
+    if (status === undefined)
+      return { ...record, state: 'exited', exitCode: 137, isExitUnknown: true, finishedAtMs: clock.wallMs() }
     const { state, createdAtNs = 0, startedAtNs, finishedAtNs = 0, exitCode = 0, reason } = status
     if (state !== 'running' && state !== 'exited') return record
-    const started = { ...record, state, createdAtMs: createdAtNs / 1e6, startedAtMs: startedAtNs && startedAtNs / 1e6 }
+    const started = {
+      ...record,
+      state,
+      createdAtMs: createdAtNs / 1e6,
+      startedAtMs: startedAtNs && startedAtNs / 1e6,
+    }
     if (state === 'running') return started
     const logPath = fallsBackToLogs && exitCode !== 0 ? logs.pathOf(record) : undefined
     return {
@@ -313,7 +355,8 @@ export class CriRuntime implements RemoteRuntime {
       finishedAtMs: finishedAtNs / 1e6,
       wasOomKilled: reason === 'OOMKilled',
       hasNotStarted: reason === 'StartError',
-      terminationMessage: lastWords(files, { path: this.#terminationFile(record.id), logPath }) || status.message,
+      terminationMessage:
+        lastWords(files, { path: this.#terminationFile(record.id), logPath }) || status.message,
     }
   }
 }

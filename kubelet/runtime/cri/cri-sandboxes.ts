@@ -9,7 +9,13 @@ import type { Clock } from '../../../platform/clock.ts'
 import type { Network } from '../../../platform/network.ts'
 import { checkHealth, type HealthRequest } from '../../network/grpc-health.ts'
 import { httpGet } from '../../network/http-get.ts'
-import type { PodConnection, PodHttpRequest, PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'
+import type {
+  PodConnection,
+  PodHttpRequest,
+  PodNetwork,
+  Sandbox,
+  SandboxRequest,
+} from '../../network/pod-network.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
 import type { ContainerLogs } from '../oci/container-logs.ts'
 import { nodeLabels, noteOf, sandboxConfigOf } from './configs.ts'
@@ -47,7 +53,9 @@ export class CriSandboxes implements PodNetwork {
   async relist(): Promise<readonly string[]> {
     try {
       const { status } = await this.#options.client.call(cri.status, {}, { timeoutMs: statusTimeoutMs })
-      const unmet = status?.conditions?.find(({ type, isTrue }) => !isTrue && (type === 'RuntimeReady' || type === 'NetworkReady'))
+      const unmet = status?.conditions?.find(
+        ({ type, isTrue }) => !isTrue && (type === 'RuntimeReady' || type === 'NetworkReady'),
+      )
       this.#problem = unmet && `the container runtime says ${unmet.type}=false: ${unmet.message ?? ''}`
     } catch (error) {
       this.#problem = `the container runtime is down: ${messageOf(error)}`
@@ -71,7 +79,10 @@ export class CriSandboxes implements PodNetwork {
     for (const { id } of earlier) await this.tearDown(id)
     const attempt = Math.max(-1, ...earlier.map((one) => one.attempt)) + 1
     const config = this.#configOf({ request, attempt })
-    const { id = '' } = await this.#options.client.call(cri.runSandbox, { config, runtimeHandler: request.runtimeHandler })
+    const { id = '' } = await this.#options.client.call(cri.runSandbox, {
+      config,
+      runtimeHandler: request.runtimeHandler,
+    })
     return await this.#describe({ id, request, attempt, isReady: true })
   }
 
@@ -85,7 +96,8 @@ export class CriSandboxes implements PodNetwork {
 
   /** Removes all sandboxes of a pod, with what is left in them. */
   async removePod(podUid: string): Promise<void> {
-    for (const { id } of await this.#listed(podUid)) await this.#options.client.call(cri.removeSandbox, { id })
+    for (const { id } of await this.#listed(podUid))
+      await this.#options.client.call(cri.removeSandbox, { id })
   }
 
   async list(): Promise<readonly Sandbox[]> {
@@ -117,14 +129,24 @@ export class CriSandboxes implements PodNetwork {
 
   #configOf({ request, attempt }: Pick<Listed, 'request' | 'attempt'>): SandboxConfig {
     const { nodeName, cgroupRoot, logs } = this.#options
-    return sandboxConfigOf(request, { nodeName, cgroupRoot, attempt, logDirectory: logs.directoryOf(request) })
+    return sandboxConfigOf(request, {
+      nodeName,
+      cgroupRoot,
+      attempt,
+      logDirectory: logs.directoryOf(request),
+    })
   }
 
   async #listed(podUid?: string): Promise<readonly Listed[]> {
     const { client, nodeName } = this.#options
     const { items = [] } = await client.call(cri.listSandboxes, { filter: { labels: nodeLabels(nodeName) } })
     return items
-      .map(({ id = '', annotations, metadata, isNotReady }) => ({ id, request: noteOf<SandboxRequest>(annotations), attempt: metadata?.attempt ?? 0, isReady: !isNotReady }))
+      .map(({ id = '', annotations, metadata, isNotReady }) => ({
+        id,
+        request: noteOf<SandboxRequest>(annotations),
+        attempt: metadata?.attempt ?? 0,
+        isReady: !isNotReady,
+      }))
       .filter(({ request }) => podUid === undefined || request.podUid === podUid)
   }
 

@@ -28,8 +28,14 @@ t.test('a pod whose sandbox dies gets a new one', async (t) => {
   await node.untilPod('again', 'to run', isPodReady)
   const [first] = await node.host.runtime.list('uid-again')
   await containerd.ctr('tasks', 'kill', '--signal', 'SIGKILL', first?.sandboxId ?? '')
-  const pod = await node.untilPod('again', 'to run again', ({ status }) => status?.containerStatuses?.[0]?.restartCount === 1)
-  t.match(pod.status?.containerStatuses, [{ containerID: /^containerd:\/\/[0-9a-f]{64}$/, state: { running: {} } }])
+  const pod = await node.untilPod(
+    'again',
+    'to run again',
+    ({ status }) => status?.containerStatuses?.[0]?.restartCount === 1,
+  )
+  t.match(pod.status?.containerStatuses, [
+    { containerID: /^containerd:\/\/[0-9a-f]{64}$/, state: { running: {} } },
+  ])
 })
 
 t.test('while containerd is down the node says so, and its containers go on', async (t) => {
@@ -38,7 +44,9 @@ t.test('while containerd is down the node says so, and its containers go on', as
   await t.rejects(open(), /cannot use the container runtime at .*containerd.sock/)
   await containerd.start()
   await node.until('the runtime', async () => node.host.network.problem() === undefined)
-  const result = await node.host.runtime.exec(await node.idOf('web', 'web'), ['hostname'], { timeoutMs: 60_000 })
+  const result = await node.host.runtime.exec(await node.idOf('web', 'web'), ['hostname'], {
+    timeoutMs: 60_000,
+  })
   t.same(result, { exitCode: 0, output: 'web\n' })
 })
 

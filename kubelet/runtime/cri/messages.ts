@@ -9,19 +9,36 @@ const url = { url: text(1) }
 const boxed = { value: whole(1) }
 const imageSpec = { image: text(1) }
 const namespaceMode = { names: { POD: 0, CONTAINER: 1, NODE: 2, TARGET: 3 } }
-const namespaces = { network: field(1, namespaceMode), pid: field(2, namespaceMode), ipc: field(3, namespaceMode), targetId: text(4) }
-const profile = { type: field(1, { names: { RuntimeDefault: 0, Unconfined: 1, Localhost: 2 } }), localhostRef: text(2) }
+const namespaces = {
+  network: field(1, namespaceMode),
+  pid: field(2, namespaceMode),
+  ipc: field(3, namespaceMode),
+  targetId: text(4),
+}
+const profile = {
+  type: field(1, { names: { RuntimeDefault: 0, Unconfined: 1, Localhost: 2 } }),
+  localhostRef: text(2),
+}
 
 const sandboxConfig = {
   metadata: one(1, { name: text(1), uid: text(2), namespace: text(3), attempt: whole(4) }),
   hostname: text(2),
   logDirectory: text(3),
-  portMappings: many(5, { protocol: field(1, { names: { tcp: 0, udp: 1, sctp: 2 } }), containerPort: whole(2), hostPort: whole(3), hostIP: text(4) }),
+  portMappings: many(5, {
+    protocol: field(1, { names: { tcp: 0, udp: 1, sctp: 2 } }),
+    containerPort: whole(2),
+    hostPort: whole(3),
+    hostIP: text(4),
+  }),
   labels: map(6),
   annotations: map(7),
   linux: one(8, {
     cgroupParent: text(1),
-    securityContext: one(2, { namespaces: one(1, namespaces), privileged: flag(6), seccomp: one(9, profile) }),
+    securityContext: one(2, {
+      namespaces: one(1, namespaces),
+      privileged: flag(6),
+      seccomp: one(9, profile),
+    }),
     sysctls: map(3),
   }),
 }
@@ -58,7 +75,12 @@ const containerConfig = {
   command: list(3, 'string'),
   workingDir: text(5),
   envs: many(6, { name: text(1), value: text(2) }),
-  mounts: many(7, { destination: text(1), source: text(2), isReadOnly: flag(3), propagation: field(5, { names: { private: 0, rslave: 1, rshared: 2 } }) }),
+  mounts: many(7, {
+    destination: text(1),
+    source: text(2),
+    isReadOnly: flag(3),
+    propagation: field(5, { names: { private: 0, rslave: 1, rshared: 2 } }),
+  }),
   devices: many(8, { containerPath: text(1), hostPath: text(2), permissions: text(3) }),
   labels: map(9),
   annotations: map(10),
@@ -85,7 +107,13 @@ const sandboxStatus = {
   createdAtNs: whole(4),
   network: one(5, { ip: text(1), additionalIps: many(2, { ip: text(1) }) }),
 }
-const image = { id: text(1), names: list(2, 'string'), digests: list(3, 'string'), sizeBytes: whole(4), isPinned: flag(8) }
+const image = {
+  id: text(1),
+  names: list(2, 'string'),
+  digests: list(3, 'string'),
+  sizeBytes: whole(4),
+  isPinned: flag(8),
+}
 
 export type SandboxConfig = MessageOf<typeof sandboxConfig>
 export type ContainerConfig = MessageOf<typeof containerConfig>
@@ -96,37 +124,117 @@ export type CriImage = MessageOf<typeof image>
 
 export const cri = {
   version: method(runtime, 'Version', {}, { name: text(2), version: text(3) }),
-  status: method(runtime, 'Status', {}, {
-    status: one(1, { conditions: many(1, { type: text(1), isTrue: flag(2), message: text(4) }) }),
-    handlers: many(3, { name: text(1) }),
-  }),
-  updateConfig: method(runtime, 'UpdateRuntimeConfig', { config: one(1, { network: one(1, { podCidr: text(1) }) }) }, {}),
+  status: method(
+    runtime,
+    'Status',
+    {},
+    {
+      status: one(1, { conditions: many(1, { type: text(1), isTrue: flag(2), message: text(4) }) }),
+      handlers: many(3, { name: text(1) }),
+    },
+  ),
+  updateConfig: method(
+    runtime,
+    'UpdateRuntimeConfig',
+    { config: one(1, { network: one(1, { podCidr: text(1) }) }) },
+    {},
+  ),
 
-  runSandbox: method(runtime, 'RunPodSandbox', { config: one(1, sandboxConfig), runtimeHandler: text(2) }, byId),
+  runSandbox: method(
+    runtime,
+    'RunPodSandbox',
+    { config: one(1, sandboxConfig), runtimeHandler: text(2) },
+    byId,
+  ),
   stopSandbox: method(runtime, 'StopPodSandbox', byId, {}),
   removeSandbox: method(runtime, 'RemovePodSandbox', byId, {}),
   sandboxStatus: method(runtime, 'PodSandboxStatus', byId, { status: one(1, sandboxStatus) }),
-  listSandboxes: method(runtime, 'ListPodSandbox', { filter: one(1, { labels: map(3) }) }, { items: many(1, { id: text(1), metadata: one(2, { attempt: whole(4) }), isNotReady: flag(3), annotations: map(6) }) }),
+  listSandboxes: method(
+    runtime,
+    'ListPodSandbox',
+    { filter: one(1, { labels: map(3) }) },
+    {
+      items: many(1, {
+        id: text(1),
+        metadata: one(2, { attempt: whole(4) }),
+        isNotReady: flag(3),
+        annotations: map(6),
+      }),
+    },
+  ),
 
-  create: method(runtime, 'CreateContainer', { sandboxId: text(1), config: one(2, containerConfig), sandboxConfig: one(3, sandboxConfig) }, byId),
+  create: method(
+    runtime,
+    'CreateContainer',
+    { sandboxId: text(1), config: one(2, containerConfig), sandboxConfig: one(3, sandboxConfig) },
+    byId,
+  ),
   start: method(runtime, 'StartContainer', byId, {}),
   stop: method(runtime, 'StopContainer', { id: text(1), timeoutSeconds: whole(2) }, {}),
   remove: method(runtime, 'RemoveContainer', byId, {}),
   update: method(runtime, 'UpdateContainerResources', { id: text(1), linux: one(2, resources) }, {}),
   reopenLog: method(runtime, 'ReopenContainerLog', byId, {}),
   containerStatus: method(runtime, 'ContainerStatus', byId, { status: one(1, containerStatus) }),
-  listContainers: method(runtime, 'ListContainers', { filter: one(1, { sandboxId: text(3), labels: map(4) }) }, { items: many(1, { id: text(1), imageRef: text(5), state: field(6, containerState), annotations: map(9) }) }),
+  listContainers: method(
+    runtime,
+    'ListContainers',
+    { filter: one(1, { sandboxId: text(3), labels: map(4) }) },
+    {
+      items: many(1, {
+        id: text(1),
+        imageRef: text(5),
+        state: field(6, containerState),
+        annotations: map(9),
+      }),
+    },
+  ),
   stats: method(runtime, 'ContainerStats', byId, {
-    stats: one(1, { cpu: one(2, { nanoseconds: one(2, boxed) }), memory: one(3, { workingSetBytes: one(2, boxed), usageBytes: one(4, boxed) }), writableLayer: one(4, { usedBytes: one(3, boxed) }) }),
+    stats: one(1, {
+      cpu: one(2, { nanoseconds: one(2, boxed) }),
+      memory: one(3, { workingSetBytes: one(2, boxed), usageBytes: one(4, boxed) }),
+      writableLayer: one(4, { usedBytes: one(3, boxed) }),
+    }),
   }),
 
-  execSync: method(runtime, 'ExecSync', { id: text(1), command: list(2, 'string'), timeoutSeconds: whole(3) }, { stdout: field(1, 'bytes'), stderr: field(2, 'bytes'), exitCode: whole(3) }),
-  exec: method(runtime, 'Exec', { id: text(1), command: list(2, 'string'), tty: flag(3), stdin: flag(4), stdout: flag(5), stderr: flag(6) }, url),
-  attach: method(runtime, 'Attach', { id: text(1), stdin: flag(2), tty: flag(3), stdout: flag(4), stderr: flag(5) }, url),
+  execSync: method(
+    runtime,
+    'ExecSync',
+    { id: text(1), command: list(2, 'string'), timeoutSeconds: whole(3) },
+    { stdout: field(1, 'bytes'), stderr: field(2, 'bytes'), exitCode: whole(3) },
+  ),
+  exec: method(
+    runtime,
+    'Exec',
+    {
+      id: text(1),
+      command: list(2, 'string'),
+      tty: flag(3),
+      stdin: flag(4),
+      stdout: flag(5),
+      stderr: flag(6),
+    },
+    url,
+  ),
+  attach: method(
+    runtime,
+    'Attach',
+    { id: text(1), stdin: flag(2), tty: flag(3), stdout: flag(4), stderr: flag(5) },
+    url,
+  ),
   portForward: method(runtime, 'PortForward', { id: text(1), ports: list(2, 'int64') }, url),
 
   listImages: method(images, 'ListImages', {}, { items: many(1, image) }),
-  imageStatus: method(images, 'ImageStatus', { image: one(1, imageSpec), verbose: flag(2) }, { image: one(1, image), info: map(2) }),
-  pullImage: method(images, 'PullImage', { image: one(1, imageSpec), auth: one(2, { username: text(1), password: text(2) }) }, byId),
+  imageStatus: method(
+    images,
+    'ImageStatus',
+    { image: one(1, imageSpec), verbose: flag(2) },
+    { image: one(1, image), info: map(2) },
+  ),
+  pullImage: method(
+    images,
+    'PullImage',
+    { image: one(1, imageSpec), auth: one(2, { username: text(1), password: text(2) }) },
+    byId,
+  ),
   removeImage: method(images, 'RemoveImage', { image: one(1, imageSpec) }, {}),
 }

@@ -37,7 +37,9 @@ export async function makeBundle(
   const { files, cgroups, rights } = powers
   const { directory, cgroupsPath } = place
   if (spec.cdiDevices.length > 0)
-    throw new Error(`a device plugin asks for the CDI device ${spec.cdiDevices[0]}, which needs a CRI runtime; have the plugin name device files`)
+    throw new Error(
+      `a device plugin asks for the CDI device ${spec.cdiDevices[0]}, which needs a CRI runtime; have the plugin name device files`,
+    )
   const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
   const rootfs = await mountRoot(powers.processes, spec, directory)
@@ -67,7 +69,10 @@ export async function makeBundle(
       terminationFile,
       hasSharedMemoryMount: spec.mounts.some((mount) => mount.destination === '/dev/shm'),
       capabilities: granted,
-      devices: [...(spec.security.isPrivileged ? hostDevices('/dev') : []), ...spec.devices.flatMap(grantedDevices)],
+      devices: [
+        ...(spec.security.isPrivileged ? hostDevices('/dev') : []),
+        ...spec.devices.flatMap(grantedDevices),
+      ],
       oomScoreAdj,
       seccomp: seccompOf(files, seccompDirsOf(powers.rootDir), spec.security, granted),
     },
@@ -82,7 +87,9 @@ export async function makeBundle(
       : [
           `the node's root may not lower the out-of-memory score (no CAP_SYS_RESOURCE): it is ${oomScoreAdj} instead of ${wantedScore}`,
         ]),
-    ...(hugePageLimits.length === 0 && spec.hugePageLimits.some(({ limit }) => limit > 0) ? ['the node has no hugetlb controller: huge pages are limited in volumes alone'] : []),
+    ...(hugePageLimits.length === 0 && spec.hugePageLimits.some(({ limit }) => limit > 0)
+      ? ['the node has no hugetlb controller: huge pages are limited in volumes alone']
+      : []),
     ...(spec.security.appArmor === 'runtime-default'
       ? ['the node has no default AppArmor profile: the container runs without one']
       : []),

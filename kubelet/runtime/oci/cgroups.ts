@@ -31,7 +31,8 @@ export function openCgroups(files: Files): Cgroups {
   }
   return {
     version: isV2 ? 2 : 1,
-    has: (controller) => (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller),
+    has: (controller) =>
+      (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller),
     oomKills: (path) =>
       field(read('memory', path, isV2 ? 'memory.events' : 'memory.oom_control'), 'oom_kill') ?? 0,
     usage: (path) => {

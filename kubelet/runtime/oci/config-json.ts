@@ -47,7 +47,13 @@ export const maskedPaths = [
   '/sys/firmware',
 ] as const
 
-export const readonlyPaths = ['/proc/bus', '/proc/fs', '/proc/irq', '/proc/sys', '/proc/sysrq-trigger'] as const
+export const readonlyPaths = [
+  '/proc/bus',
+  '/proc/fs',
+  '/proc/irq',
+  '/proc/sys',
+  '/proc/sysrq-trigger',
+] as const
 
 /** The document. Stable: the same input gives the same text. */
 export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<string, unknown>> {
@@ -194,7 +200,9 @@ function mountOf(mount: ContainerMount): OciMount {
 
 function resourcesOf(spec: ContainerSpec, { devices }: BundleFacts): Readonly<Record<string, unknown>> {
   const { isPrivileged } = spec.security
-  const granted = isPrivileged ? [] : devices.map(({ type, major, minor, access }) => ({ allow: true, type, major, minor, access }))
+  const granted = isPrivileged
+    ? []
+    : devices.map(({ type, major, minor, access }) => ({ allow: true, type, major, minor, access }))
   return {
     devices: [{ allow: isPrivileged, access: 'rwm' }, ...granted],
     ...(spec.hugePageLimits.length === 0 ? {} : { hugepageLimits: spec.hugePageLimits }),

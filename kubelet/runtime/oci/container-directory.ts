@@ -23,6 +23,9 @@ export interface StoredRecord {
   readonly hasTty?: boolean
   /** Of the RuntimeClass; the usual one when absent. */
   readonly handler?: string
+  /** For ending it without a kubelet. Records of release 0.1.0 have neither. */
+  readonly runtime?: { readonly program: string; readonly root: string }
+  readonly stopSignal?: string | undefined
 }
 
 export interface StoredProcess {

@@ -40,12 +40,20 @@ export function hostDevices(directory: string): readonly OciDevice[] {
 }
 
 /** The devices at a host path, as the container shall see them. @throws Error when there is none */
-export function grantedDevices({ hostPath, containerPath, permissions }: ContainerDevice): readonly OciDevice[] {
+export function grantedDevices({
+  hostPath,
+  containerPath,
+  permissions,
+}: ContainerDevice): readonly OciDevice[] {
   const real = realpathSync(hostPath)
   // Only the machine's own directories count: in a volume, a pod may have made any device file.
   const found = real.startsWith('/dev/') && lstatSync(real).isDirectory() ? hostDevices(real) : deviceAt(real)
   if (found.length === 0) throw new Error(`${hostPath} is no device`)
-  return found.map((device) => ({ ...device, path: `${containerPath}${device.path.slice(real.length)}`, access: permissions }))
+  return found.map((device) => ({
+    ...device,
+    path: `${containerPath}${device.path.slice(real.length)}`,
+    access: permissions,
+  }))
 }
 
 /** The device at a path, or none. */

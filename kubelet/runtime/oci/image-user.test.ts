@@ -33,3 +33,15 @@ t.test('an unknown name says what to do', async (t) => {
   t.throws(() => user('nobody'), /unable to find user nobody.*numeric runAsUser/)
   t.throws(() => user('web:nogroup'), /unable to find group nogroup/)
 })
+
+t.test("a strict policy leaves out the image's groups", async (t) => {
+  const request = {
+    user: 'app',
+    group: undefined,
+    supplementalGroups: [9],
+    passwd: 'app:x:5:5',
+    groups: 'disk:x:6:app',
+  }
+  t.same(resolveUser(request).additionalGids, [5, 6, 9])
+  t.same(resolveUser({ ...request, isStrict: true }).additionalGids, [5, 9])
+})

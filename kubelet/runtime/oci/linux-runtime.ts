@@ -41,7 +41,7 @@ import { writeFifo } from './fifo.ts'
 import { lastWords } from './last-words.ts'
 import { groupLimits } from './config-json.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
-import { parseExit, shimArguments, shimProgram } from './shim.ts'
+import { createFailure, parseExit, shimArguments, shimProgram } from './shim.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
 
 export interface LinuxRuntimeOptions {
@@ -140,6 +140,8 @@ class LinuxRuntime implements OciRuntime {
       logPath: this.#logs.pathOf(owner),
       hasTty: spec.hasTty,
       handler: spec.namespaces.runtimeHandler,
+      runtime: this.#program(spec.namespaces.runtimeHandler),
+      stopSignal: spec.stopSignal,
       fallsBackToLogs: spec.fallsBackToLogs,
     } as const
     const made: StoredContainer = { record, process: undefined, startedAtMs: undefined, end: undefined }
@@ -365,10 +367,17 @@ class LinuxRuntime implements OciRuntime {
   }
 
   /** The PID namespace that a container joins; a pod's is made for its first container. */
-  async #pidPathOf({ sharesPidsWith: others, owner, cgroupParent, namespaces }: ContainerSpec): Promise<string | undefined> {
+  async #pidPathOf({
+    sharesPidsWith: others,
+    owner,
+    cgroupParent,
+    namespaces,
+  }: ContainerSpec): Promise<string | undefined> {
     if (others !== 'pod') return others && `/proc/${this.#stored(others.containerId).process?.pid}/ns/pid`
     const path = `${this.#options.cgroupRoot}/${cgroupParent}/pause`
-    return await this.#pidNamespaces.open(owner.podUid, namespaces, (pid) => this.#options.cgroups.join(path, pid))
+    return await this.#pidNamespaces.open(owner.podUid, namespaces, (pid) =>
+      this.#options.cgroups.join(path, pid),
+    )
   }
 
   #directory(id: string): string {
@@ -444,7 +453,8 @@ class LinuxRuntime implements OciRuntime {
       for (const [id, stored] of this.#containers) {
         if (stored.end !== undefined || stored.process === undefined) continue
         if (!this.#isRunning(stored.process)) this.#settleLater(id)
-        else if (this.#logs.rotate(stored.record.logPath)) this.#options.processes.kill(stored.process.shimPid, 'SIGHUP')
+        else if (this.#logs.rotate(stored.record.logPath))
+          this.#options.processes.kill(stored.process.shimPid, 'SIGHUP')
       }
       this.#scheduleRelist()
     })
@@ -577,12 +587,4 @@ class LinuxRuntime implements OciRuntime {
       ...(end.terminationMessage === '' ? {} : { terminationMessage: end.terminationMessage }),
     }
   }
-}
-
-/** The line of runc's log that says why, in the words that users know from containerd. */
-function createFailure(output: string): string {
-  const reasons = [...output.matchAll(/msg="((?:[^"\\]|\\.)*)"/g)].map(
-    (match) => match[1]?.replaceAll('\\"', '"') ?? '',
-  )
-  return `OCI runtime create failed: ${reasons.at(-1) ?? output.trim()}`
 }

@@ -142,5 +142,7 @@ export function seccompDirsOf(rootDir: string): readonly string[] {
 export function seccompPathOf(files: Files, directories: readonly string[], name: string): string {
   const path = directories.map((directory) => `${directory}/${name}`).find((one) => files.exists(one))
   if (path !== undefined) return path
-  throw new Error(`cannot load seccomp profile "${name}": it is not in ${directories.join(' or ')} of this node`)
+  throw new Error(
+    `cannot load seccomp profile "${name}": it is not in ${directories.join(' or ')} of this node`,
+  )
 }

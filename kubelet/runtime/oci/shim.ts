@@ -249,3 +249,11 @@ print $file "$code " . sprintf('%d%09d', @done) . "\n";
 close $file;
 rename("$exit.new", $exit);
 `
+
+/** The line of runc's log that says why, in the words that users know from containerd. */
+export function createFailure(output: string): string {
+  const reasons = [...output.matchAll(/msg="((?:[^"\\]|\\.)*)"/g)].map(
+    (match) => match[1]?.replaceAll('\\"', '"') ?? '',
+  )
+  return `OCI runtime create failed: ${reasons.at(-1) ?? output.trim()}`
+}
