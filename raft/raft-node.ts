@@ -134,8 +134,8 @@ export interface RaftNode {
    */
   changeMembership(change: ConfChange): ChangeResult
   /**
-   * Asks another member's `onQuestion`. `done` hears `undefined` when no answer came in time, or the member's
-   * release knows no questions; then it is not known whether the question arrived. Never within this call.
+   * Asks another member's `onQuestion`. `done` hears `undefined` when no answer came in time, or the member was never
+   * heard of; then it is not known whether the question arrived. Never within this call.
    */
   ask(
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },

@@ -4,7 +4,7 @@
  *     node dist/tools/tidy.js        exit 0: tidy; 1: what is not, a line each
  */
 import { existsSync, readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { dirname, join } from 'node:path'
 import { rooms, sourcePaths } from './sources.ts'
 
 const root = process.cwd()
@@ -138,23 +138,35 @@ function checkTests(sources: readonly Source[]): string[] {
   return empty.map((source) => `${source.path}: a test file without a test`)
 }
 
-/** Every file of a catalogued folder stands in its catalogue. */
+/** For each catalogue, how a file below its folder exports an entry. */
+const entryPatterns: Readonly<Record<string, RegExp>> = {
+  'api/catalog.ts': /^export const (\w+) = defineKind\b/gm,
+  'api/cel/library/catalog.ts': /^export const (\w+): readonly Overload\[\]/gm,
+  'apiserver/admission/catalog.ts': /^export function (\w+)\([^)]*\): AdmissionPlugin /gm,
+  'apiserver/authn/catalog.ts': /^export function (\w+)\([^)]*\): TokenAuthenticator /gm,
+  'apiserver/authz/catalog.ts': /^export (?:class|function) (\w+)(?: implements|\([^)]*\):) Authorizer /gm,
+  'apiserver/registry/hook-catalog.ts': /^export function (\w+)\([^)]*\): ResourceHook /gm,
+  'apiserver/subresources/catalog.ts': /^export (?:async )?function (\w+)\([^)]*\): Promise<HttpResponse> /gm,
+  'cli/catalog.ts': /^export const (\w+)(?:: Verb\b| = \w+Verb\()/gm,
+  'controllers/catalog.ts': /^export const (\w+)(?:: Controller\b| = \w+Controller\b)/gm,
+  'scheduler/plugins/catalog.ts': /^export function (\w+)\([^)]*\): Plugin /gm,
+}
+
+/** Every entry stands in its catalogue, and no catalogue goes unchecked. */
 function checkCatalogues(sources: readonly Source[]): string[] {
-  const problems: string[] = []
-  for (const catalogue of sources.filter((source) => source.path.endsWith('/catalog.ts'))) {
-    const folder = catalogue.path.slice(0, -'/catalog.ts'.length)
-    const text = catalogue.lines.join('\n')
-    const pattern = /^\/\/ catalogues: (.+)$/m.exec(text)?.[1] ?? /catalogues: `([^`]+)`/.exec(text)?.[1]
-    if (pattern === undefined) continue
-    const expected = new RegExp(pattern)
-    for (const source of sources) {
-      if (!source.path.startsWith(`${folder}/`) || source.isTest || source === catalogue) continue
-      const name = source.path.slice(folder.length + 1)
-      if (expected.test(name) && !text.includes(`./${name}`))
-        problems.push(`${source.path}: missing from ${catalogue.path}`)
-    }
-  }
-  return problems
+  return sources
+    .filter(({ path }) => path.endsWith('catalog.ts'))
+    .flatMap(({ path, lines }) => {
+      const pattern = entryPatterns[path]
+      if (pattern === undefined) return [`${path}: say in tools/tidy.ts what its entries look like`]
+      const entries = sources
+        .filter((source) => source.path.startsWith(`${dirname(path)}/`) && inProduction(source) && !source.path.endsWith('.fixture.ts'))
+        .flatMap((source) => [...source.lines.join('\n').matchAll(pattern)].map(([, name = '']) => ({ source, name })))
+      if (entries.length === 0) return [`${path}: its pattern in tools/tidy.ts finds no entry`]
+      const listed = new Set(lines.join('\n').split(/\W+/))
+      const missing = entries.filter(({ name }) => !listed.has(name))
+      return missing.map(({ source, name }) => `${source.path}: ${name} is missing from ${path}`)
+    })
 }
 
 function checkRoomReadmes(): string[] {

@@ -16,7 +16,7 @@ void t.test('an answer that found no connection is given again, for a while, and
     random,
     forwardTimeoutMs: 4000,
     term: () => toTerm(1),
-    route: () => ({ to: 'wait', leaderId: undefined }),
+    route: () => ({ to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
     onAppendedFor: () => {},
     onQuestion: (_from, data, answer) => answer(data),

@@ -66,9 +66,6 @@ export interface DriverParts {
   readonly release: () => void
 }
 
-/** The level of the first release that reads what drivers say beside the core. */
-const correspondenceLevel = 2
-
 export class Driver implements RaftNode {
   readonly id: MemberId
   /** What each peer's release understands, as it last said. */
@@ -219,8 +216,8 @@ export class Driver implements RaftNode {
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
     done: (answer: Uint8Array | undefined) => void,
   ): void {
-    const isAble = this.#state === 'running' && (this.#levels.get(question.to) ?? 0) >= correspondenceLevel
-    if (isAble) this.#correspondence.ask(question, done)
+    const isKnown = this.#levels.has(question.to)
+    if (this.#state === 'running' && isKnown) this.#correspondence.ask(question, done)
     else this.#parts.powers.clock.setTimer(0, () => done(undefined))
   }
 
@@ -319,10 +316,9 @@ export class Driver implements RaftNode {
 
   #forwardRoute(): ForwardRoute {
     const { role, term, leaderId } = this.#core.status()
-    if (role.kind === 'leader') return role.transfer ? { to: 'wait', leaderId } : { to: 'self' }
-    if (leaderId === undefined || !this.#transport.isConnected(leaderId)) return { to: 'wait', leaderId }
-    const isAble = (this.#levels.get(leaderId) ?? 0) >= correspondenceLevel
-    return isAble ? { to: 'leader', id: leaderId, term } : { to: 'refuse', leaderId }
+    if (role.kind === 'leader') return role.transfer ? { to: 'wait' } : { to: 'self' }
+    if (leaderId === undefined || !this.#transport.isConnected(leaderId)) return { to: 'wait' }
+    return { to: 'leader', id: leaderId, term }
   }
 
   /** Messages to the peer were dropped. May be called from within a turn. */

@@ -91,19 +91,13 @@ void t.test(
   },
 )
 
-void t.test('a leader of the first release is not sent what it cannot read', async (t) => {
-  const cluster = new SimCluster({ seed: 5n, size: 3, levels: { m1: 1, m2: 1, m3: 1 } })
+void t.test('members learn the level of each other', async (t) => {
+  const cluster = new SimCluster({ seed: 5n, size: 3, levels: { m1: 3, m2: 3, m3: 3 } })
   const leader = await cluster.awaitLeader()
   await cluster.world.run(200)
-  for (const follower of cluster.members) {
-    if (follower === leader) continue
-    const results = propose(follower, 'new')
-    await cluster.world.run(50)
-    t.match(results, [{ accepted: false, reason: 'not-leader', leaderId: leader.node?.id }])
-  }
   t.same(
     leader.node?.status().peerLevels,
-    Object.fromEntries(cluster.members.map(({ member }) => [member.id, 1])),
+    Object.fromEntries(cluster.members.map(({ member }) => [member.id, 3])),
   )
   cluster.check()
 })
@@ -146,7 +140,7 @@ void t.test('more commands than can be remembered are refused as busy', async (t
     clock,
     timeoutMs: 1000,
     firstRequestId: 7,
-    route: () => (isKnown ? route : { to: 'wait', leaderId: undefined }),
+    route: () => (isKnown ? route : { to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
   })
   const outcomes: string[] = []

@@ -23,7 +23,7 @@ const refusedMs = 10
 export type ForwardRoute =
   | { readonly to: 'self' }
   | { readonly to: 'leader'; readonly id: MemberId; readonly term: Term }
-  | { readonly to: 'wait' | 'refuse'; readonly leaderId: MemberId | undefined }
+  | { readonly to: 'wait' }
 
 export interface ForwardingOptions {
   readonly self: MemberId
@@ -84,10 +84,7 @@ export class Forwarding {
     const queue = this.#queue
     this.#queue = []
     if (route.to === 'leader') return queue.map((waiting) => this.#forward(waiting, route))
-    for (const waiting of queue) {
-      if (route.to === 'self') this.#proposeHere(waiting)
-      else this.#finish(waiting, { accepted: false, reason: 'not-leader', leaderId: route.leaderId })
-    }
+    for (const waiting of queue) this.#proposeHere(waiting)
     return []
   }
 

@@ -11,10 +11,7 @@ import { list, number, pack, text, unpack } from './codec.ts'
 
 export const protocolVersion = 1
 
-/**
- * What this release understands beyond `protocolVersion`, announced in the last cell of a hello, which
- * releases without one (0.1.0: level 1) ignore. 2: forwarded commands, memberships with addresses.
- */
+/** What this release understands, announced in every hello; see docs/decisions/upgrades.md. */
 export const protocolLevel = 2
 
 /** What a connection is for: small messages must never wait behind a snapshot. */
