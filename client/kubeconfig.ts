@@ -87,7 +87,7 @@ export interface FormatKubeconfigOptions {
 
 /** One cluster, one user, one context named as the cluster; credentials as data. */
 export async function formatKubeconfig(options: FormatKubeconfigOptions): Promise<string> {
-  const { stringify } = await import('yaml')
+  const { stringify } = (await import('yaml')).default
   const { clusterName, userName, server, tls, token, namespace } = options
   const data = (field: string, pem: string | undefined) =>
     pem === undefined ? {} : { [`${field}-data`]: encode(pem) }
@@ -125,7 +125,7 @@ async function parseText(text: string): Promise<unknown> {
       // YAML has braces too
     }
   }
-  const { parse } = await import('yaml')
+  const { parse } = (await import('yaml')).default
   try {
     return parse(text)
   } catch (error) {

@@ -101,6 +101,16 @@ function checkLines(sources: readonly Source[]): string[] {
   return problems
 }
 
+/** In the bundle, a CommonJS package that is imported late has nothing but its default export. */
+function checkLateImports(sources: readonly Source[]): string[] {
+  return sources
+    .filter(
+      (source) =>
+        inProduction(source) && /import\('(?!\.|node:)[^']+'\)(?!\)\.default)/.test(source.lines.join('\n')),
+    )
+    .map(({ path }) => `${path}: take the default export of a package that is imported late`)
+}
+
 function checkNames(sources: readonly Source[]): string[] {
   const junk = sources.filter((source) =>
     /(^|\/)(utils?|helpers?|common|misc|shared)(\.|\/|-)/.test(source.path),
@@ -160,8 +170,15 @@ function checkCatalogues(sources: readonly Source[]): string[] {
       const pattern = entryPatterns[path]
       if (pattern === undefined) return [`${path}: say in tools/tidy.ts what its entries look like`]
       const entries = sources
-        .filter((source) => source.path.startsWith(`${dirname(path)}/`) && inProduction(source) && !source.path.endsWith('.fixture.ts'))
-        .flatMap((source) => [...source.lines.join('\n').matchAll(pattern)].map(([, name = '']) => ({ source, name })))
+        .filter(
+          (source) =>
+            source.path.startsWith(`${dirname(path)}/`) &&
+            inProduction(source) &&
+            !source.path.endsWith('.fixture.ts'),
+        )
+        .flatMap((source) =>
+          [...source.lines.join('\n').matchAll(pattern)].map(([, name = '']) => ({ source, name })),
+        )
       if (entries.length === 0) return [`${path}: its pattern in tools/tidy.ts finds no entry`]
       const listed = new Set(lines.join('\n').split(/\W+/))
       const missing = entries.filter(({ name }) => !listed.has(name))
@@ -192,6 +209,7 @@ if (sources.length < 50)
   throw new Error(`tidy saw only ${sources.length} sources: run it from the project's root`)
 const problems = [
   ...checkLines(sources),
+  ...checkLateImports(sources),
   ...checkNames(sources),
   ...checkHeaders(sources),
   ...checkTests(sources),
