@@ -21,7 +21,6 @@ function crashingBackend(
 ): Backend {
   return {
     get: (key) => backend.get(key),
-    fetch: (keys, done) => backend.fetch(keys, done),
     write: (batch) => {
       const isRemoval = batch.length > 0 && batch.every(({ value }) => value === undefined)
       if (points.allows(`${isRemoval ? 'removal from' : 'batch to'} ${generation}`)) backend.write(batch)

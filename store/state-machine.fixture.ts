@@ -11,6 +11,8 @@ import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 import type { StoreMachine } from './state-machine.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
+import { defined } from '../platform/assert.ts'
+import { type CollectorState, GarbageCollector } from './compaction/collector.ts'
 
 export const confState: ConfState = {
   voters: [toMemberId('00000000000000aa')],
@@ -26,6 +28,7 @@ export class Bench {
   readonly host: MemoryBackendHost
   process: SimProcess
   machine: StoreMachine | undefined
+  #collector: GarbageCollector | undefined
   #lives = 0
 
   constructor(seed: bigint, closeMs = 0) {
@@ -41,6 +44,10 @@ export class Bench {
     disk.makeDirectory('/data')
     disk.syncDirectory('/')
     this.machine = await openStoreMachine(this.process.powers, { directory: '/data', host: this.host })
+    this.#collector = new GarbageCollector(this.process.powers, {
+      machine: this.machine,
+      onRemoved: () => {},
+    })
     return this.machine
   }
 
@@ -64,6 +71,14 @@ export class Bench {
     return this.open()
   }
 
+  /** Lets the collector of this life work on so many records and blocks, or until it has to wait. */
+  collect(unitsMax = Number.POSITIVE_INFINITY): CollectorState {
+    const collector = defined(this.#collector, 'collector')
+    let state: CollectorState = 'working'
+    for (let units = 0; units < unitsMax && state === 'working'; units += 1) state = collector.step(0)
+    return state
+  }
+
   async checkpoint(machine: StoreMachine): Promise<Error | undefined> {
     let result: { readonly error: Error | undefined } | undefined
     machine.checkpoint((error) => {
@@ -82,10 +97,6 @@ export function entryOf(index: number, commands: readonly Command[]): Entry {
 
 export function apply(machine: StoreMachine, entries: readonly Entry[]): void {
   machine.apply(entries.map((entry) => (entry.kind === 'empty' ? { entry, confState } : { entry })))
-}
-
-export function removeAll(machine: StoreMachine, countMax: number): void {
-  for (let isBusy = true; isBusy; ) isBusy = machine.removeGarbage(countMax)
 }
 
 const everything = { start: '', end: undefined }

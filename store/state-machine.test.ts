@@ -9,7 +9,7 @@ import type { Command } from './command.ts'
 import type { RevisionChanges } from './mvcc/mvcc.ts'
 import { placeKey } from './mvcc/record.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
-import { Bench, entryOf, apply, removeAll, picture, txnOf, putOf, filled } from './state-machine.fixture.ts'
+import { Bench, entryOf, apply, picture, txnOf, putOf, filled } from './state-machine.fixture.ts'
 
 const key = fc.constantFrom('k1', 'k2', 'k3', 'k4').map(bytes)
 const leaseId = fc.constantFrom('0000000000000001', '00000000000000ff')
@@ -100,7 +100,7 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
     } else if (step.do === 'half-checkpoint') {
       machine.checkpoint(() => {})
     } else if (step.do === 'garbage') {
-      removeAll(machine, 3)
+      bench.collect(8)
     } else if (step.do === 'wait') {
       await bench.world.run(10)
     } else {
@@ -141,10 +141,11 @@ void t.test(
       const wal = [[txnOf([putOf('k', 'v')])], [txnOf([remove])], [txnOf([putOf('m', 'v')])]]
         .concat([[{ kind: 'compact' as const, revision: 4 }]])
         .map((commands, i) => entryOf(i + 1, commands))
-      apply(machine, wal)
+      // One by one, so that each record has a block of its own.
+      for (const entry of wal) apply(machine, [entry])
       const wanted = picture(machine)
       await bench.checkpoint(machine)
-      removeAll(machine, 1)
+      bench.collect()
       const again = await bench.crash(seed)
       apply(again, wal.slice(again.applied().index))
       if (picture(again) !== wanted) t.equal(picture(again), wanted, `seed ${seed}`)
@@ -152,16 +153,6 @@ void t.test(
     t.pass('held')
   },
 )
-
-void t.test('a checkpoint covers what has been removed, also while there is more to remove', async (t) => {
-  const { bench, machine } = await filled(3n)
-  await bench.checkpoint(machine)
-  const { pendingCount } = machine.state.mvcc.compactor
-  t.equal(machine.removeGarbage(3), true)
-  await bench.checkpoint(machine)
-  const again = await bench.crash(1)
-  t.equal(again.state.mvcc.compactor.pendingCount, pendingCount - 3)
-})
 
 void t.test('nothing that a replay reads is removed before a checkpoint covers the compaction', async (t) => {
   const bench = new Bench(1n)
@@ -175,7 +166,7 @@ void t.test('nothing that a replay reads is removed before a checkpoint covers t
   wal.push(entryOf(4, [{ kind: 'compact', revision: 4 }]))
   apply(machine, wal.slice(1))
   const wanted = picture(machine)
-  t.equal(machine.removeGarbage(10), false)
+  t.equal(bench.collect(), 'waiting')
   bench.host.kill()
   const again = await bench.open()
   apply(again, wal.slice(again.applied().index))
@@ -194,7 +185,7 @@ void t.test('a watch from the compact revision sees what is left of its transact
   const shown = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
   t.same(shown(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while all of it is in memory')
   await bench.checkpoint(machine)
-  removeAll(machine, 10)
+  bench.collect()
   const again = await bench.crash(1)
   t.same(shown(again.changesAt(2)), ['0 kept', '2 k'])
 })
@@ -237,8 +228,8 @@ void t.test(
       // Killed as soon as the new file has its name, which the disk may lose yet.
       await bench.world.runUntil(() => named() !== before, 1000, 0.01)
       if (!isDone) caught += 1
-      const killed = await bench.kill()
-      removeAll(killed, 100)
+      await bench.kill()
+      bench.collect()
       const again = await bench.crash(seed)
       t.equal(again.state.index, 62)
     }

@@ -32,12 +32,12 @@ import {
 } from './checkpoint-file.ts'
 import type { RevisionChanges } from './mvcc/mvcc.ts'
 import { isLastOfRevision, type PlacedRecord, recordKeyText, type RecordPlace } from './mvcc/record.ts'
-import { RemovedRecords } from './removed-records.ts'
 import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
 import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
 import type { ChangeLog } from './watch/change-log.ts'
 import { encodeStatePoint } from './state-codec.ts'
+import type { StoredRecords } from './records/stored-records.ts'
 
 /** What the server hears from the state machine. Set before the first entry. */
 export interface MachineEvents {
@@ -69,7 +69,6 @@ export class StoreMachine implements StateMachine {
   events: MachineEvents = { wantsResults: () => false, onApplied: () => {}, onReplaced: () => {} }
   /** The entry that this member had applied in its last life; the state may be older until it is reached again. */
   readonly lastLifeIndex: number
-  readonly removed = new RemovedRecords()
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
   readonly #log: ChangeLog
@@ -113,6 +112,10 @@ export class StoreMachine implements StateMachine {
 
   get backend(): Backend {
     return this.#inForce.backend
+  }
+
+  get records(): StoredRecords {
+    return this.#inForce.records
   }
 
   get isClosed(): boolean {
@@ -194,71 +197,19 @@ export class StoreMachine implements StateMachine {
     return { revision, changes }
   }
 
-  /** Reads, off the event loop, what the next `removeGarbage` needs of the disk. */
-  fetchGarbage(done: () => void): void {
-    this.#inForce.records.fetch(done)
-  }
-
-  /**
-   * Goes on with the records that compaction made unreachable, at most `countMax` of them at a time, until `isOver`.
-   * Whether it did something. `isWaitedFor`: nothing is put off, even if that saves work.
-   */
-  removeGarbage(
-    countMax: number,
-    { isOver = () => false, isWaitedFor = false }: { isOver?: () => boolean; isWaitedFor?: boolean } = {},
-  ): boolean {
-    const { compactor } = this.state.mvcc
-    const { records, backend } = this.#inForce
-    const mayTake = compactor.hasWork && this.#durableIndex >= this.state.compactIndex
-    if (this.#isClosed || (records.dueCount === 0 && !mayTake && !records.isHandingOver)) return false
-    try {
-      records.settle(isOver)
-    } catch (error) {
-      this.#powers.fatal(toError(error))
-      return false
-    }
-    if (records.dueCount === 0 && mayTake) {
-      const places = compactor.step(countMax)
-      records.remove(places, compactor.hasWork && !isWaitedFor)
-      for (const { main } of places) this.removed.add(main)
-    }
-    const removals = records.nextRemovals(records.isSettled && !compactor.hasWork)
-    if (removals) backend.write(removals)
-    return true
-  }
-
-  /** Whether all that `removeGarbage` has begun to remove is removed. */
-  get isSettled(): boolean {
-    const { records } = this.#inForce
-    return records.isSettled && !records.isHandingOver
-  }
-
-  /** Whether garbage waits for a checkpoint. */
-  get wantsCheckpoint(): boolean {
-    const { compactor } = this.state.mvcc
-    return (compactor.hasWork && this.#durableIndex < this.state.compactIndex) || compactor.wantsCheckpoint
-  }
-
   checkpoint(done: (error: Error | undefined) => void): void {
     if (this.#checkpoint) {
       // The one under way may have begun before what the caller wants covered: it gets the next one.
       this.#checkpoint.waiting.push(done)
       return
     }
-    // All that the compactor was told is gone must be covered, or a key could rise again (`mvcc/compactor`).
-    const { backend, records, state, generation } = this.#inForce
-    records.markTouched()
-    for (const batch of records.takeRemovals()) backend.write(batch)
+    const { backend, state, generation } = this.#inForce
     this.#checkpoint = { waiting: [], install: undefined }
     const { index } = state
     const point = encodeStatePoint(state, { withTables: true })
-    const mark = state.mvcc.compactor.checkpointBegun()
     const end = (error: Error | undefined) => {
       if (this.#isClosed) return
-      if (!error) {
-        this.#durableIndex = index
-        state.mvcc.compactor.checkpointDone(mark)
-      }
+      if (!error) this.#durableIndex = index
       this.#endCheckpoint(done, error)
     }
     backend.checkpoint((error) => {

@@ -48,25 +48,6 @@ function readConformance(name: string, makeHost: MakeHost): void {
     await backend.close()
   })
 
-  void t.test(
-    `${name}: what a checkpoint covers can be fetched; a key that is not there cannot`,
-    async (t) => {
-      const backend = await open()
-      backend.write([put('a', '1'), put('b', '2')])
-      await checkpoint(backend)
-      const fetch = () => {
-        const keys = ['b', 'x', 'a'].map(bytes)
-        return new Promise<readonly (string | undefined)[]>((resolve) =>
-          backend.fetch(keys, (values) => resolve(keys.map((_, i) => text(values[i])))),
-        )
-      }
-      t.same(await fetch(), ['2', undefined, '1'])
-      const last = fetch()
-      await backend.close()
-      await last
-    },
-  )
-
   void t.test(`${name}: rewriting a range changes nothing that is read`, async (t) => {
     const backend = await open()
     backend.write(['a', 'b', 'c', 'd'].map((key) => put(key, key)))

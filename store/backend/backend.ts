@@ -46,11 +46,6 @@ export interface BackendStatus {
 export interface Backend {
   /** The newest value. Synchronous. @throws BackendError when it cannot be read */
   get(key: Uint8Array): Uint8Array | undefined
-  /**
-   * Another thread reads these keys, since a disk may take its time. `done`, an event of its own, gets what lies on the disk:
-   * it may be older than what `get` gives, even of the time before a crash, and undefined is what `get` has to be asked for.
-   */
-  fetch(keys: readonly Uint8Array[], done: (values: readonly (Uint8Array | undefined)[]) => void): void
   /** One atomic batch. */
   write(batch: readonly BackendWrite[]): void
   /**

@@ -231,11 +231,14 @@ export class Real {
     return { ...found, lines: found.records.map((record) => showKeyValue(toKeyValue(record))) }
   }
 
-  /** A step of compaction, with a checkpoint before it or not. */
-  removeGarbage(countMax: number, hasCheckpoint: boolean): void {
-    const { compactor } = this.state.mvcc
-    if (hasCheckpoint) compactor.checkpointDone(compactor.checkpointBegun())
-    for (const place of compactor.step(countMax)) this.records.delete(toKeyText(placeKey(place)))
+  /** Removes garbage in the collector's order. */
+  removeGarbage(countMax: number): void {
+    const { garbage, compactRevision } = this.state.mvcc
+    let left = countMax
+    for (const kind of ['puts', 'tombstones'] as const) {
+      for (; left > 0 && garbage.has(kind, compactRevision); left -= 1)
+        this.records.delete(toKeyText(placeKey(garbage.take(kind))))
+    }
   }
 
   /** Builds the index anew from the records, as at boot. */

@@ -94,7 +94,7 @@ type Step =
   | { readonly do: 'txn'; readonly request: TxnRequest }
   | { readonly do: 'compact'; readonly share: number }
   | { readonly do: 'lease'; readonly id: string }
-  | { readonly do: 'garbage'; readonly count: number; readonly hasCheckpoint: boolean }
+  | { readonly do: 'garbage'; readonly count: number }
   | { readonly do: 'reload' }
 
 const step: fc.Arbitrary<Step> = fc.oneof(
@@ -108,7 +108,6 @@ const step: fc.Arbitrary<Step> = fc.oneof(
     arbitrary: fc.record({
       do: fc.constant('garbage' as const),
       count: fc.integer({ min: 1, max: 5 }),
-      hasCheckpoint: fc.boolean(),
     }),
   },
   { weight: 1, arbitrary: fc.constantFrom(...leaseIds).map((id) => ({ do: 'lease' as const, id })) },
@@ -166,7 +165,7 @@ function run(step: Step, model: Model, real: Real): void {
       real.command({ kind: 'lease-grant', id: step.id, ttlMs: 1000 })
       return
     case 'garbage':
-      real.removeGarbage(step.count, step.hasCheckpoint)
+      real.removeGarbage(step.count)
       return
     case 'reload':
       real.reload()
@@ -259,28 +258,13 @@ void t.test('after compaction and its removal nothing but the newest records is 
   real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k0') }], failure: [] })
   real.txn({ compare: [], success: [{ type: 'put', key: bytes('k1'), value: bytes('w') }], failure: [] })
   t.ok(real.command({ kind: 'compact', revision: real.state.mvcc.revision }).ok)
-  for (let i = 0; i < 20; i += 1) real.removeGarbage(10, true)
+  for (let i = 0; i < 20; i += 1) real.removeGarbage(10)
   t.equal(real.records.size, 4)
-  t.equal(real.state.mvcc.compactor.hasWork, false)
+  t.equal(real.state.mvcc.garbage.pendingCount, 0)
   t.equal(
     real.state.mvcc.sizeBytes,
     [...real.records.values()].reduce((sum, record) => sum + record.length, 0),
   )
-  t.end()
-})
-
-void t.test('a tombstone outlives what it hides: removed only after a checkpoint that covers that', (t) => {
-  const real = new Real()
-  real.txn({ compare: [], success: [{ type: 'put', key: bytes('k'), value: bytes('v') }], failure: [] })
-  real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
-  real.txn({ compare: [], success: [{ type: 'put', key: bytes('other'), value: bytes('v') }], failure: [] })
-  const [put, tombstone] = [...real.records.keys()]
-  real.command({ kind: 'compact', revision: 4 })
-  real.removeGarbage(100, false)
-  real.removeGarbage(100, false)
-  t.same([real.records.has(put ?? ''), real.records.has(tombstone ?? '')], [false, true])
-  real.removeGarbage(100, true)
-  t.equal(real.records.has(tombstone ?? ''), false)
   t.end()
 })
 
@@ -326,7 +310,7 @@ void t.test('a key put and deleted by one transaction is told, hashed and compac
   real.command({ kind: 'compact', revision: 3 })
   compareHashes(real.state.mvcc, real)
   real.command({ kind: 'compact', revision: 4 })
-  for (let i = 0; i < 3; i += 1) real.removeGarbage(10, true)
+  for (let i = 0; i < 3; i += 1) real.removeGarbage(10)
   compareHashes(real.state.mvcc, real)
   t.equal(real.records.size, 1)
   t.end()

@@ -7,14 +7,14 @@
  * sub-revision counts its records from 0. Revision 1 is the empty store.
  *
  * Compaction at C makes history before C unreadable at once; what has become unreachable is then
- * removed in small steps (`compactor.ts`), which no reader can see.
+ * removed in small steps (`compaction/collector.ts`), which no reader can see.
  *
  * Source: etcd server/storage/mvcc; deviations: the index counts (O(log n) `count`), and no walk of all
  * keys at compaction: superseded records queue up in the order in which they become garbage.
  */
 import { assert, defined } from '../../platform/assert.ts'
 import { BirthLog } from './birth-log.ts'
-import { Compactor } from './compactor.ts'
+import { Garbage } from './garbage.ts'
 import { isInRange, type KeyRange } from './key.ts'
 import { LeaseKeys } from './lease-keys.ts'
 import { OrderedIndex } from './ordered-index.ts'
@@ -89,7 +89,7 @@ export class Mvcc {
   readonly #table = new RevisionTable()
   readonly #read: RecordSource
   readonly #leases = new LeaseKeys()
-  readonly #compactor: Compactor
+  readonly #garbage: Garbage
   readonly #hash = new SpaceHash()
   readonly #births = new BirthLog()
   #revision = 1
@@ -103,7 +103,7 @@ export class Mvcc {
 
   constructor(read: RecordSource) {
     this.#read = read
-    this.#compactor = new Compactor({ index: this.#index, table: this.#table, hash: this.#hash })
+    this.#garbage = new Garbage({ index: this.#index, table: this.#table, hash: this.#hash })
   }
 
   /** The revision of the last change. */
@@ -125,13 +125,13 @@ export class Mvcc {
     return this.#hash
   }
 
-  get compactor(): Compactor {
-    return this.#compactor
+  get garbage(): Garbage {
+    return this.#garbage
   }
 
   /** Bytes of all records ever written here and not yet known to be removed. */
   get sizeBytes(): number {
-    return this.#sizeBytes - this.#compactor.removedBytes
+    return this.#sizeBytes - this.#garbage.removedBytes
   }
 
   /** The live keys that hang on a lease, in key order. */
@@ -331,7 +331,7 @@ export class Mvcc {
   compact(revision: number): void {
     assert(revision <= this.#revision, () => `cannot compact ${revision}, now is ${this.#revision}`)
     this.#compactRevision = Math.max(this.#compactRevision, revision)
-    this.#compactor.compactTo(this.#compactRevision)
+    this.#garbage.compactTo(this.#compactRevision)
   }
 
   /**
@@ -347,7 +347,7 @@ export class Mvcc {
 
   /** The place of every record held. */
   places(): PlaceList {
-    const list = new PlaceList(this.#index.size + this.#compactor.pendingCount)
+    const list = new PlaceList(this.#index.size + this.#garbage.pendingCount)
     this.#table.visitEvery((main, sub) => list.add(main, sub))
     list.sort()
     return list
@@ -363,7 +363,7 @@ export class Mvcc {
     const { key } = change
     const slot = found < 0 ? this.#table.allocate(key) : found
     const wasLive = this.#table.version(slot) > 0
-    if (wasLive) this.#compactor.supersede(slot, fields.modRevision)
+    if (wasLive) this.#garbage.addPut(slot, fields.modRevision)
     this.#table.advance(slot, change, fields)
     if (found < 0) this.#index.insert(key, slot)
     const isMarkedLive = found < 0 || wasLive
@@ -379,7 +379,7 @@ export class Mvcc {
     this.#hash.add(hash)
     this.#table.setHash(slot, hash)
     this.#sizeBytes += record.length
-    if (!this.#isLive(slot)) this.#compactor.bury(slot)
+    if (!this.#isLive(slot)) this.#garbage.addTombstone(slot)
   }
 }
 

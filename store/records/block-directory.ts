@@ -1,7 +1,6 @@
 /**
- * Which blocks there are, and which of their records are still wanted. Sorted columns, so that a million blocks are
- * five buffers: 18 bytes each. Blocks come in the order of their places; those that are gone leave their row empty until
- * half of all are, then the columns are closed up.
+ * Which blocks there are, and which of their records are still wanted. Rows of sorted columns, 19 bytes each, so
+ * that a million blocks are five buffers. Blocks are added in order; empty rows stay until `closeGaps`.
  */
 import { assert } from '../../platform/assert.ts'
 import type { RecordPlace } from '../mvcc/record.ts'
@@ -11,14 +10,15 @@ const rowsAtFirst = 256
 const countMask = 0x3f
 const withinBit = 0x40
 const markedBit = 0x80
+const dirtyBit = 0x100
 
 interface Columns {
   readonly main: Float64Array
   readonly sub: Uint32Array
   /** A bit per position whose record is wanted. */
   readonly wanted: Uint32Array
-  /** Places, whether within one revision, whether the backend holds a mark of what is not wanted. */
-  readonly shape: Uint8Array
+  /** The span's count, and flags: within one revision; the backend holds a mark; `wanted` is not written yet. */
+  readonly shape: Uint16Array
   /** Records that the stored block holds, wanted or not. */
   readonly stored: Uint8Array
 }
@@ -28,7 +28,7 @@ function newColumns(rows: number): Columns {
     main: new Float64Array(rows),
     sub: new Uint32Array(rows),
     wanted: new Uint32Array(rows),
-    shape: new Uint8Array(rows),
+    shape: new Uint16Array(rows),
     stored: new Uint8Array(rows),
   }
 }
@@ -56,22 +56,23 @@ export class BlockDirectory {
     return new BlockDirectory({ columns, length: this.#length })
   }
 
-  /** Adds a block behind all others: a bit per position that it holds, and that is wanted of it. */
-  add({ first, isWithinRevision, count }: BlockSpan, held: number, wanted = held): void {
+  /** Adds a block behind all others. `held` has a bit per record in it; `mark` is the mask stored beside it. */
+  add({ first, isWithinRevision, count }: BlockSpan, held: number, mark?: number): void {
     const row = this.#length
     const isLater = row === 0 || compare(this.#columns, row - 1, first) < 0
     assert(isLater, () => `block ${first.main}/${first.sub} comes after a later one`)
     if (row === this.#columns.main.length) this.#resize(row * 2)
-    const { main, sub, wanted: wants, shape, stored } = this.#columns
+    const { main, sub, wanted, shape, stored } = this.#columns
     main[row] = first.main
     sub[row] = first.sub
-    wants[row] = wanted
-    shape[row] = count | (isWithinRevision ? withinBit : 0) | (wanted === held ? 0 : markedBit)
+    // A power cut may keep a mark that is older than its block.
+    wanted[row] = held & (mark ?? held)
+    shape[row] = count | (isWithinRevision ? withinBit : 0) | (mark === undefined ? 0 : markedBit)
     stored[row] = bitCount(held)
     this.#length = row + 1
   }
 
-  /** The row of the block that holds a wanted record of `place`, or -1. Rows move when `tidy` is called. */
+  /** The row of the block that holds a wanted record of `place`, or -1. Rows move when `closeGaps` is called. */
   find(place: RecordPlace): number {
     let low = 0
     let high = this.#length
@@ -116,45 +117,42 @@ export class BlockDirectory {
     const bit = 1 << positionIn(this.spanOf(row), place)
     const left = (this.wanted(row) & ~bit) >>> 0
     this.#columns.wanted[row] = left
+    this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) | dirtyBit
     if (left === 0) this.#empty += 1
   }
 
-  /** The backend has a mark beside the block. */
-  marked(row: number): void {
-    this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) | markedBit
+  /** The first row from `from` on that has lost records since it was written, or -1. */
+  nextDirty(from: number): number {
+    const { shape } = this.#columns
+    for (let row = from; row < this.#length; row += 1) if (((shape[row] ?? 0) & dirtyBit) !== 0) return row
+    return -1
   }
 
-  /** The block was written again with what is wanted. */
+  /** A mark of what is wanted was written beside the block. */
+  marked(row: number): void {
+    this.#columns.shape[row] = ((this.#columns.shape[row] ?? 0) & ~dirtyBit) | markedBit
+  }
+
+  /** The block was written again with what is wanted, or removed if nothing is. It has no mark. */
   rewritten(row: number): void {
-    this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) & ~markedBit
+    this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) & ~(markedBit | dirtyBit)
     this.#columns.stored[row] = bitCount(this.wanted(row))
   }
 
-  /**
-   * Closes the gaps, once they are half of all. Gives `rows`, of which none is empty, as they are numbered then. Blocks that
-   * follow each other move together: this comes too rarely for the compiler to make a loop over each of them fast.
-   */
-  tidy(rows: Set<number>): Set<number> {
-    if (this.#empty * 2 <= this.#length || this.#length <= rowsAtFirst) return rows
-    const ordered = Uint32Array.from(rows).sort()
-    const moved = new Set<number>()
+  /** Forgets the empty rows once they are half of all. None may be dirty. */
+  closeGaps(): void {
+    if (this.#empty * 2 <= this.#length || this.#length <= rowsAtFirst) return
     const columns = Object.values(this.#columns)
     let to = 0
     for (let from = this.#firstFilled(0); from < this.#length; ) {
       const end = this.#firstEmpty(from)
       for (const column of columns) column.copyWithin(to, from, end)
-      while (moved.size < ordered.length) {
-        const row = ordered[moved.size] ?? 0
-        if (row >= end) break
-        moved.add(to + row - from)
-      }
       to += end - from
       from = this.#firstFilled(end)
     }
     this.#length = to
     this.#empty = 0
     if (this.#columns.main.length > Math.max(rowsAtFirst, 4 * to)) this.#resize(Math.max(rowsAtFirst, 2 * to))
-    return moved
   }
 
   #firstFilled(from: number): number {

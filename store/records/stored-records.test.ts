@@ -9,7 +9,6 @@ import {
   checkRecord,
   encodeRecord,
   type PlacedRecord,
-  placeKey,
   placeRange,
   type RecordPlace,
   sealRecord,
@@ -37,11 +36,10 @@ function recordsOf(main: number, sizes: readonly number[]): readonly PlacedRecor
 
 const textOf = ({ main, sub }: RecordPlace): string => `${main}/${sub}`
 
-/** Fetches and settles blocks that lost records, so many at most. */
-async function settle(records: StoredRecords, countMax: number): Promise<void> {
-  await new Promise<void>((resolve) => records.fetch(resolve))
-  let count = 0
-  records.settle(() => (count += 1) === countMax)
+/** Drops records, and gives the batches that remove them. */
+function removal(records: StoredRecords, gone: readonly RecordPlace[]): readonly (readonly BackendWrite[])[] {
+  for (const place of gone) records.drop(place)
+  return [...records.sweep()]
 }
 
 /** What must be held, by place; and the same after each restart, whatever the power cut took. */
@@ -66,29 +64,18 @@ class Model {
     for (const each of added) this.#held.set(textOf(each), each)
   }
 
-  /** Removes every record whose turn it is, of those that a checkpoint covers. `steps`: of settling, before it is written. */
-  async remove(
-    every: number,
-    from: number,
-    { steps = 100, isMoreToCome = false, isWritten = true } = {},
-  ): Promise<void> {
+  /** Removes every record whose turn it is, of those that a checkpoint covers. */
+  async remove(every: number, from: number): Promise<void> {
     const { backend, records } = await this.open()
     const places = [...this.#held.values()].filter(
       ({ main }, i) => i % every === from % every && main <= this.#covered.revision,
     )
-    records.remove(places, isMoreToCome)
-    for (let step = 0; step < steps && !records.isSettled; step += 1) await settle(records, 3)
-    if (isWritten) {
-      do backend.write(records.nextRemovals(true) ?? [])
-      while (records.isHandingOver)
-    }
+    for (const batch of removal(records, places)) backend.write(batch)
     for (const place of places) this.#held.delete(textOf(place))
   }
 
   async checkpoint(): Promise<void> {
-    const { backend, records } = await this.open()
-    records.markTouched()
-    for (const batch of records.takeRemovals()) backend.write(batch)
+    const { backend } = await this.open()
     await new Promise((resolve) => backend.checkpoint(resolve))
     this.#covered = { revision: this.#revision, held: new Map(this.#held) }
   }
@@ -151,10 +138,10 @@ const transactions = fc.array(fc.oneof(fc.tuple(size), fc.array(size, { minLengt
 })
 const action = fc.oneof(
   transactions.map((each) => (model: Model) => model.add(each)),
-  fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(4), fc.nat(4), fc.boolean(), fc.boolean()).map(
-    ([every, from, steps, isMoreToCome, isWritten]) =>
+  fc.tuple(fc.integer({ min: 1, max: 5 }), fc.nat(4)).map(
+    ([every, from]) =>
       (model: Model) =>
-        model.remove(every, from, { steps, isMoreToCome, isWritten }),
+        model.remove(every, from),
   ),
   fc.constant((model: Model) => model.checkpoint()),
   fc.nat(1000).map((seed) => (model: Model) => model.crash(seed)),
@@ -190,59 +177,6 @@ void t.test('what a mark hides stays gone when its block is written again and th
   }
 })
 
-void t.test('blocks that lost records are settled one after the other, and none is forgotten', async (t) => {
-  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-  const records = new StoredRecords({ backend, path: 'db-1' })
-  const added = Array.from({ length: 320 }, (_, i) => recordsOf(i + 2, [100])).flat()
-  backend.write(records.additions(added, 9))
-  const [gone, kept] = [added.filter((_, i) => i % 4 !== 0), added.filter((_, i) => i % 4 === 0)]
-  records.remove(gone)
-  let steps = 0
-  while (!records.isSettled) {
-    records.settle(() => true)
-    steps += 1
-    for (const place of kept) t.same(records.read(place), place.record)
-  }
-  t.equal(steps, 10, 'blocks of 32 records')
-  records.remove(kept.slice(0, 8))
-  const removals = records.takeRemovals().flat()
-  t.equal(records.isSettled, true)
-  t.equal(
-    removals.filter(({ value }) => value !== undefined).length,
-    10,
-    'written again, the first removed later',
-  )
-  t.match(removals.at(-1), { value: undefined })
-})
-
-void t.test('to write a block again waits for no disk, and a checkpoint reads none', async (t) => {
-  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-  const get = backend.get.bind(backend)
-  let mayWait = false
-  backend.get = (key) => {
-    if (!mayWait) throw new Error('a block is read while everybody waits')
-    return get(key)
-  }
-  const records = new StoredRecords({ backend, path: 'db-1' })
-  const added = Array.from({ length: 3200 }, (_, i) => recordsOf(i + 2, [100])).flat()
-  backend.write(records.additions(added, 9))
-  await new Promise((resolve) => backend.checkpoint(resolve))
-  records.remove(added.filter((_, i) => i % 4 !== 0))
-  records.markTouched()
-  const marks = records.takeRemovals().flat()
-  t.ok(marks.length === 100 && marks.every(({ value }) => value?.length === 8))
-  t.equal(records.isSettled, false)
-  while (!records.isSettled) {
-    mayWait = true
-    await new Promise<void>((resolve) => records.fetch(resolve))
-    mayWait = false
-    records.settle(() => false)
-  }
-  const rewritten = records.takeRemovals().flat()
-  t.equal(rewritten.filter(({ value }) => value && value.length > 8).length, 100)
-  t.equal(rewritten.filter(({ value }) => value === undefined).length, 100, 'the marks are gone')
-})
-
 void t.test(
   'a block that began at the same place before a crash is not taken for the one of now',
   async (t) => {
@@ -256,9 +190,7 @@ void t.test(
     const { later } = await records.load(backend.scan(placeRange), 1, () => {})
     backend.write(later)
     backend.write(records.additions(added, 9))
-    records.remove(added.slice(0, 20))
-    await settle(records, 1)
-    for (const batch of records.takeRemovals()) backend.write(batch)
+    backend.write(removal(records, added.slice(0, 20)).flat())
     for (const place of added.slice(20)) t.same(records.read(place), place.record)
     const found: PlacedRecord[] = []
     await open().load(backend.scan(placeRange), 100, (each) => found.push(each))
@@ -266,7 +198,7 @@ void t.test(
   },
 )
 
-void t.test('a block whose other records go soon is neither read nor written in between', async (t) => {
+void t.test('a block that loses all of its records is removed unread, and once', async (t) => {
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 3200 }, (_, i) => recordsOf(i + 2, [100])).flat()
@@ -274,76 +206,23 @@ void t.test('a block whose other records go soon is neither read nor written in 
   backend.get = () => {
     throw new Error('a block is read')
   }
-  for (const rest of [0, 1, 2]) {
-    records.remove(
-      added.filter((_, i) => i % 3 === rest),
-      rest < 2,
-    )
-    t.equal(records.dueCount, 0)
-  }
-  t.ok(records.isSettled)
-  const removals = records.takeRemovals().flat()
+  const removals = removal(records, added.toReversed()).flat()
+  t.same(removal(records, []), [])
   t.ok(removals.length === 100 && removals.every(({ value }) => value === undefined))
 })
 
-void t.test('removals gather until they are many, then they are written a batch at a time', async (t) => {
-  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-  const records = new StoredRecords({ backend, path: 'db-1' })
-  // As release 0.1.0 wrote them: each lies alone.
-  const places = Array.from({ length: 40_000 }, (_, i) => ({ main: i + 2, sub: 0 }))
-  records.remove(places.slice(0, 1000))
-  t.equal(records.nextRemovals(false), undefined)
-  records.remove(places.slice(1000))
-  const batches: (readonly BackendWrite[])[] = []
-  do batches.push(records.nextRemovals(false) ?? [])
-  while (records.isHandingOver)
-  t.ok(batches.length > 10 && batches.every(({ length }) => length > 0 && length < 4000))
-  t.same(
-    batches.flat().map(({ key }) => Buffer.from(key)),
-    places.map((place) => Buffer.from(placeKey(place))),
-  )
-  records.remove(places.slice(0, 1000))
-  t.equal(records.nextRemovals(false), undefined, 'they gather again')
-  t.equal(records.nextRemovals(true)?.length, 1000)
-})
-
-void t.test('of blocks that wait, those beyond a bound are due, whatever else may come', async (t) => {
-  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-  const records = new StoredRecords({ backend, path: 'db-1' })
-  const blocks = 10_000
-  const added = Array.from({ length: blocks * 32 }, (_, i) => recordsOf(i + 2, [0])).flat()
-  backend.write(records.additions(added, 9))
-  await new Promise((resolve) => backend.checkpoint(resolve))
-  records.remove(
-    added.filter((_, i) => i % 32 !== 0 && i % 64 < 40),
-    true,
-  )
-  const due = records.dueCount
-  t.ok(due > 0 && due < blocks)
-  for (let step = 0; records.dueCount > 0; step += 1) {
-    if (step > blocks) throw new Error('it never ends')
-    await settle(records, blocks)
-  }
-  t.equal(records.isSettled, false)
-  records.remove([])
-  t.equal(records.dueCount, blocks - due)
-})
-
-void t.test('blocks that wait are the same ones when the directory has closed its gaps', async (t) => {
+void t.test('the other blocks are found when the directory has closed its gaps', async (t) => {
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 600 * 32 }, (_, i) => recordsOf(i + 2, [0])).flat()
   backend.write(records.additions(added, 9))
   const isKept = (_: unknown, i: number) => Math.floor(i / 32) % 3 === 0 && i % 32 >= 20
-  records.remove(
-    added.filter((each, i) => !isKept(each, i)),
-    true,
+  backend.write(
+    removal(
+      records,
+      added.filter((each, i) => !isKept(each, i)),
+    ).flat(),
   )
-  records.settle(() => false)
-  records.remove([])
-  t.equal(records.dueCount, 200)
-  while (!records.isSettled) await settle(records, 600)
-  for (const batch of records.takeRemovals()) backend.write(batch)
   const kept = added.filter(isKept)
   t.ok(kept.every((place) => records.read(place)?.length === place.record.length))
   const found: PlacedRecord[] = []
@@ -377,11 +256,7 @@ void t.test(
     t.equal(writes.length, 1)
     backend.write(writes)
     const whole = writes[0]?.value?.length ?? 0
-    const removals = (gone: readonly RecordPlace[]) => {
-      records.remove(gone)
-      records.settle(() => false)
-      return records.takeRemovals().flat()
-    }
+    const removals = (gone: readonly RecordPlace[]) => removal(records, gone).flat()
     const marked = removals(added.slice(0, 10))
     t.match(
       marked,
@@ -432,15 +307,10 @@ void t.test(
     const records = new StoredRecords({ backend, path: 'db-1' })
     const all = [2, 3, 4, 5, 6].flatMap((main) => recordsOf(main, [1]))
     backend.write(records.additions(all, 1))
-    records.remove(all.slice(0, 1))
-    records.markTouched()
-    for (const batch of records.takeRemovals()) backend.write(batch)
+    backend.write(removal(records, all.slice(0, 1)).flat())
     // Written again without its mark; that batch is lost, the one that removes the block is not.
-    records.remove(all.slice(1, 3))
-    await settle(records, 10)
-    t.equal(records.takeRemovals().length, 1)
-    records.remove(all.slice(3))
-    for (const batch of records.takeRemovals()) backend.write(batch)
+    t.equal(removal(records, all.slice(1, 3)).length, 1)
+    backend.write(removal(records, all.slice(3)).flat())
     const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(
       backend.scan(placeRange),
       6,

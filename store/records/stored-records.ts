@@ -1,46 +1,26 @@
 /**
- * Records in the backend: written in blocks, found by their places, taken out one by one.
+ * How records lie in the backend:
  *
  *   r‹place of its first record›     a block
- *   r‹place of its first record›0    which of the block's records are still wanted: u32 mask, u32 CRC32C
+ *   r‹place of its first record›0    its mark, which says what is still wanted of it: u32 mask, u32 CRC32C
  *
- * Taking a record out of a block costs a mark beside it. A block of which half is gone is written again without that
- * half, so what nobody wants takes at most as much room as what somebody does, and is moved at most once on average.
+ * A block that loses a few records gets a mark. One that has lost half of them is written again without them. So
+ * garbage takes at most as much room as the rest, and a record is moved at most once on average.
  *
- * Removals gather (`remove`) and are written rarely (`nextRemovals`): they lie far from the newest records, and each of
- * LevelDB's tables that holds both spans all others and is merged with them. Until then more is stored than is wanted,
- * which harms nobody: a start finds the same garbage again.
- *
- *   remove ─┬─▶ blocks that are empty now ───────────────────────┬─▶ removals gather ─ nextRemovals ─▶ batches
- *           └─▶ touched blocks ─ fetch, settle, a few at a time ─┘
- *
- * Batches that no checkpoint covers may be lost in any combination (`state-machine`). So a start takes what lies
- * behind its checkpoint out of the backend: the replay of the log writes the same records again, but in other blocks.
+ * Batches that no checkpoint covers may be lost in any combination. A lost removal is harmless: the next start
+ * finds the same garbage again. That start also removes the blocks after its checkpoint, because the replay of the
+ * log may pack the same records into other blocks.
  */
+import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
-import { type Backend, type BackendEntry, type BackendWrite, weightOf } from '../backend/backend.ts'
+import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
 import { type PlacedRecord, placeKey, placeOf, type RecordPlace } from '../mvcc/record.ts'
 import { corruptRecord, type RecordReader, type RecordSnapshot } from '../record-source.ts'
 import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
 import { BlockDirectory } from './block-directory.ts'
 
-/** Blocks kept as last read: who lists keys reads neighbours. */
+/** The blocks read last are kept, because a list reads neighbouring records. */
 const cachedBlocksMax = 32
-
-/** Blocks that are read by another thread at once, to be written again. */
-const fetchedBlocksMax = 16
-
-/**
- * Blocks that have lost records wait for the rest to go, so many at most: what was written together mostly goes soon after
- * each other, and an empty block is removed unread. A checkpoint has to mark each that waits.
- */
-const waitingBlocksMax = 4096
-
-/** Removals gather until they are more batches than so many. */
-const gatheredBatchesMax = 4
-
-/** A batch of removals begins no other block beyond: to copy one of several megabytes, LevelDB asks for fresh memory. */
-const batchBytesMax = 512 * 1024
 
 export interface StoredRecordsOptions {
   readonly backend: Backend
@@ -53,12 +33,6 @@ export class StoredRecords implements RecordReader {
   readonly #path: string
   readonly #blocks = new BlockDirectory()
   readonly #reader: BlockReader
-  /** Rows of blocks that have lost records, but not all, and of which nothing is written yet. */
-  #touched = new Set<number>()
-  #isMoreToCome = false
-  #removals: BackendWrite[][] = []
-  #batchBytes = 0
-  #isHandingOver = false
 
   constructor({ backend, path }: StoredRecordsOptions) {
     this.#backend = backend
@@ -78,163 +52,40 @@ export class StoredRecords implements RecordReader {
     })
   }
 
+  /** Forgets a record. The backend holds it until the next `sweep`. */
+  drop(place: RecordPlace): void {
+    const row = this.#blocks.find(place)
+    assert(row >= 0, () => `record ${place.main}/${place.sub} is dropped, and no block holds it`)
+    this.#blocks.drop(row, place)
+  }
+
   /**
-   * These records are not wanted any more. What to write for a block that keeps others is decided by `settle`;
-   * `isMoreToCome`: it may wait, since further records are removed soon.
+   * One batch for each block that has lost records, in key order. Records may be added meanwhile, but not dropped.
+   * @throws BackendError when a block is missing or damaged
    */
-  remove(places: readonly RecordPlace[], isMoreToCome = false): void {
+  *sweep(): Generator<readonly BackendWrite[]> {
     const blocks = this.#blocks
-    for (const place of places) {
-      const row = blocks.find(place)
-      if (row < 0) {
-        this.#beginEntry()
-        this.#gather(placeKey(place), undefined)
-        continue
-      }
-      blocks.drop(row, place)
-      if (blocks.wanted(row) !== 0) {
-        this.#touched.add(row)
-      } else {
-        this.#touched.delete(row)
-        this.#hide(row)
-      }
+    for (let row = blocks.nextDirty(0); row >= 0; row = blocks.nextDirty(row + 1)) {
+      yield blocks.isWorthRewriting(row) ? this.#rewrite(row) : this.#mark(row)
     }
-    this.#isMoreToCome = isMoreToCome
+    blocks.closeGaps()
   }
 
-  /** Whether no block waits that has lost records. */
-  get isSettled(): boolean {
-    return this.#touched.size === 0
+  #mark(row: number): readonly BackendWrite[] {
+    const { first } = this.#blocks.spanOf(row)
+    this.#blocks.marked(row)
+    return [{ key: markKey(first), value: encodeMark(this.#blocks.wanted(row), first) }]
   }
 
-  /** How many blocks `settle` should go on with; the others may lose more records first. */
-  get dueCount(): number {
-    return Math.max(0, this.#touched.size - (this.#isMoreToCome ? waitingBlocksMax : 0))
-  }
-
-  /** Their rows, the longest waiting first; each may be taken out of `#touched` on the way. */
-  *#due(): Generator<number> {
-    let left = this.dueCount
-    for (const row of this.#touched) {
-      if (left === 0) return
-      left -= 1
-      yield row
-    }
-  }
-
-  /** Gets from the disk, off the event loop, what the next `settle` will need of it. */
-  fetch(done: () => void): void {
-    const blocks: { readonly first: RecordPlace; readonly wanted: number }[] = []
-    for (const row of this.#due()) {
-      if (this.#blocks.isWorthRewriting(row))
-        blocks.push({ first: this.#blocks.spanOf(row).first, wanted: this.#blocks.wanted(row) })
-      if (blocks.length === fetchedBlocksMax) break
-    }
-    if (blocks.length === 0) {
-      done()
-      return
-    }
-    this.#backend.fetch(
-      blocks.map(({ first }) => placeKey(first)),
-      (values) => {
-        blocks.forEach(({ first, wanted }, i) => this.#reader.hold(first, { bytes: values[i], wanted }))
-        done()
-      },
-    )
-  }
-
-  /**
-   * Goes on with the blocks that are due, one at least, until `isOver` or beyond what `fetch` got. To write one again takes
-   * new buffers, and at each of them the collector may do a part of its work.
-   * @throws BackendError when a block is missing or harmed
-   */
-  settle(isOver: () => boolean): void {
-    let rewritten = 0
-    for (const row of this.#due()) {
-      this.#touched.delete(row)
-      if (this.#blocks.isWorthRewriting(row)) {
-        this.#rewrite(row)
-        rewritten += 1
-      } else {
-        this.#hide(row)
-      }
-      if (rewritten === fetchedBlocksMax || isOver()) break
-    }
-    this.#touched = this.#blocks.tidy(this.#touched)
-  }
-
-  /** Marks what is gone of the blocks that wait: whoever makes a checkpoint needs all that `remove` was told to be covered. */
-  markTouched(): void {
-    for (const row of this.#touched) {
-      // To write a block again, it has to be read first: that is left to `settle`.
-      if (!this.#blocks.isWorthRewriting(row)) this.#touched.delete(row)
-      this.#hide(row)
-    }
-  }
-
-  /** All batches that have gathered, to write in this order. */
-  takeRemovals(): readonly (readonly BackendWrite[])[] {
-    const removals = this.#removals
-    this.#removals = []
-    this.#isHandingOver = false
-    return removals
-  }
-
-  /** Whether `nextRemovals` has more. */
-  get isHandingOver(): boolean {
-    return this.#isHandingOver
-  }
-
-  /**
-   * The next batch to write, once many have gathered or `isLast`: then one after the other until none is left. Who reads
-   * meanwhile has to know all that the backend was given and has not written, so that should never be much.
-   */
-  nextRemovals(isLast: boolean): readonly BackendWrite[] | undefined {
-    if (isLast || this.#removals.length > gatheredBatchesMax) this.#isHandingOver = true
-    const batch = this.#isHandingOver ? this.#removals.shift() : undefined
-    this.#isHandingOver &&= this.#removals.length > 0
-    return batch
-  }
-
-  /** What is gathered next has to be in one batch: without its mark, a block has again what was removed before. */
-  #beginEntry(): void {
-    if (this.#removals.length > 0 && this.#batchBytes < batchBytesMax) return
-    this.#removals.push([])
-    this.#batchBytes = 0
-  }
-
-  #gather(key: Uint8Array, value: Uint8Array | undefined): void {
-    const write = { key, value }
-    this.#removals.at(-1)?.push(write)
-    this.#batchBytes += weightOf(write)
-  }
-
-  /** Marks what is not wanted of a block, or removes it if nothing is. */
-  #hide(row: number): void {
-    this.#beginEntry()
+  /** Mark and block change in one batch: without its mark, the old block would show removed records again. */
+  #rewrite(row: number): readonly BackendWrite[] {
     const blocks = this.#blocks
     const { first } = blocks.spanOf(row)
     const wanted = blocks.wanted(row)
-    if (wanted !== 0) {
-      this.#gather(markKey(first), encodeMark(wanted, first))
-      blocks.marked(row)
-      return
-    }
-    if (blocks.isMarked(row)) this.#gather(markKey(first), undefined)
-    this.#gather(placeKey(first), undefined)
-  }
-
-  /** Writes a block again with what is wanted of it. */
-  #rewrite(row: number): void {
-    this.#beginEntry()
-    const blocks = this.#blocks
-    const { first } = blocks.spanOf(row)
-    const wanted = blocks.wanted(row)
-    if (blocks.isMarked(row)) this.#gather(markKey(first), undefined)
-    const block = this.#reader.block(first)
-    const records = block.records.map((record, i) => (((wanted >>> i) & 1) === 1 ? record : undefined))
-    this.#gather(placeKey(first), encodeBlock({ ...block, records }))
+    const value = wanted === 0 ? undefined : encodeBlock(withOnly(this.#reader.block(first), wanted))
+    const mark = blocks.isMarked(row) ? [{ key: markKey(first), value: undefined }] : []
     blocks.rewritten(row)
+    return [...mark, { key: placeKey(first), value }]
   }
 
   openSnapshot(): RecordSnapshot {
@@ -336,18 +187,6 @@ class BlockReader implements RecordReader {
     return this.#cache(this.decoded(bytes, first))
   }
 
-  /**
-   * Keeps a block that was fetched, if it has all that is wanted: before a crash, another may have begun at the same place.
-   * One that is missing or harmed will be read, and complained of, by who needs it.
-   */
-  hold(
-    first: RecordPlace,
-    fetched: { readonly bytes: Uint8Array | undefined; readonly wanted: number },
-  ): void {
-    const block = fetched.bytes && decodeBlock(fetched.bytes, first)
-    if (typeof block === 'object' && (fetched.wanted & ~maskOf(block)) === 0) this.#cache(block)
-  }
-
   #cache(block: Block): Block {
     this.#cached[this.#next] = block
     this.#next = (this.#next + 1) % cachedBlocksMax
@@ -366,6 +205,13 @@ function placeAt({ first, isWithinRevision }: Block, position: number): RecordPl
   return isWithinRevision
     ? { main: first.main, sub: first.sub + position }
     : { main: first.main + position, sub: 0 }
+}
+
+function withOnly(block: Block, wanted: number): Block {
+  return {
+    ...block,
+    records: block.records.map((record, i) => (((wanted >>> i) & 1) === 1 ? record : undefined)),
+  }
 }
 
 /** A bit per position that holds a record. */

@@ -9,7 +9,6 @@ import type { Metrics } from '../../platform/metrics.ts'
 import type { RaftStatus } from '../../raft/raft-node.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { StoreMachine } from '../state-machine.ts'
-import { type AutoCompaction, AutoCompactor } from './auto-compaction.ts'
 import { levelToRaise } from '../cluster-level.ts'
 import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
@@ -20,19 +19,6 @@ const leaseClockEveryMs = 1_000
 const leasesPerEntryMax = 500
 /** A tick that comes so late means that this process stood still: leases get another round. */
 const stallMs = 2_000
-const garbagePerStep = 500
-/** A step that the collector makes long goes on in another turn. */
-const garbageStepMs = 4
-/** The shortest pause between two steps. */
-const garbagePauseMs = 5
-/** A pause is so many times as long as the step took: a compaction takes a fifth of the time, however fast the machine is. */
-const garbagePauseShare = 4
-const garbageCheckpointEveryMs = 10_000
-/**
- * All members get the same garbage at the same moment. Each begins to remove it so much later than the one before, so that they are not all busy
- * with it at once.
- */
-const garbageSpreadMs = 5_000
 /** The command that raises the cluster level is repeated if nothing came of it. */
 const levelEveryMs = 2_000
 
@@ -44,26 +30,18 @@ export interface ChoreOptions {
   /** Watches end after so long without a leader, so that clients go to a member that has one. */
   readonly leaderlessMs: number
   readonly raft: { status(): RaftStatus }
-  readonly autoCompaction: AutoCompaction | undefined
 }
 
 export class Chores {
   readonly #clock: Clock
-  readonly #log: Log
   readonly #options: ChoreOptions
   readonly #tellMetrics: (facts: ServerFacts) => void
   readonly #timers = new Map<string, Timer>()
   #lastTickMs: number
   #lastProgressMs: number
-  #lastCheckpointMs = Number.NEGATIVE_INFINITY
-  /** Since when there has been garbage. */
-  #garbageSinceMs: number | undefined
   #leaderSeenMs: number
   #isExpiring = false
-  #isCheckpointing = false
-  #isFetching = false
   #levelAskedMs = Number.NEGATIVE_INFINITY
-  readonly #autoCompactor: AutoCompactor | undefined
   #isClosed = false
 
   constructor(
@@ -72,18 +50,14 @@ export class Chores {
   ) {
     this.#tellMetrics = createServerMetrics(powers.metrics)
     this.#clock = powers.clock
-    this.#log = powers.log
     this.#options = options
     const nowMs = powers.clock.monotonicMs()
     this.#lastTickMs = nowMs
     this.#lastProgressMs = nowMs
     this.#leaderSeenMs = nowMs
-    this.#autoCompactor = options.autoCompaction && new AutoCompactor(options.autoCompaction, nowMs)
   }
 
   start(): void {
-    this.#options.service.compaction.onWaiting = () =>
-      this.#after('collect', 0, () => this.#collect(this.#clock.monotonicMs()))
     this.#after('tick', tickMs, () => this.#tick())
   }
 
@@ -121,7 +95,7 @@ export class Chores {
     if (!hasStalled) this.#keepLeases(nowMs)
     this.#keepWatches(nowMs, hasStalled)
     this.#keepCluster(nowMs)
-    this.#collect(nowMs)
+    this.#options.service.compaction.tick(nowMs)
     this.#tellMetrics(this.#options.service.facts())
     this.#after('tick', tickMs, () => this.#tick())
   }
@@ -163,7 +137,7 @@ export class Chores {
   /** What the leader does for all, and every member for its alarm. */
   #keepCluster(nowMs: number): void {
     const { service, machine } = this.#options
-    const { level, mvcc } = machine.state
+    const { level } = machine.state
     const higher = levelToRaise(level, this.#options.raft.status())
     if (higher !== undefined && nowMs - this.#levelAskedMs >= levelEveryMs) {
       this.#levelAskedMs = nowMs
@@ -171,65 +145,5 @@ export class Chores {
     }
     service.alarms.keep()
     service.corruption.tick(nowMs)
-    const now = { atMs: nowMs, revision: mvcc.revision, isLeader: service.isLeader }
-    const compact = this.#autoCompactor?.tick(now)
-    if (compact === undefined || compact <= mvcc.compactRevision) return
-    this.#log.info('compacting by the clock', { revision: compact })
-    service.compact({ revision: compact, isPhysical: false }, () => {})
-  }
-
-  /** Whether it is this member's turn to remove garbage (`garbageSpreadMs`), or somebody waits for that. */
-  #mayCollect(nowMs: number): boolean {
-    const { service, raft } = this.#options
-    if (this.#garbageSinceMs === undefined || service.compaction.isWaitedFor) return true
-    const { id, confState } = raft.status()
-    const before = confState.voters.filter((voter) => voter < id)
-    return nowMs - this.#garbageSinceMs >= garbageSpreadMs * before.length
-  }
-
-  #collect(nowMs: number): void {
-    const { machine, service } = this.#options
-    const hasGarbage = machine.state.mvcc.compactor.hasWork
-    this.#garbageSinceMs = hasGarbage ? (this.#garbageSinceMs ?? nowMs) : undefined
-    if (!this.#mayCollect(nowMs)) return
-    if (hasGarbage) this.#after('garbage', garbagePauseMs, () => this.#removeGarbage())
-    const everyMs = service.compaction.isWaitedFor ? 0 : garbageCheckpointEveryMs
-    if (!machine.wantsCheckpoint || this.#isCheckpointing || nowMs - this.#lastCheckpointMs < everyMs) return
-    this.#lastCheckpointMs = nowMs
-    this.#isCheckpointing = true
-    machine.checkpoint((error) => {
-      this.#isCheckpointing = false
-      if (error)
-        this.#log.warn('a checkpoint failed; what compaction freed stays for now', { error: error.message })
-      else if (machine.state.mvcc.compactor.hasWork)
-        this.#after('garbage', garbagePauseMs, () => this.#removeGarbage())
-    })
-  }
-
-  #removeGarbage(): void {
-    if (this.#isFetching) return
-    this.#isFetching = true
-    this.#options.machine.fetchGarbage(() => {
-      this.#isFetching = false
-      if (!this.#isClosed) this.#removeFetched()
-    })
-  }
-
-  #removeFetched(): void {
-    const { machine, service } = this.#options
-    const isWaitedFor = service.compaction.isWaitedFor
-    const startMs = this.#clock.monotonicMs()
-    const tookMs = () => this.#clock.monotonicMs() - startMs
-    const hasRemoved = machine.removeGarbage(garbagePerStep, {
-      isOver: () => tookMs() >= garbageStepMs,
-      isWaitedFor,
-    })
-    if (machine.isSettled) {
-      service.compaction.settle()
-      if (!machine.state.mvcc.compactor.hasWork) service.defragmentation.tidy()
-    }
-    if (!hasRemoved) return
-    const pauseMs = Math.max(garbagePauseMs, garbagePauseShare * tookMs())
-    this.#after('garbage', isWaitedFor ? 1 : pauseMs, () => this.#removeGarbage())
   }
 }

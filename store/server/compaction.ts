@@ -1,11 +1,28 @@
-/** The compaction verb. A physical one answers when what it freed has been removed from this member's records. */
-import type { Clock } from '../../platform/clock.ts'
+/** The verbs that free room, and the timer that gives the garbage collector its share of the event loop. */
+import type { Timer } from '../../platform/clock.ts'
+import type { Powers } from '../../platform/powers.ts'
 import { StoreError } from '../client/store-client.ts'
+import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
+import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
+import { type Defragmented, Defragmenter } from '../compaction/defragmenter.ts'
+import type { StoreMachine } from '../state-machine.ts'
 import { type Answer, mapAnswer, type VerbHost } from './verb-host.ts'
+
+export interface CompactRequest {
+  readonly revision: number
+  /** The answer waits until this member has removed the garbage. */
+  readonly isPhysical: boolean
+}
 
 export interface Compacted {
   /** The store's revision. */
   readonly revision: number
+}
+
+export interface CompactionOptions {
+  readonly host: Pick<VerbHost, 'propose'> & { readonly machine: StoreMachine; readonly isLeader: boolean }
+  readonly timeoutMs: number
+  readonly autoCompaction: AutoCompaction | undefined
 }
 
 interface Waiting {
@@ -16,73 +33,109 @@ interface Waiting {
 
 /** Physical compactions that wait at most. */
 const waitingMax = 1_000
+/** Removal takes a fifth of the event loop's time, or four fifths while a client waits for it. */
+const stepMs = 4
+const pauseMs = 16
+const urgentPauseMs = 1
+
+type CompactionPowers = Pick<Powers, 'clock' | 'log' | 'fatal'>
 
 export class CompactionVerbs {
-  readonly #host: VerbHost
-  readonly #clock: Clock
-  readonly #timeoutMs: number
+  readonly #powers: CompactionPowers
+  readonly #options: CompactionOptions
+  readonly #collector: GarbageCollector
+  readonly #defragmenter: Defragmenter
+  readonly #autoCompactor: AutoCompactor | undefined
   #waiting: Waiting[] = []
-  /** Called when somebody waits for the removal: it is worth a checkpoint now. */
-  onWaiting: () => void = () => {}
+  #timer: Timer | undefined
 
-  constructor(host: VerbHost, options: { readonly clock: Clock; readonly timeoutMs: number }) {
-    this.#host = host
-    this.#clock = options.clock
-    this.#timeoutMs = options.timeoutMs
+  constructor(powers: CompactionPowers, options: CompactionOptions) {
+    const { clock, log } = powers
+    const { machine } = options.host
+    this.#powers = powers
+    this.#options = options
+    this.#defragmenter = new Defragmenter({ clock, log, machine })
+    this.#collector = new GarbageCollector(powers, {
+      machine,
+      onRemoved: (revision) => this.#defragmenter.noteRemoved(revision),
+    })
+    this.#autoCompactor =
+      options.autoCompaction && new AutoCompactor(options.autoCompaction, clock.monotonicMs())
   }
 
-  /** Errors: `compacted`, `future-revision`. */
-  compact(
-    { revision, isPhysical }: { readonly revision: number; readonly isPhysical: boolean },
-    answer: Answer<Compacted>,
-  ): void {
-    this.#host.propose({ kind: 'compact', revision }, (result) => {
+  /** Makes the history before a revision unreadable. Errors: `compacted`, `future-revision`. */
+  compact({ revision, isPhysical }: CompactRequest, answer: Answer<Compacted>): void {
+    this.#options.host.propose({ kind: 'compact', revision }, (result) => {
       if (result instanceof Error || !isPhysical) answer(result)
       else
-        this.#await(
+        this.#awaitRemoval(
           revision,
-          mapAnswer(answer, () => ({ revision: result.revision })),
+          mapAnswer(answer, () => result),
         )
     })
   }
 
-  #await(compactRevision: number, done: Answer<true>): void {
+  /** Gives all room back to this member's disk, which may take minutes. */
+  defragment(answer: Answer<Defragmented>): void {
+    this.#defragmenter.defragment(answer)
+  }
+
+  /** Call a few times a second. */
+  tick(nowMs: number): void {
+    const { machine, isLeader } = this.#options.host
+    const { mvcc } = machine.state
+    const revision = this.#autoCompactor?.tick({ atMs: nowMs, revision: mvcc.revision, isLeader })
+    if (revision !== undefined && revision > mvcc.compactRevision) {
+      this.#powers.log.info('compacting by the clock', { revision })
+      this.compact({ revision, isPhysical: false }, () => {})
+    }
+    for (const { done } of this.#takeWaiting((each) => each.expiresAtMs <= nowMs))
+      done(new StoreError('timeout', 'what the compaction freed has not been removed in time; it will be'))
+    if (this.#timer === undefined) this.#collect()
+  }
+
+  close(): void {
+    this.#timer?.cancel()
+    for (const { done } of this.#takeWaiting(() => true))
+      done(new StoreError('closed', 'the member is closing'))
+  }
+
+  #awaitRemoval(compactRevision: number, done: Answer<true>): void {
     if (this.#waiting.length >= waitingMax) {
       done(new StoreError('too-many-requests', `${waitingMax} compactions are waited for already`))
       return
     }
-    const expiresAtMs = this.#clock.monotonicMs() + this.#timeoutMs
+    const expiresAtMs = this.#powers.clock.monotonicMs() + this.#options.timeoutMs
     this.#waiting.push({ compactRevision, expiresAtMs, done })
-    this.settle()
-    if (this.#waiting.length > 0) this.onWaiting()
+    this.#collectAfter(0)
   }
 
-  get isWaitedFor(): boolean {
-    return this.#waiting.length > 0
+  #collectAfter(delayMs: number): void {
+    this.#timer ??= this.#powers.clock.setTimer(delayMs, () => {
+      this.#timer = undefined
+      this.#collect()
+    })
   }
 
-  /** Answers whose garbage is gone. Call after removals. */
-  settle(): void {
-    const { compactor } = this.#host.machine.state.mvcc
-    this.#end((each) => compactor.isRemovedUpTo(each.compactRevision), true)
+  #collect(): void {
+    const before = this.#collector.collectedRevision
+    let state: CollectorState
+    try {
+      state = this.#collector.step(stepMs)
+    } catch (error) {
+      this.#powers.fatal(error instanceof Error ? error : new Error(String(error)))
+      return
+    }
+    const { collectedRevision } = this.#collector
+    if (state === 'idle' || collectedRevision > before) this.#defragmenter.tidy()
+    for (const { done } of this.#takeWaiting((each) => each.compactRevision <= collectedRevision)) done(true)
+    if (state !== 'idle')
+      this.#collectAfter(state === 'working' && this.#waiting.length > 0 ? urgentPauseMs : pauseMs)
   }
 
-  expire(nowMs: number): void {
-    const late = new StoreError(
-      'timeout',
-      'what the compaction freed has not been removed in time; it will be',
-    )
-    this.#end((each) => each.expiresAtMs <= nowMs, late)
-  }
-
-  close(): void {
-    this.#end(() => true, new StoreError('closed', 'the member is closing'))
-  }
-
-  #end(isOver: (each: Waiting) => boolean, result: true | StoreError): void {
-    if (this.#waiting.length === 0) return
+  #takeWaiting(isOver: (each: Waiting) => boolean): readonly Waiting[] {
     const over = this.#waiting.filter(isOver)
-    this.#waiting = this.#waiting.filter((each) => !over.includes(each))
-    for (const { done } of over) done(result)
+    this.#waiting = this.#waiting.filter((each) => !isOver(each))
+    return over
   }
 }

@@ -27,7 +27,7 @@ import { openStoreMachine } from '../machine-boot.ts'
 import { SnapshotFiles } from '../snapshot-file/snapshot-writer.ts'
 import type { StoreMachine } from '../state-machine.ts'
 import { openTokens } from './auth-token.ts'
-import type { AutoCompaction } from './auto-compaction.ts'
+import type { AutoCompaction } from '../compaction/auto-compaction.ts'
 import { Chores } from './chores.ts'
 import { type ClientPorts, type Endpoint, grpcOverheadBytes, openClientPorts } from './client-ports.ts'
 import { createEtcdApi, type EtcdApi } from './etcd/index.ts'
@@ -249,7 +249,6 @@ function choreTimes(config: StoreMemberConfig) {
   return {
     progressEveryMs: config.progressEveryMs ?? 5_000,
     leaderlessMs: config.leaderlessMs ?? 2_000,
-    autoCompaction: config.autoCompaction,
   }
 }
 
@@ -303,6 +302,7 @@ function openService(
       name: identity.name,
     },
     limits: limitsOf(config),
+    autoCompaction: config.autoCompaction,
     auth: { tokenTtlMs: config.authTokenTtlMs, bcryptCost: config.bcryptCost },
     members: {
       initial,

@@ -28,7 +28,7 @@ import { type AuthTuning, AuthVerbs } from './auth.ts'
 import { type AlarmRequest, AlarmVerbs, corruptMember } from './alarms.ts'
 import { CallerVerbs, type ServiceVerbs } from './caller-verbs.ts'
 import { CorruptionCheck } from './corruption.ts'
-import { Defragmentation, type Defragmented } from './defragment.ts'
+import type { Defragmented } from '../compaction/defragmenter.ts'
 import { HashVerbs, type KeySpaceHash } from './hashes.ts'
 import { type Compacted, CompactionVerbs } from './compaction.ts'
 import {
@@ -52,6 +52,7 @@ import { type PlacedCommands, type RefusedCommands, TurnCommands } from './turn-
 
 export type { RangeAnswer } from './key-values.ts'
 export { type Answer, NotLeader } from './verb-host.ts'
+import type { AutoCompaction } from '../compaction/auto-compaction.ts'
 
 export interface ServiceLimits extends SpaceLimits, KeyValueLimits {
   readonly proposalsMax: number
@@ -84,6 +85,7 @@ export interface ServiceOptions {
   readonly self: Pick<MemberRecord, 'id' | 'name'>
   readonly limits: ServiceLimits
   readonly version: string
+  readonly autoCompaction: AutoCompaction | undefined
   /** Makes files of etcd's format. */
   readonly snapshots: SnapshotFiles
   /** How tokens are made and checked; undefined: simple ones. */
@@ -120,7 +122,6 @@ export class StoreService implements VerbHost {
   /** What members ask each other beside the log. */
   readonly questions: PeerQuestions
   readonly corruption: CorruptionCheck
-  readonly defragmentation: Defragmentation
   readonly #hashes: HashVerbs
   readonly leaseClock: LeaseClock
   #lastProposalMs = 0
@@ -150,7 +151,11 @@ export class StoreService implements VerbHost {
       nowMs: () => this.leaseClock.nowMs(),
     })
     this.alarms = new AlarmVerbs(this, this.#space, self.id)
-    this.compaction = new CompactionVerbs(this, { clock, timeoutMs: limits.requestTimeoutMs })
+    this.compaction = new CompactionVerbs(powers, {
+      host: this,
+      autoCompaction: options.autoCompaction,
+      timeoutMs: limits.requestTimeoutMs,
+    })
     this.questions = new PeerQuestions(raft)
     this.members = new MemberVerbs(powers, this.#memberHost())
     this.auth = new AuthVerbs(powers, { host: this.#authHost(), jwt: options.jwt, ...options.auth })
@@ -171,7 +176,6 @@ export class StoreService implements VerbHost {
       { state: () => machine.state, propose: (command, answer) => this.propose(command, answer) },
       { clock, log, raft, hashes: this.#hashes, questions },
     )
-    this.defragmentation = new Defragmentation({ clock, log, machine })
     const source = {
       changesAt: (revision: number) => machine.changesAt(revision),
       recordAt: (place: { main: number; sub: number }) => machine.state.mvcc.readAt(place),
@@ -349,7 +353,6 @@ export class StoreService implements VerbHost {
     const nowMs = this.#powers.clock.monotonicMs()
     this.#proposals.expire(nowMs)
     this.#reads.expire(nowMs)
-    this.compaction.expire(nowMs)
     this.onFlush()
   }
 
@@ -459,7 +462,7 @@ export class StoreService implements VerbHost {
 
   /** Gives room back to the disk, online. */
   defragment(answer: Answer<Defragmented>): void {
-    this.defragmentation.defragment(answer)
+    this.compaction.defragment(answer)
   }
 
   /** Answers in its place when this member must not serve. */

@@ -102,20 +102,13 @@ void t.test('a physical compaction answers once what it freed is gone', async (t
   })
 })
 
-void t.test('what a compaction frees is removed by one member after the other', async (t) => {
+void t.test('what a compaction frees is removed on every member', async (t) => {
   const { cluster, leader } = await started({}, 41n)
   for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
-  const startMs = cluster.world.nowMs
   await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: false }, answer))
-  const tookSeconds: number[] = []
-  for (let removed = 1; removed <= cluster.members.length; removed += 1) {
-    const isRemoved = () =>
-      cluster.members.filter(({ member }) => member?.inspect.machine.state.mvcc.compactor.isRemovedUpTo(51))
-        .length >= removed
-    t.ok(await cluster.world.runUntil(isRemoved, 20_000), `${removed} members have removed it`)
-    tookSeconds.push(Math.floor((cluster.world.nowMs - startMs) / 1000))
-  }
-  t.same(tookSeconds, [0, 5, 10])
+  const isRemoved = ({ member }: FixtureMember) =>
+    member?.inspect.machine.state.mvcc.garbage.pendingCount === 0
+  t.ok(await cluster.world.runUntil(() => cluster.members.every(isRemoved), 2_000))
 })
 
 void t.test(

@@ -70,7 +70,7 @@ class Bench {
 
   compact(revision: number): void {
     this.real.command({ kind: 'compact', revision })
-    for (let i = 0; i < 4; i += 1) this.real.removeGarbage(100, true)
+    for (let i = 0; i < 4; i += 1) this.real.removeGarbage(100)
   }
 
   watch(range: KeyRange, startRevision: number, options?: Partial<WatchOptions>): Reader {

@@ -32,14 +32,10 @@ import {
   type BackendWrite,
   weightOf,
 } from '../backend.ts'
-import { HeldFiles } from './held-files.ts'
 import { liveTables } from './live-tables.ts'
 import { harmOfTable } from './table-check.ts'
 
-/**
- * A group closes at about so many bytes: copies of larger ones lie in memory that the kernel has to fill first, and to hand
- * over 40,000 small entries takes the event loop 20 to 70 ms.
- */
+/** A group closes at about so many bytes, because handing it to LevelDB blocks the event loop. */
 const groupBytesMax = 1024 * 1024
 /** Batches gather so long before they go: nobody waits for them, and a group costs as much as a batch. */
 const gatherMs = 50
@@ -72,7 +68,6 @@ export interface LevelHostOptions {
 interface Handle {
   open(): Promise<void>
   close(): Promise<void>
-  getMany(keys: readonly Uint8Array[]): Promise<readonly (Uint8Array | undefined)[]>
   getSync(key: Uint8Array, options?: { readonly snapshot: HandleSnapshot }): Uint8Array | undefined
   batch(): HandleBatch
   snapshot(): HandleSnapshot
@@ -97,11 +92,8 @@ interface HandleIterator {
 }
 
 /**
- * LevelDB writes each block of a table with three system calls: its default of 4 KiB would cost that for each entry. What
- * is not compressed is read where the file is mapped, so a large block costs a reader nothing; each entry is a restart
- * point, so that none has to be passed to find another. All members write a table at about the same time, for they hold the
- * same: on a slow disk that they share, the log's syncs wait for as long as the tables are large. Smaller
- * ones are more files to make and remove, which costs more where the disk is fast.
+ * A table's blocks are large because each costs three system calls to write. They are not compressed and each
+ * entry is a restart point, so a read finds its entry in the mapped file without decoding the rest.
  */
 const levelOptions = {
   writeBufferSize: 4 * 1024 * 1024,
@@ -230,7 +222,6 @@ class LevelBackend implements Backend {
   readonly #path: string
   readonly #options: LevelHostOptions
   readonly #events: BackendEvents
-  readonly #heldFiles: HeldFiles
   readonly #overlay = new Map<string, Overlaid>()
   /** What is not in the overlay yet: it is put there when somebody reads, which is rare while much is written. */
   #notOverlaid: Queued[] = []
@@ -246,7 +237,7 @@ class LevelBackend implements Backend {
   #isClosed = false
   /** The last batch that LevelDB has. */
   #writtenBatch = 0
-  /** Who waits for LevelDB to have a batch, or for the news that nothing moves until there is room. */
+  /** Callers that wait until LevelDB has a batch, or until the disk turns out to be full. */
   #drains: { readonly batch: number; readonly resolve: () => void }[] = []
   #sizeBytes = emptyBytes
   #measuredAtMs = Number.NEGATIVE_INFINITY
@@ -256,7 +247,6 @@ class LevelBackend implements Backend {
     this.#path = path
     this.#options = options
     this.#events = events
-    this.#heldFiles = new HeldFiles(path, options.clock)
   }
 
   /** All that LevelDB does not have yet, by key. */
@@ -278,14 +268,6 @@ class LevelBackend implements Backend {
     } catch (error) {
       throw readError(this.#path, error)
     }
-  }
-
-  fetch(keys: readonly Uint8Array[], report: (values: readonly (Uint8Array | undefined)[]) => void): void {
-    this.#handle.getMany(keys).then(
-      (values) => report(values),
-      // What failed here fails in `get` again, which says so.
-      () => report([]),
-    )
   }
 
   write(writes: readonly BackendWrite[]): void {
@@ -385,7 +367,6 @@ class LevelBackend implements Backend {
 
   #written(group: readonly Queued[]): void {
     this.#failures = 0
-    void this.#heldFiles.look()
     for (const { batch, writes, sizeBytes, isOverlaid } of group) {
       this.#pendingBytes -= sizeBytes
       if (!isOverlaid) continue
@@ -538,7 +519,6 @@ class LevelBackend implements Backend {
     if (this.#isClosed) return
     this.#isClosed = true
     if (!this.#hasFailed) await this.#drain()
-    await this.#heldFiles.close()
     await this.#handle.close()
   }
 }

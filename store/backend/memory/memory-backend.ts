@@ -177,13 +177,6 @@ class MemoryBackend implements Backend {
     return this.#contents.get(toKeyText(key))
   }
 
-  fetch(keys: readonly Uint8Array[], done: (values: readonly (Uint8Array | undefined)[]) => void): void {
-    this.#context.clock.setTimer(0, () => {
-      if (this.#isAlive || this.#isClosed)
-        done(keys.map((key) => this.#generation.durable.get(toKeyText(key))))
-    })
-  }
-
   write(batch: readonly BackendWrite[]): void {
     if (!this.#isAlive || batch.length === 0) return
     applyBatch(this.#contents, batch)

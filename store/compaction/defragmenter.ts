@@ -1,17 +1,15 @@
 /**
- * Gives room back to the disk, online: LevelDB compacts the files of a few revisions at a time, by its own
- * thread, while this member serves; etcd stops a member for it. The same in small after compactions: what was
- * removed leaves markers behind that make scans slow (reference 5.1: a first seek 45 times as long), so once
- * enough has been removed, its range is compacted. One run at a time; whoever asks during one shares the next.
+ * Gives room back to the disk while the member serves. LevelDB frees what was removed only when it rewrites the
+ * tables that hold it, and has no reason of its own to rewrite old ones. So it is asked to, a range of revisions at
+ * a time: for all records on request, and for the range of removed ones when they are many.
+ * One run at a time; requests that come during a run share the next.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { BackendError } from '../errors.ts'
 import { placeKey } from '../mvcc/record.ts'
-import type { RevisionSpan } from '../removed-records.ts'
 import type { StoreMachine } from '../state-machine.ts'
-import type { Answer } from './verb-host.ts'
 
 /** Files of about so many bytes are rewritten in one step. */
 const stepBytes = 16 * 1024 * 1024
@@ -28,20 +26,30 @@ export interface Defragmented {
 export interface DefragmentOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly machine: Pick<StoreMachine, 'state' | 'backend' | 'removed' | 'isClosed'>
+  readonly machine: Pick<StoreMachine, 'state' | 'backend' | 'isClosed'>
 }
 
-export class Defragmentation {
+type Done = (result: Defragmented | StoreError) => void
+
+/** Both ends belong to it. */
+interface RevisionSpan {
+  readonly low: number
+  readonly high: number
+}
+
+export class Defragmenter {
   readonly #options: DefragmentOptions
-  #waiting: Answer<Defragmented>[] = []
+  #waiting: Done[] = []
   #isRunning = false
+  /** The records that were removed since the last `tidy`. */
+  #removed: { low: number; high: number; count: number } | undefined
 
   constructor(options: DefragmentOptions) {
     this.#options = options
   }
 
   /** Of all records; answers when done, which may take minutes. */
-  defragment(answer: Answer<Defragmented>): void {
+  defragment(answer: Done): void {
     this.#waiting.push(answer)
     if (!this.#isRunning) this.#all()
   }
@@ -60,13 +68,20 @@ export class Defragmentation {
     })
   }
 
-  /** Call now and then while no garbage is left: compacts the range of what was removed, if that is worth it. */
+  /** A record of this revision was removed. */
+  noteRemoved(revision: number): void {
+    this.#removed ??= { low: revision, high: revision, count: 0 }
+    this.#removed.low = Math.min(this.#removed.low, revision)
+    this.#removed.high = Math.max(this.#removed.high, revision)
+    this.#removed.count += 1
+  }
+
+  /** Rewrites the range of the removed records, if they are many. */
   tidy(): void {
-    const { removed } = this.#options.machine
-    if (this.#isRunning || removed.count < tidyAfterRemovals) return
-    const { low, high, count } = removed
-    removed.clear()
-    // A record takes a few hundred bytes at least; its marker less.
+    if (this.#isRunning || !this.#removed || this.#removed.count < tidyAfterRemovals) return
+    const { low, high, count } = this.#removed
+    this.#removed = undefined
+    // The size only decides the number of steps, so a kilobyte a record is exact enough.
     this.#run({ low, high }, count * 1_000, () => {})
   }
 

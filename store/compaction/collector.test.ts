@@ -1,0 +1,102 @@
+import t from 'tap'
+import { bytes } from '../cluster.fixture.ts'
+import type { Command } from '../command.ts'
+import { placeKey } from '../mvcc/record.ts'
+import { apply, Bench, entryOf, filled, picture, putOf, txnOf } from '../state-machine.fixture.ts'
+
+const remove = (key: string) => txnOf([{ type: 'delete', key: bytes(key) }])
+const put = (key: string) => txnOf([putOf(key, 'v')])
+const compact = (revision: number): Command => ({ kind: 'compact', revision })
+
+/** A member that has applied these entries one by one, so that each has blocks of its own. */
+async function after(entries: readonly (readonly Command[])[]) {
+  const bench = new Bench(1n)
+  const machine = await bench.open()
+  const wal = entries.map((commands, i) => entryOf(i + 1, commands))
+  for (const entry of wal) apply(machine, [entry])
+  const isStored = (main: number) => machine.backend.get(placeKey({ main, sub: 0 })) !== undefined
+  return { bench, machine, wal, isStored }
+}
+
+const finish = (bench: Bench) => bench.world.runUntil(() => bench.collect() === 'idle', 20_000)
+
+void t.test(
+  'a tombstone outlives what it hides: removed only after a checkpoint that covers that',
+  async (t) => {
+    const { bench, isStored } = await after([[put('k')], [remove('k')], [put('other'), compact(4)]])
+    const seen = []
+    for (let i = 0; i < 3; i += 1) {
+      seen.push([bench.collect(), isStored(2), isStored(3)])
+      await bench.world.run(500)
+    }
+    t.same(seen, [
+      ['waiting', true, true],
+      ['waiting', false, true],
+      ['idle', false, false],
+    ])
+  },
+)
+
+void t.test(
+  'after a power cut at any point of a round the state is the same, and the rest is removed',
+  async (t) => {
+    const entries = [
+      ['a', 'x', 'y'].map(put),
+      ['b', 'c', 'z'].map(put),
+      [remove('a')],
+      [remove('b'), put('c')],
+      [compact(10)],
+    ]
+    for (let units = 0; units < 14; units += 1) {
+      for (let seed = 0; seed < 8; seed += 1) {
+        const { bench, machine, wal } = await after(entries)
+        const wanted = [picture(machine), machine.state.mvcc.hash.at(10), 0]
+        for (let i = 0; i < units; i += 1) if (bench.collect(1) === 'waiting') await bench.world.run(500)
+        const again = await bench.crash(seed)
+        apply(again, wal.slice(again.applied().index))
+        await finish(bench)
+        const { hash, garbage } = again.state.mvcc
+        t.same([picture(again), hash.at(10), garbage.pendingCount], wanted, `${units} units, seed ${seed}`)
+      }
+    }
+  },
+)
+
+void t.test('a compaction that comes during a round waits for a checkpoint of its own', async (t) => {
+  const { bench, machine, isStored } = await after([[put('k')], [put('k'), compact(3)]])
+  t.equal(bench.collect(), 'waiting')
+  apply(machine, [entryOf(3, [put('k'), compact(4)])])
+  await bench.world.run(500)
+  t.same([bench.collect(), isStored(2), isStored(3)], ['waiting', false, true])
+  await finish(bench)
+  t.equal(isStored(3), false)
+})
+
+void t.test('nothing is removed while checkpoints fail, and all when the disk has room again', async (t) => {
+  const { bench, isStored } = await after([[put('k')], [put('k'), compact(3)]])
+  bench.host.setFull(true)
+  t.same([await finish(bench), isStored(2)], [false, true])
+  bench.host.setFull(false)
+  t.same([await finish(bench), isStored(2)], [true, false])
+})
+
+void t.test(
+  'a snapshot that is sent and installed in the middle of rounds loses its garbage, too',
+  async (t) => {
+    const [sender, receiver] = [await filled(1n), await filled(2n)]
+    for (const { bench, machine } of [sender, receiver]) {
+      await bench.checkpoint(machine)
+      t.equal(bench.collect(5), 'working')
+    }
+    const reader = sender.machine.openSnapshot()
+    await finish(sender.bench)
+    const writer = receiver.machine.beginInstall(reader.meta)
+    for (let chunk = reader.read(1000); chunk; chunk = reader.read(1000)) writer.write(chunk)
+    const replaced = receiver.machine.state
+    writer.finish((error) => t.error(error))
+    t.ok(await receiver.bench.world.runUntil(() => receiver.machine.state !== replaced, 1000))
+    await finish(receiver.bench)
+    t.equal(picture(receiver.machine), picture(sender.machine))
+    t.equal(receiver.machine.state.mvcc.sizeBytes, sender.machine.state.mvcc.sizeBytes)
+  },
+)

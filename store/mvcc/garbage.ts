@@ -1,0 +1,79 @@
+/**
+ * Knows which records a compaction makes unreachable, and takes them out of the index when
+ * `compaction/collector.ts` asks. A put is garbage when it was superseded at or before the compact revision. A
+ * tombstone is garbage when it lies before it: a watch may start at the compact revision itself and must see the
+ * delete (etcd 18089, 19179).
+ *
+ * A record leaves the key space's hash when it becomes garbage, not when it is removed: members remove at
+ * different times, and their hashes must agree.
+ */
+import { GarbageQueue } from './garbage-queue.ts'
+import type { OrderedIndex } from './ordered-index.ts'
+import type { RecordPlace } from './record.ts'
+import type { RevisionTable } from './revision-table.ts'
+import type { SpaceHash } from './space-hash.ts'
+
+export type GarbageKind = 'puts' | 'tombstones'
+
+export class Garbage {
+  readonly #index: OrderedIndex
+  readonly #table: RevisionTable
+  readonly #hash: SpaceHash
+  readonly #queues = { puts: new GarbageQueue(), tombstones: new GarbageQueue() }
+  #removedBytes = 0
+
+  constructor(state: { index: OrderedIndex; table: RevisionTable; hash: SpaceHash }) {
+    this.#index = state.index
+    this.#table = state.table
+    this.#hash = state.hash
+  }
+
+  /** Records that are or will become garbage. */
+  get pendingCount(): number {
+    return this.#queues.puts.length + this.#queues.tombstones.length
+  }
+
+  /** Bytes of all records taken so far. */
+  get removedBytes(): number {
+    return this.#removedBytes
+  }
+
+  /** The newest record of a slot, a put, is about to be superseded. */
+  addPut(slot: number, supersededAt: number): void {
+    this.#push(this.#queues.puts, slot, supersededAt)
+  }
+
+  /** The newest record of a slot is a tombstone. */
+  addTombstone(slot: number): void {
+    this.#push(this.#queues.tombstones, slot, this.#table.main(slot) + 1)
+  }
+
+  #push(queue: GarbageQueue, slot: number, dueRevision: number): void {
+    const table = this.#table
+    const record = { main: table.main(slot), sub: table.sub(slot), slot, sizeBytes: table.sizeBytes(slot) }
+    queue.push(dueRevision, record, table.hash(slot))
+  }
+
+  /** Takes what is garbage at `revision` out of the hash. */
+  compactTo(revision: number): void {
+    for (const queue of Object.values(this.#queues)) this.#hash.remove(queue.countUpTo(revision))
+  }
+
+  /** Whether records of a kind are left that the compaction at `revision` made garbage. */
+  has(kind: GarbageKind, revision: number): boolean {
+    return this.#queues[kind].isDue(revision)
+  }
+
+  /** Takes one of them out of the index. A compaction's puts must all be taken before its tombstones. */
+  take(kind: GarbageKind): RecordPlace {
+    const { main, sub, slot, sizeBytes } = this.#queues[kind].shift()
+    this.#removedBytes += sizeBytes
+    if (kind === 'tombstones' && this.#table.main(slot) === main) {
+      this.#index.remove(this.#table.keyOf(slot))
+      this.#table.release(slot)
+    } else {
+      this.#table.forget(slot, main)
+    }
+    return { main, sub }
+  }
+}
