@@ -2,15 +2,14 @@
 export type { Backend, BackendHost } from './backend/backend.ts'
 export { MemoryBackendHost, type MemoryBackendOptions } from './backend/memory/memory-backend.ts'
 export { BackendError } from './errors.ts'
+export { requestBytesLargest, type StoreMemberConfig } from './server/config.ts'
 export { DataDirectoryError } from './server/identity.ts'
 export { replaceMember } from './members/replace-call.ts'
 export { JoinError } from './members/join.ts'
 export {
   MemberRemoved,
-  requestBytesLargest,
   startStoreMember,
   type StoreMember,
-  type StoreMemberConfig,
 } from './server/member.ts'
 export { type ByteSource, SnapshotFileError } from './snapshot-file/bolt-reader.ts'
 export {

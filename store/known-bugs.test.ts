@@ -92,7 +92,7 @@ void t.test(
     const others = cluster.members.filter((member) => member !== old)
     for (let second = 0; second < 9; second += 1) {
       await cluster.world.run(1000)
-      for (const { member } of others) member?.inspect.service.leaseKeepAlive(lease, () => {})
+      for (const { member } of others) member?.inspect.service.leases.keepAlive(lease, () => {})
     }
     const away = cluster.client(
       'reader',

@@ -39,8 +39,8 @@ import type { ChangeLog } from './watch/change-log.ts'
 import { encodeStatePoint } from './state-codec.ts'
 import type { StoredRecords } from './records/stored-records.ts'
 
-/** What the server hears from the state machine. Set before the first entry. */
-export interface MachineEvents {
+/** What the server hears from the state machine. */
+export interface MachineListener {
   /** Whether somebody waits for what the entry comes to. */
   wantsResults: (index: LogIndex, term: Term) => boolean
   /** After entries have been applied and written. */
@@ -66,12 +66,12 @@ export interface StateInForce extends StateOnBackend {
 }
 
 export class StoreMachine implements StateMachine {
-  events: MachineEvents = { wantsResults: () => false, onApplied: () => {}, onReplaced: () => {} }
   /** The entry that this member had applied in its last life; the state may be older until it is reached again. */
   readonly lastLifeIndex: number
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
   readonly #log: ChangeLog
+  #listener: MachineListener | undefined
   #inForce: StateInForce
   /** The highest number that a generation ever had here. None is used twice: an older one may still be going. */
   #lastGeneration: number
@@ -104,6 +104,12 @@ export class StoreMachine implements StateMachine {
     this.#log = opened.log
     this.#durableIndex = opened.inForce.state.index
     this.lastLifeIndex = opened.lastLifeIndex
+  }
+
+  /** A machine that serves clients has one listener. One that restores a snapshot file has none. */
+  listen(listener: MachineListener): void {
+    assert(this.#listener === undefined, 'the state machine has a listener already')
+    this.#listener = listener
   }
 
   get state(): StoreState {
@@ -144,7 +150,8 @@ export class StoreMachine implements StateMachine {
     for (const applied of entries) {
       const { index, term } = applied.entry
       assert(index === this.state.index + 1, () => `entry ${index} is applied after ${this.state.index}`)
-      const outcome = this.state.apply(applied, this.events.wantsResults(index, term), (changes) => {
+      const wantsResults = this.#listener?.wantsResults(index, term) ?? false
+      const outcome = this.state.apply(applied, wantsResults, (changes) => {
         bytes += this.#record(changes, batch)
         revisions.push(changes)
       })
@@ -156,7 +163,7 @@ export class StoreMachine implements StateMachine {
       }
     }
     this.#write(batch)
-    this.events.onApplied(outcomes, revisions)
+    this.#listener?.onApplied(outcomes, revisions)
   }
 
   #record(revision: RevisionChanges, batch: PlacedRecord[]): number {
@@ -277,7 +284,7 @@ export class StoreMachine implements StateMachine {
         this.#durableIndex = index
         this.#log.clear()
         remove(old.backend, old.generation)
-        this.events.onReplaced()
+        this.#listener?.onReplaced()
       },
     })
   }

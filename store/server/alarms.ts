@@ -1,8 +1,8 @@
 /** Alarm verbs, and the alarm that a member without room raises and takes back by itself. */
 import type { Alarm, AlarmType } from '../alarm/alarm-table.ts'
-import { StoreError } from '../client/store-client.ts'
 import type { Space } from './space.ts'
-import { type Answer, mapAnswer, type VerbHost } from './verb-host.ts'
+import { type Answer, mapAnswer } from './answer.ts'
+import type { Replica } from './replica.ts'
 
 export interface AlarmRequest {
   readonly action: 'get' | 'activate' | 'deactivate'
@@ -13,73 +13,64 @@ export interface AlarmRequest {
 }
 
 export class AlarmVerbs {
-  readonly #host: VerbHost
+  readonly #replica: Replica
   readonly #space: Space
-  readonly #selfId: string
-  /** A change of the own alarm is on its way. */
-  #isChanging = false
+  /** Automatic changes of alarms that are on their way through the log. */
+  #changing = 0
 
-  constructor(host: VerbHost, space: Space, selfId: string) {
-    this.#host = host
+  constructor(replica: Replica, space: Space) {
+    this.#replica = replica
     this.#space = space
-    this.#selfId = selfId
   }
 
   /** Gives the alarms that are there, or those that came or went. */
   alarm({ action, memberId, alarm }: AlarmRequest, answer: Answer<readonly Alarm[]>): void {
     if (action === 'get') {
-      this.#host.read(false, answer, () => this.#host.machine.state.alarms.list(alarm))
+      this.#replica.read(false, answer, () => this.#replica.machine.state.alarms.list(alarm))
     } else if (alarm === 'none') {
       answer([])
     } else {
-      this.#host.propose(
+      this.#replica.propose(
         { kind: 'alarm', action, memberId, alarm, isAutomatic: false },
         mapAnswer(answer, ({ alarms }) => alarms ?? []),
       )
     }
   }
 
+  /** Raises this member's `nospace`. `done` is called when the alarm stands, or could not be raised. */
+  raiseNoSpace(done: () => void): void {
+    const { machine, raft } = this.#replica
+    // On a full disk the log may be stuck, too. The refusal must not wait for it; `tick` raises the alarm.
+    if (machine.state.alarms.of(raft.id, 'nospace') || machine.backend.status().isFull) done()
+    else this.#change('activate', { memberId: raft.id, alarm: 'nospace' }, done)
+  }
+
   /**
-   * Raises this member's `nospace` when there is no room, and takes it back, as well as the alarms of removed members, who
-   * cannot. Call a few times a second.
+   * Raises this member's `nospace` when there is no room and ends it when there is. Also ends the alarms of
+   * removed members, which cannot do so themselves. Call a few times a second.
    */
-  keep(): void {
-    const { state } = this.#host.machine
-    if (this.#isChanging) return
-    const left = state.alarms.list().find(({ memberId }) => state.members.isRemoved(memberId))
-    if (left) {
-      this.#change('deactivate', left)
-      return
-    }
-    const own = state.alarms.of(this.#selfId, 'nospace')
-    if (own === undefined && this.#space.isOver())
-      this.#change('activate', { memberId: this.#selfId, alarm: 'nospace' })
+  tick(): void {
+    if (this.#changing > 0) return
+    const { machine, raft } = this.#replica
+    const { alarms, members } = machine.state
+    const orphaned = alarms.list().find(({ memberId }) => members.isRemoved(memberId))
+    const own = alarms.of(raft.id, 'nospace')
+    if (own === undefined) this.#space.forgetRefusal()
+    if (orphaned) this.#change('deactivate', orphaned)
+    else if (own === undefined && this.#space.isExhausted)
+      this.#change('activate', { memberId: raft.id, alarm: 'nospace' })
     else if (own?.isAutomatic && this.#space.hasRecovered) this.#change('deactivate', own)
   }
 
-  #change(action: 'activate' | 'deactivate', { memberId, alarm }: Pick<Alarm, 'memberId' | 'alarm'>): void {
-    this.#isChanging = true
-    this.#host.propose({ kind: 'alarm', action, memberId, alarm, isAutomatic: true }, () => {
-      this.#isChanging = false
+  #change(
+    action: 'activate' | 'deactivate',
+    { memberId, alarm }: Pick<Alarm, 'memberId' | 'alarm'>,
+    done?: () => void,
+  ): void {
+    this.#changing += 1
+    this.#replica.propose({ kind: 'alarm', action, memberId, alarm, isAutomatic: true }, () => {
+      this.#changing -= 1
+      done?.()
     })
   }
-
-  /** Whether this member must not serve. */
-  get isCorrupt(): boolean {
-    const { alarms } = this.#host.machine.state
-    return alarms.size > 0 && alarms.list('corrupt').some((each) => namesMember(each, this.#selfId))
-  }
-}
-
-/** The answer of a member that must not serve. */
-export function corruptMember(): StoreError {
-  return new StoreError(
-    'corrupt',
-    'this member does not serve: an alarm says that its data differs from its peers; replace it, or disarm the alarm',
-  )
-}
-
-/** Whether an alarm is about a member: it names it, or nobody. */
-function namesMember({ memberId }: Alarm, id: string): boolean {
-  return memberId === id || /^0+$/.test(memberId)
 }

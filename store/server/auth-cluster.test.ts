@@ -64,7 +64,7 @@ class World {
   /** What every member holds: users and roles, revision, the key space's hash. */
   states(): readonly unknown[] {
     return this.cluster.members.map((at) => {
-      const { state } = serviceOf(at).machine
+      const { state } = serviceOf(at).replica.machine
       const { mvcc } = state
       return [state.index, mvcc.revision, state.auth.contents(), mvcc.hash.at(mvcc.revision)]
     })
@@ -72,7 +72,7 @@ class World {
 
   async converge(): Promise<void> {
     const isSame = () =>
-      new Set(this.cluster.members.map((at) => serviceOf(at).machine.state.index)).size === 1
+      new Set(this.cluster.members.map((at) => serviceOf(at).replica.machine.state.index)).size === 1
     await this.cluster.world.runUntil(isSame, 20_000)
   }
 }
@@ -90,7 +90,9 @@ void t.test(
     const load = async (at: FixtureMember, name: string) => {
       for (let index = 0; index < 40; index += 1) {
         const request = putOf(`${name}${index}`, 'v')
-        const result = await new Promise((resolve) => serviceOf(at).verbsOf(undefined).txn(request, resolve))
+        const result = await new Promise((resolve) =>
+          serviceOf(at).verbsOf(undefined).kv.txn(request, resolve),
+        )
         const code = result instanceof Error && 'code' in result ? String(result.code) : 'ok'
         outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
       }
@@ -126,7 +128,7 @@ void t.test('a member that was given a snapshot knows the users, and issues and 
     const found = await world.callerOf(leader, root)
     const caller = found instanceof Error ? undefined : found.caller
     const request = putOf(`k${index}`, 'v')
-    await world.ask((answer) => serviceOf(leader).verbsOf(caller).txn(request, answer))
+    await world.ask((answer) => serviceOf(leader).verbsOf(caller).kv.txn(request, answer))
   }
   await cluster.restart(behind)
   await world.converge()
@@ -151,7 +153,7 @@ void t.test(
     const found = await world.callerOf(first, joe)
     const before = found instanceof Error ? undefined : found.caller
     const put = (caller: Caller | undefined) =>
-      world.ask((answer) => serviceOf(first).verbsOf(caller).txn(putOf('k', 'v'), answer))
+      world.ask((answer) => serviceOf(first).verbsOf(caller).kv.txn(putOf('k', 'v'), answer))
     t.notOk((await put(before)) instanceof Error)
     const root = { user: 'root', authRevision: Number.MAX_SAFE_INTEGER }
     const revoke = { role: 'keys', key: 'k', rangeEnd: 'l' }

@@ -5,7 +5,7 @@ import { simTokenKey } from '../../platform/sim/crypto.ts'
 import { Jwt } from '../auth/jwt.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import type { StoreError } from '../client/store-client.ts'
-import { AuthVerbs, type AuthHost } from './auth.ts'
+import { AuthVerbs, type AuthReplica } from './auth.ts'
 
 /** One member's verbs over the real state; commands are applied at once, or held back by the test. */
 function make(options: { readonly isJwt?: boolean } = {}) {
@@ -13,8 +13,8 @@ function make(options: { readonly isJwt?: boolean } = {}) {
   const { powers } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
   const real = new Real()
   const gate = { beforePropose: () => {}, waits: [] as { index: number; run: () => void }[] }
-  const host: AuthHost = {
-    machine: { state: real.state } as AuthHost['machine'], // unsafe: the verbs look at the state alone
+  const replica: AuthReplica = {
+    machine: { state: real.state },
     propose: (command, answer) => {
       gate.beforePropose()
       const outcome = real.command(command)
@@ -26,7 +26,7 @@ function make(options: { readonly isJwt?: boolean } = {}) {
   const jwt = options.isJwt
     ? new Jwt(powers, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
     : undefined
-  const verbs = new AuthVerbs(powers, { host, jwt })
+  const verbs = new AuthVerbs(powers, { replica, jwt })
   /** Runs virtual time until a verb has answered. */
   const call = async <T>(run: (answer: (result: T | Error) => void) => void): Promise<T | Error> => {
     const got: (T | Error)[] = []

@@ -11,7 +11,6 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { type Crypto, PasswordError } from '../../platform/crypto.ts'
-import type { CommandOutcome } from '../apply.ts'
 import type { AuthAction, Caller, Permission } from '../auth/actions.ts'
 import { root } from '../auth/auth-state.ts'
 import { checkRead } from '../auth/check.ts'
@@ -19,9 +18,9 @@ import type { Jwt } from '../auth/jwt.ts'
 import { PasswordCheck } from '../auth/password-check.ts'
 import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf } from '../auth/tokens.ts'
 import { StoreError } from '../client/store-client.ts'
-import { type Command, commandAs } from '../command.ts'
-import type { StoreMachine } from '../state-machine.ts'
-import type { Answer } from './service.ts'
+import { commandAs } from '../command.ts'
+import type { Answer } from './answer.ts'
+import type { ReplicaWith } from './replica.ts'
 
 /** What a request shows. */
 export interface Credentials {
@@ -31,15 +30,7 @@ export interface Credentials {
   readonly commonName?: string | undefined
 }
 
-export interface AuthHost {
-  readonly machine: StoreMachine
-  /** Puts a command into the log; the answer comes when it has been applied here. */
-  propose(command: Command, answer: Answer<CommandOutcome & { readonly ok: true }>): void
-  /** Runs `read` once this member's state is as fresh as was asked for. */
-  read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void
-  /** Runs `run` once the entry at `index` has been applied here. */
-  atIndex(index: number, run: () => void, fail: (error: StoreError) => void): void
-}
+export type AuthReplica = ReplicaWith<'propose' | 'read' | 'atIndex'>
 
 export interface AuthTuning {
   /** Life of a simple token after its last use. Default 300,000. */
@@ -69,7 +60,7 @@ const tokenLeadMax = 10_000
 const tokenWaitsMax = 1_000
 
 export class AuthVerbs {
-  readonly #host: AuthHost
+  readonly #replica: AuthReplica
   readonly #powers: { readonly crypto: Crypto; readonly clock: Clock }
   readonly #passwords: PasswordCheck
   readonly #tokens: SimpleTokens
@@ -80,10 +71,10 @@ export class AuthVerbs {
   /** `jwt` undefined: simple tokens. */
   constructor(
     powers: { readonly crypto: Crypto; readonly clock: Clock },
-    options: { readonly host: AuthHost; readonly jwt: Jwt | undefined } & AuthTuning,
+    options: { readonly replica: AuthReplica; readonly jwt: Jwt | undefined } & AuthTuning,
   ) {
     this.#powers = powers
-    this.#host = options.host
+    this.#replica = options.replica
     this.#jwt = options.jwt
     this.#bcryptCost = options.bcryptCost
     this.#passwords = new PasswordCheck(powers.crypto)
@@ -96,12 +87,12 @@ export class AuthVerbs {
 
   /** The machine has another state than before (at the start, and when a snapshot took its place). */
   replaced(): void {
-    const { state } = this.#host.machine
+    const { state } = this.#replica.machine
     state.auth.onTokenEvent = (event) => this.#tokens.take(event, state.index)
   }
 
   get #state() {
-    return this.#host.machine.state
+    return this.#replica.machine.state
   }
 
   get isEnabled(): boolean {
@@ -154,7 +145,7 @@ export class AuthVerbs {
       this.#tokenWaits -= 1
       then()
     }
-    this.#host.atIndex(
+    this.#replica.atIndex(
       index,
       done(use),
       done(() => answer(invalidToken())),
@@ -185,7 +176,7 @@ export class AuthVerbs {
       answer(error)
       return
     }
-    this.#host.propose(commandAs(caller, { kind: 'auth', action }), (result) =>
+    this.#replica.propose(commandAs(caller, { kind: 'auth', action }), (result) =>
       answer(result instanceof Error ? result : { revision: result.revision }),
     )
   }
@@ -306,7 +297,7 @@ export class AuthVerbs {
   // ── Questions ─────────────────────────────────────────────────────────────────────────────────────
 
   #ask<T>(answer: Answer<T & Revision>, read: () => T): void {
-    this.#host.read(false, answer, () => ({ revision: this.#state.mvcc.revision, ...read() }))
+    this.#replica.read(false, answer, () => ({ revision: this.#state.mvcc.revision, ...read() }))
   }
 
   /** Open to all: clients ask it to learn whether they need a user. */
@@ -383,7 +374,7 @@ export class AuthVerbs {
     attemptsLeft: number,
     answer: Answer<Revision & { readonly token: string }>,
   ): void {
-    this.#host.read<{ readonly hash: string; readonly authRevision: number }>(
+    this.#replica.read<{ readonly hash: string; readonly authRevision: number }>(
       false,
       (found) => {
         if (found instanceof Error) {
@@ -429,7 +420,7 @@ export class AuthVerbs {
   ): void {
     const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#powers.crypto.randomBytes(length) })
     const action = { type: 'authenticate', user, tokenPrefix } as const
-    this.#host.propose({ kind: 'auth', action }, (result) => {
+    this.#replica.propose({ kind: 'auth', action }, (result) => {
       if (result instanceof Error) answer(result)
       else if (result.auth?.revision !== authRevision) again()
       else {

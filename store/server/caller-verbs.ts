@@ -1,124 +1,119 @@
 /**
- * The service's verbs as one caller may use them while auth is on: each is refused early where it must be, and
- * what is read is checked again in the turn in which it was read. Writes are checked again where they are
- * applied (`auth/check`), under the caller's name.
+ * The verbs as one caller may use them while auth is on. Each is refused early where it must be. Rights may change
+ * while a request is under way, so a read is checked again in the turn in which it is answered, and a write is
+ * checked again where it is applied (`auth/check.ts`).
  */
 import type { Caller } from '../auth/actions.ts'
-import { checkLeaseRead, checkLeaseWrite, checkRead, checkTxnAccess } from '../auth/check.ts'
-import type { TxnRequest } from '../client/store-client.ts'
-import type { TxnOutcome } from '../txn/txn.ts'
+import {
+  type CheckedState,
+  checkLeaseRead,
+  checkLeaseWrite,
+  checkRead,
+  checkTxnAccess,
+} from '../auth/check.ts'
 import { isReadOnly } from '../txn/validate.ts'
-import type { TxnOptions } from './key-values.ts'
-import type { StoreService } from './service.ts'
-import type { Answer } from './verb-host.ts'
+import type { AlarmVerbs } from './alarms.ts'
+import type { Answer } from './answer.ts'
+import type { CompactionVerbs } from './compaction.ts'
+import type { KeyValueVerbs } from './key-values.ts'
+import type { LeaseVerbs } from './leases.ts'
+import type { Replica } from './replica.ts'
 
-/** What a protocol's edge calls; `StoreService` itself while auth is off. */
-export type ServiceVerbs = Pick<
-  StoreService,
-  | 'range'
-  | 'txn'
-  | 'compact'
-  | 'leaseGrant'
-  | 'leaseRevoke'
-  | 'leaseKeepAlive'
-  | 'leaseTimeToLive'
-  | 'leases'
-  | 'alarm'
->
+/** The verbs whose rights depend on the request. Those of auth and members check their callers themselves. */
+export interface ClientVerbs {
+  readonly kv: Pick<KeyValueVerbs, 'range' | 'txn'>
+  readonly leases: Pick<LeaseVerbs, 'grant' | 'revoke' | 'keepAlive' | 'timeToLive' | 'list'>
+  readonly compaction: Pick<CompactionVerbs, 'compact'>
+  readonly alarms: Pick<AlarmVerbs, 'alarm'>
+}
 
-export class CallerVerbs implements ServiceVerbs {
-  readonly #service: StoreService
-  readonly #caller: Caller | undefined
+/** @throws Refusal */
+type Check = (state: CheckedState) => void
 
-  constructor(service: StoreService, caller: Caller | undefined) {
-    this.#service = service
-    this.#caller = caller
+interface Gate {
+  readonly caller: Caller | undefined
+  readonly isUser: Check
+  /** Whether `check` passes. If not, `answer` is told why. */
+  readonly may: <T>(answer: Answer<T>, check: Check) => boolean
+  /** Passes a result on only if `check` still passes. */
+  readonly rechecked: <T>(answer: Answer<T>, check: (state: CheckedState, result: T) => void) => Answer<T>
+}
+
+export function checkedVerbs(verbs: ClientVerbs, replica: Replica, caller: Caller | undefined): ClientVerbs {
+  const gate = gateOf(replica, caller)
+  const { may, isUser } = gate
+  return {
+    kv: checkedKeyValues(verbs.kv, gate),
+    leases: checkedLeases(verbs.leases, gate),
+    compaction: {
+      // Any user may: Kubernetes compacts, and is not root.
+      compact: (request, answer) => {
+        if (may(answer, isUser)) verbs.compaction.compact(request, answer)
+      },
+    },
+    alarms: {
+      alarm: (request, answer) => {
+        const check: Check = request.action === 'get' ? isUser : ({ auth }) => auth.checkAdmin(caller)
+        if (may(answer, check)) verbs.alarms.alarm(request, answer)
+      },
+    },
   }
+}
 
-  get #state() {
-    return this.#service.machine.state
-  }
-
-  /** Whether `check` passes; else it is answered why not. */
-  #may<T>(answer: Answer<T>, check: () => void): boolean {
-    const refusal = this.#service.guard(check)
+function gateOf(replica: Replica, caller: Caller | undefined): Gate {
+  const may: Gate['may'] = (answer, check) => {
+    const refusal = replica.guard(() => check(replica.machine.state))
     if (refusal) answer(refusal)
     return refusal === undefined
   }
-
-  /** Answers with what was read if `check` passes in this very turn. */
-  #checked<T>(answer: Answer<T>, check: () => void): Answer<T> {
-    return (result) => {
-      if (result instanceof Error || this.#may(answer, check)) answer(result)
-    }
+  return {
+    caller,
+    may,
+    isUser: ({ auth }) => auth.checkUser(caller),
+    rechecked: (answer, check) => (result) => {
+      if (result instanceof Error || may(answer, (state) => check(state, result))) answer(result)
+    },
   }
+}
 
-  #user<T>(answer: Answer<T>): boolean {
-    return this.#may(answer, () => this.#state.auth.checkUser(this.#caller))
+function checkedKeyValues(kv: ClientVerbs['kv'], { caller, may, rechecked }: Gate): ClientVerbs['kv'] {
+  return {
+    range: (request, answer) => {
+      const check: Check = (state) => checkRead(state, caller, request)
+      if (may(answer, check)) kv.range(request, rechecked(answer, check))
+    },
+    txn: (request, answer, options) => {
+      const check: Check = (state) => checkTxnAccess(state, caller, request)
+      if (!may(answer, check)) return
+      if (isReadOnly(request)) kv.txn(request, rechecked(answer, check), options)
+      else kv.txn(request, answer, { caller })
+    },
   }
+}
 
-  range(...[request, answer]: Parameters<ServiceVerbs['range']>): void {
-    const check = () => checkRead(this.#state, this.#caller, request)
-    if (this.#may(answer, check)) this.#service.range(request, this.#checked(answer, check))
-  }
-
-  txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
-    const check = () => checkTxnAccess(this.#state, this.#caller, request)
-    if (!this.#may(answer, check)) return
-    if (isReadOnly(request)) this.#service.txn(request, this.#checked(answer, check), options)
-    else this.#service.txn(request, answer, { caller: this.#caller })
-  }
-
-  /** Any user: Kubernetes compacts, and is not root. */
-  compact(...[request, answer]: Parameters<ServiceVerbs['compact']>): void {
-    if (this.#user(answer)) this.#service.compact(request, answer)
-  }
-
-  leaseGrant(...[request, answer]: Parameters<ServiceVerbs['leaseGrant']>): void {
-    if (this.#user(answer)) this.#service.leaseGrant(request, answer)
-  }
-
-  leaseRevoke(...[id, answer]: Parameters<ServiceVerbs['leaseRevoke']>): void {
-    const check = () => checkLeaseWrite(this.#state, this.#caller, id)
-    if (this.#may(answer, check)) this.#service.leaseRevoke(id, answer, this.#caller)
-  }
-
-  /** Who may not write a key must not keep it alive either. */
-  leaseKeepAlive(...[id, answer]: Parameters<ServiceVerbs['leaseKeepAlive']>): void {
-    const check = () => checkLeaseWrite(this.#state, this.#caller, id)
-    if (this.#may(answer, check)) this.#service.leaseKeepAlive(id, answer)
-  }
-
-  /** Any user may ask for the time; its keys are for those who may read them. */
-  leaseTimeToLive(...[request, answer]: Parameters<ServiceVerbs['leaseTimeToLive']>): void {
-    const check = () =>
-      request.withKeys
-        ? checkLeaseRead(this.#state, this.#caller, request.id)
-        : this.#state.auth.checkUser(this.#caller)
-    if (this.#may(answer, check)) this.#service.leaseTimeToLive(request, this.#checked(answer, check))
-  }
-
-  /** All of them, or none: the caller must be allowed to read every key that hangs on any (as in etcd). */
-  leases(answer: Answer<readonly string[]>): void {
-    const checked: Answer<readonly string[]> = (result) => {
-      if (result instanceof Error) {
-        answer(result)
-        return
+function checkedLeases(leases: ClientVerbs['leases'], gate: Gate): ClientVerbs['leases'] {
+  const { caller, isUser, may, rechecked } = gate
+  return {
+    grant: (request, answer) => {
+      if (may(answer, isUser)) leases.grant(request, answer)
+    },
+    revoke: (id, answer) => {
+      if (may(answer, (state) => checkLeaseWrite(state, caller, id))) leases.revoke(id, answer, caller)
+    },
+    // A user who may not write a key must not keep it alive either.
+    keepAlive: (id, answer) => {
+      if (may(answer, (state) => checkLeaseWrite(state, caller, id))) leases.keepAlive(id, answer)
+    },
+    timeToLive: (request, answer) => {
+      const check: Check = request.withKeys ? (state) => checkLeaseRead(state, caller, request.id) : isUser
+      if (may(answer, check)) leases.timeToLive(request, rechecked(answer, check))
+    },
+    // All leases or none, as in etcd: the caller must be allowed to read the keys of each.
+    list: (answer) => {
+      const mayReadAll = (state: CheckedState, ids: readonly string[]): void => {
+        for (const id of ids) checkLeaseRead(state, caller, id)
       }
-      const shown = this.#service.guard(() => {
-        for (const id of result) checkLeaseRead(this.#state, this.#caller, id)
-        return result
-      })
-      answer(shown)
-    }
-    if (this.#user(answer)) this.#service.leases(checked)
-  }
-
-  /** Any user may ask; root alone raises and ends alarms. */
-  alarm(...[request, answer]: Parameters<ServiceVerbs['alarm']>): void {
-    const { auth } = this.#state
-    const check = () =>
-      request.action === 'get' ? auth.checkUser(this.#caller) : auth.checkAdmin(this.#caller)
-    if (this.#may(answer, check)) this.#service.alarm(request, answer)
+      if (may(answer, isUser)) leases.list(rechecked(answer, mayReadAll))
+    },
   }
 }

@@ -55,7 +55,7 @@ void t.test(
     await cluster.world.run(10_000)
     const [first] = others
     const renewed = new Promise((resolve) =>
-      defined(first?.member, 'another').inspect.service.leaseKeepAlive(lease, resolve),
+      defined(first?.member, 'another').inspect.service.leases.keepAlive(lease, resolve),
     )
     t.match(await cluster.settle(renewed), { ttlSeconds: 12 })
     cluster.world.resume(stalled.process)
@@ -87,7 +87,7 @@ void t.test(
     const grantedAtMs = cluster.world.nowMs
     const lease = await cluster.settle(
       new Promise<LeaseGranted>((resolve, reject) =>
-        service.leaseGrant({ ttlSeconds: 5 }, (result) =>
+        service.leases.grant({ ttlSeconds: 5 }, (result) =>
           result instanceof Error ? reject(result) : resolve(result),
         ),
       ),
@@ -97,7 +97,7 @@ void t.test(
     t.ok(await exists(), '5 s after the grant')
 
     const renewedAtMs = cluster.world.nowMs
-    const renewed = new Promise((resolve) => service.leaseKeepAlive(lease.id, resolve))
+    const renewed = new Promise((resolve) => service.leases.keepAlive(lease.id, resolve))
     t.match(await cluster.settle(renewed), { ttlSeconds: 5 })
     await until(renewedAtMs + 4950)
     t.ok(await exists(), '5 s after the renewal')

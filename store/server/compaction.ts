@@ -5,8 +5,8 @@ import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
 import { type Defragmented, Defragmenter } from '../compaction/defragmenter.ts'
-import type { StoreMachine } from '../state-machine.ts'
-import { type Answer, mapAnswer, type VerbHost } from './verb-host.ts'
+import { type Answer, mapAnswer } from './answer.ts'
+import type { Replica } from './replica.ts'
 
 export interface CompactRequest {
   readonly revision: number
@@ -17,12 +17,6 @@ export interface CompactRequest {
 export interface Compacted {
   /** The store's revision. */
   readonly revision: number
-}
-
-export interface CompactionOptions {
-  readonly host: Pick<VerbHost, 'propose'> & { readonly machine: StoreMachine; readonly isLeader: boolean }
-  readonly timeoutMs: number
-  readonly autoCompaction: AutoCompaction | undefined
 }
 
 interface Waiting {
@@ -42,30 +36,30 @@ type CompactionPowers = Pick<Powers, 'clock' | 'log' | 'fatal'>
 
 export class CompactionVerbs {
   readonly #powers: CompactionPowers
-  readonly #options: CompactionOptions
+  readonly #replica: Replica
   readonly #collector: GarbageCollector
   readonly #defragmenter: Defragmenter
   readonly #autoCompactor: AutoCompactor | undefined
   #waiting: Waiting[] = []
   #timer: Timer | undefined
 
-  constructor(powers: CompactionPowers, options: CompactionOptions) {
+  constructor(powers: CompactionPowers, replica: Replica, autoCompaction: AutoCompaction | undefined) {
     const { clock, log } = powers
-    const { machine } = options.host
+    const { machine } = replica
     this.#powers = powers
-    this.#options = options
+    this.#replica = replica
     this.#defragmenter = new Defragmenter({ clock, log, machine })
     this.#collector = new GarbageCollector(powers, {
       machine,
       onRemoved: (revision) => this.#defragmenter.noteRemoved(revision),
     })
-    this.#autoCompactor =
-      options.autoCompaction && new AutoCompactor(options.autoCompaction, clock.monotonicMs())
+    this.#autoCompactor = autoCompaction && new AutoCompactor(autoCompaction, clock.monotonicMs())
   }
 
   /** Makes the history before a revision unreadable. Errors: `compacted`, `future-revision`. */
   compact({ revision, isPhysical }: CompactRequest, answer: Answer<Compacted>): void {
-    this.#options.host.propose({ kind: 'compact', revision }, (result) => {
+    if (!this.#replica.mayServe(answer)) return
+    this.#replica.propose({ kind: 'compact', revision }, (result) => {
       if (result instanceof Error || !isPhysical) answer(result)
       else
         this.#awaitRemoval(
@@ -82,7 +76,7 @@ export class CompactionVerbs {
 
   /** Call a few times a second. */
   tick(nowMs: number): void {
-    const { machine, isLeader } = this.#options.host
+    const { machine, isLeader } = this.#replica
     const { mvcc } = machine.state
     const revision = this.#autoCompactor?.tick({ atMs: nowMs, revision: mvcc.revision, isLeader })
     if (revision !== undefined && revision > mvcc.compactRevision) {
@@ -105,7 +99,7 @@ export class CompactionVerbs {
       done(new StoreError('too-many-requests', `${waitingMax} compactions are waited for already`))
       return
     }
-    const expiresAtMs = this.#powers.clock.monotonicMs() + this.#options.timeoutMs
+    const expiresAtMs = this.#powers.clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
     this.#waiting.push({ compactRevision, expiresAtMs, done })
     this.#collectAfter(0)
   }

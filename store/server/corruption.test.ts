@@ -1,13 +1,10 @@
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
-import { toMemberId } from '../../raft/index.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
-import { Real } from '../mvcc/model.fixture.ts'
 import { SpaceHash } from '../mvcc/space-hash.ts'
-import { CorruptionCheck, whoDiffers } from './corruption.ts'
+import { whoDiffers } from './corruption.ts'
 import type { KeySpaceHash } from './hashes.ts'
-import type { Answer } from './verb-host.ts'
+import type { Answer } from './answer.ts'
 
 // Whole clusters: a busy machine takes its time.
 t.setTimeout(120_000)
@@ -33,7 +30,7 @@ async function started(seed: bigint): Promise<{ cluster: ClusterFixture; followe
 }
 
 const put = (cluster: ClusterFixture, at: FixtureMember, key: string, value: string) =>
-  ask(cluster, (answer) => serviceOf(at).txn(putOf(key, value), answer))
+  ask(cluster, (answer) => serviceOf(at).kv.txn(putOf(key, value), answer))
 
 /** As if a record of this member were another than its peers have. */
 function spoil(at: FixtureMember): void {
@@ -63,7 +60,9 @@ void t.test(
       await cluster.world.run(500)
       const answers: unknown[] = []
       for (const member of cluster.members) {
-        const found = await ask<KeySpaceHash>(cluster, (answer) => serviceOf(member).hashKv(revision, answer))
+        const found = await ask<KeySpaceHash>(cluster, (answer) =>
+          serviceOf(member).hashes.hashKv(revision, answer),
+        )
         answers.push(found instanceof Error ? found.code : `${found.hash} ${found.compactRevision}`)
       }
       return new Set(answers)
@@ -76,12 +75,14 @@ void t.test(
     await cluster.world.run(1_000)
     t.same([...(await hashes(10))], [at10], 'loaded from records, then read backwards')
     const leader = defined(cluster.leader(), 'leader')
-    await ask(cluster, (answer) => serviceOf(leader).compact({ revision: 15, isPhysical: true }, answer))
+    await ask(cluster, (answer) =>
+      serviceOf(leader).compaction.compact({ revision: 15, isPhysical: true }, answer),
+    )
     t.equal((await hashes(0)).size, 1)
     t.same([...(await hashes(10))], ['compacted'])
     t.same([...(await hashes(99))], ['future-revision'])
     const whole = await Promise.all(
-      cluster.members.map((member) => ask(cluster, (answer) => serviceOf(member).hash(answer))),
+      cluster.members.map((member) => ask(cluster, (answer) => serviceOf(member).hashes.hash(answer))),
     )
     t.match(whole, [whole[0], whole[0], whole[0]])
     t.same(cluster.world.violations, [])
@@ -97,7 +98,7 @@ void t.test('a member whose data differs is found by the leader, and serves no m
   await cluster.world.run(70_000)
   t.same(follower.member?.status().alarms, [`corrupt ${id}`])
   const get = { key: Uint8Array.of(1), serializable: true }
-  t.match(await ask(cluster, (answer) => serviceOf(follower).range(get, answer)), { code: 'corrupt' })
+  t.match(await ask(cluster, (answer) => serviceOf(follower).kv.range(get, answer)), { code: 'corrupt' })
   const leader = defined(cluster.leader(), 'leader')
   t.match(await put(cluster, leader, 'a', '1'), { succeeded: true })
   t.same(cluster.world.violations, [])
@@ -107,58 +108,21 @@ void t.test('a compaction is followed by a check, and a leader that differs hand
   const { cluster } = await started(53n)
   const old = defined(cluster.leader(), 'leader')
   spoil(old)
-  await ask(cluster, (answer) => serviceOf(old).compact({ revision: 5, isPhysical: false }, answer))
+  await ask(cluster, (answer) =>
+    serviceOf(old).compaction.compact({ revision: 5, isPhysical: false }, answer),
+  )
   await cluster.world.run(10_000)
   t.same(old.member?.status().alarms, [`corrupt ${old.member?.id}`])
   t.not(cluster.leader(), old)
   t.match(await put(cluster, defined(cluster.leader(), 'leader'), 'a', '1'), { succeeded: true })
 })
 
-/** A check at a member's start whose peers answer as told; undefined: not reached. */
-async function startWith(
-  peers: Readonly<Record<string, { hash: number; compactRevision: number } | undefined>>,
-) {
-  const world = new SimWorld(1n)
-  const { clock, log } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
-  const ids = ['a', ...Object.keys(peers)].map((id) => toMemberId(id.repeat(16)))
-  const raft = {
-    id: defined(ids[0], 'own id'),
-    status: () => ({
-      role: 'follower' as const,
-      confState: { voters: ids, votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false },
-    }),
-    transferLeadership: () => Promise.resolve(),
-  }
-  const own = { hash: 1, compactRevision: 5, revision: 9, hashRevision: 9 }
-  const check = new CorruptionCheck(
-    { state: () => new Real().state, propose: () => {} },
-    {
-      clock,
-      log,
-      raft,
-      hashes: { hashKv: (_revision, answer) => answer(own) },
-      questions: {
-        handle: () => {},
-        ask: ({ to }, done) => {
-          const found = peers[to.slice(0, 1)]
-          clock.setTimer(1, () => done(found && [found.hash, found.compactRevision]))
-        },
-      },
-    },
-  )
-  const started = check.checkAtStart()
-  started.catch(() => {})
-  await world.run(2_000)
-  return started
-}
-
-void t.test('a member does not start when most of its peers hold other data, and says so', async (t) => {
-  const same = { hash: 1, compactRevision: 5 }
-  const other = { hash: 2, compactRevision: 5 }
-  await t.rejects(startWith({ b: other, c: other }), { code: 'corrupt', message: /2 of its 2 peers/ })
-  await t.resolves(startWith({ b: same, c: other }), 'one of two may be wrong itself')
-  await t.resolves(startWith({ b: undefined, c: other }), 'one against one')
-  await t.resolves(startWith({ b: undefined, c: undefined }), 'nobody was reached')
-  const elsewhere = { hash: 2, compactRevision: 7 }
-  await t.resolves(startWith({ b: elsewhere, c: elsewhere }), 'compacted further: not comparable')
+void t.test('a member that restarts with other data is found within seconds', async (t) => {
+  const { cluster, follower } = await started(54n)
+  await cluster.world.run(5_000)
+  cluster.kill(follower)
+  await cluster.restart(follower)
+  spoil(follower)
+  await cluster.world.run(5_000)
+  t.same(follower.member?.status().alarms, [`corrupt ${follower.member?.id}`])
 })

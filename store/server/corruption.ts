@@ -1,7 +1,7 @@
 /**
- * Whether members hold the same data, asked again and again: at a member's start, before it serves; by the
- * leader every minute and after each compaction. Members compare the hash of the key space at one revision and
- * one compact revision; who is behind gets a moment, who cannot be compared is left out. A difference that is
+ * Whether members hold the same data. The leader asks every minute, after each compaction, and when a peer has
+ * connected anew, as after a restart. Members compare the hash of the key space at one revision and
+ * one compact revision; one that is behind gets a moment, one that cannot be compared is left out. A difference that is
  * there a second time is an alarm: about those who differ from what most of all members hold, or, when all were
  * compared and no majority agrees, about nobody in particular, which stops them all.
  *
@@ -10,14 +10,12 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
-import type { RaftNode, RaftStatus } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
-import type { StoreState } from '../apply.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { HashVerbs, KeySpaceHash } from './hashes.ts'
 import type { PeerCells, PeerQuestions } from './peer-questions.ts'
-import type { VerbHost } from './verb-host.ts'
+import type { Replica } from './replica.ts'
 
 const checkEveryMs = 60_000
 /** A second look before an alarm. */
@@ -26,24 +24,12 @@ const answerTimeoutMs = 5_000
 /** A member that has not applied a revision yet looks again, so often. */
 const behindPauseMs = 50
 const behindLooksMax = 40
-/** What a start waits for peers to be reached and to answer. */
-const startWaitMs = 500
-const startPauseMs = 25
 
 export interface CorruptionOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly raft: Pick<RaftNode, 'id' | 'transferLeadership'> & {
-    status(): Pick<RaftStatus, 'role' | 'confState'>
-  }
   readonly hashes: Pick<HashVerbs, 'hashKv'>
   readonly questions: Pick<PeerQuestions, 'ask' | 'handle'>
-}
-
-/** What the check does with its member. */
-export interface CorruptionHost {
-  readonly state: () => Pick<StoreState, 'alarms'>
-  readonly propose: VerbHost['propose']
 }
 
 /** A member's hash where it can be compared. */
@@ -69,29 +55,31 @@ export function whoDiffers(
 }
 
 export class CorruptionCheck {
-  readonly #host: CorruptionHost
+  readonly #replica: Replica
   readonly #options: CorruptionOptions
   #dueMs: number
+  #compactRevision = 0
   #suspects = ''
   #isChecking = false
 
-  constructor(host: CorruptionHost, options: CorruptionOptions) {
-    this.#host = host
+  constructor(replica: Replica, options: CorruptionOptions) {
+    this.#replica = replica
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
     options.questions.handle('hash-kv', (cells, answer) => this.#asked(cells, answer))
   }
 
-  /** A compaction was applied: what members have forgotten must be the same, too. */
-  compacted(): void {
-    this.#dueMs = Math.min(this.#dueMs, this.#options.clock.monotonicMs() + confirmAfterMs)
-  }
-
   /** Call a few times a second. */
   tick(nowMs: number): void {
+    const { machine, raft, isLeader } = this.#replica
+    if (!isLeader) return
+    const { compactRevision } = machine.state.mvcc
+    const hasNewPeer = Object.values(raft.status().connectedMs).some((ms) => ms < confirmAfterMs)
+    if (hasNewPeer || compactRevision !== this.#compactRevision)
+      this.#dueMs = Math.min(this.#dueMs, nowMs + confirmAfterMs)
+    this.#compactRevision = compactRevision
     if (nowMs < this.#dueMs || this.#isChecking) return
     this.#dueMs = nowMs + checkEveryMs
-    if (this.#options.raft.status().role !== 'leader') return
     this.#isChecking = true
     this.#compare((differing) => {
       this.#isChecking = false
@@ -100,7 +88,8 @@ export class CorruptionCheck {
   }
 
   #verdict(differing: readonly string[] | undefined): void {
-    const { log, raft, clock } = this.#options
+    const { log, clock } = this.#options
+    const { raft, machine } = this.#replica
     const before = this.#suspects
     this.#suspects = (differing ?? []).join()
     if (differing === undefined)
@@ -113,9 +102,9 @@ export class CorruptionCheck {
     }
     log.error('members differ in their data', { members: this.#suspects })
     for (const memberId of differing) {
-      if (this.#host.state().alarms.of(memberId, 'corrupt')) continue
+      if (machine.state.alarms.of(memberId, 'corrupt')) continue
       const alarm = { memberId, alarm: 'corrupt' as const, isAutomatic: false }
-      this.#host.propose({ kind: 'alarm', action: 'activate', ...alarm }, () => {
+      this.#replica.propose({ kind: 'alarm', action: 'activate', ...alarm }, () => {
         if (memberId !== raft.id) return
         raft.transferLeadership().catch((error: unknown) => {
           log.warn('this member leads with other data than most, and nobody takes over', {
@@ -128,7 +117,7 @@ export class CorruptionCheck {
 
   /** Own hash first, then every peer's at the same revision. */
   #compare(done: (differing: readonly string[] | undefined) => void): void {
-    const { raft } = this.#options
+    const { raft } = this.#replica
     const peers = this.#peers()
     this.#options.hashes.hashKv(0, (own) => {
       if (own instanceof Error || peers.length === 0) {
@@ -148,9 +137,9 @@ export class CorruptionCheck {
   }
 
   #peers(): readonly MemberId[] {
-    const { voters, votersOutgoing, learners } = this.#options.raft.status().confState
+    const { voters, votersOutgoing, learners } = this.#replica.raft.status().confState
     const all = new Set([...voters, ...votersOutgoing, ...learners])
-    return [...all].filter((id) => id !== this.#options.raft.id)
+    return [...all].filter((id) => id !== this.#replica.raft.id)
   }
 
   #askPeer(id: MemberId, revision: number, done: (hash: ComparedHash | undefined) => void): void {
@@ -168,38 +157,6 @@ export class CorruptionCheck {
         answer(result instanceof Error ? [] : [result.hash, result.compactRevision])
       }
     })
-  }
-
-  /**
-   * Before this member serves. Waits a moment for its peers; those that cannot be compared are no reason not to
-   * start: the leader looks again. @throws StoreError `corrupt` when most peers hold other data
-   */
-  async checkAtStart(): Promise<void> {
-    const { clock } = this.#options
-    const untilMs = clock.monotonicMs() + startWaitMs
-    const answers = new Map<MemberId, ComparedHash>()
-    const asked = new Set<MemberId>()
-    const own = await new Promise<KeySpaceHash | Error>((resolve) => this.#options.hashes.hashKv(0, resolve))
-    if (own instanceof Error || own.hashRevision <= 1) return
-    const isOver = () => answers.size >= this.#peers().length || clock.monotonicMs() >= untilMs
-    while (!isOver()) {
-      for (const id of this.#peers().filter((peer) => !asked.has(peer))) {
-        asked.add(id)
-        this.#askPeer(id, own.hashRevision, (hash) => {
-          if (hash) answers.set(id, hash)
-          else asked.delete(id)
-        })
-      }
-      await new Promise<void>((resolve) => clock.setTimer(startPauseMs, resolve))
-    }
-    const same = [...answers.values()].filter((peer) => peer.compactRevision === own.compactRevision)
-    const others = same.filter(({ hash }) => hash !== own.hash)
-    if (others.length * 2 <= same.length + 1) return
-    throw new StoreError(
-      'corrupt',
-      `at revision ${own.hashRevision} this member's data has hash ${own.hash}, ${others.length} of its ${same.length} peers ` +
-        'have another: it does not serve. Remove this member from the cluster and add it anew with an empty data directory.',
-    )
   }
 }
 

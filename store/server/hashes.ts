@@ -4,13 +4,14 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { crc32c } from '../../platform/crc32c.ts'
-import type { Mvcc, RevisionChanges } from '../mvcc/mvcc.ts'
+import type { Mvcc } from '../mvcc/mvcc.ts'
 import { recordChecksum } from '../mvcc/record.ts'
 import { scrambled } from '../mvcc/space-hash.ts'
 import { encodeStatePoint } from '../state-codec.ts'
 import { checkRevision } from '../txn/read-range.ts'
 import { StoreError } from '../client/store-client.ts'
-import type { Answer, VerbHost } from './verb-host.ts'
+import type { Answer } from './answer.ts'
+import type { Replica } from './replica.ts'
 
 export interface KeySpaceHash {
   readonly hash: number
@@ -35,24 +36,19 @@ interface WayBack {
   later: number
 }
 
-export interface HashOptions {
-  readonly clock: Clock
-  readonly changesAt: (revision: number) => RevisionChanges
-}
-
 export class HashVerbs {
-  readonly #host: VerbHost
-  readonly #options: HashOptions
+  readonly #replica: Replica
+  readonly #clock: Clock
 
-  constructor(host: VerbHost, options: HashOptions) {
-    this.#host = host
-    this.#options = options
+  constructor(replica: Replica, clock: Clock) {
+    this.#replica = replica
+    this.#clock = clock
   }
 
   /** Of all replicated state: the same on members that have applied the same entry last. */
   hash(answer: Answer<{ readonly hash: number; readonly revision: number }>): void {
-    this.#host.read(true, answer, () => {
-      const { state } = this.#host.machine
+    this.#replica.read(true, answer, () => {
+      const { state } = this.#replica.machine
       const { revision, hash } = state.mvcc
       return { revision, hash: crc32c(encodeStatePoint(state, { withTables: true }), hash.at(revision)) }
     })
@@ -60,16 +56,16 @@ export class HashVerbs {
 
   /** Of the key space at `revision`; 0: now. Errors: `compacted`, `future-revision`. */
   hashKv(revision: number, answer: Answer<KeySpaceHash>): void {
-    this.#host.read<number>(
+    this.#replica.read<number>(
       true,
       (start) => {
-        const { mvcc } = this.#host.machine.state
+        const { mvcc } = this.#replica.machine.state
         if (start instanceof Error) answer(start)
         else this.#stepBack({ mvcc, revision: start, at: mvcc.hash.firstRecent, later: 0 }, answer)
       },
       () => {
-        checkRevision(this.#host.machine.state.mvcc, revision)
-        return revision || this.#host.machine.state.mvcc.revision
+        checkRevision(this.#replica.machine.state.mvcc, revision)
+        return revision || this.#replica.machine.state.mvcc.revision
       },
     )
   }
@@ -77,25 +73,25 @@ export class HashVerbs {
   /** Takes the records of `(revision, at]` from the sum, some at a time; then there is an answer. */
   #stepBack(back: WayBack, answer: Answer<KeySpaceHash>): void {
     const { revision, mvcc } = back
-    const result = this.#host.guard(() => {
-      if (mvcc !== this.#host.machine.state.mvcc) {
+    const result = this.#replica.guard(() => {
+      if (mvcc !== this.#replica.machine.state.mvcc) {
         throw new StoreError('unavailable', 'a snapshot took the place of what was being hashed; ask again')
       }
       checkRevision(mvcc, revision)
       const until = Math.max(revision, back.at - stepRevisions)
       for (; back.at > until; back.at -= 1) {
-        for (const { record } of this.#options.changesAt(back.at).changes)
+        for (const { record } of this.#replica.machine.changesAt(back.at).changes)
           back.later += scrambled(recordChecksum(record))
       }
       return back.at <= revision
     })
     if (result instanceof StoreError) answer(result)
-    else if (!result) this.#options.clock.setTimer(1, () => this.#stepBack(back, answer))
+    else if (!result) this.#clock.setTimer(1, () => this.#stepBack(back, answer))
     else answer(this.#at(revision, back.later))
   }
 
   #at(hashRevision: number, later: number): KeySpaceHash {
-    const { hash, revision, compactRevision } = this.#host.machine.state.mvcc
+    const { hash, revision, compactRevision } = this.#replica.machine.state.mvcc
     const sum = hash.at(Math.max(hashRevision, hash.firstRecent)) - (later % 2 ** 32)
     return { hash: sum >>> 0, compactRevision, revision, hashRevision }
   }

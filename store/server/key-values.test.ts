@@ -3,10 +3,10 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { KeyValueVerbs, type RangeAnswer } from './key-values.ts'
-import { defaultLimits } from './service.ts'
+import { type KeyValueReplica, KeyValueVerbs, type RangeAnswer } from './key-values.ts'
+import { defaultLimits } from './config.ts'
 import { Space } from './space.ts'
-import type { Answer, VerbHost } from './verb-host.ts'
+import type { Answer } from './answer.ts'
 import type { TxnRequest } from '../client/store-client.ts'
 
 /** The verbs over a key space that is changed by hand; reads are fresh at once. */
@@ -21,14 +21,15 @@ async function bench() {
     },
     backend,
   }
-  const host: VerbHost = {
+  const replica: KeyValueReplica = {
+    mayServe: () => true,
     machine,
     propose: (command, answer) => {
       const outcome = real.command(command)
       answer(outcome.ok ? outcome : outcome.refusal)
     },
-    read: (_isSerializable, answer, read) => answer(host.guard(read)),
-    readOn: (answer, read) => clock.setTimer(0, () => answer(host.guard(read))),
+    read: (_isSerializable, answer, read) => answer(replica.guard(read)),
+    readOn: (answer, read) => clock.setTimer(0, () => answer(replica.guard(read))),
     guard: (run) => {
       try {
         return run()
@@ -38,7 +39,11 @@ async function bench() {
     },
   }
   const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
-  const verbs = new KeyValueVerbs(host, { space: new Space(machine, limits, 'm1'), limits })
+  const verbs = new KeyValueVerbs(replica, {
+    space: new Space(machine, limits, 'm1'),
+    alarms: { raiseNoSpace: (done) => done() },
+    limits,
+  })
   return { world, real, verbs }
 }
 

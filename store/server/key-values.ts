@@ -13,7 +13,9 @@ import { readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isRichRange, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { Space } from './space.ts'
-import type { Answer, Applied, NotLeader, VerbHost } from './verb-host.ts'
+import type { Answer, Applied, NotLeader } from './answer.ts'
+import type { ReplicaWith } from './replica.ts'
+import type { AlarmVerbs } from './alarms.ts'
 
 export type RangeAnswer = RangeResult & { readonly revision: number }
 
@@ -42,25 +44,36 @@ export interface KeyValueLimits {
 /** Compactions that may overtake a whole range before it is read in one go. */
 const restartsMax = 3
 
+export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'readOn' | 'guard' | 'mayServe'>
+
+interface KeyValueOptions {
+  readonly space: Space
+  readonly alarms: Pick<AlarmVerbs, 'raiseNoSpace'>
+  readonly limits: KeyValueLimits
+}
+
 export class KeyValueVerbs {
-  readonly #host: VerbHost
+  readonly #replica: KeyValueReplica
   readonly #space: Space
+  readonly #alarms: KeyValueOptions['alarms']
   readonly #limits: KeyValueLimits
 
-  constructor(host: VerbHost, options: { readonly space: Space; readonly limits: KeyValueLimits }) {
-    this.#host = host
+  constructor(replica: KeyValueReplica, options: KeyValueOptions) {
+    this.#replica = replica
     this.#space = options.space
+    this.#alarms = options.alarms
     this.#limits = options.limits
   }
 
   range(request: ServiceRange, answer: Answer<RangeAnswer>): void {
+    if (!this.#replica.mayServe(answer)) return
     const isSerializable = request.serializable ?? false
     if (!request.isWhole && !isRichRange(request)) {
-      this.#host.read(isSerializable, answer, () => this.#page(request))
+      this.#replica.read(isSerializable, answer, () => this.#page(request))
       return
     }
     const whole: Whole = { request, records: [], sizeBytes: 0, restarts: 0, answer }
-    this.#host.read(
+    this.#replica.read(
       isSerializable,
       (page) => this.#gather(whole, page),
       () => this.#page(plainOf(request)),
@@ -69,7 +82,7 @@ export class KeyValueVerbs {
 
   /** @throws Refusal `key-not-provided`, `compacted`, `future-revision` */
   #page(request: PagedRange): RangeAnswer {
-    const { mvcc } = this.#host.machine.state
+    const { mvcc } = this.#replica.machine.state
     const { pageKeysMax, pageBytesMax } = this.#limits
     checkRange(request)
     checkRevision(mvcc, request.revision ?? 0)
@@ -106,7 +119,7 @@ export class KeyValueVerbs {
     const revision = request.revision || (first?.revision ?? 0)
     const left = isRichRange(request) || !request.limit ? 0 : request.limit - records.length
     const page = { ...plainOf(request), key, revision, limit: left, skipsCount: true }
-    this.#host.readOn(
+    this.#replica.readOn(
       (result) => this.#gather(whole, result),
       () => this.#page(page),
     )
@@ -121,7 +134,7 @@ export class KeyValueVerbs {
       return
     }
     const fresh: Whole = { request, records: [], sizeBytes: 0, restarts: restarts + 1, answer: whole.answer }
-    this.#host.read(
+    this.#replica.read(
       true,
       (page) => this.#gather(fresh, page),
       () => this.#page(plainOf(request)),
@@ -130,15 +143,21 @@ export class KeyValueVerbs {
 
   /** Every write of a key comes through here: a put is a transaction of one operation. */
   txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
-    const bytes = this.#host.guard(() => this.#admit(request))
+    if (!this.#replica.mayServe(answer)) return
+    const bytes = this.#replica.guard(() => this.#admit(request))
     if (bytes instanceof StoreError) {
-      answer(bytes)
+      // As in etcd, a client that is refused for lack of space finds the alarm.
+      if (bytes.code === 'no-space') this.#alarms.raiseNoSpace(() => answer(bytes))
+      else answer(bytes)
     } else if (isReadOnly(request)) {
-      this.#host.read(options?.isSerializable ?? false, answer, () =>
-        readTxn(this.#host.machine.state.mvcc, request, this.#limits.wholeBytesMax),
+      this.#replica.read(options?.isSerializable ?? false, answer, () =>
+        readTxn(this.#replica.machine.state.mvcc, request, this.#limits.wholeBytesMax),
       )
     } else {
-      this.#host.propose(commandAs(options?.caller, { kind: 'txn', request: bytes }), answerWithTxn(answer))
+      this.#replica.propose(
+        commandAs(options?.caller, { kind: 'txn', request: bytes }),
+        answerWithTxn(answer),
+      )
     }
   }
 

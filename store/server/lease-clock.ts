@@ -30,10 +30,6 @@ export class LeaseClock {
     this.#leading = { term, base }
   }
 
-  get isLeading(): boolean {
-    return this.#leading !== undefined
-  }
-
   /** Whether this member leads and has applied an entry of its own term. */
   get isRunning(): boolean {
     return this.#leading?.base !== undefined

@@ -8,10 +8,14 @@ import { StoreError } from '../client/store-client.ts'
 import { commandAs } from '../command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import { isLeaseId } from '../parse.ts'
-import { type Answer, mapAnswer, type VerbHost } from './verb-host.ts'
+import { type Answer, mapAnswer } from './answer.ts'
+import type { Replica } from './replica.ts'
 
 /** etcd's `MaxLeaseTTL`. */
 const ttlSecondsMax = 9_000_000_000
+/** While leases exist, an entry carries the lease clock to the followers at least so often. */
+const leaseClockEveryMs = 1_000
+const expiriesPerEntryMax = 500
 
 export interface LeaseGranted {
   readonly id: string
@@ -34,21 +38,22 @@ export interface LeaseOptions {
   readonly random: Random
   /** Shorter ones live so long: a lease must outlive an election. */
   readonly ttlSecondsMin: number
-  /** This member's reading of the lease clock, ahead of the replicated one while it leads. */
-  readonly nowMs: () => number
 }
 
 export class LeaseVerbs {
-  readonly #host: VerbHost
+  readonly #replica: Replica
   readonly #options: LeaseOptions
+  /** The last tick proposed expiries, which may still be on their way. */
+  #isExpiring = false
 
-  constructor(host: VerbHost, options: LeaseOptions) {
-    this.#host = host
+  constructor(replica: Replica, options: LeaseOptions) {
+    this.#replica = replica
     this.#options = options
   }
 
   /** `id`: chosen by the client; errors: `lease-exists`, `lease-ttl-too-large`. */
   grant(request: { readonly id?: string; readonly ttlSeconds: number }, answer: Answer<LeaseGranted>): void {
+    if (!this.#replica.mayServe(answer)) return
     if (request.ttlSeconds > ttlSecondsMax) {
       answer(
         new StoreError(
@@ -60,7 +65,7 @@ export class LeaseVerbs {
     }
     const ttlSeconds = Math.max(request.ttlSeconds || 0, this.#options.ttlSecondsMin)
     const id = request.id ?? this.#newId()
-    this.#host.propose(
+    this.#replica.propose(
       { kind: 'lease-grant', id, ttlMs: Math.round(ttlSeconds * 1000) },
       mapAnswer(answer, ({ revision }) => ({ id, ttlSeconds, revision })),
     )
@@ -74,13 +79,14 @@ export class LeaseVerbs {
     return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
   }
 
-  /** `caller`: see `CallerVerbs`. */
+  /** `caller` is checked when the command is applied. */
   revoke(id: string, answer: Answer<{ readonly revision: number }>, caller?: Caller): void {
+    if (!this.#replica.mayServe(answer)) return
     if (!isLeaseId(id)) {
       answer(new StoreError('lease-not-found', `${id} is the id of no lease`))
       return
     }
-    this.#host.propose(
+    this.#replica.propose(
       commandAs(caller, { kind: 'lease-revoke', id }),
       mapAnswer(answer, ({ revision }) => ({ revision })),
     )
@@ -89,14 +95,14 @@ export class LeaseVerbs {
   /** `ttlSeconds` 0: the lease is gone. */
   keepAlive(id: string, answer: Answer<{ readonly ttlSeconds: number; readonly revision: number }>): void {
     if (!isLeaseId(id)) {
-      answer({ ttlSeconds: 0, revision: this.#host.machine.state.mvcc.revision })
+      answer({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
       return
     }
-    this.#host.propose({ kind: 'lease-keep-alive', id }, (result) => {
+    this.#replica.propose({ kind: 'lease-keep-alive', id }, (result) => {
       if (!(result instanceof Error)) {
         answer({ ttlSeconds: (result.lease?.ttlMs ?? 0) / 1000, revision: result.revision })
       } else if (result.code === 'lease-not-found') {
-        answer({ ttlSeconds: 0, revision: this.#host.machine.state.mvcc.revision })
+        answer({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
       } else {
         answer(result)
       }
@@ -107,12 +113,12 @@ export class LeaseVerbs {
     { id, withKeys }: { readonly id: string; readonly withKeys: boolean },
     answer: Answer<LeaseTimeToLive>,
   ): void {
-    this.#host.read(false, answer, () => {
-      const { leases, mvcc } = this.#host.machine.state
+    this.#replica.read(false, answer, () => {
+      const { leases, mvcc } = this.#replica.machine.state
       const lease = leases.get(id)
       const { revision } = mvcc
       if (!lease) return { id, revision, grantedTtlSeconds: 0, ttlSeconds: -1, keys: [] }
-      const leftMs = Math.max(0, lease.expiresAtMs - this.#options.nowMs())
+      const leftMs = Math.max(0, lease.expiresAtMs - this.#replica.leaseClock.nowMs())
       return {
         id,
         revision,
@@ -125,10 +131,23 @@ export class LeaseVerbs {
 
   /** All ids, those that end first before the others. */
   list(answer: Answer<readonly string[]>): void {
-    this.#host.read(false, answer, () =>
-      [...this.#host.machine.state.leases.list()]
+    this.#replica.read(false, answer, () =>
+      [...this.#replica.machine.state.leases.list()]
         .sort((a, b) => a.expiresAtMs - b.expiresAtMs)
         .map(({ id }) => id),
     )
+  }
+
+  /** On the leader: ends the leases that have run out, and keeps the lease clock going. Call a few times a second. */
+  tick(nowMs: number): void {
+    const replica = this.#replica
+    const { leases } = replica.machine.state
+    if (leases.size === 0 || !replica.leaseClock.isRunning || !replica.isLeader) return
+    const ids = leases.expired(replica.leaseClock.nowMs(), expiriesPerEntryMax).map(({ id }) => id)
+    this.#isExpiring = ids.length > 0 && !this.#isExpiring
+    // Outcomes do not matter: a later tick finds what is still to do.
+    if (this.#isExpiring)
+      replica.confirmLeadership(() => replica.propose({ kind: 'lease-expire', ids }, () => {}))
+    else if (nowMs - replica.lastProposalMs >= leaseClockEveryMs) replica.propose({ kind: 'tick' }, () => {})
   }
 }

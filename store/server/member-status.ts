@@ -1,14 +1,14 @@
-/** What a member tells about itself: `status`, and the facts that metrics are made of. */
+/** What a member tells about itself. */
 import { formatTime } from '../../platform/clock.ts'
 import type { RaftStatus } from '../../raft/raft-node.ts'
 import type { MemberStatus } from '../client/store-client.ts'
 import type { StoreMachine } from '../state-machine.ts'
+import { version } from '../../platform/version.ts'
 
 export interface StatusSource {
   readonly machine: StoreMachine
   readonly raft: { status(): RaftStatus }
-  readonly self: { readonly id: string; readonly name: string }
-  readonly version: string
+  readonly name: string
   /** 0 or less: none. */
   readonly quotaBytes: number
 }
@@ -16,15 +16,15 @@ export interface StatusSource {
 /** A store without records has files all the same: callers divide by its size. */
 const sizeBytesMin = 4_096
 
-export function memberStatus({ machine, raft, self, version, quotaBytes }: StatusSource): MemberStatus {
+export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource): MemberStatus {
   const status = raft.status()
   const { state, backend } = machine
   const { lastChange, confState } = status
   const id = status.id
   const inUseBytes = state.mvcc.sizeBytes
   return {
-    id: self.id,
-    name: self.name,
+    id,
+    name,
     role: status.role,
     leaderId: status.leaderId,
     term: status.term,

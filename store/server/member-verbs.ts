@@ -7,11 +7,9 @@
  * While another change is being applied, or no leader is known, a request waits within its deadline.
  */
 import type { Clock } from '../../platform/clock.ts'
-import type { Log } from '../../platform/log.ts'
 import type { Random } from '../../platform/random.ts'
-import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
-import type { RaftNode } from '../../raft/raft-node.ts'
-import { type MemberId, toMemberId } from '../../raft/types.ts'
+import type { ConfChange } from '../../raft/conf-change.ts'
+import { toMemberId } from '../../raft/types.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { Command } from '../command.ts'
@@ -35,34 +33,21 @@ import {
   type MembershipView,
 } from '../members/rules.ts'
 import { parseBytes } from '../parse.ts'
-import type { StoreMachine } from '../state-machine.ts'
-import { MemberKeeper, type MemberKeeperOptions } from './member-keeper.ts'
 import type { PeerQuestions } from './peer-questions.ts'
-import type { Answer, Applied } from './verb-host.ts'
+import { type Answer, type Applied, NotLeader } from './answer.ts'
+import type { Replica } from './replica.ts'
 
 /** A request that cannot be judged now is tried again so soon. */
 const retryMs = 50
 /** The name of the question that carries a change to the leader. */
 const question = 'members'
 
-export interface MemberHost {
-  readonly machine: StoreMachine
-  readonly raft: RaftNode
+export interface MemberOptions {
   readonly questions: PeerQuestions
-  readonly self: MemberId
-  readonly requestTimeoutMs: number
   readonly isStrict: boolean
   readonly learnersMax: number
   /** Those that this member was started with, for as long as the log does not tell of them. */
   readonly initial: readonly MemberRecord[]
-  propose(command: Command, answer: Answer<Applied>): void
-  /** Proposes a change of the membership that `command` goes with, on the leader. */
-  proposeChange(
-    change: Omit<ConfChange, 'context'>,
-    command: Command,
-    answer: Answer<Applied>,
-  ): 'proposed' | ChangeRefusal
-  read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void
 }
 
 type Done = (answer: MembershipAnswer) => void
@@ -70,13 +55,19 @@ type Done = (answer: MembershipAnswer) => void
 export class MemberVerbs {
   readonly #clock: Clock
   readonly #random: Random
-  readonly #host: MemberHost
+  readonly #replica: Replica
+  readonly #options: MemberOptions
 
-  constructor(powers: { readonly clock: Clock; readonly random: Random }, host: MemberHost) {
+  constructor(
+    powers: { readonly clock: Clock; readonly random: Random },
+    replica: Replica,
+    options: MemberOptions,
+  ) {
     this.#clock = powers.clock
     this.#random = powers.random.fork('member-ids')
-    this.#host = host
-    host.questions.handle(question, ([cell], answer) => {
+    this.#replica = replica
+    this.#options = options
+    options.questions.handle(question, ([cell], answer) => {
       const request = parsed(() => decodeRequest(parseBytes(cell, 'membership request')))
       if (request instanceof StoreError) answer([encodeAnswer(request)])
       else this.#judge(request, (result) => answer([encodeAnswer(result)]))
@@ -85,7 +76,7 @@ export class MemberVerbs {
 
   /** By id, as of what is applied here. */
   members(): readonly MemberInfo[] {
-    const { machine, raft, initial } = this.#host
+    const { machine, raft } = this.#replica
     const { confState } = raft.status()
     const ids = new Set([
       ...confState.voters,
@@ -94,14 +85,14 @@ export class MemberVerbs {
       ...confState.learnersNext,
     ])
     return [...ids].sort().map((id) => {
-      const given = initial.find((record) => record.id === id)
+      const given = this.#options.initial.find((record) => record.id === id)
       const record = machine.state.members.get(id) ?? { ...unknownRecord(id), ...given, name: '' }
       return { ...record, isLearner: isLearner(confState, id) }
     })
   }
 
   list(request: { readonly isLinearizable: boolean }, answer: Answer<readonly MemberInfo[]>): void {
-    this.#host.read(!request.isLinearizable, answer, () => this.members())
+    this.#replica.read(!request.isLinearizable, answer, () => this.members())
   }
 
   add(
@@ -137,13 +128,13 @@ export class MemberVerbs {
   }
 
   /** Hands leadership to `id`, on the leader only (as etcd has it). */
-  moveLeader(id: string, answer: Answer<true>, notLeader: () => void, caller?: Caller): void {
-    const { raft, machine, self } = this.#host
+  moveLeader(id: string, answer: Answer<true>, caller?: Caller): void {
+    const { raft, machine } = this.#replica
     const refused = refusal(() => machine.state.auth.checkAdmin(caller))
     const { role, confState } = raft.status()
     if (refused) answer(refused)
-    else if (role !== 'leader') notLeader()
-    else if (id === self) answer(true)
+    else if (role !== 'leader') answer(new NotLeader(this.#replica.leaderHint()))
+    else if (id === raft.id) answer(true)
     else if (!confState.voters.some((voter) => voter === id))
       answer(new StoreError('not-leader-transferee', `${id} is no voting member`))
     else {
@@ -155,15 +146,16 @@ export class MemberVerbs {
   }
 
   #run(request: MembershipRequest, answer: Answer<MembershipChange>, caller: Caller | undefined): void {
-    const { machine, requestTimeoutMs } = this.#host
+    const { machine, limits } = this.#replica
     const { auth } = machine.state
     const refused = auth.isEnabled ? refusal(() => auth.checkAdmin(caller)) : undefined
     if (refused) answer(refused)
-    else this.#attempt(request, this.#clock.monotonicMs() + requestTimeoutMs, answer)
+    else this.#attempt(request, this.#clock.monotonicMs() + limits.requestTimeoutMs, answer)
   }
 
   #attempt(request: MembershipRequest, deadlineMs: number, answer: Answer<MembershipChange>): void {
-    const { raft, questions } = this.#host
+    const { raft } = this.#replica
+    const { questions } = this.#options
     const { role, leaderId } = raft.status()
     const timeoutMs = deadlineMs - this.#clock.monotonicMs()
     const done = (result: MembershipAnswer) => {
@@ -188,12 +180,12 @@ export class MemberVerbs {
 
   /** On the leader. */
   #judge(request: MembershipRequest, done: Done): void {
-    const deadlineMs = this.#clock.monotonicMs() + this.#host.requestTimeoutMs
+    const deadlineMs = this.#clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
     this.#judgeUntil(deadlineMs, request, done)
   }
 
   #judgeUntil(deadlineMs: number, request: MembershipRequest, done: Done): void {
-    if (this.#host.raft.status().role !== 'leader') {
+    if (this.#replica.raft.status().role !== 'leader') {
       done('not-leader')
       return
     }
@@ -214,10 +206,10 @@ export class MemberVerbs {
       const answer: Answer<Applied> = (outcome) =>
         done(outcome instanceof Error ? toAnswer(outcome) : this.#change(plan.subject))
       if (!plan.change) {
-        this.#host.propose(command, answer)
+        this.#replica.propose(command, answer)
         return undefined
       }
-      const proposed = this.#host.proposeChange(plan.change, command, answer)
+      const proposed = this.#replica.proposeChange(plan.change, command, answer)
       if (proposed === 'proposed') return undefined
       if (proposed.isFinal)
         return new StoreError('member-not-enough-started', `the members stay as they are: ${proposed.reason}`)
@@ -269,7 +261,7 @@ export class MemberVerbs {
   }
 
   #newMember(peerUrls: readonly string[]): MemberRecord {
-    const { members } = this.#host.machine.state
+    const { members } = this.#replica.machine.state
     for (;;) {
       const id = Array.from(this.#random.bytes(8), (byte) => byte.toString(16).padStart(2, '0')).join('')
       const isTaken = members.get(id) !== undefined || members.isRemoved(id)
@@ -284,22 +276,14 @@ export class MemberVerbs {
 
   /** What the rules look at. */
   view(): MembershipView {
-    const { raft, self, isStrict, learnersMax } = this.#host
-    const { connectedMs } = raft.status()
+    const { isStrict, learnersMax } = this.#options
+    const { id: self, connectedMs } = this.#replica.raft.status()
     return { self, isStrict, learnersMax, members: this.members(), connectedMs: (id) => connectedMs[id] }
-  }
-
-  /** What is done about the membership by itself; to be started and closed. */
-  keeper(
-    powers: { readonly clock: Clock; readonly log: Log },
-    options: Pick<MemberKeeperOptions, 'self' | 'onChanged'>,
-  ): MemberKeeper {
-    return new MemberKeeper(powers, { verbs: this, host: this.#host, ...options })
   }
 
   /** How far a learner is, on the leader. */
   progressOf(id: string): LearnerProgress | undefined {
-    const { progress, lastIndex } = this.#host.raft.status()
+    const { progress, lastIndex } = this.#replica.raft.status()
     const found = progress.find((peer) => peer.id === id)
     if (!found) return undefined
     const { state, matchIndex, silentMs } = found
@@ -308,7 +292,7 @@ export class MemberVerbs {
 
   /** Members of whom the log does not tell yet, because the cluster has just begun. */
   untold(): readonly MemberInfo[] {
-    const { members } = this.#host.machine.state
+    const { members } = this.#replica.machine.state
     return this.members().filter(({ id }) => members.get(id) === undefined)
   }
 

@@ -418,7 +418,7 @@ void t.test('a follower tells clients where the leader takes them', async (t) =>
   const leader = await cluster.waitForLeader()
   for (const { member } of cluster.members) {
     const known = member?.inspect.machine.state.members.get(defined(leader.member, 'leader').id)
-    t.same(known, { id: leader.member?.id, name: leader.name, clientHost: leader.name, clientPort: 2379 })
+    t.match(known, { id: leader.member?.id, name: leader.name, clientUrls: [`https://${leader.name}:2379`] })
   }
 })
 

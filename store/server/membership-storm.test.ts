@@ -46,9 +46,9 @@ class Storm {
     const kind = this.#random.int(4)
     if (kind === 0 && voters.length < 5) await this.#add(true)
     else if (kind === 1 && some.isLearner)
-      await this.#world.change((service, answer) => service.memberPromote(some.id, answer))
+      await this.#world.change((service, answer) => service.members.promote(some.id, answer))
     else if (kind === 2 && voters.length > 3)
-      await this.#world.change((service, answer) => service.memberRemove(some.id, answer))
+      await this.#world.change((service, answer) => service.members.remove(some.id, answer))
     else if (kind === 3) await this.#replace(some.id)
     await cluster.world.run(1000)
   }
@@ -61,7 +61,7 @@ class Storm {
   async #add(isLearner: boolean): Promise<void> {
     const name = this.#nextName()
     await this.#world.change((service, answer) =>
-      service.memberAdd({ peerUrls: [`https://${name}:2380`], isLearner }, answer),
+      service.members.add({ peerUrls: [`https://${name}:2380`], isLearner }, answer),
     )
     await this.#start(name)
   }
@@ -69,7 +69,7 @@ class Storm {
   async #replace(remove: string): Promise<void> {
     const name = this.#nextName()
     await this.#world.change((service, answer) =>
-      service.memberReplace({ remove, peerUrls: [`https://${name}:2380`] }, answer),
+      service.members.replace({ remove, peerUrls: [`https://${name}:2380`] }, answer),
     )
     await this.#start(name)
   }
@@ -82,7 +82,7 @@ class Storm {
 
   #buryRemoved(): void {
     for (const member of this.#world.cluster.members)
-      if (member.member?.inspect.service.isClosed) this.#world.bury(member)
+      if (member.member?.inspect.service.replica.isClosed) this.#world.bury(member)
   }
 
   async #misfortune(): Promise<void> {

@@ -11,7 +11,7 @@ import {
 } from '../cluster.fixture.ts'
 import type { MemberInfo, MembershipChange } from '../members/member-info.ts'
 import type { StoreService } from './service.ts'
-import type { Answer } from './verb-host.ts'
+import type { Answer } from './answer.ts'
 
 interface Asserts {
   same(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
@@ -65,7 +65,7 @@ export class MembershipWorld {
 
   /** Asks a member's service; another one each time, when none is named. */
   ask<T>(run: (service: StoreService, answer: Answer<T>) => void, at?: FixtureMember): Promise<T> {
-    const up = this.cluster.members.filter(({ member }) => member && !member.inspect.service.isClosed)
+    const up = this.cluster.members.filter(({ member }) => member && !member.inspect.service.replica.isClosed)
     this.#turn += 1
     const { service } = defined((at ?? up[this.#turn % up.length])?.member, 'a running member').inspect
     return this.cluster.settle(
@@ -83,7 +83,7 @@ export class MembershipWorld {
   }
 
   list(): Promise<readonly MemberInfo[]> {
-    return this.ask((service, answer) => service.memberList({ isLinearizable: true }, answer))
+    return this.ask((service, answer) => service.members.list({ isLinearizable: true }, answer))
   }
 
   /** As the leader has applied it. */
@@ -108,7 +108,7 @@ export class MembershipWorld {
   async join(name: string): Promise<MemberInfo> {
     const peerUrls = [`https://${name}:2380`]
     const { member } = await this.change((service, answer) =>
-      service.memberAdd({ peerUrls, isLearner: true }, answer),
+      service.members.add({ peerUrls, isLearner: true }, answer),
     )
     const { id } = defined(member, 'added member')
     await this.startJoining(name)
@@ -118,7 +118,7 @@ export class MembershipWorld {
     )
     for (;;) {
       try {
-        const promoted = await this.change((service, answer) => service.memberPromote(id, answer))
+        const promoted = await this.change((service, answer) => service.members.promote(id, answer))
         return defined(promoted.member, 'promoted member')
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'learner-not-ready') throw error
@@ -135,7 +135,7 @@ export class MembershipWorld {
   /** Removes a member and waits for its end. */
   async leave(name: string): Promise<void> {
     const member = this.at(name)
-    await this.change((service, answer) => service.memberRemove(this.idOf(member), answer))
+    await this.change((service, answer) => service.members.remove(this.idOf(member), answer))
     await this.#gone(member)
   }
 
@@ -143,7 +143,7 @@ export class MembershipWorld {
     const member = this.at(old)
     const peerUrls = [`https://${next}:2380`]
     await this.change((service, answer) =>
-      service.memberReplace({ remove: this.idOf(member), peerUrls }, answer),
+      service.members.replace({ remove: this.idOf(member), peerUrls }, answer),
     )
     await this.startJoining(next)
     await this.#gone(member)

@@ -51,7 +51,7 @@ void t.test('a replacement goes on under the next leader', async (t) => {
     'follower',
   )
   await world.change((service, answer) =>
-    service.memberReplace({ remove: world.idOf(victim), peerUrls: ['https://m4:2380'] }, answer),
+    service.members.replace({ remove: world.idOf(victim), peerUrls: ['https://m4:2380'] }, answer),
   )
   t.match(await world.list(), [{}, {}, {}, {}], 'four for the time being')
   world.cluster.kill(leader)
@@ -94,7 +94,7 @@ void t.test(
     await world.start()
     await world.put('a', '1')
     await world.change((service, answer) =>
-      service.memberAdd({ peerUrls: ['https://m2:2380'], isLearner: true }, answer),
+      service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, answer),
     )
     world.cluster.world.network.links.cut('m1', 'm2')
     const machine = world.cluster.addMachine('m2', ['m1'])
@@ -119,24 +119,24 @@ void t.test(
     await world.start()
     await world.untilHealthy()
     const add = (url: string, isLearner = false) =>
-      world.change((service, answer) => service.memberAdd({ peerUrls: [url], isLearner }, answer))
+      world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner }, answer))
     await t.rejects(add('https://m1:2380'), { code: 'peer-url-exists' })
     await t.rejects(add('m9:2380'), { code: 'member-bad-urls' })
     await t.rejects(add('https://m9:2380/path'), { code: 'member-bad-urls' })
     const unknown = '00000000000000aa'
-    const one = (verb: 'memberRemove' | 'memberPromote', id: string) =>
-      world.change((service, answer) => service[verb](id, answer))
-    await t.rejects(one('memberRemove', unknown), { code: 'member-not-found' })
-    await t.rejects(one('memberPromote', unknown), { code: 'member-not-found' })
-    await t.rejects(one('memberPromote', world.idOf(world.at('m1'))), { code: 'member-not-learner' })
+    const one = (verb: 'remove' | 'promote', id: string) =>
+      world.change((service, answer) => service.members[verb](id, answer))
+    await t.rejects(one('remove', unknown), { code: 'member-not-found' })
+    await t.rejects(one('promote', unknown), { code: 'member-not-found' })
+    await t.rejects(one('promote', world.idOf(world.at('m1'))), { code: 'member-not-learner' })
     const learner = await add('https://m4:2380', true)
     await t.rejects(add('https://m5:2380', true), { code: 'too-many-learners' })
-    await t.rejects(one('memberPromote', defined(learner.member, 'learner').id), {
+    await t.rejects(one('promote', defined(learner.member, 'learner').id), {
       code: 'learner-not-ready',
     })
-    await one('memberRemove', defined(learner.member, 'learner').id)
+    await one('remove', defined(learner.member, 'learner').id)
     const update = (id: string, url: string) =>
-      world.change((service, answer) => service.memberUpdate(id, [url], answer))
+      world.change((service, answer) => service.members.update(id, [url], answer))
     await t.rejects(update(unknown, 'https://m7:2380'), { code: 'member-not-found' })
     await t.rejects(update(world.idOf(world.at('m1')), 'https://m2:2380'), { code: 'peer-url-exists' })
     // With one of three down another voter would raise the quorum to all that live.
@@ -145,8 +145,8 @@ void t.test(
     world.cluster.kill(defined(down, 'follower'))
     await world.cluster.world.run(3000)
     await t.rejects(add('https://m8:2380'), { code: 'unhealthy' })
-    await t.rejects(one('memberRemove', world.idOf(defined(up, 'follower'))), { code: 'unhealthy' })
-    const after = await one('memberRemove', world.idOf(defined(down, 'follower')))
+    await t.rejects(one('remove', world.idOf(defined(up, 'follower'))), { code: 'unhealthy' })
+    const after = await one('remove', world.idOf(defined(down, 'follower')))
     t.equal(after.members.length, 2, 'the one that is down may go')
     world.check(t)
   },
@@ -160,7 +160,7 @@ void t.test(
     const { clock } = defined(world.at('m1').process, 'process').powers
     const startMs = clock.monotonicMs()
     const removed = world.change((service, answer) =>
-      service.memberRemove(world.idOf(world.at('m1')), answer),
+      service.members.remove(world.idOf(world.at('m1')), answer),
     )
     await t.rejects(removed, { code: 'member-not-enough-started', message: /no voter would be left/ })
     t.ok(clock.monotonicMs() - startMs < 100)
@@ -173,7 +173,7 @@ void t.test('a change that is asked for as soon as a new cluster leads is made, 
   await world.cluster.start()
   await world.cluster.waitForLeader()
   const { members } = await world.change((service, answer) =>
-    service.memberAdd({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
+    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
   )
   t.equal(members.length, 4)
   world.check(t)
@@ -192,7 +192,7 @@ void t.test('a voter that has not started counts against the next one', async (t
   const world = new MembershipWorld({ seed: 7n, members: 1 })
   await world.start()
   const add = (url: string) =>
-    world.change((service, answer) => service.memberAdd({ peerUrls: [url], isLearner: false }, answer))
+    world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner: false }, answer))
   await add('https://m2:2380')
   await t.rejects(add('https://m3:2380'), { code: /unavailable|timeout|member-not-enough-started|no-leader/ })
 })
@@ -207,7 +207,7 @@ void t.test('a removed member says so, ends, and is let in no more; nor is a wip
   world.cluster.world.network.links.cut(leader.name, removed.name)
   await world.cluster.world.run(200)
   const id = world.idOf(removed)
-  await world.change((service, answer) => service.memberRemove(id, answer))
+  await world.change((service, answer) => service.members.remove(id, answer))
   world.cluster.world.network.links.healAll()
   const error = await world.cluster.settle(defined(removed.member, 'removed member').removed)
   t.match(
@@ -251,7 +251,7 @@ void t.test('a member that moves is dialled at its new address', async (t) => {
     'follower',
   )
   await world.change((service, answer) =>
-    service.memberUpdate(world.idOf(moving), [`https://${moving.name}:7777`], answer),
+    service.members.update(world.idOf(moving), [`https://${moving.name}:7777`], answer),
   )
   world.cluster.kill(moving)
   moving.config = { listenPeer: { host: moving.name, port: 7777 } }
@@ -270,7 +270,7 @@ void t.test(
     await world.start()
     await world.untilHealthy()
     const wrong = ['https://nowhere:1', 'https://m3:2380']
-    await world.change((service, answer) => service.memberUpdate(world.idOf(world.at('m3')), wrong, answer))
+    await world.change((service, answer) => service.members.update(world.idOf(world.at('m3')), wrong, answer))
     await cluster.world.run(1000)
     // Everyone comes back on other ports, and nobody is left to write them into the log.
     for (const member of cluster.members) cluster.kill(member)
@@ -294,7 +294,8 @@ void t.test('leadership moves to the member that is named, and to no other', asy
     world.cluster.members.find((each) => each !== leader),
     'follower',
   )
-  const move = (id: string) => world.ask<true>((service, answer) => service.moveLeader(id, answer), leader)
+  const move = (id: string) =>
+    world.ask<true>((service, answer) => service.members.moveLeader(id, answer), leader)
   await t.rejects(move('00000000000000aa'), { code: 'not-leader-transferee' })
   t.equal(await move(world.idOf(next)), true)
   t.equal(next.member?.status().role, 'leader')
@@ -330,7 +331,7 @@ void t.test('a leader that was removed stays until the others know', async (t) =
   const { world, cluster, leader, other } = await twoMembers()
   const commitOf = ({ member }: typeof leader) => member?.inspect.raft.status().commitIndex ?? 0
   const before = commitOf(leader)
-  leader.member?.inspect.service.memberRemove(world.idOf(leader), () => {})
+  leader.member?.inspect.service.members.remove(world.idOf(leader), () => {})
   await cluster.world.runUntil(() => commitOf(leader) > before, 1000, 0.1)
   t.equal(commitOf(other), before, 'it has acknowledged the removal, and not heard that it is committed')
   cluster.kill(other)

@@ -58,7 +58,7 @@ void t.test('a learner can start the cluster over', async (t) => {
   await world.start()
   await world.untilHealthy()
   await world.change((service, answer) =>
-    service.memberAdd({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
+    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
   )
   await world.startJoining('m4')
   await world.put('a', '1')
@@ -87,7 +87,7 @@ void t.test('who had not heard that the other one was gone for good starts over,
   const { inspect, id } = defined(leader.member, 'leader')
   const committed = () => inspect.raft.status().commitIndex
   const before = committed()
-  inspect.service.memberRemove(id, () => {})
+  inspect.service.members.remove(id, () => {})
   await cluster.world.runUntil(() => committed() > before, 1000, 0.05)
   cluster.kill(leader)
   t.equal(

@@ -3,7 +3,7 @@ import { toLogIndex, toTerm } from '../../raft/index.ts'
 import type { CommandOutcome } from '../apply.ts'
 import { Refusal } from '../errors.ts'
 import { Proposals } from './proposals.ts'
-import type { Answer, Applied } from './verb-host.ts'
+import type { Answer, Applied } from './answer.ts'
 
 const done = { ok: true as const, revision: 2 }
 

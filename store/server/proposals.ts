@@ -11,7 +11,7 @@ import { assert } from '../../platform/assert.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import type { CommandOutcome, EntryOutcome } from '../apply.ts'
 import { StoreError } from '../client/store-client.ts'
-import type { Answer, Applied } from './verb-host.ts'
+import type { Answer, Applied } from './answer.ts'
 
 interface Pending {
   readonly term: Term

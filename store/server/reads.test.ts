@@ -6,7 +6,7 @@ import { Reads } from './reads.ts'
 
 /** Reads of a member whose leader confirms when told to, and whose time passes only while a read runs. */
 function bench() {
-  const state = { nowMs: 0, appliedIndex: 5, flushes: 0 }
+  const state = { nowMs: 0, appliedIndex: 5 }
   const timers: (() => void)[] = []
   const rounds: ((result: ReadIndexResult) => void)[] = []
   const beforeTurn: (() => void)[] = []
@@ -22,7 +22,6 @@ function bench() {
     clock,
     raft: { readIndex: (done) => rounds.push(done), beforeTurn: (work) => beforeTurn.push(work) },
     appliedIndex: () => state.appliedIndex,
-    onAnswered: () => (state.flushes += 1),
   })
   const answered: number[] = []
   const failed: string[] = []
@@ -46,11 +45,10 @@ function bench() {
 }
 
 void t.test('small reads of a round are answered in one go', async (t) => {
-  const { ask, confirm, answered, state } = bench()
+  const { ask, confirm, answered } = bench()
   for (let name = 1; name <= 100; name += 1) ask(name, 0.05)
   confirm(5)
   t.equal(answered.length, 100)
-  t.ok(state.flushes > 0)
 })
 
 void t.test('large ones let the event loop turn every five milliseconds, and keep their order', async (t) => {

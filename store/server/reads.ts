@@ -25,8 +25,6 @@ export interface ReadsOptions {
   readonly clock: Clock
   readonly raft: Pick<RaftNode, 'readIndex' | 'beforeTurn'>
   readonly appliedIndex: () => number
-  /** Called after each go of answers. */
-  readonly onAnswered: () => void
 }
 
 interface Waiting extends Asking {
@@ -42,7 +40,6 @@ export class Reads {
   readonly #clock: Clock
   readonly #raft: ReadsOptions['raft']
   readonly #appliedIndex: () => number
-  readonly #onAnswered: () => void
   #waiting: Waiting[] = []
   #gathered: Asking[] = []
   #asking = 0
@@ -55,7 +52,6 @@ export class Reads {
     this.#clock = options.clock
     this.#raft = options.raft
     this.#appliedIndex = options.appliedIndex
-    this.#onAnswered = options.onAnswered
   }
 
   /** Calls `run` when a read here is linearizable; `fail` when that cannot be had. */
@@ -94,7 +90,6 @@ export class Reads {
       if (this.#clock.monotonicMs() >= endMs) break
     }
     this.#ready = [...ready.slice(count), ...this.#ready]
-    this.#onAnswered()
     if (this.#ready.length > 0) this.#goLater()
   }
 

@@ -61,12 +61,15 @@ export class Space {
     )
   }
 
-  /** Whether an alarm is due. */
-  isOver(): boolean {
+  /** The alarm that a refusal raised is over. */
+  forgetRefusal(): void {
+    this.#refusedAtBytes = undefined
+  }
+
+  /** Whether not even the smallest put would fit. */
+  get isExhausted(): boolean {
     const { quotaBytes } = this.#limits
-    if (this.#isBelow) this.#refusedAtBytes = undefined
-    const isOver = this.#sizeBytes >= quotaBytes || this.#refusedAtBytes !== undefined
-    return (quotaBytes > 0 && isOver) || this.#machine.backend.status().isFull
+    return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#machine.backend.status().isFull
   }
 
   /** Whether an alarm may be taken back. */

@@ -3,8 +3,9 @@ import { defined } from '../../platform/assert.ts'
 import type { StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, type FixtureMember, putOf, text } from '../cluster.fixture.ts'
 import { toKeyValue } from '../mvcc/record.ts'
-import type { RangeAnswer, StoreService } from './service.ts'
-import type { Answer, NotLeader } from './verb-host.ts'
+import type { RangeAnswer } from './key-values.ts'
+import type { StoreService } from './service.ts'
+import type { Answer, NotLeader } from './answer.ts'
 
 // Whole clusters: a busy machine takes its time.
 t.setTimeout(120_000)
@@ -39,73 +40,79 @@ void t.test(
     const nested = { compare: [], success: [{ type: 'txn' as const, request: putOf('a', '1') }], failure: [] }
     t.equal(first.status().level, 2)
     t.match(await ask(cluster, (answer) => first.auth.roleAdd('reader', undefined, answer)), { revision: 1 })
-    t.match(await ask(cluster, (answer) => first.txn(nested, answer)), { revision: 2 })
+    t.match(await ask(cluster, (answer) => first.kv.txn(nested, answer)), { revision: 2 })
   },
 )
 
 void t.test('a lease has the id and the time that were asked for, on any member', async (t) => {
   const { cluster, follower, leader } = await started({}, 32n)
   const id = '00000000000000aa'
-  t.match(await ask(cluster, (answer) => follower.leaseGrant({ id, ttlSeconds: 10 }, answer)), {
+  t.match(await ask(cluster, (answer) => follower.leases.grant({ id, ttlSeconds: 10 }, answer)), {
     id,
     ttlSeconds: 10,
   })
-  t.match(await ask(cluster, (answer) => leader.leaseGrant({ id, ttlSeconds: 10 }, answer)), {
+  t.match(await ask(cluster, (answer) => leader.leases.grant({ id, ttlSeconds: 10 }, answer)), {
     code: 'lease-exists',
   })
-  t.match(await ask(cluster, (answer) => leader.leaseGrant({ ttlSeconds: 9e9 + 1 }, answer)), {
+  t.match(await ask(cluster, (answer) => leader.leases.grant({ ttlSeconds: 9e9 + 1 }, answer)), {
     code: 'lease-ttl-too-large',
   })
   t.match(
-    await ask(cluster, (answer) => leader.leaseGrant({ ttlSeconds: 0 }, answer)),
+    await ask(cluster, (answer) => leader.leases.grant({ ttlSeconds: 0 }, answer)),
     { id: /^[0-7][0-9a-f]{15}$/, ttlSeconds: 2 },
     'too short a time is made two seconds',
   )
   const key = putOf('a', '1', { lease: id })
-  await ask(cluster, (answer) => follower.txn(key, answer))
-  t.match(await ask(cluster, (answer) => follower.leaseTimeToLive({ id, withKeys: true }, answer)), {
+  await ask(cluster, (answer) => follower.kv.txn(key, answer))
+  t.match(await ask(cluster, (answer) => follower.leases.timeToLive({ id, withKeys: true }, answer)), {
     grantedTtlSeconds: 10,
     ttlSeconds: 9,
     keys: [bytes('a')],
   })
-  t.match(await ask(cluster, (answer) => follower.leases(answer)), [/./, id])
+  t.match(await ask(cluster, (answer) => follower.leases.list(answer)), [/./, id])
 })
 
 void t.test('renew after revoke: a revoked lease is told as gone, whoever asks', async (t) => {
   const { cluster, leader, follower } = await started({}, 33n)
   const id = '00000000000000aa'
-  await ask(cluster, (answer) => leader.leaseGrant({ id, ttlSeconds: 10 }, answer))
-  t.match(await ask(cluster, (answer) => follower.leaseKeepAlive(id, answer)), { ttlSeconds: 10 })
-  const revoked = ask(cluster, (answer) => leader.leaseRevoke(id, answer))
-  const renewed = ask(cluster, (answer) => leader.leaseKeepAlive(id, answer))
+  await ask(cluster, (answer) => leader.leases.grant({ id, ttlSeconds: 10 }, answer))
+  t.match(await ask(cluster, (answer) => follower.leases.keepAlive(id, answer)), { ttlSeconds: 10 })
+  const revoked = ask(cluster, (answer) => leader.leases.revoke(id, answer))
+  const renewed = ask(cluster, (answer) => leader.leases.keepAlive(id, answer))
   t.match([await revoked, await renewed], [{ revision: 1 }, { ttlSeconds: 0 }])
-  t.match(await ask(cluster, (answer) => follower.leaseKeepAlive(id, answer)), { ttlSeconds: 0 })
-  t.match(await ask(cluster, (answer) => follower.leaseTimeToLive({ id, withKeys: true }, answer)), {
+  t.match(await ask(cluster, (answer) => follower.leases.keepAlive(id, answer)), { ttlSeconds: 0 })
+  t.match(await ask(cluster, (answer) => follower.leases.timeToLive({ id, withKeys: true }, answer)), {
     ttlSeconds: -1,
     grantedTtlSeconds: 0,
     keys: [],
   })
-  t.match(await ask(cluster, (answer) => follower.leaseRevoke(id, answer)), { code: 'lease-not-found' })
+  t.match(await ask(cluster, (answer) => follower.leases.revoke(id, answer)), { code: 'lease-not-found' })
 })
 
 void t.test('a physical compaction answers once what it freed is gone', async (t) => {
   const { cluster, leader } = await started({}, 34n)
-  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
+  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))
   const before = defined(cluster.leader()?.member, 'leader').inspect.machine.state.mvcc.sizeBytes
-  t.match(await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: true }, answer)), {
-    revision: 51,
-  })
+  t.match(
+    await ask(cluster, (answer) => leader.compaction.compact({ revision: 51, isPhysical: true }, answer)),
+    {
+      revision: 51,
+    },
+  )
   const { sizeBytes } = defined(cluster.leader()?.member, 'leader').inspect.machine.state.mvcc
   t.ok(sizeBytes < before / 10, `${sizeBytes} of ${before} bytes are left`)
-  t.match(await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: true }, answer)), {
-    code: 'compacted',
-  })
+  t.match(
+    await ask(cluster, (answer) => leader.compaction.compact({ revision: 51, isPhysical: true }, answer)),
+    {
+      code: 'compacted',
+    },
+  )
 })
 
 void t.test('what a compaction frees is removed on every member', async (t) => {
   const { cluster, leader } = await started({}, 41n)
-  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
-  await ask(cluster, (answer) => leader.compact({ revision: 51, isPhysical: false }, answer))
+  for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))
+  await ask(cluster, (answer) => leader.compaction.compact({ revision: 51, isPhysical: false }, answer))
   const isRemoved = ({ member }: FixtureMember) =>
     member?.inspect.machine.state.mvcc.garbage.pendingCount === 0
   t.ok(await cluster.world.runUntil(() => cluster.members.every(isRemoved), 2_000))
@@ -120,14 +127,14 @@ void t.test(
         const name = String(i * 100 + j).padStart(4, '0')
         return { type: 'put' as const, key: bytes(`k${name}`), value: bytes(`${9999 - (i * 100 + j)}`) }
       })
-      await ask(cluster, (answer) => leader.txn({ compare: [], success: puts, failure: [] }, answer))
+      await ask(cluster, (answer) => leader.kv.txn({ compare: [], success: puts, failure: [] }, answer))
     }
     const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
-    const whole = ask(cluster, (answer) => leader.range(all, answer))
-    await ask(cluster, (answer) => leader.txn(deleteOf('k', 'l'), answer))
+    const whole = ask(cluster, (answer) => leader.kv.range(all, answer))
+    await ask(cluster, (answer) => leader.kv.txn(deleteOf('k', 'l'), answer))
     t.match(await whole, { revision: 26, count: 2500, more: false, records: { length: 2500 } })
     const sorted = await ask<RangeAnswer>(cluster, (answer) =>
-      leader.range(
+      leader.kv.range(
         { ...all, revision: 26, limit: 2, minModRevision: 20, sort: { order: 'ascend', target: 'value' } },
         answer,
       ),
@@ -144,26 +151,30 @@ void t.test(
     const { cluster, leader, follower } = await started({}, 37n)
     const memberId = defined(cluster.members[0]?.member, 'member').id
     const alarm = { memberId, alarm: 'nospace' as const }
-    t.same(await ask(cluster, (answer) => follower.alarm({ action: 'activate', ...alarm }, answer)), [
+    t.same(await ask(cluster, (answer) => follower.alarms.alarm({ action: 'activate', ...alarm }, answer)), [
       { ...alarm, isAutomatic: false },
     ])
     const before = leader.status().appliedIndex
-    t.match(await ask(cluster, (answer) => follower.txn(putOf('a', '1'), answer)), {
+    t.match(await ask(cluster, (answer) => follower.kv.txn(putOf('a', '1'), answer)), {
       code: 'no-space',
     })
-    t.match(await ask(cluster, (answer) => leader.leaseGrant({ ttlSeconds: 5 }, answer)), {
+    t.match(await ask(cluster, (answer) => leader.leases.grant({ ttlSeconds: 5 }, answer)), {
       code: 'no-space',
     })
-    t.match(await ask(cluster, (answer) => leader.txn(deleteOf('a'), answer)), { succeeded: true })
+    t.match(await ask(cluster, (answer) => leader.kv.txn(deleteOf('a'), answer)), { succeeded: true })
     await cluster.world.run(500)
     for (const { member } of cluster.members) t.ok((member?.status().appliedIndex ?? 0) >= before + 3)
     t.match(leader.status().alarms, [`nospace ${memberId}`])
     t.match(
-      await ask(cluster, (answer) => leader.alarm({ action: 'get', memberId: '', alarm: 'none' }, answer)),
+      await ask(cluster, (answer) =>
+        leader.alarms.alarm({ action: 'get', memberId: '', alarm: 'none' }, answer),
+      ),
       [alarm],
     )
-    t.match(await ask(cluster, (answer) => leader.alarm({ action: 'deactivate', ...alarm }, answer)), [alarm])
-    t.match(await ask(cluster, (answer) => leader.txn(putOf('a', '1'), answer)), {
+    t.match(await ask(cluster, (answer) => leader.alarms.alarm({ action: 'deactivate', ...alarm }, answer)), [
+      alarm,
+    ])
+    t.match(await ask(cluster, (answer) => leader.kv.txn(putOf('a', '1'), answer)), {
       succeeded: true,
     })
   },
@@ -171,48 +182,81 @@ void t.test(
 
 void t.test('a store at its quota raises the alarm, and takes it back below nine tenths', async (t) => {
   const { cluster, leader } = await started({ config: { quotaBackendBytes: 20_000 } }, 38n)
-  const put = (key: string) => ask(cluster, (answer) => leader.txn(putOf(key, 'x'.repeat(4_000)), answer))
+  const put = (key: string) => ask(cluster, (answer) => leader.kv.txn(putOf(key, 'x'.repeat(4_000)), answer))
   for (const key of ['a', 'b', 'c', 'd']) t.match(await put(key), { succeeded: true })
   t.match(await put('e'), { code: 'no-space', message: /quota/ })
   await cluster.world.run(1_000)
   t.match(leader.status().alarms, [/^nospace /])
   t.match(
-    await ask(cluster, (answer) => leader.txn(putOf('small', 'x'), answer)),
+    await ask(cluster, (answer) => leader.kv.txn(putOf('small', 'x'), answer)),
     { code: 'no-space' },
     'the alarm holds for what would fit, too',
   )
-  await ask(cluster, (answer) => leader.txn(deleteOf('a'), answer))
+  await ask(cluster, (answer) => leader.kv.txn(deleteOf('a'), answer))
   const { revision } = leader.status()
-  await ask(cluster, (answer) => leader.compact({ revision, isPhysical: true }, answer))
+  await ask(cluster, (answer) => leader.compaction.compact({ revision, isPhysical: true }, answer))
   await cluster.world.run(15_000)
   t.same(leader.status().alarms, [])
   t.match(await put('small'), { succeeded: true })
+})
+
+void t.test('a put beyond the quota finds the alarm raised, which stays until it is disarmed', async (t) => {
+  const { cluster, follower } = await started({ config: { quotaBackendBytes: 20_000 } }, 42n)
+  const alarm = { memberId: follower.status().id, alarm: 'nospace' as const }
+  const atRefusal = await ask(cluster, (answer) =>
+    follower.kv.txn(putOf('a', 'x'.repeat(30_000)), (result) =>
+      answer([result, follower.status().alarms.length]),
+    ),
+  )
+  t.match(atRefusal, [{ code: 'no-space' }, 1])
+  await cluster.world.run(1_000)
+  t.same(follower.status().alarms, [`nospace ${alarm.memberId}`])
+  await ask(cluster, (answer) => follower.alarms.alarm({ action: 'deactivate', ...alarm }, answer))
+  await cluster.world.run(1_000)
+  t.same(follower.status().alarms, [])
+  t.match(await ask(cluster, (answer) => follower.kv.txn(putOf('a', 'x'), answer)), { succeeded: true })
+})
+
+void t.test('the members of a new cluster publish their names as soon as there is a leader', async (t) => {
+  const cluster = new ClusterFixture({ seed: 43n })
+  await cluster.start()
+  const leader = serviceOf(await cluster.waitForLeader())
+  await cluster.world.run(100)
+  t.same(
+    leader.members
+      .members()
+      .map(({ name }) => name)
+      .sort(),
+    ['m1', 'm2', 'm3'],
+  )
 })
 
 void t.test('a member that an alarm calls corrupt refuses, the others go on', async (t) => {
   const { cluster, leader, follower } = await started({}, 39n)
   const memberId = follower.status().id
   const alarm = { memberId, alarm: 'corrupt' as const }
-  await ask(cluster, (answer) => leader.alarm({ action: 'activate', ...alarm }, answer))
+  await ask(cluster, (answer) => leader.alarms.alarm({ action: 'activate', ...alarm }, answer))
   await cluster.world.run(500)
   const get = { key: bytes('a'), serializable: true }
-  t.match(await ask(cluster, (answer) => follower.range(get, answer)), { code: 'corrupt' })
-  t.match(await ask(cluster, (answer) => follower.txn(putOf('a', '1'), answer)), {
+  t.match(await ask(cluster, (answer) => follower.kv.range(get, answer)), { code: 'corrupt' })
+  t.match(await ask(cluster, (answer) => follower.kv.txn(putOf('a', '1'), answer)), {
     code: 'corrupt',
   })
-  t.match(await ask(cluster, (answer) => leader.txn(putOf('a', '1'), answer)), { succeeded: true })
-  await ask(cluster, (answer) => leader.alarm({ action: 'deactivate', ...alarm }, answer))
+  t.match(await ask(cluster, (answer) => leader.kv.txn(putOf('a', '1'), answer)), { succeeded: true })
+  await ask(cluster, (answer) => leader.alarms.alarm({ action: 'deactivate', ...alarm }, answer))
   await cluster.world.run(500)
-  t.match(await ask(cluster, (answer) => follower.range(get, answer)), { count: 1 })
+  t.match(await ask(cluster, (answer) => follower.kv.range(get, answer)), { count: 1 })
 })
 
 void t.test(
   'defragmentation is answered when it is done, and whoever asks meanwhile shares the next run',
   async (t) => {
     const { cluster, leader } = await started({ members: 1 }, 40n)
-    for (let i = 0; i < 5; i += 1) await ask(cluster, (answer) => leader.txn(putOf('a', `${i}`), answer))
-    const all = Promise.all([1, 2, 3].map(() => ask(cluster, (answer) => leader.defragment(answer))))
+    for (let i = 0; i < 5; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))
+    const all = Promise.all(
+      [1, 2, 3].map(() => ask(cluster, (answer) => leader.compaction.defragment(answer))),
+    )
     t.match(await all, [{ sizeBytesBefore: Number }, { sizeBytesBefore: Number }, { sizeBytesAfter: Number }])
-    t.match(await ask(cluster, (answer) => leader.range({ key: bytes('a') }, answer)), { count: 1 })
+    t.match(await ask(cluster, (answer) => leader.kv.range({ key: bytes('a') }, answer)), { count: 1 })
   },
 )

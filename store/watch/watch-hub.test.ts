@@ -24,7 +24,7 @@ class Bench {
   reads = 0
 
   constructor() {
-    this.hub = new WatchHub(() => this.#source())
+    this.hub = new WatchHub({ source: () => this.#source(), onBehind: () => {} })
   }
 
   #source(): WatchSource {

@@ -129,6 +129,7 @@ class ShownChange {
 
 export class WatchHub {
   readonly #source: () => WatchSource
+  readonly #onBehind: () => void
   readonly #byKey = new Map<string, Set<Watcher>>()
   readonly #byRange = new Set<Watcher>()
   readonly #behind = new Set<Watcher>()
@@ -138,7 +139,9 @@ export class WatchHub {
   #isPublishing = false
   #lastShown: { readonly change: Change; readonly previous: Uint8Array | undefined } | undefined
 
-  constructor(source: () => WatchSource) {
+  /** `onBehind` is called when a watcher needs `pump`, which must not run within that call. */
+  constructor({ source, onBehind }: { readonly source: () => WatchSource; readonly onBehind: () => void }) {
+    this.#onBehind = onBehind
     this.#source = source
     this.#revision = source().revision
   }
@@ -167,6 +170,7 @@ export class WatchHub {
     const watcher = new Watcher(options, sink)
     this.#all.add(watcher)
     this.#behind.add(watcher)
+    this.#onBehind()
     return watcher
   }
 
@@ -241,6 +245,7 @@ export class WatchHub {
     watcher.isSynced = false
     this.#unlist(watcher)
     this.#behind.add(watcher)
+    this.#onBehind()
   }
 
   /**

@@ -12,8 +12,9 @@ import { StoreError } from '../../client/store-client.ts'
 import { ProtoError, TooManyMessages } from '../../etcd-protocol/proto-reader.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
 import type { Credentials, MethodRight } from '../auth.ts'
-import type { ServiceVerbs } from '../caller-verbs.ts'
-import { NotLeader, type StoreService } from '../service.ts'
+import type { ClientVerbs } from '../caller-verbs.ts'
+import { NotLeader } from '../answer.ts'
+import type { StoreService } from '../service.ts'
 import { EtcdRefusal, noLeader, statusOf } from './errors.ts'
 import type { Replies } from './replies.ts'
 
@@ -22,8 +23,6 @@ export interface EtcdContext {
   readonly service: StoreService
   readonly replies: Replies
   readonly leaderGuard: LeaderGuard
-  /** A watcher may need pumping. */
-  readonly onWatch: () => void
 }
 
 export type CallHandler = (call: GrpcServerCall) => void
@@ -34,7 +33,7 @@ export class Reply {
   /** Whose call it is; undefined: nobody's, or auth is off. */
   readonly caller: Caller | undefined
   /** The service's verbs as the caller may use them. */
-  readonly verbs: ServiceVerbs
+  readonly verbs: ClientVerbs
 
   constructor(service: StoreService, call: GrpcServerCall, caller: Caller | undefined) {
     this.call = call
@@ -145,7 +144,7 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
     call.onMessage = (message) => {
       if (isAsked) return
       isAsked = true
-      if (requiresLeader(call) && !context.service.hasLeader) {
+      if (requiresLeader(call) && !context.service.replica.hasLeader) {
         call.finish(noLeader)
         return
       }

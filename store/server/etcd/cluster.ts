@@ -16,13 +16,13 @@ import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.t
 /** The methods, by name. */
 export function clusterMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service } = context
-  const header = () => context.replies.header(service.hub.revision)
+  const header = () => context.replies.header(service.watches.hub.revision)
   const sendMembers = (reply: Reply, members: readonly MemberInfo[]) =>
     reply.send(MembersResponse.encode({ header: header(), members: members.map(toMember) }))
   return {
     MemberList: unary(context, (message, reply) => {
       const { linearizable } = MemberListRequest.decode(message)
-      service.memberList(
+      service.members.list(
         { isLinearizable: linearizable },
         reply.onResult((members) => sendMembers(reply, members)),
       )
@@ -39,11 +39,11 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
         ),
       )
       const remove = reply.call.metadata[replacesKey]
-      if (remove === undefined) service.memberAdd(request, answer, reply.caller)
-      else service.memberReplace({ remove, peerUrls: request.peerUrls }, answer, reply.caller)
+      if (remove === undefined) service.members.add(request, answer, reply.caller)
+      else service.members.replace({ remove, peerUrls: request.peerUrls }, answer, reply.caller)
     }),
     MemberRemove: unary(context, (message, reply) =>
-      service.memberRemove(
+      service.members.remove(
         MemberIdRequest.decode(message).id,
         reply.onResult(({ members }) => sendMembers(reply, members)),
         reply.caller,
@@ -51,7 +51,7 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
     ),
     MemberUpdate: unary(context, (message, reply) => {
       const { id, peerUrls } = MemberUpdateRequest.decode(message)
-      service.memberUpdate(
+      service.members.update(
         id,
         peerUrls,
         reply.onResult(({ members }) => sendMembers(reply, members)),
@@ -59,7 +59,7 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
       )
     }),
     MemberPromote: unary(context, (message, reply) =>
-      service.memberPromote(
+      service.members.promote(
         MemberIdRequest.decode(message).id,
         reply.onResult(({ members }) => sendMembers(reply, members)),
         reply.caller,

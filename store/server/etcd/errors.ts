@@ -2,7 +2,7 @@
 import { grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { StoreError } from '../../client/store-client.ts'
 import { etcdStatus, statuses } from '../../etcd-protocol/statuses.ts'
-import type { NotLeader } from '../service.ts'
+import type { NotLeader } from '../answer.ts'
 
 /** MoveLeader asks the leader and nobody else. */
 export const notLeader = etcdStatus('failedPrecondition', 'not leader')

@@ -10,7 +10,7 @@ const unknownService = { code: grpcCodes.notFound, message: 'unknown service' }
 
 /** The methods, by name. */
 export function healthMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
-  const status = () => (context.service.isClosed ? ('NOT_SERVING' as const) : ('SERVING' as const))
+  const status = () => (context.service.replica.isClosed ? ('NOT_SERVING' as const) : ('SERVING' as const))
   const serving = () => HealthCheckResponse.encode({ status: status() })
   return {
     Check: unary(context, (message, reply) => {

@@ -26,8 +26,6 @@ export interface EtcdApiParts {
   readonly memberId: string
   /** Streams that require a leader end after so long without one: three election timeouts. */
   readonly leaderlessMs: number
-  /** Called when a watcher may need pumping. */
-  readonly onWatch: () => void
 }
 
 export interface EtcdApi {
@@ -37,14 +35,13 @@ export interface EtcdApi {
 }
 
 export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
-  const { clock, service, clusterId, memberId, leaderlessMs, onWatch } = parts
-  const hasLeader = () => service.hasLeader
+  const { clock, service, clusterId, memberId, leaderlessMs } = parts
+  const hasLeader = () => service.replica.hasLeader
   const context: EtcdContext = {
     clock,
     service,
-    replies: new Replies({ clusterId, memberId, term: () => service.term }),
+    replies: new Replies({ clusterId, memberId, term: () => service.replica.term }),
     leaderGuard: new LeaderGuard({ clock, hasLeader, leaderlessMs }),
-    onWatch,
   }
   const services = servicesOf(context)
   const handlers = new Map<string, CallHandler>()
@@ -54,7 +51,7 @@ export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
   return {
     handle: (call) => {
       const handler = handlers.get(call.path)
-      if (handler && service.isLearner && !learnerMethods.has(call.path)) call.finish(notForLearner)
+      if (handler && service.replica.isLearner && !learnerMethods.has(call.path)) call.finish(notForLearner)
       else if (handler) handler(call)
       else call.finish({ code: grpcCodes.unimplemented, message: whatIsUnknown(call.path, services) })
     },

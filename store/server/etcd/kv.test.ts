@@ -1,6 +1,7 @@
 import t from 'tap'
 import * as kv from '../../etcd-protocol/kv.ts'
-import { requestBytesLargest, type StoreMemberConfig } from '../member.ts'
+import { requestBytesLargest } from '../config.ts'
+import type { StoreMemberConfig } from '../config.ts'
 import { bytes, EtcdWorld, text } from './etcd-world.fixture.ts'
 
 async function start(seed: bigint, config: Partial<StoreMemberConfig> = {}) {

@@ -8,8 +8,8 @@ import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import { recordKey } from '../../mvcc/record.ts'
 import type { OperationOutcome } from '../../txn/txn.ts'
-import type { ServiceRange } from '../key-values.ts'
-import { NotLeader, type RangeAnswer } from '../service.ts'
+import { NotLeader } from '../answer.ts'
+import type { RangeAnswer, ServiceRange } from '../key-values.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, notForLearner, statusOf } from './errors.ts'
 import { countOf, toDelete, toPut, toRange, toTxn } from './model.ts'
@@ -42,9 +42,10 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
       )
     }),
     Txn: unary(context, (message, reply) => {
-      const nestedMax = messagesPerOperation * Math.max(context.service.txnOperationsMax, operationsLeast)
+      const nestedMax =
+        messagesPerOperation * Math.max(context.service.limits.txnOperationsMax, operationsLeast)
       const request = toTxn(kv.TxnRequest.decode(message, nestedMax))
-      reply.verbs.txn(
+      reply.verbs.kv.txn(
         request,
         reply.onResult((outcome) => reply.send(context.replies.txn(outcome))),
         { isSerializable: isSerializable(request) },
@@ -67,7 +68,7 @@ function one(
   encode: (result: OperationOutcome, revision: number) => Uint8Array,
 ): void {
   const request: TxnRequest = { compare: [], success: [operation], failure: [] }
-  reply.verbs.txn(
+  reply.verbs.kv.txn(
     request,
     reply.onResult(({ results, revision }) => {
       const [result] = results
@@ -79,8 +80,8 @@ function one(
 
 function range({ service, replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
   const request = toRange(kv.RangeRequest.decode(message))
-  if (!request.serializable && service.isLearner) throw new EtcdRefusal(notForLearner)
-  reply.verbs.range(
+  if (!request.serializable && service.replica.isLearner) throw new EtcdRefusal(notForLearner)
+  reply.verbs.kv.range(
     request,
     reply.onResult((answer) => reply.send(replies.range(answer.revision, answer))),
   )
@@ -167,7 +168,7 @@ function readPages(
     clock.setTimer(0, go)
   }
   const ask = (page: ServiceRange) =>
-    verbs.range(page, (answer) => {
+    verbs.kv.range(page, (answer) => {
       if (answer instanceof StoreError || answer instanceof NotLeader) sink.fail(answer)
       else take(answer)
     })
@@ -194,7 +195,7 @@ function pageAfter(
 
 function compact({ replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
   const { revision, physical } = kv.CompactionRequest.decode(message)
-  reply.verbs.compact(
+  reply.verbs.compaction.compact(
     { revision: countOf(revision), isPhysical: physical },
     reply.onResult((done) => reply.send(HeaderOnly.encode({ header: replies.header(done.revision) }))),
   )

@@ -13,7 +13,7 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../etcd-protocol/lease.ts'
 import { noId } from '../../etcd-protocol/proto-field.ts'
-import { NotLeader } from '../service.ts'
+import { NotLeader } from '../answer.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'
 
@@ -27,7 +27,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
   return {
     LeaseGrant: unary(context, (message, reply) => {
       const { id, ttl } = LeaseGrantRequest.decode(message)
-      reply.verbs.leaseGrant(
+      reply.verbs.leases.grant(
         { ...(id === noId ? {} : { id }), ttlSeconds: ttl },
         reply.onResult((lease) =>
           reply.send(
@@ -41,7 +41,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
       )
     }),
     LeaseRevoke: unary(context, (message, reply) => {
-      reply.verbs.leaseRevoke(
+      reply.verbs.leases.revoke(
         LeaseIdRequest.decode(message).id,
         reply.onResult(({ revision }) => reply.send(HeaderOnly.encode({ header: replies.header(revision) }))),
       )
@@ -49,7 +49,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
     LeaseKeepAlive: (call) => keepAlive(context, call),
     LeaseTimeToLive: unary(context, (message, reply) => {
       const { id, keys } = LeaseTimeToLiveRequest.decode(message)
-      reply.verbs.leaseTimeToLive(
+      reply.verbs.leases.timeToLive(
         { id, withKeys: keys },
         reply.onResult((lease) =>
           reply.send(
@@ -66,11 +66,11 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
     }),
     LeaseLeases: unary(context, (message, reply) => {
       Empty.decode(message)
-      reply.verbs.leases(
+      reply.verbs.leases.list(
         reply.onResult((ids) =>
           reply.send(
             LeaseLeasesResponse.encode({
-              header: replies.header(service.hub.revision),
+              header: replies.header(service.watches.hub.revision),
               leases: ids.map((id) => ({ id })),
             }),
           ),
@@ -95,7 +95,7 @@ function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
       return
     }
     waiting += 1
-    service.verbsOf(caller).leaseKeepAlive(id, (lease) => {
+    service.verbsOf(caller).leases.keepAlive(id, (lease) => {
       waiting -= 1
       if (lease instanceof StoreError || lease instanceof NotLeader) end(statusOf(lease))
       else {

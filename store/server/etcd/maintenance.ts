@@ -15,7 +15,7 @@ import {
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
 import { noId } from '../../etcd-protocol/proto-field.ts'
-import { NotLeader } from '../service.ts'
+import { NotLeader } from '../answer.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { badDowngradeVersion, invalidDowngradeTarget, noInflightDowngrade, notLeader } from './errors.ts'
 import { countOf } from './model.ts'
@@ -33,12 +33,12 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
     Status: unary(context, (_message, reply) => reply.send(status(context))),
     Alarm: unary(context, (message, reply) => {
       const { action, memberId, alarm } = AlarmRequest.decode(message)
-      reply.verbs.alarm(
+      reply.verbs.alarms.alarm(
         { action: actions[action], memberId, alarm: alarms[alarm] },
         reply.onResult((found) =>
           reply.send(
             AlarmResponse.encode({
-              header: replies.header(service.hub.revision),
+              header: replies.header(service.watches.hub.revision),
               alarms: found.map((each) => ({ memberId: each.memberId, alarm: alarmNames[each.alarm] })),
             }),
           ),
@@ -46,17 +46,17 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
       )
     }),
     Defragment: unary(context, (_message, reply) =>
-      service.defragment(reply.onResult(() => reply.send(HeaderOnly.encode({})))),
+      service.compaction.defragment(reply.onResult(() => reply.send(HeaderOnly.encode({})))),
     ),
     Hash: unary(context, (_message, reply) =>
-      service.hash(
+      service.hashes.hash(
         reply.onResult(({ hash, revision }) =>
           reply.send(HashResponse.encode({ header: replies.header(revision), hash })),
         ),
       ),
     ),
     HashKV: unary(context, (message, reply) =>
-      service.hashKv(
+      service.hashes.hashKv(
         countOf(HashKvRequest.decode(message).revision),
         reply.onResult(({ hash, revision, compactRevision, hashRevision }) =>
           reply.send(
@@ -72,7 +72,7 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
         else if (result instanceof StoreError) reply.fail(result)
         else reply.send(HeaderOnly.encode({}))
       }
-      service.moveLeader(targetId, moved, reply.caller)
+      service.members.moveLeader(targetId, moved, reply.caller)
     }),
     Snapshot: unary(context, (_message, { call }) => sendSnapshot(context, call)),
     Downgrade: unary(context, (message, reply) => downgrade(DowngradeRequest.decode(message), reply)),
@@ -81,7 +81,7 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
 
 function status({ service, replies }: EtcdContext): Uint8Array {
   const status = service.status()
-  const alarmTexts = service.machine.state.alarms
+  const alarmTexts = service.replica.machine.state.alarms
     .list()
     .map(({ memberId, alarm }) => `memberID:${BigInt(`0x${memberId}`)} alarm:${alarmNames[alarm]} `)
   return StatusResponse.encode({

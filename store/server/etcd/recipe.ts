@@ -16,8 +16,10 @@ import { isTombstone, recordFields, recordKey } from '../../mvcc/record.ts'
 import type { TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'
 import type { Credentials } from '../auth.ts'
-import type { ServiceVerbs } from '../caller-verbs.ts'
-import { NotLeader, type RangeAnswer, type StoreService } from '../service.ts'
+import type { ClientVerbs } from '../caller-verbs.ts'
+import { NotLeader } from '../answer.ts'
+import type { RangeAnswer, ServiceRange } from '../key-values.ts'
+import type { StoreService } from '../service.ts'
 import { credentialsOf, type EtcdContext, type Reply } from './calls.ts'
 
 /** A session's lease, where the request brings none. */
@@ -36,14 +38,12 @@ export class CallGone extends Error {
 export class Recipe {
   readonly #service: StoreService
   readonly #credentials: Credentials
-  readonly #onWatch: () => void
   #isGone = false
   #onGone: () => void = () => {}
 
-  constructor({ service, onWatch }: EtcdContext, { call }: Pick<Reply, 'call'>) {
+  constructor({ service }: EtcdContext, { call }: Pick<Reply, 'call'>) {
     this.#service = service
     this.#credentials = credentialsOf(call)
-    this.#onWatch = onWatch
     call.onCancel = () => {
       this.#isGone = true
       this.#onGone()
@@ -64,7 +64,7 @@ export class Recipe {
   }
 
   async #ask<T>(
-    run: (verbs: ServiceVerbs, answer: (result: T | StoreError | NotLeader) => void) => void,
+    run: (verbs: ClientVerbs, answer: (result: T | StoreError | NotLeader) => void) => void,
   ): Promise<T> {
     const verbs = this.#service.verbsOf(await this.#caller())
     return new Promise((resolve, reject) => {
@@ -76,22 +76,22 @@ export class Recipe {
   }
 
   txn(request: TxnRequest): Promise<TxnOutcome> {
-    return this.#ask((verbs, answer) => verbs.txn(request, answer))
+    return this.#ask((verbs, answer) => verbs.kv.txn(request, answer))
   }
 
-  range(request: Parameters<StoreService['range']>[0]): Promise<RangeAnswer> {
-    return this.#ask((verbs, answer) => verbs.range(request, answer))
+  range(request: ServiceRange): Promise<RangeAnswer> {
+    return this.#ask((verbs, answer) => verbs.kv.range(request, answer))
   }
 
   /** The lease of a session: the one given, renewed, or a new one. */
   async session(lease: string): Promise<string> {
     if (lease === noId) {
       const granted = await this.#ask<{ readonly id: string }>((verbs, answer) =>
-        verbs.leaseGrant({ ttlSeconds: sessionTtlSeconds }, answer),
+        verbs.leases.grant({ ttlSeconds: sessionTtlSeconds }, answer),
       )
       return granted.id
     }
-    await this.#ask<unknown>((verbs, answer) => verbs.leaseKeepAlive(lease, answer))
+    await this.#ask<unknown>((verbs, answer) => verbs.leases.keepAlive(lease, answer))
     return lease
   }
 
@@ -130,8 +130,8 @@ export class Recipe {
     watch: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array; readonly startRevision: number },
     isWanted: (event: OutgoingEvent) => boolean,
   ): Promise<OutgoingEvent> {
-    const { hub, auth } = this.#service
-    const refusal = auth.readRefusal(watch, await this.#caller())
+    const { hub } = this.#service.watches
+    const refusal = this.#service.auth.readRefusal(watch, await this.#caller())
     if (refusal) throw refusal
     return new Promise((resolve, reject) => {
       if (this.#isGone) {
@@ -156,7 +156,6 @@ export class Recipe {
           hub.remove(watcher)
           reject(new CallGone())
         }
-        this.#onWatch()
       }
       listen(watch.startRevision)
     })

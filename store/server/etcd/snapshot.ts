@@ -101,7 +101,7 @@ class Sending {
   #send(blob: Uint8Array): void {
     const { replies, service } = this.#context
     this.#left = Math.max(0, this.#left - blob.length)
-    const header = replies.header(service.hub.revision)
+    const header = replies.header(service.watches.hub.revision)
     this.#call.send(
       SnapshotResponse.encode({ header, remainingBytes: this.#left, blob, version: clusterVersion }),
     )

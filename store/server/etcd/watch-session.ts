@@ -47,7 +47,6 @@ class WatchSession {
     this.#call = call
     this.#context = context
     call.onMessage = (message) => this.#message(message)
-    call.onDrain = () => context.onWatch()
     call.onCancel = () => this.#end()
     context.leaderGuard.add(call, () => this.#finish())
   }
@@ -55,7 +54,7 @@ class WatchSession {
   #end(): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    for (const { watcher } of this.#entries.values()) this.#context.service.hub.remove(watcher)
+    for (const { watcher } of this.#entries.values()) this.#context.service.watches.hub.remove(watcher)
     this.#entries.clear()
     this.#context.leaderGuard.remove(this.#call)
   }
@@ -100,12 +99,12 @@ class WatchSession {
   }
 
   #refuse(cancelReason: string): void {
-    const { revision } = this.#context.service.hub
+    const { revision } = this.#context.service.watches.hub
     this.#send(revision, { watchId: allId, created: true, canceled: true, cancelReason })
   }
 
   #create(request: Read<typeof WatchCreateRequest>): void {
-    const { revision } = this.#context.service.hub
+    const { revision } = this.#context.service.watches.hub
     const { key, rangeEnd } = keysOf(request)
     const range = toKeyRange(key, rangeEnd)
     const reason = this.#refusal(request, range.end !== undefined && range.start >= range.end)
@@ -151,11 +150,10 @@ class WatchSession {
   #start(wish: Omit<Entry, 'watcher'>): void {
     const watcher = this.#watcher(wish.id, wish.options)
     this.#entries.set(wish.id, { ...wish, watcher })
-    this.#context.onWatch()
   }
 
   #watcher(id: string, options: WatchOptions): Watcher {
-    return this.#context.service.hub.add(options, {
+    return this.#context.service.watches.hub.add(options, {
       isReady: () => this.#call.bufferedBytes() < brakeBytes,
       deliver: (batch) => this.#deliver(id, batch),
       end: (error) => this.#ended(id, error),
@@ -187,7 +185,7 @@ class WatchSession {
     if (!entry) return
     if (error.code === 'no-leader') {
       // Only those who require a leader end for want of one: their stream's guard sees to that.
-      const startRevision = this.#context.service.hub.nextOf(entry.watcher)
+      const startRevision = this.#context.service.watches.hub.nextOf(entry.watcher)
       entry.watcher = this.#watcher(id, { ...entry.options, startRevision })
       return
     }
@@ -203,7 +201,7 @@ class WatchSession {
       this.#send(0, { watchId: id, canceled: true, compactRevision: error.revision })
     } else {
       const cancelReason = statusOf(error).message
-      this.#send(this.#context.service.hub.revision, { watchId: id, canceled: true, cancelReason })
+      this.#send(this.#context.service.watches.hub.revision, { watchId: id, canceled: true, cancelReason })
     }
   }
 
@@ -211,14 +209,14 @@ class WatchSession {
     const entry = this.#entries.get(id)
     if (!entry) return
     this.#entries.delete(id)
-    this.#context.service.hub.remove(entry.watcher)
-    this.#send(this.#context.service.hub.revision, { watchId: id, canceled: true })
+    this.#context.service.watches.hub.remove(entry.watcher)
+    this.#send(this.#context.service.watches.hub.revision, { watchId: id, canceled: true })
     if (this.#owesProgress) this.#progress()
   }
 
   /** Answers for all watches of the stream, or remembers to. */
   #progress(): void {
-    const { hub } = this.#context.service
+    const { hub } = this.#context.service.watches
     const waiting = [...this.#entries.values()].filter(
       ({ watcher }) => !watcher.isSynced || hub.revision < watcher.options.startRevision - 1,
     )
@@ -269,7 +267,7 @@ function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly Outgo
 /** The stream's end for a client that only half-closes: as etcd, nothing; it goes on hearing events. */
 export function watchStream(context: EtcdContext): (call: GrpcServerCall) => void {
   return (call) => {
-    if (context.service.isClosed)
+    if (context.service.replica.isClosed)
       call.finish({ code: grpcCodes.unavailable, message: 'etcdserver: server stopped' })
     else new WatchSession(call, context)
   }

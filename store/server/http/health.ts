@@ -86,7 +86,7 @@ function tell(results: readonly CheckResult[], isVerbose: boolean): HttpResponse
 }
 
 function alarmCheck(service: StoreService, type: Exclude<AlarmType, 'none'>): string | undefined {
-  const isRaised = service.machine.state.alarms.list(type).length > 0
+  const isRaised = service.replica.machine.state.alarms.list(type).length > 0
   return isRaised ? `alarm activated: ${type.toUpperCase()}` : undefined
 }
 
@@ -94,16 +94,18 @@ function alarmCheck(service: StoreService, type: Exclude<AlarmType, 'none'>): st
 function readCheck(service: StoreService, serializable: boolean): Promise<string | undefined> {
   return new Promise((resolve) => {
     const request = { key: new Uint8Array([0]), keysOnly: true, limit: 1, serializable }
-    service.range(request, (result) => resolve(result instanceof Error ? result.message : undefined))
+    service.kv.range(request, (result) => resolve(result instanceof Error ? result.message : undefined))
   })
 }
 
 async function health(service: StoreService, query: URLSearchParams): Promise<string | undefined> {
   const excluded = query.getAll('exclude')
   const serializable = query.get('serializable') === 'true'
-  const alarm = service.machine.state.alarms.list().find((one) => !excluded.includes(one.alarm.toUpperCase()))
+  const alarm = service.replica.machine.state.alarms
+    .list()
+    .find((one) => !excluded.includes(one.alarm.toUpperCase()))
   if (alarm !== undefined) return `ALARM ${alarm.alarm.toUpperCase()}`
-  if (!serializable && service.leaderHint().leaderId === undefined) return 'RAFT NO LEADER'
+  if (!serializable && service.replica.leaderHint().leaderId === undefined) return 'RAFT NO LEADER'
   const failure = await readCheck(service, serializable)
   return failure === undefined ? undefined : `RANGE ERROR:${failure}`
 }

@@ -114,7 +114,7 @@ void t.test('a watch gives a line per answer until the client goes away', async 
   t.match(await next(), { result: { watch_id: '-1' } })
   await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
   t.match(await next(), { result: { events: [{ kv: { key: base64('foo'), value: base64('1') } }] } })
-  const watchers = () => leader.member?.inspect.service.hub.watcherCount
+  const watchers = () => leader.member?.inspect.service.watches.hub.watcherCount
   t.equal(watchers(), 1)
   response.body.cancel()
   t.ok(await cluster.world.runUntil(() => watchers() === 0, 1000))

@@ -22,7 +22,7 @@ async function start(seed: bigint) {
   ]
   for (const action of actions) {
     await cluster.settle(
-      new Promise<void>((resolve) => service.propose({ kind: 'auth', action }, () => resolve())),
+      new Promise<void>((resolve) => service.replica.propose({ kind: 'auth', action }, () => resolve())),
     )
   }
   return cluster

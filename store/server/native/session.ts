@@ -1,11 +1,11 @@
 /**
  * One client connection of the native protocol. Requests are parsed at this door, answered in any order,
- * and many answers leave in one frame. A client that does not read stops its own watches (they fall
+ * and the answers of one turn leave in one frame. A client that does not read stops its own watches (they fall
  * behind, at no cost in memory) and, when even answers pile up, loses the connection.
  */
+import type { Clock } from '../../../platform/clock.ts'
 import type { FrameConnection } from '../../../platform/network.ts'
 import type { Caller } from '../../auth/actions.ts'
-import { checkLeaseWrite } from '../../auth/check.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import {
@@ -13,9 +13,7 @@ import {
   decodeMessages,
   encodeMessages,
   helloMessage,
-  type LeaderHint,
   leaderMessage,
-  type MemberPlace,
   type MemberHello,
   type Message,
   statusMessage,
@@ -34,7 +32,10 @@ import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import { decodeTxn, parseRange } from '../../txn/txn-codec.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import type { OutgoingBatch, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
-import { NotLeader, type RangeAnswer, type StoreService } from '../service.ts'
+import { NotLeader } from '../answer.ts'
+import type { RangeAnswer } from '../key-values.ts'
+import type { StoreService } from '../service.ts'
+import type { ClientVerbs } from '../caller-verbs.ts'
 
 /** Watches stop while so many bytes wait to be sent. */
 const watchBrakeBytes = 1024 * 1024
@@ -42,19 +43,16 @@ const watchBrakeBytes = 1024 * 1024
 const unreadBytesMax = 256 * 1024 * 1024
 const watchesMax = 10_000
 
-export interface SessionHost {
+export interface SessionOptions {
   readonly service: StoreService
   readonly hello: MemberHello
-  /** Called when messages wait to be flushed. */
-  readonly onDirty: (session: Session) => void
-  /** A watcher may need pumping. */
-  readonly onWatch: () => void
+  readonly clock: Clock
   readonly onEnd: (session: Session) => void
 }
 
 export class Session {
   readonly #connection: FrameConnection
-  readonly #host: SessionHost
+  readonly #options: SessionOptions
   readonly #watchers = new Map<number, Watcher>()
   /** Watches whose first revision is being asked for, and whether progress was asked for meanwhile. */
   readonly #starting = new Map<number, { wantsProgress: boolean }>()
@@ -63,41 +61,47 @@ export class Session {
   #hasGreeted = false
   #isEnded = false
 
-  constructor(connection: FrameConnection, host: SessionHost) {
+  constructor(connection: FrameConnection, options: SessionOptions) {
     this.#connection = connection
-    this.#host = host
+    this.#options = options
     connection.onFrame = (frame) => this.#frame(frame)
-    connection.onClose = () => this.end()
+    connection.onClose = () => this.#end()
   }
 
-  /** Ends the session and its watches; the connection is closed. Idempotent. */
-  end(): void {
+  /** Sends what has gathered, then ends the session, its watches and its connection. Idempotent. */
+  close(): void {
+    this.#flush()
+    this.#end()
+  }
+
+  #end(): void {
     if (this.#isEnded) return
     this.#isEnded = true
-    for (const watcher of this.#watchers.values()) this.#host.service.hub.remove(watcher)
+    for (const watcher of this.#watchers.values()) this.#options.service.watches.hub.remove(watcher)
     this.#watchers.clear()
     this.#starting.clear()
     this.#connection.close()
-    this.#host.onEnd(this)
+    this.#options.onEnd(this)
   }
 
-  tellLeader(hint: LeaderHint, places: readonly MemberPlace[]): void {
-    if (this.#hasGreeted) this.#send(leaderMessage(hint, places), 64)
+  /** Tells the client who leads, and where the members are. */
+  tellLeader(): void {
+    const { replica } = this.#options.service
+    if (this.#hasGreeted) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
   }
 
-  /** Sends what has gathered. */
-  flush(): void {
+  #flush(): void {
     if (this.#outgoing.length === 0 || this.#isEnded) return
     const [messages, bytes] = [this.#outgoing, this.#outgoingBytes]
     this.#outgoing = []
     this.#outgoingBytes = 0
     this.#connection.send(encodeMessages(messages, bytes))
-    if (this.#connection.bufferedBytes() > unreadBytesMax) this.end()
+    if (this.#connection.bufferedBytes() > unreadBytesMax) this.#end()
   }
 
   #send(message: Message, sizeBytes: number): void {
     if (this.#isEnded) return
-    if (this.#outgoing.length === 0) this.#host.onDirty(this)
+    if (this.#outgoing.length === 0) this.#options.clock.setTimer(0, () => this.#flush())
     this.#outgoing.push(message)
     this.#outgoingBytes += sizeBytes
   }
@@ -105,13 +109,11 @@ export class Session {
   #frame(frame: Uint8Array): void {
     try {
       for (const message of decodeMessages(frame)) this.#message(message)
-      this.#host.service.onFlush()
     } catch (error) {
       // No id to answer to: say why and hang up.
       if (!(error instanceof StoreError)) throw error
       this.#send(['error', 0, error.code, error.message, null], 0)
-      this.flush()
-      this.end()
+      this.close()
     }
   }
 
@@ -119,8 +121,8 @@ export class Session {
     if (!this.#hasGreeted) {
       checkVersion(message)
       this.#hasGreeted = true
-      this.#send(helloMessage(this.#host.hello), 64)
-      this.tellLeader(this.#host.service.leaderHint(), this.#host.service.places())
+      this.#send(helloMessage(this.#options.hello), 64)
+      this.tellLeader()
       return
     }
     const id = parseCount(message[1], 'request id')
@@ -135,42 +137,38 @@ export class Session {
 
   /** A client of this protocol goes to the leader itself, if it can: one hop less for all that it writes from then on. */
   #request(id: number, message: Message): void {
-    const { service } = this.#host
-    if (service.isLeader || !isWrite(message)) this.#carryOut(id, message)
-    else this.#fail(id, new NotLeader(service.leaderHint()))
+    const { service } = this.#options
+    if (service.replica.isLeader || !isWrite(message)) this.#carryOut(id, message)
+    else this.#fail(id, new NotLeader(service.replica.leaderHint()))
   }
 
   #carryOut(id: number, message: Message): void {
-    const { service } = this.#host
+    const { service } = this.#options
     const verb = parseText(message[0], 'verb')
-    const caller = this.#caller()
-    const verbs = service.verbsOf(caller)
+    const verbs = service.verbsOf(this.#caller())
     switch (verb) {
       case 'range':
       case 'arranged-range':
-        return verbs.range(
+        return verbs.kv.range(
           { ...parseRange(message.slice(3)), serializable: parseFlag(message[2]) },
           this.#answer(id, rangeMessage, sizeOfRange),
         )
       case 'txn':
-        return verbs.txn(
+        return verbs.kv.txn(
           decodeTxn(parseBytes(message[2], 'transaction')),
           this.#answer(id, txnMessage, sizeOfTxn),
         )
       case 'lease-grant':
-        return verbs.leaseGrant(
+        return verbs.leases.grant(
           { ttlSeconds: parseMs(message[2], 'ttl') / 1000 },
           this.#answer(id, leaseMessage),
         )
       case 'lease-revoke':
-        return verbs.leaseRevoke(parseLeaseId(message[2], 'lease id'), this.#done(id))
-      case 'lease-keep-alive': {
-        const lease = parseLeaseId(message[2], 'lease id')
-        checkLeaseWrite(service.machine.state, caller, lease)
-        return service.command({ kind: verb, id: lease }, this.#done(id))
-      }
+        return verbs.leases.revoke(parseLeaseId(message[2], 'lease id'), this.#done(id))
+      case 'lease-keep-alive':
+        return keepAlive(verbs, parseLeaseId(message[2], 'lease id'), this.#done(id))
       case 'compact':
-        return verbs.compact(
+        return verbs.compaction.compact(
           { revision: parseCount(message[2], 'revision'), isPhysical: false },
           this.#done(id),
         )
@@ -191,7 +189,7 @@ export class Session {
 
   /** While auth is on, the name in the client's certificate is its user; this protocol has no tokens. */
   #caller(): Caller | undefined {
-    const { auth } = this.#host.service
+    const { auth } = this.#options.service
     return auth.isEnabled ? auth.callerOfCertificate(this.#connection.peer?.commonName) : undefined
   }
 
@@ -213,7 +211,7 @@ export class Session {
   }
 
   #fail(id: number, error: StoreError | NotLeader): void {
-    if (error instanceof NotLeader) this.tellLeader(error.hint, this.#host.service.places())
+    if (error instanceof NotLeader) this.tellLeader()
     const revision = error instanceof StoreError ? (error.revision ?? null) : null
     this.#send(['error', id, error.code, error.message, revision], 128)
   }
@@ -231,7 +229,7 @@ export class Session {
     const startRevision = parseCount(message[4], 'watch.startRevision')
     const key = parseBytes(message[2], 'watch.key')
     const rangeEnd = parseOptionalBytes(message[3], 'watch.rangeEnd')
-    const refusal = this.#host.service.auth.readRefusal({ key, rangeEnd }, this.#caller())
+    const refusal = this.#options.service.auth.readRefusal({ key, rangeEnd }, this.#caller())
     if (refusal) throw refusal
     const options = {
       range: toKeyRange(key, rangeEnd),
@@ -246,7 +244,7 @@ export class Session {
     }
     const starting = { wantsProgress: false }
     this.#starting.set(id, starting)
-    this.#host.service.watchStart((start) => {
+    this.#options.service.watches.startRevision((start) => {
       if (this.#starting.get(id) !== starting) return
       this.#starting.delete(id)
       if (start instanceof StoreError || start instanceof NotLeader) this.#fail(id, start)
@@ -258,14 +256,14 @@ export class Session {
   #progress(id: number): void {
     const watcher = this.#watchers.get(id)
     const starting = this.#starting.get(id)
-    if (watcher) this.#host.service.hub.requestProgress(watcher)
+    if (watcher) this.#options.service.watches.hub.requestProgress(watcher)
     if (starting) starting.wantsProgress = true
   }
 
   #startWatch(id: number, options: WatchOptions): void {
     if (this.#isEnded) return
     this.#send(['watched', id, options.startRevision], 16)
-    const watcher = this.#host.service.hub.add(options, {
+    const watcher = this.#options.service.watches.hub.add(options, {
       isReady: () => this.#connection.bufferedBytes() + this.#outgoingBytes < watchBrakeBytes,
       deliver: (batch) => this.#send(eventsMessage(id, batch), sizeOfBatch(batch)),
       end: (error) => {
@@ -274,7 +272,6 @@ export class Session {
       },
     })
     this.#watchers.set(id, watcher)
-    this.#host.onWatch()
   }
 
   #unwatch(id: number): void {
@@ -282,8 +279,18 @@ export class Session {
     const watcher = this.#watchers.get(id)
     if (!watcher) return
     this.#watchers.delete(id)
-    this.#host.service.hub.remove(watcher)
+    this.#options.service.watches.hub.remove(watcher)
   }
+}
+
+/** In this protocol it is an error to renew a lease that is gone. */
+function keepAlive({ leases }: ClientVerbs, id: string, answer: (result: unknown) => void): void {
+  leases.keepAlive(id, (result) => {
+    const isGone = !(result instanceof Error) && result.ttlSeconds === 0
+    answer(
+      isGone ? new StoreError('lease-not-found', `lease ${id} does not exist; it may have expired`) : result,
+    )
+  })
 }
 
 const writes = new Set<unknown>(['lease-grant', 'lease-revoke', 'lease-keep-alive', 'compact'])

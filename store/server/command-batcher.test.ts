@@ -1,6 +1,6 @@
 import t from 'tap'
 import { type Command, commandAs, type PlainCommand } from '../command.ts'
-import { TurnCommands } from './turn-commands.ts'
+import { CommandBatcher } from './command-batcher.ts'
 
 const kibibyte = 1024
 
@@ -8,13 +8,13 @@ const kibibyte = 1024
 function entriesOf(commands: readonly Command[]): readonly number[] {
   const works: (() => void)[] = []
   const sizes: number[] = []
-  const turn = new TurnCommands({
+  const turn = new CommandBatcher({
     raft: {
       beforeTurn: (work) => void works.push(work),
       proposeOrForward: (data) => void sizes.push(data.length),
     },
     leaseClockMs: () => 0,
-    onPlaced: () => {},
+    onAppended: () => {},
     onRefused: () => {},
   })
   for (const command of commands) turn.add({ command, answer: () => {} })

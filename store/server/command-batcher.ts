@@ -11,7 +11,8 @@
  */
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
 import { type Command, encodeFrame } from '../command.ts'
-import type { Answer, Applied } from './verb-host.ts'
+import type { Answer, Applied } from './answer.ts'
+import type { LogIndex, Term } from '../../raft/types.ts'
 
 /** A frame's commands weigh about so much at most, or are one. */
 const entryBytesMax = 512 * 1024
@@ -24,9 +25,10 @@ export interface GatheredCommand {
   readonly answer: Answer<Applied>
 }
 
-/** The commands of one entry, placed in the log. */
-export interface PlacedCommands {
-  readonly place: ForwardResult & { accepted: true }
+/** The commands of one entry, which the leader has appended. */
+export interface AppendedCommands {
+  readonly index: LogIndex
+  readonly term: Term
   readonly sizeBytes: number
   readonly answers: readonly Answer<Applied>[]
 }
@@ -37,10 +39,10 @@ export interface RefusedCommands {
   readonly answers: readonly Answer<Applied>[]
 }
 
-export class TurnCommands {
+export class CommandBatcher {
   readonly #raft: Pick<RaftNode, 'beforeTurn' | 'proposeOrForward'>
   readonly #leaseClockMs: () => number
-  readonly #onPlaced: (placed: PlacedCommands) => void
+  readonly #onAppended: (appended: AppendedCommands) => void
   readonly #onRefused: (refused: RefusedCommands) => void
   #gathered: GatheredCommand[] = []
   #bytes = 0
@@ -48,12 +50,12 @@ export class TurnCommands {
   constructor(options: {
     readonly raft: Pick<RaftNode, 'beforeTurn' | 'proposeOrForward'>
     readonly leaseClockMs: () => number
-    readonly onPlaced: (placed: PlacedCommands) => void
+    readonly onAppended: (appended: AppendedCommands) => void
     readonly onRefused: (refused: RefusedCommands) => void
   }) {
     this.#raft = options.raft
     this.#leaseClockMs = options.leaseClockMs
-    this.#onPlaced = options.onPlaced
+    this.#onAppended = options.onAppended
     this.#onRefused = options.onRefused
   }
 
@@ -81,10 +83,11 @@ export class TurnCommands {
     const data = encodeFrame({ leaseClockMs, commands: gathered.map(({ command }) => command) }, this.#bytes)
     this.#gathered = []
     this.#bytes = 0
-    this.#raft.proposeOrForward(data, (place) => {
+    this.#raft.proposeOrForward(data, (result) => {
       const answers = gathered.map(({ answer }) => answer)
-      if (place.accepted) this.#onPlaced({ place, sizeBytes: data.length, answers })
-      else this.#onRefused({ reason: place.reason, answers })
+      if (result.accepted)
+        this.#onAppended({ index: result.index, term: result.term, sizeBytes: data.length, answers })
+      else this.#onRefused({ reason: result.reason, answers })
     })
   }
 }

@@ -1,0 +1,286 @@
+/**
+ * This member's access to the replicated state, on which all verbs are built. `propose` changes the state through
+ * the log, from any member; `read` looks at it once it is fresh enough. Nothing here blocks: answers come by
+ * callback. Proposals and reads are bounded, and a request beyond the bounds is refused, not queued.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import type { Powers } from '../../platform/powers.ts'
+import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
+import type { RaftNode } from '../../raft/raft-node.ts'
+import { anyMember } from '../alarm/alarm-table.ts'
+import type { EntryOutcome } from '../apply.ts'
+import { StoreError } from '../client/store-client.ts'
+import { type Command, encodeFrame, whyUnreadable } from '../command.ts'
+import { BackendError } from '../errors.ts'
+import type { LeaderHint, MemberPlace } from '../native-protocol.ts'
+import type { StoreMachine } from '../state-machine.ts'
+import { type Answer, type Applied, NotLeader } from './answer.ts'
+import { type AppendedCommands, CommandBatcher, type RefusedCommands } from './command-batcher.ts'
+import { LeaseClock } from './lease-clock.ts'
+import { Proposals } from './proposals.ts'
+import { Reads } from './reads.ts'
+
+export interface ReplicaLimits {
+  readonly proposalsMax: number
+  readonly proposalBytesMax: number
+  readonly requestTimeoutMs: number
+}
+
+/** The named members of a replica, and its state. */
+export type ReplicaWith<K extends keyof Replica> = Pick<Replica, K> & {
+  readonly machine: Pick<StoreMachine, 'state'>
+}
+
+export class Replica {
+  readonly machine: StoreMachine
+  readonly raft: RaftNode
+  readonly limits: ReplicaLimits
+  readonly leaseClock: LeaseClock
+  readonly proposals = new Proposals()
+  readonly #powers: Pick<Powers, 'clock' | 'fatal'>
+  readonly #batcher: CommandBatcher
+  readonly #reads: Reads
+  readonly #clusterListeners: (() => void)[] = []
+  /** As the listeners last heard of them. */
+  #endpoints: readonly MemberPlace[]
+  #lastProposalMs = 0
+  #isClosed = false
+
+  constructor(powers: Pick<Powers, 'clock' | 'fatal'>, parts: Pick<Replica, 'machine' | 'raft' | 'limits'>) {
+    const { machine, raft } = parts
+    const { clock } = powers
+    this.#powers = powers
+    this.machine = machine
+    this.raft = raft
+    this.limits = parts.limits
+    this.leaseClock = new LeaseClock(clock, () => machine.state.leases.clockMs)
+    this.#endpoints = this.endpoints()
+    this.#reads = new Reads({ clock, raft, appliedIndex: () => machine.state.index })
+    this.#batcher = new CommandBatcher({
+      raft,
+      leaseClockMs: () => this.leaseClock.nowMs(),
+      onAppended: (appended) => this.#awaitOutcomes(appended),
+      onRefused: ({ reason, answers }) => {
+        const refusal = this.#refusal(reason)
+        for (const answer of answers) answer(refusal)
+      },
+    })
+  }
+
+  // ── Writing ───────────────────────────────────────────────────────────────────────────────────────
+
+  /** Puts a command into the log; the answer comes when it has been applied here. */
+  propose(command: Command, answer: Answer<Applied>): void {
+    const { limits } = this
+    // A transaction's bytes are read where they are applied, and refused alike by all.
+    const unreadable = command.kind === 'txn' ? undefined : whyUnreadable(command)
+    if (unreadable) {
+      answer(unreadable)
+      return
+    }
+    const count = this.proposals.count + this.#batcher.count
+    const sizeBytes = this.proposals.sizeBytes + this.#batcher.sizeBytes
+    if (count >= limits.proposalsMax || sizeBytes >= limits.proposalBytesMax) {
+      answer(new StoreError('too-many-requests', `${count} writes are under way; try again later`))
+      return
+    }
+    this.#batcher.add({ command, answer })
+  }
+
+  /** Proposes a change of the membership, which `command` is applied with. On the leader only. */
+  proposeChange(
+    change: Omit<ConfChange, 'context'>,
+    command: Command,
+    answer: Answer<Applied>,
+  ): 'proposed' | ChangeRefusal {
+    const context = encodeFrame({ leaseClockMs: this.leaseClock.nowMs(), commands: [command] })
+    const result = this.raft.changeMembership({ ...change, context })
+    if (!result.accepted) return result
+    this.#awaitOutcomes({
+      index: result.index,
+      term: result.term,
+      sizeBytes: context.length,
+      answers: [answer],
+    })
+    return 'proposed'
+  }
+
+  /** A follower applies what it has forwarded, too, and so learns the outcome as the leader does. */
+  #awaitOutcomes({ index, term, sizeBytes, answers }: AppendedCommands): void {
+    this.#lastProposalMs = this.#powers.clock.monotonicMs()
+    this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), answers })
+  }
+
+  #refusal(reason: RefusedCommands['reason']): StoreError | NotLeader {
+    switch (reason) {
+      case 'not-leader':
+        return new NotLeader(this.leaderHint())
+      case 'transferring':
+        return new StoreError('no-leader', 'leadership is being handed over; nothing was written')
+      case 'busy':
+        return new StoreError(
+          'too-many-requests',
+          'the log cannot be written fast enough; nothing was written',
+        )
+      case 'closing':
+        return new StoreError('no-leader', 'the member is closing; nothing was written')
+      case 'timeout':
+        return new StoreError(
+          'unknown-outcome',
+          'the write may or may not have happened: the leader was asked and did not answer; read before writing again',
+        )
+    }
+  }
+
+  /** Monotonic time of the last command sent into the log. */
+  get lastProposalMs(): number {
+    return this.#lastProposalMs
+  }
+
+  // ── Reading ───────────────────────────────────────────────────────────────────────────────────────
+
+  /** Answers with what `read` gives: linearizable, or else from this member's state as it is. */
+  read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void {
+    const run = () => answer(this.guard(read))
+    // A restarted member first replays what it had applied before: its revision must never seem to go back.
+    if (isSerializable) this.atIndex(this.machine.lastLifeIndex, run, answer)
+    else this.#reads.linearizable(this.#deadlineMs(), run, answer)
+  }
+
+  /** Continues an earlier `read` in a later turn of the event loop. */
+  readOn<T>(answer: Answer<T>, read: () => T): void {
+    this.#reads.later({ run: () => answer(this.guard(read)), fail: answer })
+  }
+
+  /** Calls `run` once the entry at `index` has been applied here, or `fail` at the deadline. */
+  atIndex(index: number, run: () => void, fail: (error: StoreError) => void): void {
+    this.#reads.atIndex({ index, expiresAtMs: this.#deadlineMs(), run, fail })
+  }
+
+  /** Calls `confirmed` if a quorum confirms that this member still leads. */
+  confirmLeadership(confirmed: () => void): void {
+    // By a timer: `confirmed` may propose, which is not allowed within Raft's apply.
+    const onConfirmed = () =>
+      this.#powers.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
+    this.#reads.linearizable(this.#deadlineMs(), onConfirmed, () => {})
+  }
+
+  /** What `run` gives, or its StoreError. Any other error is a bug and ends the member. */
+  guard<T>(run: () => T): T | StoreError {
+    try {
+      return run()
+    } catch (error) {
+      if (error instanceof StoreError) return error
+      if (error instanceof BackendError) return new StoreError('corrupt', error.message, { cause: error })
+      const bug = error instanceof Error ? error : new Error(messageOf(error))
+      this.#powers.fatal(bug)
+      return new StoreError('closed', `the member failed: ${bug.message}`)
+    }
+  }
+
+  #deadlineMs(): number {
+    return this.#powers.clock.monotonicMs() + this.limits.requestTimeoutMs
+  }
+
+  // ── This member in the cluster ────────────────────────────────────────────────────────────────────
+
+  get isLeader(): boolean {
+    const { id, standing } = this.raft
+    return standing.leaderId === id
+  }
+
+  get hasLeader(): boolean {
+    return this.raft.standing.leaderId !== undefined
+  }
+
+  get term(): number {
+    return this.raft.standing.term
+  }
+
+  get isLearner(): boolean {
+    const { id, standing } = this.raft
+    const { confState } = standing
+    return confState.learners.includes(id) || confState.learnersNext.includes(id)
+  }
+
+  get isClosed(): boolean {
+    return this.#isClosed
+  }
+
+  /** Whether an alarm says that this member's data cannot be trusted. */
+  get isCorrupt(): boolean {
+    const { alarms } = this.machine.state
+    return alarms.size > 0 && [this.raft.id, anyMember].some((id) => alarms.of(id, 'corrupt') !== undefined)
+  }
+
+  /** Whether this member may serve data. If not, `answer` is told why. */
+  mayServe(answer: (error: StoreError) => void): boolean {
+    if (!this.isCorrupt) return true
+    answer(
+      new StoreError(
+        'corrupt',
+        'this member does not serve: an alarm says that its data differs from its peers; replace it, or disarm the alarm',
+      ),
+    )
+    return false
+  }
+
+  leaderHint(): LeaderHint {
+    const { leaderId, term } = this.raft.standing
+    const known = this.endpoints().find(({ id }) => id === leaderId)
+    return { leaderId, term, host: known?.host, port: known?.port ?? 0 }
+  }
+
+  /** Where the members take clients, as far as the log tells. */
+  endpoints(): readonly MemberPlace[] {
+    return this.machine.state.members.clientPlaces()
+  }
+
+  /** Calls `listener` whenever the leader, the members or their addresses have changed. It must not propose. */
+  onClusterChange(listener: () => void): void {
+    this.#clusterListeners.push(listener)
+  }
+
+  // ── Events ────────────────────────────────────────────────────────────────────────────────────────
+
+  /** Raft's role, term or leader has changed. */
+  leadershipChanged(): void {
+    const { role, term } = this.raft.status()
+    this.leaseClock.lead(role === 'leader' ? term : undefined)
+    for (const listener of this.#clusterListeners) listener()
+  }
+
+  /** Entries were applied: answers their proposers, and the reads that waited for them. */
+  applied(outcomes: readonly EntryOutcome[]): void {
+    for (const outcome of outcomes) {
+      this.leaseClock.applied(outcome.term)
+      this.proposals.applied(outcome)
+    }
+    this.#advanced()
+  }
+
+  /** A snapshot has replaced the state. */
+  replaced(): void {
+    this.proposals.replaced(this.machine.state.index)
+    this.#advanced()
+  }
+
+  #advanced(): void {
+    this.#reads.applied()
+    if (this.#endpoints === this.endpoints()) return
+    this.#endpoints = this.endpoints()
+    for (const listener of this.#clusterListeners) listener()
+  }
+
+  /** Ends the requests that have waited too long. Call a few times a second. */
+  tick(nowMs: number): void {
+    this.proposals.expire(nowMs)
+    this.#reads.expire(nowMs)
+  }
+
+  close(): void {
+    this.#isClosed = true
+    this.proposals.close()
+    this.#reads.close()
+  }
+}
