@@ -6,8 +6,8 @@ import { type SimProcess, SimWorld, simIdentity } from '../platform/sim/index.ts
 import type { BackendHost } from './backend/backend.ts'
 import { MemoryBackendHost } from './backend/memory/memory-backend.ts'
 import { createStoreClient, type StoreClient } from './client/index.ts'
-import { type StoreMember, startStoreMember } from './server/member.ts'
 import type { StoreMemberConfig } from './server/config.ts'
+import { type StoreMember, startStoreMember } from './server/member.ts'
 
 export interface FixtureMember {
   readonly name: string

@@ -1,34 +1,34 @@
-/** A backend whose effects are crash points: each batch, each checkpoint's begin and end, each generation made or removed. */
+/** A backend whose effects are crash points: each batch, each checkpoint's begin and end, each database made or removed. */
 import type { CrashPoints } from '../platform/sim/index.ts'
 import type { Backend, BackendHost } from './backend/backend.ts'
 
 export function crashingHost(host: BackendHost, points: CrashPoints): BackendHost {
   return {
-    open: async (generation, events) => {
-      if (!points.allows(`open ${generation}`)) return new Promise(() => {})
-      return crashingBackend(await host.open(generation, events), { points, generation })
+    open: async (database, events) => {
+      if (!points.allows(`open ${database}`)) return new Promise(() => {})
+      return crashingBackend(await host.open(database, events), { points, database })
     },
     list: () => host.list(),
-    remove: async (generation) => {
-      if (points.allows(`remove ${generation}`)) await host.remove(generation)
+    remove: async (database) => {
+      if (points.allows(`remove ${database}`)) await host.remove(database)
     },
   }
 }
 
 function crashingBackend(
   backend: Backend,
-  { points, generation }: { readonly points: CrashPoints; readonly generation: string },
+  { points, database }: { readonly points: CrashPoints; readonly database: string },
 ): Backend {
   return {
     get: (key) => backend.get(key),
     write: (batch) => {
       const isRemoval = batch.length > 0 && batch.every(({ value }) => value === undefined)
-      if (points.allows(`${isRemoval ? 'removal from' : 'batch to'} ${generation}`)) backend.write(batch)
+      if (points.allows(`${isRemoval ? 'removal from' : 'batch to'} ${database}`)) backend.write(batch)
     },
     checkpoint: (done) => {
-      if (!points.allows(`checkpoint of ${generation}`)) return
+      if (!points.allows(`checkpoint of ${database}`)) return
       backend.checkpoint((error) => {
-        if (points.allows(`checkpointed ${generation}`)) done(error)
+        if (points.allows(`checkpointed ${database}`)) done(error)
       })
     },
     compactRange: (range, done) => backend.compactRange(range, done),

@@ -89,8 +89,8 @@ class Return {
     const wanted = this.pictureOf(defined(first, 'm1'))
     const found = this.pictureOf(defined(third, 'm3'))
     if (found !== wanted) return `${found} instead of ${wanted}`
-    const generations = await this.away.host.list()
-    return generations.length === 1 ? undefined : `it keeps ${generations.join(', ')}`
+    const databases = await this.away.host.list()
+    return databases.length === 1 ? undefined : `it keeps ${databases.join(', ')}`
   }
 }
 
@@ -113,7 +113,7 @@ void t.test(
       if (problem !== undefined) t.fail(`before effect ${i + 1}, ${effect}: ${problem}`)
     }
     for (const [what, pattern] of [
-      ['a fresh generation', /^open db-2/],
+      ['a fresh database', /^open db-2/],
       ['received records', /^batch to db-2/],
       ['its flush', /^checkpointed db-2/],
       ['the switch', /rename .*checkpoint.new/],

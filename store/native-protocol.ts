@@ -25,10 +25,10 @@
  * After its hello a member tells of each change of leader or of members at once, so that clients need not ask.
  */
 import { showValue } from '../platform/msgpack.ts'
+import { packCells, unpackCells } from './cells.ts'
 import type { MemberStatus, StoreErrorCode } from './client/store-client.ts'
 import { Refusal } from './errors.ts'
 import { parseCount, parseFlag, parseList, parseMs, parseOptionalText, parseText } from './parse.ts'
-import { packCells, unpackCells } from './cells.ts'
 
 export const protocolVersion = 1
 
@@ -61,16 +61,16 @@ export interface LeaderHint {
 }
 
 /** Where a member takes clients. */
-export interface MemberPlace {
+export interface MemberEndpoint {
   readonly id: string
   readonly host: string
   readonly port: number
 }
 
-/** `places`: of every member whose clients' address is known. */
-export function leaderMessage(hint: LeaderHint, places: readonly MemberPlace[]): Message {
+/** `memberEndpoints`: of every member whose clients' address is known. */
+export function leaderMessage(hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]): Message {
   const { leaderId, term, host, port } = hint
-  const members = places.map((place) => [place.id, place.host, place.port])
+  const members = memberEndpoints.map((member) => [member.id, member.host, member.port])
   return ['leader', leaderId ?? null, term, host ?? null, port, members]
 }
 
@@ -83,7 +83,7 @@ export function parseLeader(message: Message): LeaderHint {
   }
 }
 
-export function parsePlaces(message: Message): readonly MemberPlace[] {
+export function parseMemberEndpoints(message: Message): readonly MemberEndpoint[] {
   return parseList(message[5], 'members').map((member) => {
     const cells = parseList(member, 'member')
     return {

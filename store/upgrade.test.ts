@@ -1,26 +1,27 @@
 /** Data directories and frames of cluster level 1, and how the level rises (docs/decisions/upgrades.md). */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
+import { toHex } from '../platform/hex.ts'
 import { silentLog } from '../platform/log.ts'
 import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeCrypto } from '../platform/node/crypto.ts'
 import { createNodeDisk } from '../platform/node/disk.ts'
+import { CrashPoints } from '../platform/sim/index.ts'
 import type { WireMessage } from '../raft/message.ts'
 import { decodeMessages, encodeMessages } from '../raft/transport/codec.ts'
 import { toMemberId } from '../raft/types.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
 import { type KeyValue, type StoreClient, StoreError } from './client/index.ts'
 import { bytes, ClusterFixture, type FixtureMember, putOf } from './cluster.fixture.ts'
-import { decodeFrame, encodeFrame } from './command.ts'
-import { openStoreMachine } from './machine-boot.ts'
-import { placeRange, toKeyValue } from './mvcc/record.ts'
-import { backendOf, type Ending, filesOf, fromHex, layOut, release, toHex } from './release.fixture.ts'
-import { CrashPoints } from '../platform/sim/index.ts'
-import { levelOfRelease, levelToRaise } from './cluster-level.ts'
 import { crashingHost } from './crash-backend.fixture.ts'
+import { backendOf, type Ending, filesOf, fromHex, layOut, release } from './level-1.fixture.ts'
+import { openStoreMachine } from './machine/boot.ts'
+import { levelOfRelease, levelToRaise } from './machine/cluster-level.ts'
+import { decodeFrame, encodeFrame } from './machine/command.ts'
+import type { StoreMachine } from './machine/state-machine.ts'
+import { apply, Bench, confState, entryOf } from './machine/state-machine.fixture.ts'
+import { allRecordKeys, toKeyValue } from './mvcc/record.ts'
 import { isBlock } from './records/block.ts'
-import { apply, Bench, confState, entryOf } from './state-machine.fixture.ts'
-import type { StoreMachine } from './state-machine.ts'
 import { readRange } from './txn/read-range.ts'
 
 // Whole clusters: a busy machine takes its time.
@@ -49,8 +50,8 @@ async function oldCluster(seed: bigint, ending: Ending): Promise<ClusterFixture>
     for (const [path, content] of filesOf(ending, member.name)) {
       if (!path.startsWith('db-')) member.process.powers.disk.replaceFile(`/data/${path}`, content)
     }
-    const { generation, entries } = await backendOf(ending, member.name)
-    const backend = await member.host.open(generation, { onFailure: () => {} })
+    const { database, entries } = await backendOf(ending, member.name)
+    const backend = await member.host.open(database, { onFailure: () => {} })
     backend.write(entries.map(([key, value]) => ({ key, value })))
     await cluster.settle(new Promise((resolve) => backend.checkpoint(resolve)))
     await backend.close()
@@ -155,7 +156,7 @@ void t.test('every command of level 1 is read, and written as the same bytes', a
 void t.test(
   'whatever effect of the conversion a power cut comes before, the next start has everything',
   async (t) => {
-    const { generation, entries } = await backendOf('clean', 'm1')
+    const { database, entries } = await backendOf('clean', 'm1')
     const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
     const convert = async (crashAt: number | undefined, seed: number) => {
       const bench = new Bench(BigInt(seed))
@@ -163,7 +164,7 @@ void t.test(
       powers.disk.makeDirectory('/data')
       powers.disk.syncDirectory('/')
       powers.disk.replaceFile('/data/checkpoint', checkpoint)
-      const backend = await bench.host.open(generation, { onFailure: () => {} })
+      const backend = await bench.host.open(database, { onFailure: () => {} })
       backend.write(entries.map(([key, value]) => ({ key, value })))
       backend.checkpoint(() => {})
       await bench.world.run(100)
@@ -181,7 +182,7 @@ void t.test(
     }
     const { machine, effects } = await convert(undefined, 0)
     t.ok(effects.length >= 4, effects.join('; '))
-    for await (const batch of machine.backend.scan(placeRange))
+    for await (const batch of machine.backend.scan(allRecordKeys))
       t.ok(batch.every(([, value]) => isBlock(value)))
     for (let crashAt = 1; crashAt <= effects.length + 1; crashAt += 1) {
       for (const seed of [1, 2, 3]) await convert(crashAt, seed)

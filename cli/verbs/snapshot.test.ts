@@ -34,7 +34,7 @@ void t.test('a restore makes a data directory, once; the second one is refused',
 })
 
 void t.test(
-  'what is no snapshot, or a harmed one, is named with its offset, and nothing is made',
+  'what is no snapshot, or a damaged one, is named with its offset, and nothing is made',
   async (t) => {
     const cases: readonly (readonly [string, Uint8Array, RegExp])[] = [
       ['empty', new Uint8Array(0), /at offset 0/],

@@ -46,7 +46,7 @@ export const snapshot: Verb = {
     defineSave(save).action((file: string) =>
       choose((shell) => runSave(shell, save.opts<EndpointFlags>(), file)),
     )
-    const status = command.command('status').description('what a snapshot holds, and whether it is unharmed')
+    const status = command.command('status').description('what a snapshot holds, and whether it is intact')
     status
       .argument('<file>', 'the snapshot')
       .addOption(

@@ -216,7 +216,7 @@ void t.test(
         writeFileSync(`${database}/${name}`, bytes)
       }
     })
-    await refusal(/LevelDB found it harmed .* This member stops rather than serve wrong data/)
+    await refusal(/LevelDB found it damaged .* This member stops rather than serve wrong data/)
     swapDirectoryOfM2(() => {})
     await cluster.waitFor(
       'm2 to follow again',

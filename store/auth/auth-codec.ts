@@ -1,5 +1,5 @@
 /**
- * Users and roles as a cell of the state point (`state-codec`). Format by position:
+ * Users and roles as a cell of the metadata (`metadata.ts`). Format by position:
  *
  *   [enabled, revision, [[name, passwordHash | nil, [role, …]], …], [[name, [permission, …]], …]]
  */

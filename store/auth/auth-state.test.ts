@@ -1,9 +1,9 @@
 import t from 'tap'
-import { decodeStatePoint, encodeStatePoint, restoreStatePoint } from '../state-codec.ts'
-import { StoreState } from '../apply.ts'
+import { StoreState } from '../machine/apply.ts'
+import { decodeMetadata, encodeMetadata, restoreMetadata } from '../machine/metadata.ts'
 import type { AuthAction } from './actions.ts'
-import { AuthFixture, permit } from './auth.fixture.ts'
 import type { TokenEvent } from './auth-state.ts'
+import { AuthFixture, permit } from './auth.fixture.ts'
 
 const refusedWith = (code: string) => ({ ok: false, refusal: { code } })
 
@@ -134,7 +134,7 @@ void t.test(
       fixture.txnAs(undefined, put('a'))
       fixture.txnAs('joe', put('a'))
       fixture.txnAs('joe', put('c'))
-      return { bytes: encodeStatePoint(fixture.real.state, { withTables: true }), state: fixture.real.state }
+      return { bytes: encodeMetadata(fixture.real.state, { withTables: true }), state: fixture.real.state }
     }
     const first = bytesOf()
     t.strictSame(first.bytes, bytesOf().bytes)
@@ -151,11 +151,11 @@ void t.test(
     fixture.act({ type: 'user-add', user: 'cert', passwordHash: undefined })
     fixture.enable()
     const restored = new StoreState(() => new Uint8Array(0))
-    const bytes = encodeStatePoint(fixture.real.state, { withTables: true })
-    restoreStatePoint(restored, decodeStatePoint(bytes, 'a checkpoint'))
+    const bytes = encodeMetadata(fixture.real.state, { withTables: true })
+    restoreMetadata(restored, decodeMetadata(bytes, 'a checkpoint'))
     t.strictSame(restored.auth.contents(), fixture.auth.contents())
-    const empty = encodeStatePoint(new AuthFixture().real.state, { withTables: true })
-    t.equal(decodeStatePoint(empty, 'a checkpoint').auth, undefined)
+    const empty = encodeMetadata(new AuthFixture().real.state, { withTables: true })
+    t.equal(decodeMetadata(empty, 'a checkpoint').auth, undefined)
     t.end()
   },
 )

@@ -1,9 +1,9 @@
 /** Users and roles for the tests of this folder, over the real replicated state. */
-import type { CommandOutcome } from '../apply.ts'
-import type { PlainCommand } from '../command.ts'
+import type { TxnRequest } from '../client/store-client.ts'
+import type { CommandOutcome } from '../machine/apply.ts'
+import type { PlainCommand } from '../machine/command.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
-import type { TxnRequest } from '../client/store-client.ts'
 import type { AuthAction, Caller, Permission } from './actions.ts'
 
 export class AuthFixture {

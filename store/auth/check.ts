@@ -8,7 +8,7 @@
  * maintenance calls, compaction and leases without a user) are tests here.
  */
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
-import type { PlainCommand } from '../command.ts'
+import type { PlainCommand } from '../machine/command.ts'
 import { type KeyRange, toKeyRange } from '../mvcc/key.ts'
 import type { Caller } from './actions.ts'
 import type { AuthState } from './auth-state.ts'

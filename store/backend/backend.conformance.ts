@@ -116,7 +116,7 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
         (error: unknown) => (error instanceof BackendError ? 'refused' : String(error)),
       )
       await backend.close()
-      // As after a snapshot install, when nobody needs the old generation.
+      // As after a snapshot install, when nobody needs the old database.
       if (isRemoved) await host.remove('db-1')
       t.match(await answered, /^(done|refused)$/)
     }
@@ -132,14 +132,14 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
     await again.close()
   })
 
-  void t.test(`${name}: a generation that is open cannot be opened a second time`, async (t) => {
+  void t.test(`${name}: a database that is open cannot be opened a second time`, async (t) => {
     const host = await makeHost()
     const backend = await host.open('db-1', events)
     await t.rejects(host.open('db-1', events), { code: 'locked' })
     await backend.close()
   })
 
-  void t.test(`${name}: generations are apart, listed in order, and removed whole`, async (t) => {
+  void t.test(`${name}: databases are apart, listed in order, and removed whole`, async (t) => {
     const host = await makeHost()
     const one = await host.open('db-1', events)
     const two = await host.open('db-2', events)

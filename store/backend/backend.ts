@@ -63,13 +63,13 @@ export interface Backend {
   close(): Promise<void>
 }
 
-/** Opens the generations of one member's state. A generation is a directory; a snapshot install makes a new one. */
+/** Opens the databases of one member's state. A database is a directory; a snapshot install makes a new one. */
 export interface BackendHost {
   /** @throws BackendError `locked`, `corrupt`, `io` */
-  open(generation: string, events: BackendEvents): Promise<Backend>
-  /** Names of the generations that exist, sorted. */
+  open(database: string, events: BackendEvents): Promise<Backend>
+  /** Names of the databases that exist, sorted. */
   list(): Promise<readonly string[]>
-  remove(generation: string): Promise<void>
+  remove(database: string): Promise<void>
 }
 
 export interface BackendEvents {

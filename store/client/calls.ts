@@ -41,12 +41,12 @@ class Call {
 
   constructor(
     request: CallRequest,
-    place: { readonly id: number; readonly deadlineMs: number },
+    options: { readonly id: number; readonly deadlineMs: number },
     settle: { readonly resolve: (message: Message) => void; readonly reject: (error: Error) => void },
   ) {
     this.request = request
-    this.id = place.id
-    this.deadlineMs = place.deadlineMs
+    this.id = options.id
+    this.deadlineMs = options.deadlineMs
     this.resolve = settle.resolve
     this.reject = settle.reject
   }

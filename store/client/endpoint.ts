@@ -18,11 +18,11 @@ import {
   encodeMessages,
   type LeaderHint,
   type HeardHello,
-  type MemberPlace,
+  type MemberEndpoint,
   type Message,
   parseHello,
   parseLeader,
-  parsePlaces,
+  parseMemberEndpoints,
   protocolVersion,
 } from '../native-protocol.ts'
 
@@ -31,7 +31,11 @@ export interface EndpointEvents {
   readonly onUp: (endpoint: Endpoint) => void
   /** It cannot be used any more: what was under way has no answer. */
   readonly onDown: (endpoint: Endpoint, reason: string) => void
-  readonly onLeader: (endpoint: Endpoint, hint: LeaderHint, places: readonly MemberPlace[]) => void
+  readonly onLeader: (
+    endpoint: Endpoint,
+    hint: LeaderHint,
+    memberEndpoints: readonly MemberEndpoint[],
+  ) => void
   readonly onMessage: (endpoint: Endpoint, message: Message) => void
 }
 
@@ -188,7 +192,7 @@ export class Endpoint {
         this.#events.onUp(this)
         return
       case 'leader':
-        this.#events.onLeader(this, parseLeader(message), parsePlaces(message))
+        this.#events.onLeader(this, parseLeader(message), parseMemberEndpoints(message))
         return
       default:
         this.#events.onMessage(this, message)

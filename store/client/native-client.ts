@@ -7,9 +7,9 @@ import type { Clock, Timer } from '../../platform/clock.ts'
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../platform/network.ts'
 import { toKeyText, fromKeyText } from '../mvcc/key.ts'
 import { recordKeyText, toKeyValue } from '../mvcc/record.ts'
-import { type LeaderHint, type MemberPlace, type Message, parseStatus } from '../native-protocol.ts'
+import { type LeaderHint, type MemberEndpoint, type Message, parseStatus } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseFlag, parseList, parseOptionalBytes, parseText } from '../parse.ts'
-import { encodeTxn, isRichRange, rangeCells } from '../txn/txn-codec.ts'
+import { encodeTxn, isSortedOrFiltered, rangeCells } from '../txn/txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly } from '../txn/validate.ts'
 import { Calls } from './calls.ts'
 import { Endpoint } from './endpoint.ts'
@@ -85,9 +85,9 @@ class NativeClient implements StoreClient {
     const events = {
       onUp: (endpoint: Endpoint) => this.#up(endpoint),
       onDown: (endpoint: Endpoint, reason: string) => this.#down(endpoint, reason),
-      onLeader: (endpoint: Endpoint, hint: LeaderHint, places: readonly MemberPlace[]) => {
+      onLeader: (endpoint: Endpoint, hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]) => {
         this.#heardOfLeader(endpoint, hint)
-        this.#heardOfMembers(hint.term, places)
+        this.#heardOfMembers(hint.term, memberEndpoints)
       },
       onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
     }
@@ -151,14 +151,14 @@ class NativeClient implements StoreClient {
   }
 
   /** So that a client outlives all members that it was told of, if they are replaced one by one. */
-  #heardOfMembers(term: number, places: readonly MemberPlace[]): void {
+  #heardOfMembers(term: number, memberEndpoints: readonly MemberEndpoint[]): void {
     // Nothing: a member of an older release, or a cluster that has just begun.
-    if (places.length === 0 || term < this.#leader.term || this.#isClosed) return
+    if (memberEndpoints.length === 0 || term < this.#leader.term || this.#isClosed) return
     for (const [endpoint, id] of this.#learned) {
-      if (!places.some((place) => place.id === id && formatAddress(place) === endpoint.name))
+      if (!memberEndpoints.some((member) => member.id === id && formatAddress(member) === endpoint.name))
         this.#drop(endpoint)
     }
-    for (const { id, host, port } of places) {
+    for (const { id, host, port } of memberEndpoints) {
       const address = { host, port }
       const isKnown = this.#endpoints.some(
         ({ memberId, name }) => memberId === id || name === formatAddress(address),
@@ -202,7 +202,7 @@ class NativeClient implements StoreClient {
     const wanted = request.limit ?? 0
     const kvs: KeyValue[] = first.records.map(toKeyValue)
     let page = first
-    if (isRichRange(request)) return { ...first, kvs }
+    if (isSortedOrFiltered(request)) return { ...first, kvs }
     // A member answers in pages of bounded size; together they are one answer at one revision.
     while (page.more && !request.countOnly && (wanted === 0 || kvs.length < wanted)) {
       const last = recordKeyText(defined(page.records[page.records.length - 1], 'last record of a page'))
@@ -227,7 +227,7 @@ class NativeClient implements StoreClient {
 
   async #page(request: RangeRequest & { readonly skipsCount?: boolean }, options: CallOptions | undefined) {
     const cells = rangeCells(request)
-    const verb = isRichRange(request) ? 'arranged-range' : 'range'
+    const verb = isSortedOrFiltered(request) ? 'arranged-range' : 'range'
     const answer = await this.#call(
       'read',
       () => `range from ${describe(request.key)}`,

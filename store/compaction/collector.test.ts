@@ -1,8 +1,8 @@
 import t from 'tap'
 import { bytes } from '../cluster.fixture.ts'
-import type { Command } from '../command.ts'
-import { placeKey } from '../mvcc/record.ts'
-import { apply, Bench, entryOf, filled, picture, putOf, txnOf } from '../state-machine.fixture.ts'
+import type { Command } from '../machine/command.ts'
+import { apply, Bench, entryOf, filled, picture, putOf, txnOf } from '../machine/state-machine.fixture.ts'
+import { backendKeyOf } from '../mvcc/record.ts'
 
 const remove = (key: string) => txnOf([{ type: 'delete', key: bytes(key) }])
 const put = (key: string) => txnOf([putOf(key, 'v')])
@@ -14,7 +14,7 @@ async function after(entries: readonly (readonly Command[])[]) {
   const machine = await bench.open()
   const wal = entries.map((commands, i) => entryOf(i + 1, commands))
   for (const entry of wal) apply(machine, [entry])
-  const isStored = (main: number) => machine.backend.get(placeKey({ main, sub: 0 })) !== undefined
+  const isStored = (main: number) => machine.backend.get(backendKeyOf({ main, sub: 0 })) !== undefined
   return { bench, machine, wal, isStored }
 }
 

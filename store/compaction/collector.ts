@@ -11,9 +11,9 @@
  *    were still there, the key would come back.
  */
 import type { Powers } from '../../platform/powers.ts'
-import type { StoreState } from '../apply.ts'
+import type { StoreState } from '../machine/apply.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
 import type { GarbageKind } from '../mvcc/garbage.ts'
-import type { StoreMachine } from '../state-machine.ts'
 
 /** `working`: there is more to do now. `waiting`: for the disk. `idle`: no garbage is left. */
 export type CollectorState = 'working' | 'waiting' | 'idle'
@@ -97,9 +97,9 @@ export class GarbageCollector {
     const { records, backend } = this.#machine
     const { garbage } = this.#state.mvcc
     while (garbage.has(kind, revision)) {
-      const place = garbage.take(kind)
-      records.drop(place)
-      this.#onRemoved(place.main)
+      const recordId = garbage.take(kind)
+      records.drop(recordId)
+      this.#onRemoved(recordId.main)
       yield 'working'
     }
     for (const batch of records.sweep()) {

@@ -8,8 +8,8 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { BackendError } from '../errors.ts'
-import { placeKey } from '../mvcc/record.ts'
-import type { StoreMachine } from '../state-machine.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
+import { backendKeyOf } from '../mvcc/record.ts'
 
 /** Files of about so many bytes are rewritten in one step. */
 const stepBytes = 16 * 1024 * 1024
@@ -110,8 +110,8 @@ export class Defragmenter {
         return
       }
       const revisionAt = (share: number) => low + Math.floor(((high + 1 - low) * share) / steps)
-      const start = placeKey({ main: revisionAt(at), sub: 0 })
-      backend.compactRange({ start, end: placeKey({ main: revisionAt(at + 1), sub: 0 }) }, (error) => {
+      const start = backendKeyOf({ main: revisionAt(at), sub: 0 })
+      backend.compactRange({ start, end: backendKeyOf({ main: revisionAt(at + 1), sub: 0 }) }, (error) => {
         if (error) end(error)
         else clock.setTimer(stepPauseMs, () => step(at + 1))
       })

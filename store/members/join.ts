@@ -12,10 +12,10 @@ import type { Clock } from '../../platform/clock.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
+import { packCells, unpackCells } from '../cells.ts'
 import { parseList, parseText } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'
 import { parseMemberUrl } from './urls.ts'
-import { packCells, unpackCells } from '../cells.ts'
 
 /** What a member tells somebody who would join. */
 export interface Introduction {

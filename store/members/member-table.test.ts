@@ -1,5 +1,5 @@
 import t from 'tap'
-import { decodeFrame, encodeFrame } from '../command.ts'
+import { decodeFrame, encodeFrame } from '../machine/command.ts'
 import type { MemberAction, MemberRecord } from './actions.ts'
 import { MemberTable } from './member-table.ts'
 import { membersCells, parseMembers } from './members-codec.ts'
@@ -60,12 +60,12 @@ void t.test('a replacement ends with the swap, or when either of the two is remo
 
 void t.test('what Raft and clients are told changes with the table, and only then', async (t) => {
   const table = tableOf(begun, { type: 'attributes', member: record('1', 'one') })
-  const [book, places] = [table.book(), table.clientPlaces()]
+  const [book, memberEndpoints] = [table.book(), table.clientEndpoints()]
   t.equal(table.book(), book)
-  t.same(places, [{ id: '1', host: '1', port: 2 }])
+  t.same(memberEndpoints, [{ id: '1', host: '1', port: 2 }])
   table.apply({ type: 'remove', id: '1' })
   t.not(table.book(), book)
-  t.same([[...table.book().removed], table.clientPlaces()], [['1'], []])
+  t.same([[...table.book().removed], table.clientEndpoints()], [['1'], []])
 })
 
 void t.test('table, actions, requests and answers survive their encoding', async (t) => {

@@ -12,8 +12,8 @@ import type { RaftMember } from '../../raft/raft-node.ts'
 import type { PeerBook } from '../../raft/state-machine.ts'
 import { toMemberId } from '../../raft/types.ts'
 import { Refusal } from '../errors.ts'
+import type { MemberEndpoint } from '../native-protocol.ts'
 import type { MemberAction, MemberRecord } from './actions.ts'
-import type { MemberPlace } from '../native-protocol.ts'
 import { parseMemberUrl } from './urls.ts'
 
 export interface Replacement {
@@ -33,7 +33,7 @@ export class MemberTable {
   readonly #removed = new Set<string>()
   #replacement: Replacement | undefined
   #book: PeerBook | undefined
-  #places: readonly MemberPlace[] | undefined
+  #memberEndpoints: readonly MemberEndpoint[] | undefined
 
   /** By id. */
   list(): readonly MemberRecord[] {
@@ -62,17 +62,17 @@ export class MemberTable {
   }
 
   /** Where the members take clients; the same list until something changes. */
-  clientPlaces(): readonly MemberPlace[] {
-    this.#places ??= this.list().flatMap(({ id, clientUrls }) => {
+  clientEndpoints(): readonly MemberEndpoint[] {
+    this.#memberEndpoints ??= this.list().flatMap(({ id, clientUrls }) => {
       const url = clientUrls.map(parseMemberUrl).find((parsed) => parsed !== undefined)
       return url ? [{ id, ...url.address }] : []
     })
-    return this.#places
+    return this.#memberEndpoints
   }
 
   #changed(): void {
     this.#book = undefined
-    this.#places = undefined
+    this.#memberEndpoints = undefined
   }
 
   /** @throws Refusal when it does not fit: every member refuses alike */

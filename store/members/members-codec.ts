@@ -1,4 +1,4 @@
-/** The members in a state point: [[record, …], [removed id, …], [replaced, replacing] | nil]. */
+/** The members in the metadata: [[record, …], [removed id, …], [replaced, replacing] | nil]. */
 import { parseList, parseText } from '../parse.ts'
 import { memberCells, parseMemberRecord } from './actions.ts'
 import type { MemberContents } from './member-table.ts'

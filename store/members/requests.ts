@@ -1,13 +1,13 @@
 /** A change of members on its way from the member that was asked to the leader, and the answer. */
 import { unreachable } from '../../platform/assert.ts'
 import { showValue } from '../../platform/msgpack.ts'
+import { packCells, unpackCells } from '../cells.ts'
 import { StoreError } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import { toErrorCode } from '../native-protocol.ts'
 import { parseFlag, parseList, parseOptionalText, parseText } from '../parse.ts'
 import { parseUrls } from './actions.ts'
 import { infoCells, type MembershipChange, parseInfo } from './member-info.ts'
-import { packCells, unpackCells } from '../cells.ts'
 
 export type MembershipRequest =
   | { readonly type: 'add'; readonly peerUrls: readonly string[]; readonly isLearner: boolean }

@@ -6,9 +6,9 @@
  * then one difference, however many records it covers.
  */
 import { assert, defined } from '../../platform/assert.ts'
-import type { RecordPlace } from './record.ts'
+import type { RecordId } from './record.ts'
 
-export interface QueuedRecord extends RecordPlace {
+export interface QueuedRecord extends RecordId {
   /** Of its key, in the revision table. */
   readonly slot: number
   readonly sizeBytes: number

@@ -9,7 +9,7 @@
  */
 import { GarbageQueue } from './garbage-queue.ts'
 import type { OrderedIndex } from './ordered-index.ts'
-import type { RecordPlace } from './record.ts'
+import type { RecordId } from './record.ts'
 import type { RevisionTable } from './revision-table.ts'
 import type { SpaceHash } from './space-hash.ts'
 
@@ -65,7 +65,7 @@ export class Garbage {
   }
 
   /** Takes one of them out of the index. A compaction's puts must all be taken before its tombstones. */
-  take(kind: GarbageKind): RecordPlace {
+  take(kind: GarbageKind): RecordId {
     const { main, sub, slot, sizeBytes } = this.#queues[kind].shift()
     this.#removedBytes += sizeBytes
     if (kind === 'tombstones' && this.#table.main(slot) === main) {

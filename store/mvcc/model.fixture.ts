@@ -4,13 +4,13 @@
  */
 import { defined } from '../../platform/assert.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
-import { type CommandOutcome, StoreState } from '../apply.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
-import { type Command, encodeFrame } from '../command.ts'
+import { type CommandOutcome, StoreState } from '../machine/apply.ts'
+import { type Command, encodeFrame } from '../machine/command.ts'
 import { decodeTxn, encodeTxn } from '../txn/txn-codec.ts'
 import { isInRange, toKeyRange, toKeyText } from './key.ts'
 import type { RevisionChanges } from './mvcc.ts'
-import { placeOf, placeKey, toKeyValue } from './record.ts'
+import { recordIdOf, backendKeyOf, toKeyValue } from './record.ts'
 
 export interface ModelEntry {
   readonly key: string
@@ -200,8 +200,8 @@ export class Real {
   }
 
   #newState(): StoreState {
-    return new StoreState((place) =>
-      defined(this.records.get(toKeyText(placeKey(place))), `record ${place.main}/${place.sub}`),
+    return new StoreState((recordId) =>
+      defined(this.records.get(toKeyText(backendKeyOf(recordId))), `record ${recordId.main}/${recordId.sub}`),
     )
   }
 
@@ -211,7 +211,7 @@ export class Real {
     const entry = { index, term: toTerm(1), kind: 'normal' as const, data }
     const { outcomes } = this.state.apply({ entry }, true, ({ revision, changes }) => {
       changes.forEach(({ record }, sub) => {
-        this.records.set(toKeyText(placeKey({ main: revision, sub })), record)
+        this.records.set(toKeyText(backendKeyOf({ main: revision, sub })), record)
       })
       this.changes.push({ revision, changes })
     })
@@ -237,7 +237,7 @@ export class Real {
     let left = countMax
     for (const kind of ['puts', 'tombstones'] as const) {
       for (; left > 0 && garbage.has(kind, compactRevision); left -= 1)
-        this.records.delete(toKeyText(placeKey(garbage.take(kind))))
+        this.records.delete(toKeyText(backendKeyOf(garbage.take(kind))))
     }
   }
 
@@ -247,8 +247,8 @@ export class Real {
     const { index } = this.state
     const fresh = this.#newState()
     for (const key of [...this.records.keys()].sort()) {
-      const place = defined(placeOf(Uint8Array.from(key, (c) => c.charCodeAt(0))), 'place')
-      fresh.mvcc.load(place, defined(this.records.get(key), 'record'))
+      const recordId = defined(recordIdOf(Uint8Array.from(key, (c) => c.charCodeAt(0))), 'place')
+      fresh.mvcc.load(recordId, defined(this.records.get(key), 'record'))
     }
     fresh.mvcc.finishLoad({ revision, compactRevision })
     for (const lease of this.state.leases.list()) fresh.leases.restore(lease)

@@ -177,8 +177,8 @@ function hashByWalk(real: Real, revision: number): number {
   const { compactRevision } = real.state.mvcc
   const newer = new Map<string, number>()
   let sum = 0
-  for (const placeText of [...real.records.keys()].sort().reverse()) {
-    const record = defined(real.records.get(placeText), 'record')
+  for (const recordIdText of [...real.records.keys()].sort().reverse()) {
+    const record = defined(real.records.get(recordIdText), 'record')
     const { modRevision, isTombstone } = recordFields(record)
     const key = recordKeyText(record)
     const garbageAt = isTombstone ? modRevision + 1 : (newer.get(key) ?? Number.POSITIVE_INFINITY)
@@ -278,11 +278,11 @@ void t.test('places lists every record once, by revision', (t) => {
     }))
     real.txn({ compare: [], success: puts, failure: [] })
   }
-  const places = [...real.state.mvcc.places().inOrder()].map(({ main, sub }) => [main, sub])
+  const recordIds = [...real.state.mvcc.recordIds().inOrder()].map(({ main, sub }) => [main, sub])
   const wanted = real.changes.flatMap(({ revision, changes }) =>
     changes.map((_change, sub) => [revision, sub]),
   )
-  t.same(places, wanted)
+  t.same(recordIds, wanted)
   t.end()
 })
 
@@ -301,8 +301,8 @@ void t.test('a key put and deleted by one transaction is told, hashed and compac
     ],
     failure: [],
   })
-  const placed = [...real.state.mvcc.places().inOrder()].map(({ main, sub }) => `${main}/${sub}`)
-  t.same(placed, ['2/0', '3/0', '3/1'])
+  const stored = [...real.state.mvcc.recordIds().inOrder()].map(({ main, sub }) => `${main}/${sub}`)
+  t.same(stored, ['2/0', '3/0', '3/1'])
   compareHashes(real.state.mvcc, real)
   real.reload()
   compareHashes(real.state.mvcc, real)

@@ -18,34 +18,34 @@ import { Garbage } from './garbage.ts'
 import { isInRange, type KeyRange } from './key.ts'
 import { LeaseKeys } from './lease-keys.ts'
 import { OrderedIndex } from './ordered-index.ts'
-import { PlaceList } from './place-list.ts'
 import {
   encodeRecord,
   keyRecord,
-  type PlacedRecord,
+  type RecordWithId,
   type RecordFields,
-  type RecordPlace,
+  type RecordId,
   recordChecksum,
   recordFields,
   recordKeyText,
   sealRecord,
   withoutValue,
 } from './record.ts'
+import { RecordIdList } from './record-id-list.ts'
 import { RevisionTable } from './revision-table.ts'
 import { scrambled, SpaceHash } from './space-hash.ts'
 
-/** Reads a stored record, verified. @throws BackendError when it is missing or harmed */
-export type RecordSource = (place: RecordPlace) => Uint8Array
+/** Reads a stored record, verified. @throws BackendError when it is missing or damaged */
+export type RecordSource = (recordId: RecordId) => Uint8Array
 
 /** A record, sealed or about to be, with its key at hand. */
-interface KeyRecord extends PlacedRecord {
+interface KeyRecord extends RecordWithId {
   readonly key: string
 }
 
 /** One change of one key, as the watch ring keeps it: the record is a put, or a tombstone. */
 export interface Change extends KeyRecord {
   /** Where the key's record before this change lies; undefined when the key did not exist. */
-  readonly previous: RecordPlace | undefined
+  readonly previous: RecordId | undefined
 }
 
 /** All changes of one revision, in sub-revision order. */
@@ -94,7 +94,7 @@ export class Mvcc {
   readonly #births = new BirthLog()
   #revision = 1
   #compactRevision = 0
-  #left: { readonly revision: number; readonly subs: readonly number[] } | undefined
+  #survivors: { readonly revision: number; readonly subs: readonly number[] } | undefined
   #sizeBytes = 0
   /** The changes since the last `commit`. All but the last one are sealed. */
   #uncommitted: Change[] = []
@@ -158,10 +158,10 @@ export class Mvcc {
     return this.#isLive(slot) ? this.readAt(this.#table.newest(slot)) : undefined
   }
 
-  /** A record by its place, also one of the write under way. */
-  readAt(place: RecordPlace): Uint8Array {
-    const change = place.main > this.#revision ? this.#uncommitted[place.sub] : undefined
-    return change?.record ?? this.#read(place)
+  /** A record by its id, also one of the write under way. */
+  readAt(recordId: RecordId): Uint8Array {
+    const change = recordId.main > this.#revision ? this.#uncommitted[recordId.sub] : undefined
+    return change?.record ?? this.#read(recordId)
   }
 
   range(query: RangeQuery): RangeResult {
@@ -188,11 +188,11 @@ export class Mvcc {
     if (query.isCountOnly && counted !== undefined) return { records: [], more: false, count: counted }
     let walked = 0
     this.#index.visitAll(query.range, (_key, slot) => {
-      const placed = this.#table.at(slot, query.revision)
-      if (placed === undefined || placed.isTombstone) return true
+      const stored = this.#table.at(slot, query.revision)
+      if (stored === undefined || stored.isTombstone) return true
       walked += 1
       if (query.isCountOnly) return true
-      if (!page.isFull) page.add(this.#shown(query, slot, placed))
+      if (!page.isFull) page.add(this.#shown(query, slot, stored))
       // One more than the page holds tells that there are more.
       return counted === undefined || walked === page.records.length
     })
@@ -201,13 +201,13 @@ export class Mvcc {
   }
 
   /** A record as the query wants it. Without its value it is known from the index, if it is the newest. */
-  #shown(query: RangeQuery, slot: number, placed: RecordPlace): Uint8Array {
-    if (!query.isKeysOnly) return this.readAt(placed)
+  #shown(query: RangeQuery, slot: number, stored: RecordId): Uint8Array {
+    if (!query.isKeysOnly) return this.readAt(stored)
     const table = this.#table
-    if (table.main(slot) !== placed.main) return withoutValue(this.readAt(placed))
+    if (table.main(slot) !== stored.main) return withoutValue(this.readAt(stored))
     const key = table.keyOf(slot)
     const fields = {
-      modRevision: placed.main,
+      modRevision: stored.main,
       createRevision: table.createRevision(slot),
       version: table.version(slot),
       lease: this.#leases.leaseOf(key),
@@ -241,10 +241,10 @@ export class Mvcc {
   }
 
   /** Where a key's record lay just before `revision`; undefined when the key did not exist then. */
-  placeBefore(key: string, revision: number): RecordPlace | undefined {
+  recordIdBefore(key: string, revision: number): RecordId | undefined {
     const slot = this.#index.find(key)
-    const placed = slot < 0 ? undefined : this.#table.at(slot, revision - 1)
-    return placed === undefined || placed.isTombstone ? undefined : { main: placed.main, sub: placed.sub }
+    const stored = slot < 0 ? undefined : this.#table.at(slot, revision - 1)
+    return stored === undefined || stored.isTombstone ? undefined : { main: stored.main, sub: stored.sub }
   }
 
   /** Puts a key at the next revision. Reads of the newest state see it at once; `commit` ends the revision. */
@@ -309,7 +309,7 @@ export class Mvcc {
   }
 
   /** Takes a stored record at boot or from a snapshot, in revision order. */
-  load({ main, sub }: RecordPlace, record: Uint8Array): void {
+  load({ main, sub }: RecordId, record: Uint8Array): void {
     assert(main >= this.#revision, () => `revision ${main} is loaded after ${this.#revision}`)
     const key = recordKeyText(record)
     const slot = this.#addToIndex({ main, sub, key, record }, this.#index.find(key), recordFields(record))
@@ -338,16 +338,16 @@ export class Mvcc {
    * The sub-revisions of the compact revision whose records are left, in order: those of keys that the same transaction
    * changed again are not, and after a restore from a file there are none.
    */
-  get subsLeft(): readonly number[] {
+  get survivingSubs(): readonly number[] {
     const revision = this.#compactRevision
-    if (this.#left?.revision !== revision)
-      this.#left = { revision, subs: this.#table.newestOf(revision).toSorted((a, b) => a - b) }
-    return this.#left.subs
+    if (this.#survivors?.revision !== revision)
+      this.#survivors = { revision, subs: this.#table.newestOf(revision).toSorted((a, b) => a - b) }
+    return this.#survivors.subs
   }
 
-  /** The place of every record held. */
-  places(): PlaceList {
-    const list = new PlaceList(this.#index.size + this.#garbage.pendingCount)
+  /** The id of every record held. */
+  recordIds(): RecordIdList {
+    const list = new RecordIdList(this.#index.size + this.#garbage.pendingCount)
     this.#table.visitEvery((main, sub) => list.add(main, sub))
     list.sort()
     return list

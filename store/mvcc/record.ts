@@ -23,14 +23,14 @@ const flagTombstone = 1
 const flagLast = 2
 const flagKeysOnly = 4
 
-/** Where a record lies: the revision of its transaction and its place within. */
-export interface RecordPlace {
+/** Names a record: the revision of its transaction (`main`) and its position in it (`sub`), as in etcd. */
+export interface RecordId {
   readonly main: number
   readonly sub: number
 }
 
-/** A record and its place. */
-export interface PlacedRecord extends RecordPlace {
+/** A record and its id. */
+export interface RecordWithId extends RecordId {
   readonly record: Uint8Array
 }
 
@@ -44,7 +44,7 @@ export interface RecordFields {
   readonly isTombstone: boolean
 }
 
-/** A record without checksum; `sealRecord` completes it once its place in the revision is known. */
+/** A record without checksum; `sealRecord` completes it once its position in the revision is known. */
 export function encodeRecord(fields: RecordFields, key: string, value: Uint8Array): Uint8Array {
   const bytes = Buffer.allocUnsafe(headerBytes + key.length + value.length)
   setUint32(bytes, 0, 0)
@@ -76,17 +76,17 @@ export function recordChecksum(bytes: Uint8Array): number {
   return uint32At(bytes, 0)
 }
 
-/** Whether `bytes` are the unharmed record of `place`; else what is wrong with them, in words. */
-export function checkRecord(bytes: Uint8Array, place: RecordPlace): string | undefined {
+/** Whether `bytes` are the intact record of `recordId`; else what is wrong with them, in words. */
+export function checkRecord(bytes: Uint8Array, recordId: RecordId): string | undefined {
   if (bytes.length < headerBytes) return `${bytes.length} bytes are too few for a record`
-  const found = checksum(bytes, place.sub)
+  const found = checksum(bytes, recordId.sub)
   const stored = recordChecksum(bytes)
   if (found !== stored)
     return `checksum ${found.toString(16)} does not match the stored ${stored.toString(16)}`
   const foundFormat = (bytes[4] ?? 0) >> 4
   if (foundFormat !== format) return `record format ${foundFormat} is not known here`
   const modRevision = float64At(bytes, 6)
-  if (modRevision !== place.main) return `it is the record of revision ${modRevision}`
+  if (modRevision !== recordId.main) return `it is the record of revision ${modRevision}`
   if (keyEndOf(bytes) > bytes.length) return 'its key is longer than the record'
   return undefined
 }
@@ -165,20 +165,20 @@ export function toKeyValue(bytes: Uint8Array): KeyValue {
   return lease === undefined ? keyValue : { ...keyValue, lease }
 }
 
-const placePrefix = 0x72 // 'r'
-const placeBytes = 13
+const backendKeyPrefix = 0x72 // 'r'
+const backendKeyBytes = 13
 
 /**
  * The backend's key of a record: `r`, revision (u64), sub-revision (u32), so that keys sort by revision. Cut from Node's
  * pool: memory of its own for each would be several times as large, and the collector frees it piece by piece.
  */
-export function placeKey(place: RecordPlace): Uint8Array {
-  assert(place.main > 0 && place.sub >= 0, () => `no record lies at ${place.main}/${place.sub}`)
-  const key = Buffer.allocUnsafe(placeBytes)
-  key[0] = placePrefix
-  setUint32(key, 1, Math.floor(place.main / 0x1_0000_0000))
-  setUint32(key, 5, place.main >>> 0)
-  setUint32(key, 9, place.sub)
+export function backendKeyOf(recordId: RecordId): Uint8Array {
+  assert(recordId.main > 0 && recordId.sub >= 0, () => `no record lies at ${recordId.main}/${recordId.sub}`)
+  const key = Buffer.allocUnsafe(backendKeyBytes)
+  key[0] = backendKeyPrefix
+  setUint32(key, 1, Math.floor(recordId.main / 0x1_0000_0000))
+  setUint32(key, 5, recordId.main >>> 0)
+  setUint32(key, 9, recordId.sub)
   return key
 }
 
@@ -204,14 +204,17 @@ function float64At(bytes: Uint8Array, at: number): number {
   return asBuffer(bytes).readDoubleBE(at)
 }
 
-/** The place of a backend key, or undefined when it is no record's key. */
-export function placeOf(key: Uint8Array): RecordPlace | undefined {
-  if (key.length !== placeBytes || key[0] !== placePrefix) return undefined
+/** The id of a backend key, or undefined when it is no record's key. */
+export function recordIdOf(key: Uint8Array): RecordId | undefined {
+  if (key.length !== backendKeyBytes || key[0] !== backendKeyPrefix) return undefined
   return { main: uint32At(key, 1) * 0x1_0000_0000 + uint32At(key, 5), sub: uint32At(key, 9) }
 }
 
 /** Half-open range of all record keys in the backend. */
-export const placeRange = { start: Uint8Array.of(placePrefix), end: Uint8Array.of(placePrefix + 1) }
+export const allRecordKeys = {
+  start: Uint8Array.of(backendKeyPrefix),
+  end: Uint8Array.of(backendKeyPrefix + 1),
+}
 
 /** A key's bytes for messages. */
 export function describeKey(text: string): string {

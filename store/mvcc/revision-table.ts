@@ -7,9 +7,9 @@
  * tombstone is stored as `-1 - sub`.
  */
 import { assert, AssertionFailed, defined } from '../../platform/assert.ts'
-import type { PlacedRecord, RecordFields, RecordPlace } from './record.ts'
+import type { RecordWithId, RecordFields, RecordId } from './record.ts'
 
-export interface PlacedRevision extends RecordPlace {
+export interface KeyVersion extends RecordId {
   readonly isTombstone: boolean
 }
 
@@ -92,7 +92,7 @@ export class RevisionTable {
     return this.#hash[slot] ?? 0
   }
 
-  newest(slot: number): PlacedRevision {
+  newest(slot: number): KeyVersion {
     return {
       main: this.main(slot),
       sub: this.sub(slot),
@@ -108,7 +108,7 @@ export class RevisionTable {
   /** Makes a record the newest of its key; the one before moves to the history. */
   advance(
     slot: number,
-    newest: PlacedRecord,
+    newest: RecordWithId,
     fields: Pick<RecordFields, 'createRevision' | 'version'>,
   ): void {
     const main = this.main(slot)
@@ -130,7 +130,7 @@ export class RevisionTable {
   }
 
   /** The newest record at or before `revision`; undefined when there is none. */
-  at(slot: number, revision: number): PlacedRevision | undefined {
+  at(slot: number, revision: number): KeyVersion | undefined {
     if (this.main(slot) <= revision) return this.newest(slot)
     const history = this.#history[slot]
     if (!history) return undefined
@@ -141,7 +141,7 @@ export class RevisionTable {
       if ((history[middle * cellsPerRevision] ?? 0) <= revision) low = middle + 1
       else high = middle
     }
-    return low === 0 ? undefined : placedAt(history, low - 1)
+    return low === 0 ? undefined : versionAt(history, low - 1)
   }
 
   /** The sub-revisions of `revision` whose records were the newest of their keys then, in no order. */
@@ -149,8 +149,8 @@ export class RevisionTable {
     const subs: number[] = []
     for (let slot = 0; slot < this.#keys.length; slot += 1) {
       if (this.main(slot) < revision) continue
-      const placed = this.at(slot, revision)
-      if (placed?.main === revision) subs.push(placed.sub)
+      const stored = this.at(slot, revision)
+      if (stored?.main === revision) subs.push(stored.sub)
     }
     return subs
   }
@@ -181,7 +181,7 @@ export class RevisionTable {
   }
 }
 
-function placedAt(history: readonly number[], item: number): PlacedRevision {
+function versionAt(history: readonly number[], item: number): KeyVersion {
   const main = history[item * cellsPerRevision] ?? 0
   const sub = history[item * cellsPerRevision + 1] ?? 0
   return sub < 0 ? { main, sub: -1 - sub, isTombstone: true } : { main, sub, isTombstone: false }

@@ -1,6 +1,6 @@
 /**
  * A running hash of the key space: the sum, modulo 2^32, of a scrambled checksum of every record that
- * compaction has not made garbage. A record's checksum covers key, value, revisions, lease and place, so members
+ * compaction has not made garbage. A record's checksum covers key, value, revisions, lease and id, so members
  * whose records differ have, but for one chance in 2^32, different sums; and as a sum has no order, a put adds
  * one number, a compaction takes some away, and nobody ever walks the keys. It is a definition of our own, the
  * same on all members; etcd's CRC over its bucket in file order would be a walk of all records at every check.

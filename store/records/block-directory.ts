@@ -3,7 +3,7 @@
  * that a million blocks are five buffers. Blocks are added in order; empty rows stay until `closeGaps`.
  */
 import { assert } from '../../platform/assert.ts'
-import type { RecordPlace } from '../mvcc/record.ts'
+import type { RecordId } from '../mvcc/record.ts'
 import { type BlockSpan, positionIn } from './block.ts'
 
 const rowsAtFirst = 256
@@ -72,19 +72,19 @@ export class BlockDirectory {
     this.#length = row + 1
   }
 
-  /** The row of the block that holds a wanted record of `place`, or -1. Rows move when `closeGaps` is called. */
-  find(place: RecordPlace): number {
+  /** The row of the block that holds a wanted record of `recordId`, or -1. Rows move when `closeGaps` is called. */
+  find(recordId: RecordId): number {
     let low = 0
     let high = this.#length
     while (low < high) {
       const middle = (low + high) >>> 1
-      if (compare(this.#columns, middle, place) <= 0) low = middle + 1
+      if (compare(this.#columns, middle, recordId) <= 0) low = middle + 1
       else high = middle
     }
     const row = low - 1
     if (row < 0) return -1
     const span = this.spanOf(row)
-    const position = positionIn(span, place)
+    const position = positionIn(span, recordId)
     if (position < 0 || position >= span.count) return -1
     return ((this.wanted(row) >>> position) & 1) === 1 ? row : -1
   }
@@ -113,8 +113,8 @@ export class BlockDirectory {
   }
 
   /** A record is not wanted any more. */
-  drop(row: number, place: RecordPlace): void {
-    const bit = 1 << positionIn(this.spanOf(row), place)
+  drop(row: number, recordId: RecordId): void {
+    const bit = 1 << positionIn(this.spanOf(row), recordId)
     const left = (this.wanted(row) & ~bit) >>> 0
     this.#columns.wanted[row] = left
     this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) | dirtyBit
@@ -179,8 +179,8 @@ export class BlockDirectory {
   }
 }
 
-function compare({ main, sub }: Columns, row: number, place: RecordPlace): number {
-  return (main[row] ?? 0) - place.main || (sub[row] ?? 0) - place.sub
+function compare({ main, sub }: Columns, row: number, recordId: RecordId): number {
+  return (main[row] ?? 0) - recordId.main || (sub[row] ?? 0) - recordId.sub
 }
 
 function bitCount(mask: number): number {

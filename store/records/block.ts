@@ -1,31 +1,31 @@
 /**
  * A block: neighbouring records as one entry of the backend. LevelDB's work goes by the entry as well as by the byte
- * (a call, a place in the memtable, a place in a table), so sixteen small records in one cost it a fraction.
+ * (a call, a memtable node, a table entry), so sixteen small records in one cost it a fraction.
  *
  *   offset 0   u32  CRC32C of the header after this field, continued from the first record's sub-revision
  *          4   u8   format (high nibble, 2) and flag: within one revision
- *          5   u8   places, 1 to 32
+ *          5   u8   positions, 1 to 32
  *          6   f64  log index of the entry that was applied when it was written
- *         14   f64  revision of its first place
- *         22   u32  per place: the record's length, 0 where there is none
+ *         14   f64  revision of its first position
+ *         22   u32  per position: the record's length, 0 where there is none
  *              …    the records, back to back, each with its own checksum
  *
  * A block covers either so many revisions of one record each, or so many sub-revisions of one revision. So where a
- * record lies in it follows from its place alone, also after others have been taken out.
+ * record lies in it follows from its id alone, also after others have been taken out.
  */
 import { crc32c } from '../../platform/crc32c.ts'
-import { isLastOfRevision, type PlacedRecord, type RecordPlace } from '../mvcc/record.ts'
+import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/record.ts'
 
 const format = 2
 const flagWithin = 1
 const headerBytes = 22
 /** As many as a 32-bit mask has bits. */
-const placesMax = 32
+const positionsMax = 32
 /** A record is read with its whole block. */
 const recordsBytesMax = 16 * 1024
 
 export interface BlockSpan {
-  readonly first: RecordPlace
+  readonly first: RecordId
   /** Whether it covers sub-revisions of one revision, rather than revisions. */
   readonly isWithinRevision: boolean
   readonly count: number
@@ -37,8 +37,8 @@ export interface Block extends BlockSpan {
   readonly records: readonly (Uint8Array | undefined)[]
 }
 
-/** Where `place` lies in a block; outside [0, count) when it does not. */
-export function positionIn(span: BlockSpan, { main, sub }: RecordPlace): number {
+/** Where `recordId` lies in a block; outside [0, count) when it does not. */
+export function positionIn(span: BlockSpan, { main, sub }: RecordId): number {
   const { first, isWithinRevision } = span
   if (isWithinRevision) return main === first.main ? sub - first.sub : -1
   return sub === 0 ? main - first.main : -1
@@ -49,8 +49,8 @@ export function isBlock(value: Uint8Array): boolean {
   return (value[4] ?? 0) >> 4 === format
 }
 
-/** Packs records, which come in the order of their places. */
-export function packBlocks(records: Iterable<PlacedRecord>, logIndex: number): readonly Block[] {
+/** Packs records, which come in the order of their ids. */
+export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): readonly Block[] {
   const blocks: Block[] = []
   let bytes = 0
   let span: BlockSpan | undefined
@@ -60,11 +60,11 @@ export function packBlocks(records: Iterable<PlacedRecord>, logIndex: number): r
     const { first, isWithinRevision } = span
     blocks.push({ first, isWithinRevision, count: held.length, logIndex, records: held })
   }
-  for (const placed of records) {
-    const { main, sub, record } = placed
+  for (const stored of records) {
+    const { main, sub, record } = stored
     const isWithinRevision = sub > 0 || !isLastOfRevision(record)
-    let position = span?.isWithinRevision === isWithinRevision ? positionIn(span, placed) : -1
-    if (position < 0 || position >= placesMax || bytes + record.length > recordsBytesMax) {
+    let position = span?.isWithinRevision === isWithinRevision ? positionIn(span, stored) : -1
+    if (position < 0 || position >= positionsMax || bytes + record.length > recordsBytesMax) {
       close()
       span = { first: { main, sub }, isWithinRevision, count: 0 }
       held = []
@@ -105,10 +105,10 @@ function headerChecksum(bytes: Uint8Array, count: number, sub: number): number {
 }
 
 /** The block that lies at `first`, its records as views; or what is wrong with it, in words. */
-export function decodeBlock(bytes: Uint8Array, first: RecordPlace): Block | string {
+export function decodeBlock(bytes: Uint8Array, first: RecordId): Block | string {
   const count = bytes[5] ?? 0
   const recordsAt = headerBytes + 4 * count
-  if (count < 1 || count > placesMax || bytes.length < recordsAt) return 'its block has no whole header'
+  if (count < 1 || count > positionsMax || bytes.length < recordsAt) return 'its block has no whole header'
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint32(0) !== headerChecksum(bytes, count, first.sub)) {
     return 'the checksum of its block’s header does not match'

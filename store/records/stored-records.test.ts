@@ -8,9 +8,9 @@ import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import {
   checkRecord,
   encodeRecord,
-  type PlacedRecord,
-  placeRange,
-  type RecordPlace,
+  type RecordWithId,
+  allRecordKeys,
+  type RecordId,
   sealRecord,
 } from '../mvcc/record.ts'
 import { decodeBlock, encodeBlock, packBlocks } from './block.ts'
@@ -19,7 +19,7 @@ import { StoredRecords } from './stored-records.ts'
 const events = { onFailure: () => {} }
 
 /** The records of a transaction that put values of these sizes. */
-function recordsOf(main: number, sizes: readonly number[]): readonly PlacedRecord[] {
+function recordsOf(main: number, sizes: readonly number[]): readonly RecordWithId[] {
   return sizes.map((size, sub) => {
     const fields = {
       modRevision: main,
@@ -34,19 +34,19 @@ function recordsOf(main: number, sizes: readonly number[]): readonly PlacedRecor
   })
 }
 
-const textOf = ({ main, sub }: RecordPlace): string => `${main}/${sub}`
+const textOf = ({ main, sub }: RecordId): string => `${main}/${sub}`
 
 /** Drops records, and gives the batches that remove them. */
-function removal(records: StoredRecords, gone: readonly RecordPlace[]): readonly (readonly BackendWrite[])[] {
-  for (const place of gone) records.drop(place)
+function removal(records: StoredRecords, gone: readonly RecordId[]): readonly (readonly BackendWrite[])[] {
+  for (const recordId of gone) records.drop(recordId)
   return [...records.sweep()]
 }
 
-/** What must be held, by place; and the same after each restart, whatever the power cut took. */
+/** What must be held, by id; and the same after each restart, whatever the power cut took. */
 class Model {
   readonly #host = new MemoryBackendHost({ clock: createNodeClock(), checkpointMs: 0 })
-  readonly #held = new Map<string, PlacedRecord>()
-  #covered = { revision: 1, held: new Map<string, PlacedRecord>() }
+  readonly #held = new Map<string, RecordWithId>()
+  #covered = { revision: 1, held: new Map<string, RecordWithId>() }
   #revision = 1
   #backend: Backend | undefined
   #records: StoredRecords | undefined
@@ -67,11 +67,11 @@ class Model {
   /** Removes every record whose turn it is, of those that a checkpoint covers. */
   async remove(every: number, from: number): Promise<void> {
     const { backend, records } = await this.open()
-    const places = [...this.#held.values()].filter(
+    const recordIds = [...this.#held.values()].filter(
       ({ main }, i) => i % every === from % every && main <= this.#covered.revision,
     )
-    for (const batch of removal(records, places)) backend.write(batch)
-    for (const place of places) this.#held.delete(textOf(place))
+    for (const batch of removal(records, recordIds)) backend.write(batch)
+    for (const recordId of recordIds) this.#held.delete(textOf(recordId))
   }
 
   async checkpoint(): Promise<void> {
@@ -86,15 +86,15 @@ class Model {
     this.#backend = undefined
     this.#records = undefined
     const { backend, records } = await this.open()
-    const found = new Map<string, PlacedRecord>()
-    const order: RecordPlace[] = []
-    const { later } = await records.load(backend.scan(placeRange), this.#covered.revision, (each) => {
+    const found = new Map<string, RecordWithId>()
+    const order: RecordId[] = []
+    const { later } = await records.load(backend.scan(allRecordKeys), this.#covered.revision, (each) => {
       found.set(textOf(each), each)
       order.push(each)
     })
     backend.write(later)
     const sorted = [...order].sort((a, b) => a.main - b.main || a.sub - b.sub)
-    if (order.some((place, i) => place !== sorted[i])) throw new Error('records came out of order')
+    if (order.some((recordId, i) => recordId !== sorted[i])) throw new Error('records came out of order')
     for (const text of found.keys()) if (!this.#covered.held.has(text)) throw new Error(`${text} came back`)
     for (const text of this.#covered.held.keys()) {
       // A removal after the checkpoint may be lost.
@@ -121,10 +121,10 @@ class Model {
     const snapshot = records.openSnapshot()
     const held = [...this.#held.values()]
     return () => {
-      for (const place of held) {
-        const found = snapshot.read(place)
-        if (found === undefined || checkRecord(found, place) !== undefined)
-          throw new Error(`${textOf(place)} is gone from a snapshot that held it`)
+      for (const recordId of held) {
+        const found = snapshot.read(recordId)
+        if (found === undefined || checkRecord(found, recordId) !== undefined)
+          throw new Error(`${textOf(recordId)} is gone from a snapshot that held it`)
       }
       snapshot.close()
     }
@@ -187,13 +187,13 @@ void t.test(
     await new Promise((resolve) => backend.checkpoint(resolve))
 
     const records = open()
-    const { later } = await records.load(backend.scan(placeRange), 1, () => {})
+    const { later } = await records.load(backend.scan(allRecordKeys), 1, () => {})
     backend.write(later)
     backend.write(records.additions(added, 9))
     backend.write(removal(records, added.slice(0, 20)).flat())
-    for (const place of added.slice(20)) t.same(records.read(place), place.record)
-    const found: PlacedRecord[] = []
-    await open().load(backend.scan(placeRange), 100, (each) => found.push(each))
+    for (const recordId of added.slice(20)) t.same(records.read(recordId), recordId.record)
+    const found: RecordWithId[] = []
+    await open().load(backend.scan(allRecordKeys), 100, (each) => found.push(each))
     t.same(found, added.slice(20))
   },
 )
@@ -224,10 +224,10 @@ void t.test('the other blocks are found when the directory has closed its gaps',
     ).flat(),
   )
   const kept = added.filter(isKept)
-  t.ok(kept.every((place) => records.read(place)?.length === place.record.length))
-  const found: PlacedRecord[] = []
+  t.ok(kept.every((recordId) => records.read(recordId)?.length === recordId.record.length))
+  const found: RecordWithId[] = []
   await new StoredRecords({ backend, path: 'db-1' }).load(
-    backend.scan(placeRange),
+    backend.scan(allRecordKeys),
     added.length + 2,
     (each) => found.push(each),
   )
@@ -256,7 +256,7 @@ void t.test(
     t.equal(writes.length, 1)
     backend.write(writes)
     const whole = writes[0]?.value?.length ?? 0
-    const removals = (gone: readonly RecordPlace[]) => removal(records, gone).flat()
+    const removals = (gone: readonly RecordId[]) => removal(records, gone).flat()
     const marked = removals(added.slice(0, 10))
     t.match(
       marked,
@@ -312,15 +312,18 @@ void t.test(
     t.equal(removal(records, all.slice(1, 3)).length, 1)
     backend.write(removal(records, all.slice(3)).flat())
     const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(
-      backend.scan(placeRange),
+      backend.scan(allRecordKeys),
       6,
       () => t.fail('nothing is left'),
     )
     t.equal(later.length, 1)
     backend.write(later)
-    t.same(await new StoredRecords({ backend, path: 'db-1' }).load(backend.scan(placeRange), 6, () => {}), {
-      logIndex: 0,
-      later: [],
-    })
+    t.same(
+      await new StoredRecords({ backend, path: 'db-1' }).load(backend.scan(allRecordKeys), 6, () => {}),
+      {
+        logIndex: 0,
+        later: [],
+      },
+    )
   },
 )

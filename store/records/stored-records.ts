@@ -1,8 +1,8 @@
 /**
  * How records lie in the backend:
  *
- *   r‹place of its first record›     a block
- *   r‹place of its first record›0    its mark, which says what is still wanted of it: u32 mask, u32 CRC32C
+ *   r‹id of its first record›     a block
+ *   r‹id of its first record›0    its mark, which says what is still wanted of it: u32 mask, u32 CRC32C
  *
  * A block that loses a few records gets a mark. One that has lost half of them is written again without them. So
  * garbage takes at most as much room as the rest, and a record is moved at most once on average.
@@ -14,10 +14,10 @@
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
-import { type PlacedRecord, placeKey, placeOf, type RecordPlace } from '../mvcc/record.ts'
-import { corruptRecord, type RecordReader, type RecordSnapshot } from '../record-source.ts'
+import { type RecordWithId, backendKeyOf, recordIdOf, type RecordId } from '../mvcc/record.ts'
 import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './block.ts'
 import { BlockDirectory } from './block-directory.ts'
+import { corruptRecord, type RecordReader, type RecordSnapshot } from './record-source.ts'
 
 /** The blocks read last are kept, because a list reads neighbouring records. */
 const cachedBlocksMax = 32
@@ -40,23 +40,23 @@ export class StoredRecords implements RecordReader {
     this.#reader = new BlockReader({ from: backend, blocks: this.#blocks, path })
   }
 
-  read(place: RecordPlace): Uint8Array | undefined {
-    return this.#reader.read(place)
+  read(recordId: RecordId): Uint8Array | undefined {
+    return this.#reader.read(recordId)
   }
 
   /** What to write for records that follow all others; `logIndex`: of the last entry applied. */
-  additions(records: readonly PlacedRecord[], logIndex: number): readonly BackendWrite[] {
+  additions(records: readonly RecordWithId[], logIndex: number): readonly BackendWrite[] {
     return packBlocks(records, logIndex).map((block) => {
       this.#blocks.add(block, maskOf(block))
-      return { key: placeKey(block.first), value: encodeBlock(block) }
+      return { key: backendKeyOf(block.first), value: encodeBlock(block) }
     })
   }
 
   /** Forgets a record. The backend holds it until the next `sweep`. */
-  drop(place: RecordPlace): void {
-    const row = this.#blocks.find(place)
-    assert(row >= 0, () => `record ${place.main}/${place.sub} is dropped, and no block holds it`)
-    this.#blocks.drop(row, place)
+  drop(recordId: RecordId): void {
+    const row = this.#blocks.find(recordId)
+    assert(row >= 0, () => `record ${recordId.main}/${recordId.sub} is dropped, and no block holds it`)
+    this.#blocks.drop(row, recordId)
   }
 
   /**
@@ -85,13 +85,13 @@ export class StoredRecords implements RecordReader {
     const value = wanted === 0 ? undefined : encodeBlock(withOnly(this.#reader.block(first), wanted))
     const mark = blocks.isMarked(row) ? [{ key: markKey(first), value: undefined }] : []
     blocks.rewritten(row)
-    return [...mark, { key: placeKey(first), value }]
+    return [...mark, { key: backendKeyOf(first), value }]
   }
 
   openSnapshot(): RecordSnapshot {
     const snapshot = this.#backend.openSnapshot()
     const reader = new BlockReader({ from: snapshot, blocks: this.#blocks.copy(), path: this.#path })
-    return { read: (place) => reader.read(place), close: () => snapshot.close() }
+    return { read: (recordId) => reader.read(recordId), close: () => snapshot.close() }
   }
 
   /**
@@ -101,15 +101,15 @@ export class StoredRecords implements RecordReader {
   async load(
     scan: AsyncIterable<readonly BackendEntry[]>,
     revision: number,
-    visit: (found: PlacedRecord) => void,
+    visit: (found: RecordWithId) => void,
   ): Promise<{ readonly logIndex: number; readonly later: readonly BackendWrite[] }> {
     const later: BackendWrite[] = []
     let logIndex = 0
     let held: Block | undefined
     for await (const entries of scan) {
       for (const [key, value] of entries) {
-        const place = placeOf(key)
-        if (place === undefined) {
+        const recordId = recordIdOf(key)
+        if (recordId === undefined) {
           // A mark lies right behind its block. One without is left over: its own removal was lost, its block's was not.
           if (held && isSame(key, markKey(held.first)))
             this.#found(held, visit, this.#wantedBy(value, held.first))
@@ -122,9 +122,9 @@ export class StoredRecords implements RecordReader {
         }
         this.#found(held, visit)
         held = undefined
-        const block = this.#reader.decoded(value, place)
+        const block = this.#reader.decoded(value, recordId)
         logIndex = Math.max(logIndex, block.logIndex)
-        if (place.main > revision) later.push({ key, value: undefined })
+        if (recordId.main > revision) later.push({ key, value: undefined })
         else held = block
       }
     }
@@ -132,19 +132,19 @@ export class StoredRecords implements RecordReader {
     return { logIndex, later }
   }
 
-  #wantedBy(mark: Uint8Array, first: RecordPlace): number {
+  #wantedBy(mark: Uint8Array, first: RecordId): number {
     const wanted = decodeMark(mark, first)
     if (wanted !== undefined) return wanted
-    throw corruptRecord(first, this.#path, 'the mark behind its block is harmed')
+    throw corruptRecord(first, this.#path, 'the mark behind its block is damaged')
   }
 
-  #found(block: Block | undefined, visit: (found: PlacedRecord) => void, wanted?: number): void {
+  #found(block: Block | undefined, visit: (found: RecordWithId) => void, wanted?: number): void {
     if (!block) return
     const held = maskOf(block)
     this.#blocks.add(block, held, wanted)
     block.records.forEach((record, position) => {
       if (!record || (((wanted ?? held) >>> position) & 1) === 0) return
-      const { main, sub } = placeAt(block, position)
+      const { main, sub } = recordIdAt(block, position)
       visit({ main, sub, record })
     })
   }
@@ -169,20 +169,20 @@ class BlockReader implements RecordReader {
     this.#path = options.path
   }
 
-  read(place: RecordPlace): Uint8Array | undefined {
-    const row = this.#blocks.find(place)
+  read(recordId: RecordId): Uint8Array | undefined {
+    const row = this.#blocks.find(recordId)
     if (row < 0) return undefined
     const block = this.block(this.#blocks.spanOf(row).first)
-    return block.records[positionIn(block, place)]
+    return block.records[positionIn(block, recordId)]
   }
 
-  /** @throws BackendError when it is missing or harmed */
-  block(first: RecordPlace): Block {
+  /** @throws BackendError when it is missing or damaged */
+  block(first: RecordId): Block {
     const cached = this.#cached.find(
       (block) => block.first.main === first.main && block.first.sub === first.sub,
     )
     if (cached) return cached
-    const bytes = this.#from.get(placeKey(first))
+    const bytes = this.#from.get(backendKeyOf(first))
     if (bytes === undefined) throw corruptRecord(first, this.#path, 'its block is missing')
     return this.#cache(this.decoded(bytes, first))
   }
@@ -193,15 +193,15 @@ class BlockReader implements RecordReader {
     return block
   }
 
-  /** @throws BackendError when it is harmed */
-  decoded(bytes: Uint8Array, first: RecordPlace): Block {
+  /** @throws BackendError when it is damaged */
+  decoded(bytes: Uint8Array, first: RecordId): Block {
     const block = decodeBlock(bytes, first)
     if (typeof block === 'string') throw corruptRecord(first, this.#path, block)
     return block
   }
 }
 
-function placeAt({ first, isWithinRevision }: Block, position: number): RecordPlace {
+function recordIdAt({ first, isWithinRevision }: Block, position: number): RecordId {
   return isWithinRevision
     ? { main: first.main, sub: first.sub + position }
     : { main: first.main + position, sub: 0 }
@@ -222,22 +222,22 @@ function maskOf({ records }: Block): number {
 }
 
 /** Right behind the block's own key, before the next block's. */
-function markKey(first: RecordPlace): Uint8Array {
-  const key = placeKey(first)
+function markKey(first: RecordId): Uint8Array {
+  const key = backendKeyOf(first)
   const marked = Buffer.allocUnsafe(key.length + 1)
   marked.set(key)
   marked[key.length] = 0
   return marked
 }
 
-function encodeMark(wanted: number, first: RecordPlace): Uint8Array {
+function encodeMark(wanted: number, first: RecordId): Uint8Array {
   const bytes = Buffer.allocUnsafe(8)
   bytes.writeUInt32BE(wanted, 0)
   bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4), first.sub), 4)
   return bytes
 }
 
-function decodeMark(bytes: Uint8Array, first: RecordPlace): number | undefined {
+function decodeMark(bytes: Uint8Array, first: RecordId): number | undefined {
   if (bytes.length !== 8) return undefined
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   return view.getUint32(4) === crc32c(bytes.subarray(0, 4), first.sub) ? view.getUint32(0) : undefined

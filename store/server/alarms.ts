@@ -1,8 +1,8 @@
 /** Alarm verbs, and the alarm that a member without room raises and takes back by itself. */
 import type { Alarm, AlarmType } from '../alarm/alarm-table.ts'
-import type { Space } from './space.ts'
 import { type Answer, mapAnswer } from './answer.ts'
 import type { Replica } from './replica.ts'
+import type { Space } from './space.ts'
 
 export interface AlarmRequest {
   readonly action: 'get' | 'activate' | 'deactivate'

@@ -1,6 +1,6 @@
 /** How the verbs of a member answer: by a callback, with a result or an error. */
-import type { CommandOutcome } from '../apply.ts'
 import type { StoreError } from '../client/store-client.ts'
+import type { CommandOutcome } from '../machine/apply.ts'
 import type { LeaderHint } from '../native-protocol.ts'
 
 /** The member does not lead; `hint` says who does. */

@@ -1,10 +1,10 @@
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
-import { SimWorld } from '../../platform/sim/index.ts'
 import { simTokenKey } from '../../platform/sim/crypto.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
 import { Jwt } from '../auth/jwt.ts'
-import { Real } from '../mvcc/model.fixture.ts'
 import type { StoreError } from '../client/store-client.ts'
+import { Real } from '../mvcc/model.fixture.ts'
 import { AuthVerbs, type AuthReplica } from './auth.ts'
 
 /** One member's verbs over the real state; commands are applied at once, or held back by the test. */

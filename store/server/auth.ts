@@ -18,7 +18,7 @@ import type { Jwt } from '../auth/jwt.ts'
 import { PasswordCheck } from '../auth/password-check.ts'
 import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf } from '../auth/tokens.ts'
 import { StoreError } from '../client/store-client.ts'
-import { commandAs } from '../command.ts'
+import { commandAs } from '../machine/command.ts'
 import type { Answer } from './answer.ts'
 import type { ReplicaWith } from './replica.ts'
 

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Command, commandAs, type PlainCommand } from '../command.ts'
+import { type Command, commandAs, type PlainCommand } from '../machine/command.ts'
 import { CommandBatcher } from './command-batcher.ts'
 
 const kibibyte = 1024

@@ -10,9 +10,9 @@
  * An entry is bounded: commands beyond `entryBytesMax` go into a further one of the same turn.
  */
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
-import { type Command, encodeFrame } from '../command.ts'
-import type { Answer, Applied } from './answer.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
+import { type Command, encodeFrame } from '../machine/command.ts'
+import type { Answer, Applied } from './answer.ts'
 
 /** A frame's commands weigh about so much at most, or are one. */
 const entryBytesMax = 512 * 1024

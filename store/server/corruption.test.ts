@@ -2,9 +2,9 @@ import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
 import { SpaceHash } from '../mvcc/space-hash.ts'
+import type { Answer } from './answer.ts'
 import { whoDiffers } from './corruption.ts'
 import type { KeySpaceHash } from './hashes.ts'
-import type { Answer } from './answer.ts'
 
 // Whole clusters: a busy machine takes its time.
 t.setTimeout(120_000)

@@ -4,12 +4,12 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import { crc32c } from '../../platform/crc32c.ts'
+import { StoreError } from '../client/store-client.ts'
+import { encodeMetadata } from '../machine/metadata.ts'
 import type { Mvcc } from '../mvcc/mvcc.ts'
 import { recordChecksum } from '../mvcc/record.ts'
 import { scrambled } from '../mvcc/space-hash.ts'
-import { encodeStatePoint } from '../state-codec.ts'
 import { checkRevision } from '../txn/read-range.ts'
-import { StoreError } from '../client/store-client.ts'
 import type { Answer } from './answer.ts'
 import type { Replica } from './replica.ts'
 
@@ -50,7 +50,7 @@ export class HashVerbs {
     this.#replica.read(true, answer, () => {
       const { state } = this.#replica.machine
       const { revision, hash } = state.mvcc
-      return { revision, hash: crc32c(encodeStatePoint(state, { withTables: true }), hash.at(revision)) }
+      return { revision, hash: crc32c(encodeMetadata(state, { withTables: true }), hash.at(revision)) }
     })
   }
 

@@ -56,7 +56,7 @@ void t.test('an identity file that cannot be understood is refused, not replaced
   lockDirectory(disk, '/data').release()
   for (const text of ['', 'null', '{}', '{"format":2}', '{"format":1,"name":"m1"}']) {
     disk.replaceFile('/data/identity', new TextEncoder().encode(text))
-    t.throws(() => openIdentity({ disk, crypto }, options), { code: 'harmed' })
+    t.throws(() => openIdentity({ disk, crypto }, options), { code: 'damaged' })
   }
   t.end()
 })

@@ -6,6 +6,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { type Disk, DiskError } from '../../platform/disk.ts'
+import { toHex } from '../../platform/hex.ts'
 import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import { type MemberRecord, parseUrls } from '../members/actions.ts'
@@ -22,7 +23,7 @@ export interface Identity {
 
 /** A data directory cannot be used; the message says why and what to do. */
 export class DataDirectoryError extends Error {
-  readonly code: 'unwritable' | 'locked' | 'foreign' | 'harmed'
+  readonly code: 'unwritable' | 'locked' | 'foreign' | 'damaged'
   readonly directory: string
   constructor(options: {
     code: DataDirectoryError['code']
@@ -38,7 +39,7 @@ export class DataDirectoryError extends Error {
 }
 
 function hex16(digest: Uint8Array): string {
-  return Array.from(digest.subarray(0, 8), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  return toHex(digest.subarray(0, 8))
 }
 
 /** Every member computes the same id for a name, so a first start needs no rendezvous. */
@@ -149,7 +150,7 @@ function readIdentity(disk: Disk, directory: string): Identity | undefined {
     return parseIdentity(openSealedJson(bytes))
   } catch (error) {
     throw new DataDirectoryError({
-      code: 'harmed',
+      code: 'damaged',
       directory,
       message: `its file identity cannot be understood (${messageOf(error)}). Restore it, or start with an empty directory as a new member.`,
     })

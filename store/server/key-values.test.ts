@@ -1,13 +1,13 @@
 import t from 'tap'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
+import type { TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { type KeyValueReplica, KeyValueVerbs, type RangeAnswer } from './key-values.ts'
-import { defaultLimits } from './config.ts'
-import { Space } from './space.ts'
 import type { Answer } from './answer.ts'
-import type { TxnRequest } from '../client/store-client.ts'
+import { defaultLimits } from './config.ts'
+import { type KeyValueReplica, KeyValueVerbs, type RangeAnswer } from './key-values.ts'
+import { Space } from './space.ts'
 
 /** The verbs over a key space that is changed by hand; reads are fresh at once. */
 async function bench() {
@@ -29,7 +29,7 @@ async function bench() {
       answer(outcome.ok ? outcome : outcome.refusal)
     },
     read: (_isSerializable, answer, read) => answer(replica.guard(read)),
-    readOn: (answer, read) => clock.setTimer(0, () => answer(replica.guard(read))),
+    continueRead: (answer, read) => clock.setTimer(0, () => answer(replica.guard(read))),
     guard: (run) => {
       try {
         return run()

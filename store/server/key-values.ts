@@ -4,18 +4,18 @@
  */
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
-import { commandAs } from '../command.ts'
+import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import type { RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
 import { arrangeRange, checkRevision, readRange } from '../txn/read-range.ts'
 import { readTxn, type TxnOutcome } from '../txn/txn.ts'
-import { encodeTxn, isRichRange, type PagedRange } from '../txn/txn-codec.ts'
+import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
-import type { Space } from './space.ts'
+import type { AlarmVerbs } from './alarms.ts'
 import type { Answer, Applied, NotLeader } from './answer.ts'
 import type { ReplicaWith } from './replica.ts'
-import type { AlarmVerbs } from './alarms.ts'
+import type { Space } from './space.ts'
 
 export type RangeAnswer = RangeResult & { readonly revision: number }
 
@@ -44,7 +44,7 @@ export interface KeyValueLimits {
 /** Compactions that may overtake a whole range before it is read in one go. */
 const restartsMax = 3
 
-export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'readOn' | 'guard' | 'mayServe'>
+export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 'guard' | 'mayServe'>
 
 interface KeyValueOptions {
   readonly space: Space
@@ -68,7 +68,7 @@ export class KeyValueVerbs {
   range(request: ServiceRange, answer: Answer<RangeAnswer>): void {
     if (!this.#replica.mayServe(answer)) return
     const isSerializable = request.serializable ?? false
-    if (!request.isWhole && !isRichRange(request)) {
+    if (!request.isWhole && !isSortedOrFiltered(request)) {
       this.#replica.read(isSerializable, answer, () => this.#page(request))
       return
     }
@@ -102,7 +102,7 @@ export class KeyValueVerbs {
       whole.sizeBytes += record.length
     }
     const last = page.records[page.records.length - 1]
-    const limit = isRichRange(request) ? 0 : (request.limit ?? 0)
+    const limit = isSortedOrFiltered(request) ? 0 : (request.limit ?? 0)
     if (whole.sizeBytes > this.#limits.wholeBytesMax) {
       const text = `the range has more than ${this.#limits.wholeBytesMax} bytes: ask with a limit, page by page`
       whole.answer(new StoreError('too-many-requests', text))
@@ -117,9 +117,9 @@ export class KeyValueVerbs {
     const { request, records, first } = whole
     const key = fromKeyText(`${recordKeyText(last)}\0`)
     const revision = request.revision || (first?.revision ?? 0)
-    const left = isRichRange(request) || !request.limit ? 0 : request.limit - records.length
+    const left = isSortedOrFiltered(request) || !request.limit ? 0 : request.limit - records.length
     const page = { ...plainOf(request), key, revision, limit: left, skipsCount: true }
-    this.#replica.readOn(
+    this.#replica.continueRead(
       (result) => this.#gather(whole, result),
       () => this.#page(page),
     )
@@ -196,13 +196,13 @@ function answerWithTxn(answer: Answer<TxnOutcome>): Answer<Applied> {
 function wholeAnswer({ request, records, first }: Whole): RangeAnswer {
   const { revision, count } = first ?? { revision: 0, count: 0 }
   const isCut = !request.countOnly && count > records.length
-  if (!isRichRange(request)) return { revision, records, count, more: isCut }
+  if (!isSortedOrFiltered(request)) return { revision, records, count, more: isCut }
   return { revision, ...arrangeRange(request, { records, count, more: false }) }
 }
 
 /** The pages that a whole range is read in: what sorts, bounds and cuts is done to all of them together. */
 function plainOf(request: ServiceRange): PagedRange {
-  if (!isRichRange(request)) return request
+  if (!isSortedOrFiltered(request)) return request
   const { key, rangeEnd, revision, countOnly } = request
   return {
     key,

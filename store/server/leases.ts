@@ -2,10 +2,11 @@
  * Lease verbs, on any member: writes go through the log, so a renewal and a revocation have one order and none
  * that is renewed after its end is told otherwise. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
+import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
-import { commandAs } from '../command.ts'
+import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import { isLeaseId } from '../parse.ts'
 import { type Answer, mapAnswer } from './answer.ts'
@@ -76,7 +77,7 @@ export class LeaseVerbs {
     const bytes = this.#options.random.bytes(8)
     bytes[0] = (bytes[0] ?? 0) & 0x7f
     bytes[7] = (bytes[7] ?? 0) | 1
-    return Array.from(bytes, (byte) => byte.toString(16).padStart(2, '0')).join('')
+    return toHex(bytes)
   }
 
   /** `caller` is checked when the command is applied. */

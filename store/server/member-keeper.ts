@@ -6,11 +6,11 @@
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { toMemberId } from '../../raft/types.ts'
+import { levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { whyNotReady } from '../members/rules.ts'
 import type { MemberVerbs } from './member-verbs.ts'
 import type { Replica } from './replica.ts'
-import { levelToRaise } from '../cluster-level.ts'
 
 const tickMs = 250
 
@@ -60,12 +60,12 @@ export class MemberKeeper {
   #tick(): void {
     const { isLeader, hasLeader } = this.#options.replica
     if (this.#isBusy || !hasLeader) return
-    const untold = this.#options.verbs.untold()
-    if (untold.length > 0) {
-      if (isLeader) this.#tellInitial(untold)
+    const unpublished = this.#options.verbs.unpublished()
+    if (unpublished.length > 0) {
+      if (isLeader) this.#publishInitial(unpublished)
       return
     }
-    this.#tellSelf()
+    this.#publishSelf()
     if (!isLeader) return
     this.#swapIfReady()
     this.#raiseLevel()
@@ -79,21 +79,21 @@ export class MemberKeeper {
     replica.propose({ kind: 'raise-level', level }, () => this.#done())
   }
 
-  #tellInitial(untold: readonly MemberRecord[]): void {
+  #publishInitial(unpublished: readonly MemberRecord[]): void {
     const { replica } = this.#options
-    const members = this.#options.initial.filter(({ id }) => untold.some((each) => each.id === id))
-    if (members.length < untold.length) return
+    const members = this.#options.initial.filter(({ id }) => unpublished.some((each) => each.id === id))
+    if (members.length < unpublished.length) return
     this.#isBusy = true
     const action = { type: 'initial' as const, members: members.map((member) => ({ ...member, name: '' })) }
     replica.propose({ kind: 'member', action }, () => this.#done())
   }
 
-  #tellSelf(): void {
+  #publishSelf(): void {
     const { replica, self } = this.#options
     const { members } = replica.machine.state
     const known = members.get(self.id)
-    const isTold = known?.name === self.name && known.clientUrls.join() === self.clientUrls.join()
-    if (!known || isTold) return
+    const isPublished = known?.name === self.name && known.clientUrls.join() === self.clientUrls.join()
+    if (!known || isPublished) return
     this.#isBusy = true
     replica.propose({ kind: 'member', action: { type: 'attributes', member: self } }, () => this.#done())
   }

@@ -1,9 +1,9 @@
 /** What a member tells about itself. */
 import { formatTime } from '../../platform/clock.ts'
+import { version } from '../../platform/version.ts'
 import type { RaftStatus } from '../../raft/raft-node.ts'
 import type { MemberStatus } from '../client/store-client.ts'
-import type { StoreMachine } from '../state-machine.ts'
-import { version } from '../../platform/version.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
 
 export interface StatusSource {
   readonly machine: StoreMachine

@@ -7,12 +7,13 @@
  * While another change is being applied, or no leader is known, a request waits within its deadline.
  */
 import type { Clock } from '../../platform/clock.ts'
+import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
 import type { ConfChange } from '../../raft/conf-change.ts'
 import { toMemberId } from '../../raft/types.ts'
 import type { Caller } from '../auth/actions.ts'
 import { StoreError } from '../client/store-client.ts'
-import type { Command } from '../command.ts'
+import type { Command } from '../machine/command.ts'
 import type { MemberAction, MemberRecord } from '../members/actions.ts'
 import { isLearner, type MemberInfo, type MembershipChange } from '../members/member-info.ts'
 import {
@@ -33,8 +34,8 @@ import {
   type MembershipView,
 } from '../members/rules.ts'
 import { parseBytes } from '../parse.ts'
-import type { PeerQuestions } from './peer-questions.ts'
 import { type Answer, type Applied, NotLeader } from './answer.ts'
+import type { PeerQuestions } from './peer-questions.ts'
 import type { Replica } from './replica.ts'
 
 /** A request that cannot be judged now is tried again so soon. */
@@ -263,7 +264,7 @@ export class MemberVerbs {
   #newMember(peerUrls: readonly string[]): MemberRecord {
     const { members } = this.#replica.machine.state
     for (;;) {
-      const id = Array.from(this.#random.bytes(8), (byte) => byte.toString(16).padStart(2, '0')).join('')
+      const id = toHex(this.#random.bytes(8))
       const isTaken = members.get(id) !== undefined || members.isRemoved(id)
       if (!isTaken && id !== noId) return { id, name: '', peerUrls, clientUrls: [] }
     }
@@ -291,14 +292,14 @@ export class MemberVerbs {
   }
 
   /** Members of whom the log does not tell yet, because the cluster has just begun. */
-  untold(): readonly MemberInfo[] {
+  unpublished(): readonly MemberInfo[] {
     const { members } = this.#replica.machine.state
     return this.members().filter(({ id }) => members.get(id) === undefined)
   }
 
   /** A cluster that has just begun is ready once its first leader has written its members. */
   #whyUnready(): StoreError | undefined {
-    if (this.untold().length === 0) return undefined
+    if (this.unpublished().length === 0) return undefined
     return new StoreError(
       'unavailable',
       'the cluster is not ready for changes of members: its initial members are not in the log yet; nothing was changed',

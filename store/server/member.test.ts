@@ -141,7 +141,7 @@ void t.test(
     await cluster.settle(putUntilDone(client, 'k0', 'last'))
     const caughtUp = await cluster.world.runUntil(() => away.member?.status().revision === 202, 10_000)
     t.ok(caughtUp, `it came to revision ${away.member?.status().revision}`)
-    t.same(await away.host.list(), ['db-2'], 'by a snapshot, into a fresh generation')
+    t.same(await away.host.list(), ['db-2'], 'by a snapshot, into a fresh database')
     await cluster.world.run(1000)
     watch.cancel()
     await cluster.settle(reading)

@@ -3,10 +3,10 @@ import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { askIntroduction, type RaftMember } from '../../raft/index.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { encodeIntroduction, JoinError, joinCluster } from '../members/join.ts'
 import { formatUrl, parseMemberUrl } from '../members/urls.ts'
-import type { StoreMachine } from '../state-machine.ts'
 import { clusterIdOf, createIdentity, findIdentity, type Identity, memberIdOf } from './identity.ts'
 
 /** What of a member's settings says who it is. */
@@ -87,8 +87,8 @@ export function introduce(parts: {
 }): Uint8Array {
   const { machine, identity, initial } = parts
   const { members: table, confState } = machine.state
-  const untold = initial.filter(({ id }) => !table.get(id) && !table.isRemoved(id))
-  const members = [...table.list(), ...untold]
+  const unpublished = initial.filter(({ id }) => !table.get(id) && !table.isRemoved(id))
+  const members = [...table.list(), ...unpublished]
   const voters = confState ? [...confState.voters, ...confState.votersOutgoing] : initial.map(({ id }) => id)
   return encodeIntroduction({ clusterId: identity.clusterId, members, voters: [...new Set(voters)] })
 }

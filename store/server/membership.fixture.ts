@@ -10,8 +10,8 @@ import {
   text,
 } from '../cluster.fixture.ts'
 import type { MemberInfo, MembershipChange } from '../members/member-info.ts'
-import type { StoreService } from './service.ts'
 import type { Answer } from './answer.ts'
+import type { StoreService } from './service.ts'
 
 interface Asserts {
   same(found: unknown, wanted: unknown, ...message: [] | [string]): unknown
@@ -43,8 +43,8 @@ export class MembershipWorld {
   async start(): Promise<void> {
     await this.cluster.start()
     await this.cluster.waitForLeader()
-    const isTold = () => this.listNow()?.every(({ name }) => name !== '') === true
-    const found = await this.cluster.world.runUntil(isTold, 10_000)
+    const isPublished = () => this.listNow()?.every(({ name }) => name !== '') === true
+    const found = await this.cluster.world.runUntil(isPublished, 10_000)
     if (!found) throw new Error(`the members are not told: ${JSON.stringify(this.listNow())}`)
   }
 

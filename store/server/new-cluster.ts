@@ -4,14 +4,14 @@
  */
 import type { Log } from '../../platform/log.ts'
 import type { NewClusterOptions, NewClusterPlan } from '../../raft/index.ts'
-import { encodeFrame } from '../command.ts'
+import { encodeFrame } from '../machine/command.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
-import type { StoreMachine } from '../state-machine.ts'
 
 export interface NewClusterParts {
   readonly log: Log
   readonly name: string
-  readonly machine: Pick<StoreMachine, 'state' | 'lastLifeIndex'>
+  readonly machine: Pick<StoreMachine, 'state' | 'appliedBeforeRestart'>
   readonly initial: readonly MemberRecord[]
 }
 

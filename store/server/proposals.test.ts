@@ -1,9 +1,9 @@
 import t from 'tap'
 import { toLogIndex, toTerm } from '../../raft/index.ts'
-import type { CommandOutcome } from '../apply.ts'
 import { Refusal } from '../errors.ts'
-import { Proposals } from './proposals.ts'
+import type { CommandOutcome } from '../machine/apply.ts'
 import type { Answer, Applied } from './answer.ts'
+import { Proposals } from './proposals.ts'
 
 const done = { ok: true as const, revision: 2 }
 

@@ -1,5 +1,5 @@
 /**
- * Commands on their way through the log, by the place where the leader appended them; an entry carries the
+ * Commands on their way through the log, by the index at which the leader appended them; an entry carries the
  * commands of one event-loop turn. An entry of the same
  * term applied there brings the outcome; an entry of another term proves that ours will never be applied,
  * so it is safe to try again; anything else (a snapshot took its place, time ran out) leaves it unknown.
@@ -9,8 +9,8 @@
  */
 import { assert } from '../../platform/assert.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
-import type { CommandOutcome, EntryOutcome } from '../apply.ts'
 import { StoreError } from '../client/store-client.ts'
+import type { CommandOutcome, EntryOutcome } from '../machine/apply.ts'
 import type { Answer, Applied } from './answer.ts'
 
 interface Pending {

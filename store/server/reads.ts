@@ -3,9 +3,9 @@
  * that far. Reads of one turn of the event loop are asked for together and answered together; those that
  * arrive while a round is under way share the next one (Raft batches below).
  *
- *   asked ─▶ round confirmed ─▶ applied that far ─▶ answered, for `goMs` at a time
+ *   asked ─▶ round confirmed ─▶ applied that far ─▶ answered, for `sliceMs` at a time
  *
- * Between two goes the event loop turns: hundreds of large lists that were asked for at once must not keep a leader from
+ * Between two slices the event loop turns: hundreds of large lists that were asked for at once must not keep a leader from
  * its heartbeats.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -33,8 +33,8 @@ interface Waiting extends Asking {
 
 /** Reads that wait at most, for a quorum or for apply. */
 export const readsMax = 10_000
-/** A go ends with the read that takes it beyond this. */
-const goMs = 5
+/** A slice ends with the read that takes it beyond this. */
+const sliceMs = 5
 
 export class Reads {
   readonly #clock: Clock
@@ -45,7 +45,7 @@ export class Reads {
   #asking = 0
   /** To be answered, the oldest first; nothing ends them but the answer, or the member's end. */
   #ready: Ready[] = []
-  /** The next go. */
+  /** The next slice. */
   #timer: Timer | undefined
 
   constructor(options: ReadsOptions) {
@@ -73,16 +73,16 @@ export class Reads {
       if (!result.ok) for (const { fail } of asking) fail(readError(result.reason))
       else if (this.#appliedIndex() >= result.index) this.#ready.push(...asking)
       else this.#waiting.push(...asking.map((each) => ({ ...each, index: result.index })))
-      this.#go()
+      this.#answerReady()
     })
   }
 
-  /** Answers what is ready, unless the next go will. */
-  #go(): void {
+  /** Answers what is ready, unless the next slice will. */
+  #answerReady(): void {
     if (this.#timer !== undefined) return
     const ready = this.#ready
     this.#ready = []
-    const endMs = this.#clock.monotonicMs() + goMs
+    const endMs = this.#clock.monotonicMs() + sliceMs
     let count = 0
     for (const { run } of ready) {
       run()
@@ -90,20 +90,20 @@ export class Reads {
       if (this.#clock.monotonicMs() >= endMs) break
     }
     this.#ready = [...ready.slice(count), ...this.#ready]
-    if (this.#ready.length > 0) this.#goLater()
+    if (this.#ready.length > 0) this.#answerLater()
   }
 
-  #goLater(): void {
+  #answerLater(): void {
     this.#timer ??= this.#clock.setTimer(0, () => {
       this.#timer = undefined
-      this.#go()
+      this.#answerReady()
     })
   }
 
   /** Calls `run` in one of the next turns, after those that were ready before: for the further pages of a long read. */
   later(page: Ready): void {
     this.#ready.push(page)
-    this.#goLater()
+    this.#answerLater()
   }
 
   /** Calls `run` once `index` has been applied. */
@@ -118,7 +118,7 @@ export class Reads {
     const index = this.#appliedIndex()
     this.#ready.push(...this.#waiting.filter((each) => each.index <= index))
     this.#waiting = this.#waiting.filter((each) => each.index > index)
-    if (this.#ready.length > 0) this.#go()
+    if (this.#ready.length > 0) this.#answerReady()
   }
 
   expire(nowMs: number): void {

@@ -8,12 +8,12 @@ import type { Powers } from '../../platform/powers.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
-import type { EntryOutcome } from '../apply.ts'
 import { StoreError } from '../client/store-client.ts'
-import { type Command, encodeFrame, whyUnreadable } from '../command.ts'
 import { BackendError } from '../errors.ts'
-import type { LeaderHint, MemberPlace } from '../native-protocol.ts'
-import type { StoreMachine } from '../state-machine.ts'
+import type { EntryOutcome } from '../machine/apply.ts'
+import { type Command, encodeFrame, whyUnreadable } from '../machine/command.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
+import type { LeaderHint, MemberEndpoint } from '../native-protocol.ts'
 import { type Answer, type Applied, NotLeader } from './answer.ts'
 import { type AppendedCommands, CommandBatcher, type RefusedCommands } from './command-batcher.ts'
 import { LeaseClock } from './lease-clock.ts'
@@ -42,7 +42,7 @@ export class Replica {
   readonly #reads: Reads
   readonly #clusterListeners: (() => void)[] = []
   /** As the listeners last heard of them. */
-  #endpoints: readonly MemberPlace[]
+  #endpoints: readonly MemberEndpoint[]
   #lastProposalMs = 0
   #isClosed = false
 
@@ -143,12 +143,12 @@ export class Replica {
   read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void {
     const run = () => answer(this.guard(read))
     // A restarted member first replays what it had applied before: its revision must never seem to go back.
-    if (isSerializable) this.atIndex(this.machine.lastLifeIndex, run, answer)
+    if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, answer)
     else this.#reads.linearizable(this.#deadlineMs(), run, answer)
   }
 
   /** Continues an earlier `read` in a later turn of the event loop. */
-  readOn<T>(answer: Answer<T>, read: () => T): void {
+  continueRead<T>(answer: Answer<T>, read: () => T): void {
     this.#reads.later({ run: () => answer(this.guard(read)), fail: answer })
   }
 
@@ -232,8 +232,8 @@ export class Replica {
   }
 
   /** Where the members take clients, as far as the log tells. */
-  endpoints(): readonly MemberPlace[] {
-    return this.machine.state.members.clientPlaces()
+  endpoints(): readonly MemberEndpoint[] {
+    return this.machine.state.members.clientEndpoints()
   }
 
   /** Calls `listener` whenever the leader, the members or their addresses have changed. It must not propose. */

@@ -6,7 +6,7 @@
  * threshold would make it flap.
  */
 import { StoreError } from '../client/store-client.ts'
-import type { StoreMachine } from '../state-machine.ts'
+import type { StoreMachine } from '../machine/state-machine.ts'
 
 /** Share of the quota below which there is room again. */
 const recoveredShare = 0.9

@@ -3,9 +3,9 @@ import { defined } from '../../platform/assert.ts'
 import type { StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, type FixtureMember, putOf, text } from '../cluster.fixture.ts'
 import { toKeyValue } from '../mvcc/record.ts'
+import type { Answer, NotLeader } from './answer.ts'
 import type { RangeAnswer } from './key-values.ts'
 import type { StoreService } from './service.ts'
-import type { Answer, NotLeader } from './answer.ts'
 
 // Whole clusters: a busy machine takes its time.
 t.setTimeout(120_000)

@@ -94,6 +94,6 @@ function sourceOf({ machine }: Replica): WatchSource {
     revision: mvcc.revision,
     compactRevision: mvcc.compactRevision,
     changesAt: (revision) => machine.changesAt(revision),
-    recordAt: (place) => mvcc.readAt(place),
+    recordAt: (recordId) => mvcc.readAt(recordId),
   }
 }

@@ -117,7 +117,7 @@ void t.test('a writer refuses keys out of order', (t) => {
   t.end()
 })
 
-void t.test('one harmed meta page is survived, two are not; a file cut short is refused', (t) => {
+void t.test('one damaged meta page is survived, two are not; a file cut short is refused', (t) => {
   const file = write(new Map([['a', numbered(10, 10)]]))
   file.bytes[20] = 0xff
   t.equal(read(file).get('a')?.length, 10)
@@ -134,7 +134,7 @@ void t.test('one harmed meta page is survived, two are not; a file cut short is 
 })
 
 void t.test(
-  'whatever byte is harmed, reading ends: with an error that names an offset, or with other data',
+  'whatever byte is damaged, reading ends: with an error that names an offset, or with other data',
   (t) => {
     const buckets = new Map([['a', numbered(300, 20)]])
     const { bytes } = write(buckets)

@@ -1,6 +1,6 @@
 /**
  * Reads a bbolt file page by page and believes nothing: every page must be where it says it is, every element
- * within its page, every key after the one before. What is harmed is named with its offset; nothing is
+ * within its page, every key after the one before. What is damaged is named with its offset; nothing is
  * guessed.
  */
 import {
@@ -24,13 +24,13 @@ export interface ByteSource {
   read(position: number, length: number): Uint8Array
 }
 
-/** The file is no snapshot, or a harmed one. */
+/** The file is no snapshot, or a damaged one. */
 export class SnapshotFileError extends Error {
   readonly path: string
   readonly offset: number
   constructor(options: { readonly path: string; readonly offset: number; readonly found: string }) {
     super(
-      `${options.path} at offset ${options.offset}: ${options.found}. It is no unharmed snapshot: use another copy, or save a new one.`,
+      `${options.path} at offset ${options.offset}: ${options.found}. It is no intact snapshot: use another copy, or save a new one.`,
     )
     this.name = 'SnapshotFileError'
     this.path = options.path
@@ -59,7 +59,7 @@ export class BoltReader {
     this.meta = this.#readMeta()
   }
 
-  #harmed(offset: number, found: string): SnapshotFileError {
+  #damaged(offset: number, found: string): SnapshotFileError {
     return new SnapshotFileError({ path: this.#source.path, offset, found })
   }
 
@@ -69,13 +69,13 @@ export class BoltReader {
     const others = sizes.map((size) => decodeMetaPage(this.#source.read(size, 128)))
     const metas = [first, ...others].filter((meta) => typeof meta !== 'string')
     const [best] = metas.sort((a, b) => b.transaction - a.transaction)
-    if (best === undefined) throw this.#harmed(0, `neither meta page is right (the first: ${String(first)})`)
+    if (best === undefined) throw this.#damaged(0, `neither meta page is right (the first: ${String(first)})`)
     if (
       best.pageBytes < 512 ||
       best.pageBytes > 1 << 20 ||
       best.pages * best.pageBytes > this.#source.sizeBytes
     ) {
-      throw this.#harmed(
+      throw this.#damaged(
         0,
         `the meta page tells of ${best.pages} pages of ${best.pageBytes} bytes, the file has ${this.#source.sizeBytes} bytes`,
       )
@@ -93,7 +93,7 @@ export class BoltReader {
     const wanted = new TextEncoder().encode(name)
     for (const { key, value, offset } of this.#walkRoot()) {
       if (Buffer.compare(key, wanted) !== 0) continue
-      if (value.length < bucketHeaderBytes) throw this.#harmed(offset, `bucket ${name} has no header`)
+      if (value.length < bucketHeaderBytes) throw this.#damaged(offset, `bucket ${name} has no header`)
       const root = Number(viewOf(value).getBigUint64(0, true))
       if (root > 0) yield* this.#tree(root, 0)
       else yield* this.#leaf(this.#inline(value.subarray(bucketHeaderBytes), offset), 0)
@@ -110,7 +110,7 @@ export class BoltReader {
     let before: Uint8Array | undefined
     for (const item of this.#walk(root, { flags, depth: 0 })) {
       if (before !== undefined && Buffer.compare(before, item.key) >= 0) {
-        throw this.#harmed(item.offset, 'a key is not after the one of the page before')
+        throw this.#damaged(item.offset, 'a key is not after the one of the page before')
       }
       before = item.key
       yield item
@@ -122,13 +122,13 @@ export class BoltReader {
     at: { readonly flags: number; readonly depth: number },
   ): Generator<LeafItem & { readonly offset: number }> {
     const page = this.#page(id)
-    if (at.depth > depthMax) throw this.#harmed(page.offset, `page ${id} lies too deep`)
+    if (at.depth > depthMax) throw this.#damaged(page.offset, `page ${id} lies too deep`)
     if (page.flags === pageFlags.leaf) {
       yield* this.#leaf(page, at.flags)
       return
     }
     if (page.flags !== pageFlags.branch) {
-      throw this.#harmed(page.offset, `page ${id} has flags ${page.flags}, not a branch's or a leaf's`)
+      throw this.#damaged(page.offset, `page ${id} has flags ${page.flags}, not a branch's or a leaf's`)
     }
     const view = viewOf(page.bytes)
     let before: Uint8Array | undefined
@@ -150,7 +150,7 @@ export class BoltReader {
     for (let index = 0; index < page.count; index += 1) {
       const element = pageHeaderBytes + index * elementBytes
       if (view.getUint32(element, true) !== flags) {
-        throw this.#harmed(
+        throw this.#damaged(
           page.offset + element,
           `an element has flags ${view.getUint32(element, true)}, not ${flags}`,
         )
@@ -166,14 +166,14 @@ export class BoltReader {
 
   #inOrder(page: Page, before: Uint8Array | undefined, key: Uint8Array): Uint8Array {
     if (before !== undefined && Buffer.compare(before, key) >= 0) {
-      throw this.#harmed(page.offset, 'keys are not in order')
+      throw this.#damaged(page.offset, 'keys are not in order')
     }
     return key
   }
 
   #slice(page: Page, start: number, length: number): Uint8Array {
     if (start + length > page.bytes.length) {
-      throw this.#harmed(
+      throw this.#damaged(
         page.offset,
         `an element reaches to byte ${start + length} of a page of ${page.bytes.length}`,
       )
@@ -184,21 +184,21 @@ export class BoltReader {
   #page(id: number): Page {
     const { pageBytes, pages } = this.meta
     const offset = id * pageBytes
-    if (id < 2 || id >= pages) throw this.#harmed(0, `page ${id} is asked for, there are ${pages}`)
+    if (id < 2 || id >= pages) throw this.#damaged(0, `page ${id} is asked for, there are ${pages}`)
     const head = this.#source.read(offset, pageBytes)
-    if (head.length < pageHeaderBytes) throw this.#harmed(offset, 'the file ends here')
+    if (head.length < pageHeaderBytes) throw this.#damaged(offset, 'the file ends here')
     const found = Number(viewOf(head).getBigUint64(0, true))
-    if (found !== id) throw this.#harmed(offset, `the page says that it is page ${found}, not ${id}`)
+    if (found !== id) throw this.#damaged(offset, `the page says that it is page ${found}, not ${id}`)
     const overflow = viewOf(head).getUint32(12, true)
-    if (id + overflow >= pages) throw this.#harmed(offset, `page ${id} goes on beyond the end of the file`)
+    if (id + overflow >= pages) throw this.#damaged(offset, `page ${id} goes on beyond the end of the file`)
     const bytes = overflow === 0 ? head : this.#source.read(offset, (1 + overflow) * pageBytes)
     return this.#checkCount({ offset, bytes })
   }
 
   #inline(bytes: Uint8Array, offset: number): Page {
-    if (bytes.length < pageHeaderBytes) throw this.#harmed(offset, 'an inline bucket is cut short')
+    if (bytes.length < pageHeaderBytes) throw this.#damaged(offset, 'an inline bucket is cut short')
     const page = this.#checkCount({ offset, bytes })
-    if (page.flags !== pageFlags.leaf) throw this.#harmed(offset, 'an inline bucket is no leaf')
+    if (page.flags !== pageFlags.leaf) throw this.#damaged(offset, 'an inline bucket is no leaf')
     return page
   }
 
@@ -206,7 +206,7 @@ export class BoltReader {
     const view = viewOf(bytes)
     const count = view.getUint16(10, true)
     if (pageHeaderBytes + count * elementBytes > bytes.length) {
-      throw this.#harmed(offset, `${count} elements do not fit in ${bytes.length} bytes`)
+      throw this.#damaged(offset, `${count} elements do not fit in ${bytes.length} bytes`)
     }
     return { offset, bytes, flags: view.getUint16(8, true), count }
   }

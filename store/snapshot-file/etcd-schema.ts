@@ -17,11 +17,11 @@
 import type { Permission } from '../auth/actions.ts'
 import type { AuthContents, Role, User } from '../auth/auth-state.ts'
 import { bytes, choice, enumKind, flag, int, repeated, signedId, text } from '../etcd-protocol/proto-field.ts'
-import { ProtoError } from '../etcd-protocol/proto-reader.ts'
 import { message, nested, type Read } from '../etcd-protocol/proto-message.ts'
+import { ProtoError } from '../etcd-protocol/proto-reader.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
-import type { RecordPlace } from '../mvcc/record.ts'
+import type { RecordId } from '../mvcc/record.ts'
 import type { LeafItem } from './bolt-layout.ts'
 import { type BoltReader, SnapshotFileError } from './bolt-reader.ts'
 
@@ -84,13 +84,13 @@ const revisionBytes = 17
 const tombstoneMark = 0x74
 
 /** The key of a revision: 17 bytes, 18 for a tombstone. */
-export function revisionKey(place: RecordPlace, isTombstone: boolean): Uint8Array {
+export function revisionKey(recordId: RecordId, isTombstone: boolean): Uint8Array {
   const key = new Uint8Array(revisionBytes + (isTombstone ? 1 : 0))
   const view = new DataView(key.buffer)
-  view.setUint32(0, Math.floor(place.main / 0x1_0000_0000))
-  view.setUint32(4, place.main >>> 0)
+  view.setUint32(0, Math.floor(recordId.main / 0x1_0000_0000))
+  view.setUint32(4, recordId.main >>> 0)
   key[8] = 0x5f
-  view.setUint32(13, place.sub)
+  view.setUint32(13, recordId.sub)
   if (isTombstone) key[revisionBytes] = tombstoneMark
   return key
 }
@@ -98,14 +98,14 @@ export function revisionKey(place: RecordPlace, isTombstone: boolean): Uint8Arra
 /** Undefined when the bytes are no revision's key. */
 export function parseRevisionKey(
   key: Uint8Array,
-): { readonly place: RecordPlace; readonly isTombstone: boolean } | undefined {
+): { readonly recordId: RecordId; readonly isTombstone: boolean } | undefined {
   const isTombstone = key.length === revisionBytes + 1 && key[revisionBytes] === tombstoneMark
   if ((key.length !== revisionBytes && !isTombstone) || key[8] !== 0x5f) return undefined
   const view = new DataView(key.buffer, key.byteOffset, key.byteLength)
   const main = Number(view.getBigUint64(0))
   const sub = Number(view.getBigUint64(9))
   if (!Number.isSafeInteger(main) || sub > 0xffff_ffff) return undefined
-  return { place: { main, sub }, isTombstone }
+  return { recordId: { main, sub }, isTombstone }
 }
 
 function u64(value: number): Uint8Array {
@@ -233,7 +233,7 @@ export function readFacts(
   const auth = new Map([...items('auth')].map(({ key, value }) => [decoder.decode(key), value]))
   const compacted = ['finishedCompactRev', 'scheduledCompactRev'].map((name) => {
     const value = meta.get(name)
-    return value === undefined ? 0 : (parseRevisionKey(value)?.place.main ?? 0)
+    return value === undefined ? 0 : (parseRevisionKey(value)?.recordId.main ?? 0)
   })
   return {
     compactRevision: Math.max(...compacted),

@@ -25,14 +25,14 @@ function load(source: ByteSource): void {
   const records = new SnapshotRecords(reader, source.path)
   const { state } = new Real()
   for (let next = records.next(); next !== undefined; next = records.next()) {
-    state.mvcc.load(next.place, next.record)
+    state.mvcc.load(next.recordId, next.record)
   }
 }
 
 /** The errors of many harms; anything but a refusal by name is a failure. */
-function refusals(harmed: Iterable<Uint8Array>): { readonly refused: number; readonly read: number } {
+function refusals(damaged: Iterable<Uint8Array>): { readonly refused: number; readonly read: number } {
   const found = { refused: 0, read: 0 }
-  for (const bytes of harmed) {
+  for (const bytes of damaged) {
     try {
       load(sourceOf(bytes))
       found.read += 1

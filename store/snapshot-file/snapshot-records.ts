@@ -3,21 +3,21 @@ import { KeyValue } from '../etcd-protocol/kv.ts'
 import { noId } from '../etcd-protocol/proto-field.ts'
 import { ProtoError } from '../etcd-protocol/proto-reader.ts'
 import { toKeyText } from '../mvcc/key.ts'
-import { encodeRecord, type RecordPlace, sealRecord } from '../mvcc/record.ts'
+import { encodeRecord, type RecordId, sealRecord } from '../mvcc/record.ts'
 import { type BoltReader, SnapshotFileError } from './bolt-reader.ts'
 import { parseRevisionKey } from './etcd-schema.ts'
 
-export interface PlacedRecord {
-  readonly place: RecordPlace
+export interface RecordWithId {
+  readonly recordId: RecordId
   /** Sealed. */
   readonly record: Uint8Array
 }
 
-/** All records in the order of their places, and the revision of the last one. */
+/** All records in the order of their ids, and the revision of the last one. */
 export class SnapshotRecords {
   readonly #path: string
   readonly #items: ReturnType<BoltReader['bucket']>
-  #held: PlacedRecord | undefined
+  #held: RecordWithId | undefined
   #revision = 1
   #count = 0
 
@@ -38,53 +38,54 @@ export class SnapshotRecords {
   }
 
   /** The next; undefined at the end. @throws SnapshotFileError */
-  next(): PlacedRecord | undefined {
+  next(): RecordWithId | undefined {
     const found = this.#held
     if (found === undefined) return undefined
     this.#held = this.#read()
     // Which one ends its revision shows in the one behind it.
-    const isLast = this.#held === undefined || this.#held.place.main !== found.place.main
-    sealRecord(found.record, { sub: found.place.sub, isLast })
+    const isLast = this.#held === undefined || this.#held.recordId.main !== found.recordId.main
+    sealRecord(found.record, { sub: found.recordId.sub, isLast })
     this.#count += 1
     return found
   }
 
-  #read(): PlacedRecord | undefined {
+  #read(): RecordWithId | undefined {
     for (let next = this.#items.next(); !next.done; next = this.#items.next()) {
       const { key, value, offset } = next.value
       const parsed = parseRevisionKey(key)
-      if (parsed === undefined || parsed.place.main < 1) {
-        throw this.#harmed(
+      if (parsed === undefined || parsed.recordId.main < 1) {
+        throw this.#damaged(
           offset,
           `a key of bucket "key" is no revision: ${Buffer.from(key).toString('hex')}`,
         )
       }
-      const { place, isTombstone } = parsed
-      this.#revision = Math.max(this.#revision, place.main)
+      const { recordId, isTombstone } = parsed
+      this.#revision = Math.max(this.#revision, recordId.main)
       // etcdutl marks the revision that it raised a snapshot to by an entry without a key.
-      if (value.length > 0) return { place, record: this.#record(value, { place, isTombstone, offset }) }
+      if (value.length > 0)
+        return { recordId, record: this.#record(value, { recordId, isTombstone, offset }) }
     }
     return undefined
   }
 
   #record(
     bytes: Uint8Array,
-    at: { readonly place: RecordPlace; readonly isTombstone: boolean; readonly offset: number },
+    at: { readonly recordId: RecordId; readonly isTombstone: boolean; readonly offset: number },
   ): Uint8Array {
-    const { place, isTombstone, offset } = at
+    const { recordId, isTombstone, offset } = at
     const { key, value, createRevision, modRevision, version, lease } = this.#decode(bytes, offset)
-    if (key.length === 0) throw this.#harmed(offset, `revision ${place.main}/${place.sub} has no key`)
+    if (key.length === 0) throw this.#damaged(offset, `revision ${recordId.main}/${recordId.sub} has no key`)
     if (
       !isTombstone &&
-      (modRevision !== place.main || createRevision < 1 || createRevision > modRevision || version < 1)
+      (modRevision !== recordId.main || createRevision < 1 || createRevision > modRevision || version < 1)
     ) {
-      throw this.#harmed(
+      throw this.#damaged(
         offset,
-        `revision ${place.main}/${place.sub} holds a key of mod ${modRevision}, create ${createRevision}, version ${version}`,
+        `revision ${recordId.main}/${recordId.sub} holds a key of mod ${modRevision}, create ${createRevision}, version ${version}`,
       )
     }
     const fields = {
-      modRevision: place.main,
+      modRevision: recordId.main,
       createRevision: isTombstone ? 0 : createRevision,
       version: isTombstone ? 0 : version,
       lease: isTombstone || lease === noId ? undefined : lease,
@@ -98,12 +99,12 @@ export class SnapshotRecords {
       return KeyValue.decode(bytes)
     } catch (error) {
       if (error instanceof ProtoError)
-        throw this.#harmed(offset, `a record is no mvccpb.KeyValue (${error.message})`)
+        throw this.#damaged(offset, `a record is no mvccpb.KeyValue (${error.message})`)
       throw error
     }
   }
 
-  #harmed(offset: number, found: string): SnapshotFileError {
+  #damaged(offset: number, found: string): SnapshotFileError {
     return new SnapshotFileError({ path: this.#path, offset, found })
   }
 }

@@ -1,14 +1,14 @@
 import { createHash } from 'node:crypto'
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
-import { permit } from '../auth/auth.fixture.ts'
 import { CrashPoints } from '../../platform/sim/index.ts'
+import { permit } from '../auth/auth.fixture.ts'
 import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture.ts'
 import { crashingHost } from '../crash-backend.fixture.ts'
-import { Real } from '../mvcc/model.fixture.ts'
+import type { StoreState } from '../machine/apply.ts'
 import { toKeyText } from '../mvcc/key.ts'
-import { placeKey } from '../mvcc/record.ts'
-import type { StoreState } from '../apply.ts'
+import { Real } from '../mvcc/model.fixture.ts'
+import { backendKeyOf } from '../mvcc/record.ts'
 import type { ByteSource } from './bolt-reader.ts'
 import { restoreSnapshot, type RestoreOptions } from './snapshot-restore.ts'
 import { readSnapshotStatus } from './snapshot-status.ts'
@@ -44,7 +44,7 @@ function fileOf(real: Real, harm: (bytes: Uint8Array) => void = () => {}): ByteS
     {
       state: real.state,
       path: 'test',
-      snapshot: { read: (place) => real.records.get(toKeyText(placeKey(place))), close: () => {} },
+      snapshot: { read: (recordId) => real.records.get(toKeyText(backendKeyOf(recordId))), close: () => {} },
     },
     {
       write: (chunk, position) => {
@@ -166,7 +166,7 @@ void t.test('a restored lease ends, its keys with it; a restart keeps all', asyn
 })
 
 void t.test(
-  'a harmed file is refused by its digest before anything is written; unless that is skipped',
+  'a damaged file is refused by its digest before anything is written; unless that is skipped',
   async (t) => {
     const source = fileOf(someStore(), (bytes) => {
       bytes[bytes.length - 40] = 0xff
@@ -201,7 +201,7 @@ void t.test('a restore that was interrupted leaves a directory that no member st
   await t.rejects(cluster.restart(member), { message: /no identity file but holds/ })
 })
 
-void t.test('status tells revision, keys and size, and refuses what is harmed', (t) => {
+void t.test('status tells revision, keys and size, and refuses what is damaged', (t) => {
   const { powers } = defined(new ClusterFixture({ seed: 7n }).members[0], 'member').process
   const real = someStore()
   const source = fileOf(real)
@@ -213,10 +213,10 @@ void t.test('status tells revision, keys and size, and refuses what is harmed', 
     hasDigest: true,
   })
   for (let at = 100; at < source.sizeBytes; at += 4_999) {
-    const harmed = fileOf(real, (bytes) => {
+    const damaged = fileOf(real, (bytes) => {
       bytes[at] = (bytes[at] ?? 0) ^ 1
     })
-    t.throws(() => readSnapshotStatus(powers.crypto, harmed), { name: 'SnapshotFileError' }, `byte ${at}`)
+    t.throws(() => readSnapshotStatus(powers.crypto, damaged), { name: 'SnapshotFileError' }, `byte ${at}`)
   }
   t.end()
 })

@@ -12,13 +12,16 @@
  * The file `identity` comes last: a directory in which a restore was interrupted is refused at start.
  */
 import type { Powers } from '../../platform/powers.ts'
-import { beginWal } from '../../raft/index.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
+import { beginWal } from '../../raft/index.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
-import { StoreState } from '../apply.ts'
 import type { Backend, BackendHost } from '../backend/backend.ts'
 import { createLevelHost } from '../backend/level/level-backend.ts'
-import { openStoreMachine } from '../machine-boot.ts'
+import { StoreState } from '../machine/apply.ts'
+import { openStoreMachine } from '../machine/boot.ts'
+import { levelOfRelease } from '../machine/cluster-level.ts'
+import { encodeMetadata } from '../machine/metadata.ts'
+import { SnapshotEncoder } from '../machine/snapshot-stream.ts'
 import {
   clusterIdOf,
   DataDirectoryError,
@@ -26,9 +29,6 @@ import {
   memberIdOf,
   writeIdentity,
 } from '../server/identity.ts'
-import { levelOfRelease } from '../cluster-level.ts'
-import { SnapshotEncoder } from '../snapshot-stream.ts'
-import { encodeStatePoint } from '../state-codec.ts'
 import { BoltReader, type ByteSource } from './bolt-reader.ts'
 import { parseRevisionKey, readFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
@@ -119,7 +119,7 @@ async function writeState(
     const confState = initialConfState(membersOf(powers, options))
     const install = machine.beginInstall({ ...start, confState })
     const encoder = new SnapshotEncoder()
-    install.write(encoder.state(statePoint({ ...facts, revision, confState })))
+    install.write(encoder.state(restoredMetadata({ ...facts, revision, confState })))
     const records = new SnapshotRecords(reader, source.path)
     for (;;) {
       const frame = encoder.records(() => records.next(), frameBytes)
@@ -141,7 +141,7 @@ async function writeState(
 function lastRevision(reader: BoltReader): number {
   let revision = 1
   for (const { key } of reader.bucket('key')) {
-    revision = Math.max(revision, parseRevisionKey(key)?.place.main ?? 0)
+    revision = Math.max(revision, parseRevisionKey(key)?.recordId.main ?? 0)
   }
   return revision
 }
@@ -150,7 +150,7 @@ function membersOf({ crypto }: RestorePowers, { memberNames, clusterToken }: Res
   return memberNames.map((name) => memberIdOf(crypto, { clusterToken, name }))
 }
 
-function statePoint(
+function restoredMetadata(
   facts: ReturnType<typeof readFacts> & {
     readonly revision: number
     readonly confState: ReturnType<typeof initialConfState>
@@ -168,7 +168,7 @@ function statePoint(
   }
   state.auth.restore(facts.auth)
   state.mvcc.finishLoad({ revision: facts.revision, compactRevision: facts.revision })
-  return encodeStatePoint(state, { withTables: true })
+  return encodeMetadata(state, { withTables: true })
 }
 
 /** Lets the event loop turn, and waits while the disk is far behind. */
@@ -191,8 +191,8 @@ class WatchedHost implements BackendHost {
     return this.#newest?.status().pendingBytes ?? 0
   }
 
-  async open(...[generation, events]: Parameters<BackendHost['open']>): Promise<Backend> {
-    this.#newest = await this.#host.open(generation, events)
+  async open(...[database, events]: Parameters<BackendHost['open']>): Promise<Backend> {
+    this.#newest = await this.#host.open(database, events)
     return this.#newest
   }
 
@@ -200,7 +200,7 @@ class WatchedHost implements BackendHost {
     return this.#host.list()
   }
 
-  remove(generation: string): Promise<void> {
-    return this.#host.remove(generation)
+  remove(database: string): Promise<void> {
+    return this.#host.remove(database)
   }
 }

@@ -1,5 +1,5 @@
 /**
- * What a snapshot file holds, and whether it is unharmed: the digest at its end, every page, every key. The
+ * What a snapshot file holds, and whether it is intact: the digest at its end, every page, every key. The
  * hash is etcd's (`etcdctl snapshot status`): CRC32C over the buckets' names, keys and values in order.
  */
 import { crc32c } from '../../platform/crc32c.ts'
@@ -77,7 +77,7 @@ export function readSnapshotStatus(crypto: Crypto, source: ByteSource): Snapshot
     for (const { key, value } of reader.bucket(bucket)) {
       hash = crc32c(value, crc32c(key, hash))
       totalKeys += 1
-      if (bucket === 'key') revision = parseRevisionKey(key)?.place.main ?? revision
+      if (bucket === 'key') revision = parseRevisionKey(key)?.recordId.main ?? revision
     }
   }
   const { pages, pageBytes } = reader.meta

@@ -10,14 +10,14 @@ import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { type Disk, DiskError, type DiskFile } from '../../platform/disk.ts'
-import type { StoreState } from '../apply.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
 import { KeyValue } from '../etcd-protocol/kv.ts'
-import type { RecordPlace } from '../mvcc/record.ts'
+import type { StoreState } from '../machine/apply.ts'
+import type { SnapshotReaderOptions } from '../machine/snapshot-reader.ts'
+import type { RecordId } from '../mvcc/record.ts'
 import { isTombstone, toKeyValue } from '../mvcc/record.ts'
-import { readRecord } from '../record-source.ts'
-import type { SnapshotReaderOptions } from '../snapshot-reader.ts'
+import { readRecord } from '../records/record-source.ts'
 import { BoltWriter } from './bolt-writer.ts'
 import { type BucketName, bucketNames, itemsOf, revisionKey, type SnapshotFacts } from './etcd-schema.ts'
 
@@ -185,20 +185,20 @@ export function writeSnapshot(
   { state, snapshot, path }: SnapshotReaderOptions,
   file: Pick<DiskFile, 'write'>,
 ): Generator<number, number> {
-  const places = state.mvcc.places().inOrder()
-  return writeSteps(file, factsOf(state), places, (place) => readRecord(snapshot, place, path))
+  const recordIds = state.mvcc.recordIds().inOrder()
+  return writeSteps(file, factsOf(state), recordIds, (recordId) => readRecord(snapshot, recordId, path))
 }
 
 function* writeSteps(
   file: Pick<DiskFile, 'write'>,
   facts: SnapshotFacts,
-  places: Iterable<RecordPlace>,
-  read: (place: RecordPlace) => Uint8Array,
+  recordIds: Iterable<RecordId>,
+  read: (recordId: RecordId) => Uint8Array,
 ): Generator<number, number> {
   const writer = new BoltWriter(file)
   for (const bucket of bucketNames) {
     writer.bucket(bucket)
-    if (bucket === 'key') yield* writeKeys(writer, places, read)
+    if (bucket === 'key') yield* writeKeys(writer, recordIds, read)
     else yield* writeItems(writer, bucket, facts)
   }
   return writer.finish()
@@ -217,14 +217,17 @@ function* writeItems(
 
 function* writeKeys(
   writer: BoltWriter,
-  places: Iterable<RecordPlace>,
-  read: (place: RecordPlace) => Uint8Array,
+  recordIds: Iterable<RecordId>,
+  read: (recordId: RecordId) => Uint8Array,
 ): Generator<number> {
-  for (const place of places) {
-    const record = read(place)
+  for (const recordId of recordIds) {
+    const record = read(recordId)
     const isDeleted = isTombstone(record)
     const keyValue = toKeyValue(record)
-    writer.put(revisionKey(place, isDeleted), KeyValue.encode(isDeleted ? { key: keyValue.key } : keyValue))
+    writer.put(
+      revisionKey(recordId, isDeleted),
+      KeyValue.encode(isDeleted ? { key: keyValue.key } : keyValue),
+    )
     yield record.length + recordOverheadBytes
   }
 }

@@ -5,7 +5,7 @@ import { Refusal } from '../errors.ts'
 import { toKeyRange } from '../mvcc/key.ts'
 import type { Mvcc, RangeQuery, RangeResult } from '../mvcc/mvcc.ts'
 import { recordFields, recordValue, withoutValue } from '../mvcc/record.ts'
-import { isRichRange, type PagedRange } from './txn-codec.ts'
+import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 
 /** @throws Refusal `compacted`, `future-revision` */
 export function checkRevision(mvcc: Mvcc, revision: number): void {
@@ -26,7 +26,7 @@ export function checkRevision(mvcc: Mvcc, revision: number): void {
  * bounded range: those are answered whole).
  */
 export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): RangeResult {
-  if (!isRichRange(request)) return mvcc.range(toQuery(request, bytesMax))
+  if (!isSortedOrFiltered(request)) return mvcc.range(toQuery(request, bytesMax))
   const all = mvcc.range({ ...toQuery(request), limit: 0, isKeysOnly: false })
   return arrangeRange(request, all)
 }

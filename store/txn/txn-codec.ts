@@ -12,6 +12,7 @@
  * The first cell is the format. Format 1 is a subset of format 2 and is read in the same way.
  */
 import { showValue } from '../../platform/msgpack.ts'
+import { packCells, unpackCells } from '../cells.ts'
 import type { Compare, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
 import {
@@ -23,7 +24,6 @@ import {
   parseList,
   parseOptionalBytes,
 } from '../parse.ts'
-import { packCells, unpackCells } from '../cells.ts'
 
 const format = 2
 const operators = ['=', '!=', '<', '>'] as const
@@ -65,7 +65,7 @@ function operationCells(operation: Operation): readonly unknown[] {
 }
 
 /** Whether a range is sorted or bounded by revisions. */
-export function isRichRange(request: RangeRequest): boolean {
+export function isSortedOrFiltered(request: RangeRequest): boolean {
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   return (
     sort !== undefined || Boolean(minModRevision || maxModRevision || minCreateRevision || maxCreateRevision)
@@ -86,10 +86,10 @@ export function rangeCells(request: PagedRange): readonly unknown[] {
     request.countOnly ?? false,
     request.skipsCount ?? false,
   ]
-  return isRichRange(request) ? [...cells, ...richCells(request)] : cells
+  return isSortedOrFiltered(request) ? [...cells, ...sortAndFilterCells(request)] : cells
 }
 
-function richCells(request: RangeRequest): readonly unknown[] {
+function sortAndFilterCells(request: RangeRequest): readonly unknown[] {
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   const order =
     sort === undefined ? [null, 0] : [sortOrders.indexOf(sort.order), sortTargets.indexOf(sort.target)]
@@ -184,10 +184,10 @@ export function parseRange(cells: readonly unknown[]): PagedRange & { readonly t
     countOnly: parseFlag(cells[5]),
     skipsCount: parseFlag(cells[6]),
   }
-  return cells.length <= 7 ? range : { ...range, ...parseRich(cells.slice(7)) }
+  return cells.length <= 7 ? range : { ...range, ...parseSortAndFilters(cells.slice(7)) }
 }
 
-function parseRich(cells: readonly unknown[]): Partial<RangeRequest> {
+function parseSortAndFilters(cells: readonly unknown[]): Partial<RangeRequest> {
   const bounds = {
     minModRevision: parseCount(cells[2], 'range.minModRevision'),
     maxModRevision: parseCount(cells[3], 'range.maxModRevision'),

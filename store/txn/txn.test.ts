@@ -2,8 +2,8 @@ import t from 'tap'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { decodeTxn, encodeTxn } from './txn-codec.ts'
 import { readTxn } from './txn.ts'
+import { decodeTxn, encodeTxn } from './txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly, requestBytesMax } from './validate.ts'
 
 const put = (key: string): Operation => ({ type: 'put', key: bytes(key), value: bytes('v') })

@@ -6,7 +6,7 @@
  */
 import { AssertionFailed } from '../../platform/assert.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
-import type { RecordPlace } from '../mvcc/record.ts'
+import type { RecordId } from '../mvcc/record.ts'
 
 /**
  * Bytes of records held at most, of those that the backend has. The newest revision is always held. Few enough for them to die young under load: with
@@ -80,8 +80,8 @@ export class ChangeLog {
   }
 
   /** A record that is still here. */
-  recordAt(place: RecordPlace): Uint8Array | undefined {
-    return this.get(place.main)?.changes[place.sub]?.record
+  recordAt(recordId: RecordId): Uint8Array | undefined {
+    return this.get(recordId.main)?.changes[recordId.sub]?.record
   }
 
   /** Forgets all; the next push may have any revision. */

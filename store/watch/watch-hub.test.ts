@@ -7,7 +7,7 @@ import { bytes } from '../cluster.fixture.ts'
 import { isInRange, type KeyRange, toKeyText } from '../mvcc/key.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import type { Change } from '../mvcc/mvcc.ts'
-import { isTombstone, placeKey, recordKeyText, recordValue, toKeyValue } from '../mvcc/record.ts'
+import { isTombstone, backendKeyOf, recordKeyText, recordValue, toKeyValue } from '../mvcc/record.ts'
 import {
   type OutgoingBatch,
   WatchHub,
@@ -33,9 +33,9 @@ class Bench {
       revision: mvcc.revision,
       compactRevision: mvcc.compactRevision,
       changesAt: (revision) => this.#changesAt(revision),
-      recordAt: (place) => {
+      recordAt: (recordId) => {
         this.reads += 1
-        return mvcc.readAt(place)
+        return mvcc.readAt(recordId)
       },
     }
   }
@@ -45,10 +45,10 @@ class Bench {
     const { mvcc } = this.real.state
     const changes: Change[] = []
     for (let sub = 0; ; sub += 1) {
-      const record = this.real.records.get(toKeyText(placeKey({ main: revision, sub })))
+      const record = this.real.records.get(toKeyText(backendKeyOf({ main: revision, sub })))
       if (!record) break
       const key = recordKeyText(record)
-      changes.push({ main: revision, sub, key, record, previous: mvcc.placeBefore(key, revision) })
+      changes.push({ main: revision, sub, key, record, previous: mvcc.recordIdBefore(key, revision) })
     }
     return { revision, changes }
   }

@@ -16,7 +16,7 @@ import { AssertionFailed } from '../../platform/assert.ts'
 import { StoreError } from '../client/store-client.ts'
 import { isInRange, type KeyRange } from '../mvcc/key.ts'
 import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
-import { isTombstone, type RecordPlace } from '../mvcc/record.ts'
+import { isTombstone, type RecordId } from '../mvcc/record.ts'
 
 /** Where watchers read. */
 export interface WatchSource {
@@ -25,7 +25,7 @@ export interface WatchSource {
   /** The changes of a revision in [compactRevision, revision], from memory or the backend. */
   changesAt(revision: number): RevisionChanges
   /** A record that has not been compacted. */
-  recordAt(place: RecordPlace): Uint8Array
+  recordAt(recordId: RecordId): Uint8Array
 }
 
 /** One object for all watchers that hear of it alike. */

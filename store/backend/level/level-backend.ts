@@ -20,7 +20,7 @@ import { messageOf } from '../../../platform/assert.ts'
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import { BackendError } from '../../errors.ts'
 import { toKeyText } from '../../mvcc/key.ts'
-import { corruptRemedy } from '../../record-source.ts'
+import { corruptRemedy } from '../../records/record-source.ts'
 import {
   type Backend,
   type BackendEntry,
@@ -53,7 +53,7 @@ const failuresMax = 3
 const scanEntries = 1000
 
 export interface LevelHostOptions {
-  /** The member's data directory; each generation is a directory in it. */
+  /** The member's data directory; each database is a directory in it. */
   readonly directory: string
   readonly clock: Clock
   /** Room that is left free on the disk; writes wait below it. Default 64 MiB. */
@@ -113,12 +113,12 @@ function newHandle(path: string): Handle {
   return level as Handle // unsafe: in Node, Level is ClassicLevel 3.0.0, which has these methods
 }
 
-/** A host that keeps each generation as a LevelDB directory. */
+/** A host that keeps each database as a LevelDB directory. */
 export function createLevelHost(options: LevelHostOptions): BackendHost {
-  const pathOf = (generation: string) => `${options.directory}/${generation}`
+  const pathOf = (database: string) => `${options.directory}/${database}`
   return {
-    open: async (generation, events) => {
-      const path = pathOf(generation)
+    open: async (database, events) => {
+      const path = pathOf(database)
       await mkdir(path, { recursive: true })
       await checkTables(path)
       const handle = newHandle(path)
@@ -135,8 +135,8 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
       const names = await readdir(options.directory).catch((): string[] => [])
       return names.filter((name) => /^db-\d+$/.test(name)).sort()
     },
-    remove: (generation) => {
-      rmSync(pathOf(generation), { recursive: true, force: true })
+    remove: (database) => {
+      rmSync(pathOf(database), { recursive: true, force: true })
       return Promise.resolve()
     },
   }
@@ -156,7 +156,7 @@ async function checkTables(path: string): Promise<void> {
     if (!harm) continue
     throw new BackendError(
       'corrupt',
-      `cannot open ${path}: ${name} is harmed at byte ${harm.offset}: ${harm.what}. ${corruptRemedy}`,
+      `cannot open ${path}: ${name} is damaged at byte ${harm.offset}: ${harm.what}. ${corruptRemedy}`,
     )
   }
 }
@@ -175,7 +175,7 @@ function openError(path: string, error: unknown): BackendError {
   if (code === 'LEVEL_CORRUPTION' || /corruption/i.test(found)) {
     return new BackendError(
       'corrupt',
-      `cannot open ${path}: LevelDB found it harmed (${found}). ${corruptRemedy}`,
+      `cannot open ${path}: LevelDB found it damaged (${found}). ${corruptRemedy}`,
       { cause },
     )
   }
@@ -193,7 +193,7 @@ function readError(path: string, error: unknown): BackendError {
   if (/corruption/i.test(found)) {
     return new BackendError(
       'corrupt',
-      `reading ${path}: LevelDB found it harmed (${found}). ${corruptRemedy}`,
+      `reading ${path}: LevelDB found it damaged (${found}). ${corruptRemedy}`,
       { cause: error },
     )
   }

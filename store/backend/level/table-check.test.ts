@@ -26,7 +26,7 @@ async function databaseOf(t: Pick<typeof import('tap').t, 'teardown'>, entries: 
   return `${directory}/db-1`
 }
 
-void t.test('each table that LevelDB writes is found sound, and harmed by any flipped bit', async (t) => {
+void t.test('each table that LevelDB writes is found sound, and damaged by any flipped bit', async (t) => {
   const path = await databaseOf(t, 600)
   const [name = ''] = liveTables(path)
   const table = readFileSync(`${path}/${name}`)
@@ -53,7 +53,7 @@ void t.test('what a crash left of a table that was being written is no harm', as
   await backend.close()
 })
 
-void t.test('a harmed table is refused with its name, the byte and a remedy', async (t) => {
+void t.test('a damaged table is refused with its name, the byte and a remedy', async (t) => {
   const path = await databaseOf(t, 600)
   const name = defined(
     readdirSync(path).find((each) => each.endsWith('.ldb')),
@@ -66,6 +66,6 @@ void t.test('a harmed table is refused with its name, the byte and a remedy', as
   await t.rejects(createLevelHost({ directory, clock }).open('db-1', events), {
     code: 'corrupt',
     message:
-      /db-1: \d+\.ldb is harmed at byte \d+: the checksum of a block does not match\. .*remove this member/,
+      /db-1: \d+\.ldb is damaged at byte \d+: the checksum of a block does not match\. .*remove this member/,
   })
 })

@@ -1,6 +1,6 @@
 /**
  * Checks LevelDB's table files before LevelDB opens them. It reads blocks without looking at their checksums,
- * and what it makes of a harmed one may be an assertion that ends the process without a word. So each start
+ * and what it makes of a damaged one may be an assertion that ends the process without a word. So each start
  * looks at the checksum of every block: footer, index, filter, data.
  *
  *   data blocks · filter block · metaindex block · index block · footer (48 bytes: two handles, magic)

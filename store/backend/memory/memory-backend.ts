@@ -20,8 +20,8 @@ import type {
 
 type Contents = Map<string, Uint8Array>
 
-/** What lies on the pretended disk of one generation. */
-interface Generation {
+/** What lies on the pretended disk of one database. */
+interface Database {
   durable: Contents
   /** Batches that no checkpoint covers yet, oldest first. */
   pending: (readonly BackendWrite[])[]
@@ -45,12 +45,12 @@ export interface MemoryBackendOptions {
   readonly closeMs?: number
 }
 
-/** A pretended disk that holds one member's generations. */
+/** A pretended disk that holds one member's databases. */
 export class MemoryBackendHost implements BackendHost {
   readonly #clock: Clock
   readonly #checkpointMs: number
   readonly #closeMs: number
-  readonly #generations = new Map<string, Generation>()
+  readonly #databases = new Map<string, Database>()
   #isFull = false
 
   constructor(options: MemoryBackendOptions) {
@@ -60,16 +60,16 @@ export class MemoryBackendHost implements BackendHost {
   }
 
   open(name: string, events: BackendEvents): Promise<Backend> {
-    const found = this.#generations.get(name)
-    const generation = found ?? { durable: new Map(), pending: [], life: 0, isOpen: false }
-    if (generation.isOpen) {
+    const found = this.#databases.get(name)
+    const database = found ?? { durable: new Map(), pending: [], life: 0, isOpen: false }
+    if (database.isOpen) {
       return Promise.reject(new BackendError('locked', `backend ${name} is open already`))
     }
-    this.#generations.set(name, generation)
-    generation.isOpen = true
-    generation.life += 1
+    this.#databases.set(name, database)
+    database.isOpen = true
+    database.life += 1
     return Promise.resolve(
-      new MemoryBackend(generation, {
+      new MemoryBackend(database, {
         clock: this.#clock,
         checkpointMs: this.#checkpointMs,
         closeMs: this.#closeMs,
@@ -80,18 +80,18 @@ export class MemoryBackendHost implements BackendHost {
   }
 
   list(): Promise<readonly string[]> {
-    return Promise.resolve([...this.#generations.keys()].sort())
+    return Promise.resolve([...this.#databases.keys()].sort())
   }
 
   remove(name: string): Promise<void> {
-    this.#generations.delete(name)
+    this.#databases.delete(name)
     return Promise.resolve()
   }
 
   /** All of it gone, as when a disk is replaced. */
   wipe(): void {
-    for (const generation of this.#generations.values()) generation.life += 1
-    this.#generations.clear()
+    for (const database of this.#databases.values()) database.life += 1
+    this.#databases.clear()
   }
 
   /** Full: batches stay un-durable and checkpoints fail until there is room again. */
@@ -101,43 +101,43 @@ export class MemoryBackendHost implements BackendHost {
 
   /** A power cut: of the batches without a checkpoint a random subset survives. Open backends are dead. */
   crash(random: Random): void {
-    for (const generation of this.#generations.values()) {
-      const { pending } = generation
+    for (const database of this.#databases.values()) {
+      const { pending } = database
       // The log in use may be cut anywhere; the one before it may have lost a stretch or all of its tail.
       const kept = random.int(pending.length + 1)
       const holeStart = random.int(kept + 1)
       const holeEnd = random.int(3) === 0 ? holeStart : holeStart + random.int(kept - holeStart + 1)
       pending.forEach((batch, i) => {
-        if (i < kept && (i < holeStart || i >= holeEnd)) applyBatch(generation.durable, batch)
+        if (i < kept && (i < holeStart || i >= holeEnd)) applyBatch(database.durable, batch)
       })
-      generation.pending = []
-      this.#release(generation)
+      database.pending = []
+      this.#release(database)
     }
   }
 
   /** kill -9: the process is gone, the operating system keeps all it was given. */
   kill(): void {
-    for (const generation of this.#generations.values()) this.#release(generation)
+    for (const database of this.#databases.values()) this.#release(database)
   }
 
-  #release(generation: Generation): void {
-    generation.life += 1
-    generation.isOpen = false
+  #release(database: Database): void {
+    database.life += 1
+    database.isOpen = false
   }
 
   /** Flips one bit of a stored value whose key starts with `prefix`; false when there is none. */
   harm(prefix: string, random: Random): boolean {
-    for (const generation of this.#generations.values()) {
-      for (const batch of generation.pending) applyBatch(generation.durable, batch)
-      generation.pending = []
-      const keys = [...generation.durable.keys()].filter((key) => key.startsWith(prefix)).sort()
+    for (const database of this.#databases.values()) {
+      for (const batch of database.pending) applyBatch(database.durable, batch)
+      database.pending = []
+      const keys = [...database.durable.keys()].filter((key) => key.startsWith(prefix)).sort()
       const key = keys[keys.length === 0 ? 0 : random.int(keys.length)]
-      const value = key === undefined ? undefined : generation.durable.get(key)
+      const value = key === undefined ? undefined : database.durable.get(key)
       if (key === undefined || value === undefined || value.length === 0) continue
-      const harmed = Uint8Array.from(value)
-      const at = random.int(harmed.length)
-      harmed[at] = (harmed[at] ?? 0) ^ (1 << random.int(8))
-      generation.durable.set(key, harmed)
+      const damaged = Uint8Array.from(value)
+      const at = random.int(damaged.length)
+      damaged[at] = (damaged[at] ?? 0) ^ (1 << random.int(8))
+      database.durable.set(key, damaged)
       return true
     }
     return false
@@ -153,24 +153,24 @@ interface MemoryBackendContext {
 }
 
 class MemoryBackend implements Backend {
-  readonly #generation: Generation
+  readonly #database: Database
   readonly #context: MemoryBackendContext
   readonly #life: number
   readonly #contents: Contents
   #sizeBytes = 0
   #isClosed = false
 
-  constructor(generation: Generation, context: MemoryBackendContext) {
-    this.#generation = generation
+  constructor(database: Database, context: MemoryBackendContext) {
+    this.#database = database
     this.#context = context
-    this.#life = generation.life
-    this.#contents = new Map(generation.durable)
-    for (const batch of generation.pending) applyBatch(this.#contents, batch)
+    this.#life = database.life
+    this.#contents = new Map(database.durable)
+    for (const batch of database.pending) applyBatch(this.#contents, batch)
     for (const value of this.#contents.values()) this.#sizeBytes += value.length
   }
 
   get #isAlive(): boolean {
-    return this.#generation.life === this.#life
+    return this.#database.life === this.#life
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -181,11 +181,11 @@ class MemoryBackend implements Backend {
     if (!this.#isAlive || batch.length === 0) return
     applyBatch(this.#contents, batch)
     for (const { value } of batch) this.#sizeBytes += value?.length ?? 0
-    this.#generation.pending.push(batch)
+    this.#database.pending.push(batch)
   }
 
   checkpoint(done: (error: BackendError | undefined) => void): void {
-    const covered = this.#generation.pending.length
+    const covered = this.#database.pending.length
     this.#context.clock.setTimer(this.#context.checkpointMs, () => {
       if (this.#isClosed) {
         done(new BackendError('io', 'cannot flush the memory backend: it was closed meanwhile'))
@@ -196,8 +196,8 @@ class MemoryBackend implements Backend {
         done(new BackendError('no-space', 'cannot flush the memory backend: no space left (pretended)'))
         return
       }
-      for (const batch of this.#generation.pending.splice(0, covered)) {
-        applyBatch(this.#generation.durable, batch)
+      for (const batch of this.#database.pending.splice(0, covered)) {
+        applyBatch(this.#database.durable, batch)
       }
       done(undefined)
     })
@@ -233,8 +233,8 @@ class MemoryBackend implements Backend {
   async close(): Promise<void> {
     if (!this.#isAlive) return
     this.#isClosed = true
-    this.#generation.life += 1
+    this.#database.life += 1
     if (this.#context.closeMs > 0) await sleep(this.#context.clock, this.#context.closeMs)
-    this.#generation.isOpen = false
+    this.#database.isOpen = false
   }
 }

@@ -1,8 +1,8 @@
 /** Service grpc.health.v1: this member serves while it lives; with a leader or without, as etcd. */
 import { grpcCodes } from '../../../platform/grpc.ts'
 import { HealthCheckRequest, HealthCheckResponse, HealthListResponse } from '../../etcd-protocol/health.ts'
-import { EtcdRefusal } from './errors.ts'
 import { type CallHandler, type EtcdContext, unary } from './calls.ts'
+import { EtcdRefusal } from './errors.ts'
 
 /** Services whose health is told: the whole server, and etcd's own. */
 const known: ReadonlySet<string> = new Set(['', 'etcdserverpb.Health'])

@@ -33,9 +33,9 @@ import { decodeTxn, parseRange } from '../../txn/txn-codec.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import type { OutgoingBatch, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
 import { NotLeader } from '../answer.ts'
+import type { ClientVerbs } from '../caller-verbs.ts'
 import type { RangeAnswer } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
-import type { ClientVerbs } from '../caller-verbs.ts'
 
 /** Watches stop while so many bytes wait to be sent. */
 const watchBrakeBytes = 1024 * 1024

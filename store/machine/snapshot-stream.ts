@@ -2,15 +2,15 @@
  * A snapshot of the applied state as a stream of frames, in chunks of any size. Format 1:
  *
  *   frame   = length u32, CRC32C of the payload continued from the frame before u32, payload
- *   payload = 0, format u8, state point        (the first)
+ *   payload = 0, format u8, metadata        (the first)
  *           | 1, { sub u32, length u32, record }…
  *           | 2, number of records f64          (the last)
  *
  * The chained checksum catches frames lost, repeated or swapped as well as bytes changed.
  */
-import { crc32c } from '../platform/crc32c.ts'
-import { BackendError } from './errors.ts'
-import type { RecordPlace } from './mvcc/record.ts'
+import { crc32c } from '../../platform/crc32c.ts'
+import { BackendError } from '../errors.ts'
+import type { RecordId } from '../mvcc/record.ts'
 
 const format = 1
 const frameHeaderBytes = 8
@@ -18,7 +18,7 @@ const frameHeaderBytes = 8
 const frameBytesMax = 1 << 30
 
 export type SnapshotPart =
-  | { readonly kind: 'state'; readonly point: Uint8Array }
+  | { readonly kind: 'state'; readonly metadata: Uint8Array }
   | {
       readonly kind: 'records'
       readonly records: readonly { readonly sub: number; readonly record: Uint8Array }[]
@@ -33,22 +33,22 @@ function viewOf(bytes: Uint8Array): DataView {
 export class SnapshotEncoder {
   #crc = 0
 
-  state(point: Uint8Array): Uint8Array {
-    const frame = new Uint8Array(frameHeaderBytes + 2 + point.length)
+  state(metadata: Uint8Array): Uint8Array {
+    const frame = new Uint8Array(frameHeaderBytes + 2 + metadata.length)
     frame[frameHeaderBytes + 1] = format
-    frame.set(point, frameHeaderBytes + 2)
+    frame.set(metadata, frameHeaderBytes + 2)
     return this.#seal(frame)
   }
 
   /** As many records as make about `bytesMax`, at least one; `next` gives undefined at the end. */
   records(
-    next: () => { readonly place: RecordPlace; readonly record: Uint8Array } | undefined,
+    next: () => { readonly recordId: RecordId; readonly record: Uint8Array } | undefined,
     bytesMax: number,
   ): Uint8Array | undefined {
     const taken: { readonly sub: number; readonly record: Uint8Array }[] = []
     let bytes = frameHeaderBytes + 1
     for (let item = next(); item !== undefined; item = next()) {
-      taken.push({ sub: item.place.sub, record: item.record })
+      taken.push({ sub: item.recordId.sub, record: item.record })
       bytes += 8 + item.record.length
       if (bytes >= bytesMax) break
     }
@@ -92,7 +92,7 @@ export class SnapshotDecoder {
     return this.#isEnded && this.#rest.length === 0
   }
 
-  /** @throws BackendError `corrupt` when the stream is harmed */
+  /** @throws BackendError `corrupt` when the stream is damaged */
   take(chunk: Uint8Array): readonly SnapshotPart[] {
     const bytes = this.#rest.length === 0 ? chunk : joined(this.#rest, chunk)
     const parts: SnapshotPart[] = []
@@ -100,11 +100,11 @@ export class SnapshotDecoder {
     while (bytes.length - at >= frameHeaderBytes) {
       const view = viewOf(bytes.subarray(at))
       const length = view.getUint32(0)
-      if (length === 0 || length > frameBytesMax) throw harmed(`a frame of ${length} bytes`)
+      if (length === 0 || length > frameBytesMax) throw damaged(`a frame of ${length} bytes`)
       if (bytes.length - at < frameHeaderBytes + length) break
       const payload = bytes.subarray(at + frameHeaderBytes, at + frameHeaderBytes + length)
       this.#crc = crc32c(payload, this.#crc)
-      if (this.#crc !== view.getUint32(4)) throw harmed('a frame whose checksum does not match')
+      if (this.#crc !== view.getUint32(4)) throw damaged('a frame whose checksum does not match')
       parts.push(this.#parse(payload))
       at += frameHeaderBytes + length
     }
@@ -113,19 +113,19 @@ export class SnapshotDecoder {
   }
 
   #parse(payload: Uint8Array): SnapshotPart {
-    if (this.#isEnded) throw harmed('a frame after the end')
+    if (this.#isEnded) throw damaged('a frame after the end')
     const view = viewOf(payload)
     switch (payload[0]) {
       case 0:
-        if (payload[1] !== format) throw harmed(`format ${payload[1]}, which is not known here`)
-        return { kind: 'state', point: new Uint8Array(payload.subarray(2)) }
+        if (payload[1] !== format) throw damaged(`format ${payload[1]}, which is not known here`)
+        return { kind: 'state', metadata: new Uint8Array(payload.subarray(2)) }
       case 1:
         return { kind: 'records', records: parseRecords(payload) }
       case 2:
         this.#isEnded = true
         return { kind: 'end', recordCount: view.getFloat64(1) }
       default:
-        throw harmed(`a part of kind ${payload[0]}`)
+        throw damaged(`a part of kind ${payload[0]}`)
     }
   }
 }
@@ -152,9 +152,9 @@ function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
   return bytes
 }
 
-function harmed(found: string): BackendError {
+function damaged(found: string): BackendError {
   return new BackendError(
     'corrupt',
-    `a snapshot received from the leader is harmed: found ${found}; it is refused`,
+    `a snapshot received from the leader is damaged: found ${found}; it is refused`,
   )
 }

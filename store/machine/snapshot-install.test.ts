@@ -1,8 +1,8 @@
 /** Snapshots: streamed out of one state machine and installed into another. */
 import t from 'tap'
-import { type Disk, DiskError } from '../platform/disk.ts'
-import type { SnapshotMeta } from '../raft/index.ts'
-import { openStoreMachine } from './machine-boot.ts'
+import { type Disk, DiskError } from '../../platform/disk.ts'
+import type { SnapshotMeta } from '../../raft/index.ts'
+import { openStoreMachine } from './boot.ts'
 import type { StoreMachine } from './state-machine.ts'
 import { confState, Bench, entryOf, apply, picture, filled } from './state-machine.fixture.ts'
 

@@ -10,14 +10,14 @@
  * Each write replaces one value by another of the same meaning. A crash may therefore keep any subset of them,
  * and the next start converts the rest.
  */
-import type { Disk } from '../platform/disk.ts'
-import type { Backend, BackendEntry, BackendWrite } from './backend/backend.ts'
+import type { Disk } from '../../platform/disk.ts'
+import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
+import { BackendError } from '../errors.ts'
+import { checkRecord, recordIdOf } from '../mvcc/record.ts'
+import { encodeBlock, isBlock, packBlocks } from '../records/block.ts'
+import { corruptRemedy } from '../records/record-source.ts'
 import { type CheckpointFile, type FoundCheckpoint, writeCheckpointFile } from './checkpoint-file.ts'
-import { BackendError } from './errors.ts'
-import { checkRecord, placeOf } from './mvcc/record.ts'
-import { corruptRemedy } from './record-source.ts'
-import { encodeBlock, isBlock, packBlocks } from './records/block.ts'
-import { sealCells, unsealCells } from './state-codec.ts'
+import { sealCells, unsealCells } from './metadata.ts'
 import { appliedKey } from './state-on-backend.ts'
 
 const checkpointPrefix = 0x63 // 'c'
@@ -35,9 +35,9 @@ export async function convertMetadata(
   { disk, directory, backend }: DataDirectory,
   found: FoundCheckpoint,
 ): Promise<CheckpointFile> {
-  const path = `${directory}/${found.generation}`
-  const file = { ...found, point: found.point ?? checkpointIn(backend, found.index, path) }
-  if (found.point === undefined) writeCheckpointFile(disk, directory, file)
+  const path = `${directory}/${found.database}`
+  const file = { ...found, metadata: found.metadata ?? checkpointIn(backend, found.index, path) }
+  if (found.metadata === undefined) writeCheckpointFile(disk, directory, file)
 
   const writes: BackendWrite[] = []
   const applied = backend.get(appliedKey)
@@ -86,7 +86,7 @@ export async function* convertRecords(
 
 /** Undefined for anything but an intact record: the reader of blocks reports what is damaged. */
 function toBlock(key: Uint8Array, record: Uint8Array): Uint8Array | undefined {
-  const place = isBlock(record) ? undefined : placeOf(key)
-  if (place === undefined || checkRecord(record, place) !== undefined) return undefined
-  return packBlocks([{ ...place, record }], 0).map(encodeBlock)[0]
+  const recordId = isBlock(record) ? undefined : recordIdOf(key)
+  if (recordId === undefined || checkRecord(record, recordId) !== undefined) return undefined
+  return packBlocks([{ ...recordId, record }], 0).map(encodeBlock)[0]
 }

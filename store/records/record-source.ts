@@ -1,13 +1,13 @@
 /** Reads records: from the change log while they are young, else from the backend, verified. */
-import { BackendError } from './errors.ts'
-import type { RecordSource } from './mvcc/mvcc.ts'
-import { checkRecord, type RecordPlace } from './mvcc/record.ts'
-import type { ChangeLog } from './watch/change-log.ts'
+import { BackendError } from '../errors.ts'
+import type { RecordSource } from '../mvcc/mvcc.ts'
+import { checkRecord, type RecordId } from '../mvcc/record.ts'
+import type { ChangeLog } from '../watch/change-log.ts'
 
 /** Where records are read. */
 export interface RecordReader {
-  /** The record of a place; undefined when there is none. @throws BackendError */
-  read(place: RecordPlace): Uint8Array | undefined
+  /** The record of a id; undefined when there is none. @throws BackendError */
+  read(recordId: RecordId): Uint8Array | undefined
 }
 
 /** A consistent view, whatever is written and removed meanwhile. Close it: it holds back the disk's space. */
@@ -15,7 +15,7 @@ export interface RecordSnapshot extends RecordReader {
   close(): void
 }
 
-/** What to do about harmed data; the end of each such message. */
+/** What to do about damaged data; the end of each such message. */
 export const corruptRemedy =
   'This member stops rather than serve wrong data. Check the disk. If other members hold a quorum, they hold all ' +
   'acknowledged writes: remove this member from the cluster and add it anew with an empty data directory; else ' +
@@ -26,16 +26,16 @@ export interface RecordSourceOptions {
   readonly path: string
   readonly records: RecordReader
   readonly log: ChangeLog
-  /** Harmed data ends the member. */
+  /** Damaged data ends the member. */
   readonly fatal: (error: Error) => void
 }
 
 export function recordSource(options: RecordSourceOptions): RecordSource {
-  return (place) => {
-    const young = options.log.recordAt(place)
+  return (recordId) => {
+    const young = options.log.recordAt(recordId)
     if (young) return young
     try {
-      return readRecord(options.records, place, options.path)
+      return readRecord(options.records, recordId, options.path)
     } catch (error) {
       options.fatal(error instanceof Error ? error : new Error(String(error)))
       throw error
@@ -44,17 +44,17 @@ export function recordSource(options: RecordSourceOptions): RecordSource {
 }
 
 /** A record, verified. @throws BackendError */
-export function readRecord(from: RecordReader, place: RecordPlace, path: string): Uint8Array {
-  const record = from.read(place)
-  const harm = record === undefined ? 'it is missing' : checkRecord(record, place)
-  if (record === undefined || harm !== undefined) throw corruptRecord(place, path, harm ?? 'it is missing')
+export function readRecord(from: RecordReader, recordId: RecordId, path: string): Uint8Array {
+  const record = from.read(recordId)
+  const harm = record === undefined ? 'it is missing' : checkRecord(record, recordId)
+  if (record === undefined || harm !== undefined) throw corruptRecord(recordId, path, harm ?? 'it is missing')
   return record
 }
 
 /** The error of a record that cannot be trusted. */
-export function corruptRecord(place: RecordPlace, path: string, harm: string): BackendError {
+export function corruptRecord(recordId: RecordId, path: string, harm: string): BackendError {
   return new BackendError(
     'corrupt',
-    `reading revision ${place.main}/${place.sub} from ${path}: ${harm}. ${corruptRemedy}`,
+    `reading revision ${recordId.main}/${recordId.sub} from ${path}: ${harm}. ${corruptRemedy}`,
   )
 }

@@ -1,29 +1,29 @@
 /**
- * Takes a leader's snapshot into a fresh generation of the backend, beside the state in force, which goes
+ * Takes a leader's snapshot into a fresh database of the backend, beside the current state, which goes
  * on serving until the checkpoint file names the new one. Nothing is cleared in place: a crash at any
  * point leaves the old state or the new one.
  */
-import { assert, defined, messageOf } from '../platform/assert.ts'
-import type { SnapshotMeta, SnapshotWriter } from '../raft/state-machine.ts'
-import type { Backend } from './backend/backend.ts'
-import { BackendError } from './errors.ts'
-import { checkRecord, recordFields } from './mvcc/record.ts'
+import { assert, defined, messageOf } from '../../platform/assert.ts'
+import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
+import type { Backend } from '../backend/backend.ts'
+import { BackendError } from '../errors.ts'
+import { checkRecord, recordFields } from '../mvcc/record.ts'
+import { decodeMetadata, encodeMetadata, restoreMetadata, type Metadata } from './metadata.ts'
 import { SnapshotDecoder, type SnapshotPart } from './snapshot-stream.ts'
-import { decodeStatePoint, encodeStatePoint, restoreStatePoint, type StatePoint } from './state-codec.ts'
 import type { StateOnBackend } from './state-on-backend.ts'
 
 export interface InstallHost {
-  /** A fresh generation; what an interrupted install left there is gone. */
+  /** A fresh database; what an interrupted install left there is gone. */
   readonly openFresh: () => Promise<Backend>
   readonly newState: (backend: Backend) => StateOnBackend
   /**
-   * Calls when no checkpoint of the state in force is under way: its file would come after the one that names the new
+   * Calls when no checkpoint of the current state is under way: its file would come after the one that names the new
    * state.
    */
   readonly afterCheckpoint: (install: () => void) => void
-  /** Puts the new state in force; `point` goes into the checkpoint file. @throws when the old state stays in force */
-  readonly switchTo: (next: StateOnBackend, point: Uint8Array) => void
-  /** Drops the fresh generation. */
+  /** Puts the new state in force; `metadata` goes into the checkpoint file. @throws when the old state stays in force */
+  readonly switchTo: (next: StateOnBackend, metadata: Uint8Array) => void
+  /** Drops the fresh database. */
   readonly discard: (backend: Backend) => void
 }
 
@@ -34,7 +34,7 @@ export class SnapshotInstall implements SnapshotWriter {
   /** Parts that came before the fresh backend was open. */
   #waiting: SnapshotPart[] = []
   #fresh: StateOnBackend | undefined
-  #point: StatePoint | undefined
+  #metadata: Metadata | undefined
   #records = 0
   #failure: Error | undefined
   #isOver = false
@@ -92,18 +92,18 @@ export class SnapshotInstall implements SnapshotWriter {
     const fresh = defined(this.#fresh, 'fresh backend')
     switch (part.kind) {
       case 'state':
-        this.#point = decodeStatePoint(part.point, 'the state in a snapshot')
+        this.#metadata = decodeMetadata(part.metadata, 'the state in a snapshot')
         return
       case 'records': {
         const batch = part.records.map(({ sub, record }) => {
-          const place = { main: recordFields(record).modRevision, sub }
-          const harm = checkRecord(record, place)
-          if (harm) throw new BackendError('corrupt', `a record in a snapshot is harmed: ${harm}`)
-          fresh.state.mvcc.load(place, record)
-          return { ...place, record }
+          const recordId = { main: recordFields(record).modRevision, sub }
+          const harm = checkRecord(record, recordId)
+          if (harm) throw new BackendError('corrupt', `a record in a snapshot is damaged: ${harm}`)
+          fresh.state.mvcc.load(recordId, record)
+          return { ...recordId, record }
         })
         this.#records += batch.length
-        const { index } = defined(this.#point, 'the state before its records')
+        const { index } = defined(this.#metadata, 'the state before its records')
         fresh.backend.write(fresh.records.additions(batch, index))
         return
       }
@@ -135,13 +135,13 @@ export class SnapshotInstall implements SnapshotWriter {
       done(this.#failure ?? new Error('the snapshot could not be opened'))
       return
     }
-    const point = encodeStatePoint(fresh.state, { withTables: true })
+    const metadata = encodeMetadata(fresh.state, { withTables: true })
     fresh.backend.checkpoint((error) => {
       this.#host.afterCheckpoint(() => {
         if (this.#isOver) return
         this.#guard(() => {
           if (error) throw error
-          this.#host.switchTo(fresh, point)
+          this.#host.switchTo(fresh, metadata)
         })
         if (this.#failure) this.abort()
         this.#isOver = true
@@ -151,17 +151,17 @@ export class SnapshotInstall implements SnapshotWriter {
   }
 
   #restore(): void {
-    const point = this.#point
-    if (!this.#decoder.isEnded || !point) {
+    const metadata = this.#metadata
+    if (!this.#decoder.isEnded || !metadata) {
       throw new BackendError('corrupt', 'a snapshot ended before its last part; it is refused')
     }
-    if (point.index !== this.#meta.index || point.term !== this.#meta.term) {
+    if (metadata.index !== this.#meta.index || metadata.term !== this.#meta.term) {
       throw new BackendError(
         'corrupt',
-        `a snapshot of index ${this.#meta.index} term ${this.#meta.term} holds the state of ${point.index} term ${point.term}`,
+        `a snapshot of index ${this.#meta.index} term ${this.#meta.term} holds the state of ${metadata.index} term ${metadata.term}`,
       )
     }
-    restoreStatePoint(defined(this.#fresh, 'fresh backend').state, point)
+    restoreMetadata(defined(this.#fresh, 'fresh backend').state, metadata)
   }
 
   abort(): void {

@@ -1,27 +1,28 @@
 /**
- * The file `checkpoint` in the data directory: which generation of the backend is in force, up to which log entry
+ * The file `checkpoint` in the data directory: which database of the backend is in force, up to which log entry
  * it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
- * atomically; a snapshot install switches generations by it. JSON with a checksum.
+ * atomically; a snapshot install switches databases by it. JSON with a checksum; the database is
+ * its field `generation`, the metadata are its field `point`.
  *
  * The metadata lie here and not in the backend. There they would be a key that is rewritten far from the newest
  * records: every table of LevelDB would overlap all others, and be merged with them instead of moved.
  */
-import { messageOf } from '../platform/assert.ts'
-import { type Disk, DiskError } from '../platform/disk.ts'
-import { openSealedJson, sealJson } from '../platform/sealed-json.ts'
-import { BackendError } from './errors.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { type Disk, DiskError } from '../../platform/disk.ts'
+import { openSealedJson, sealJson } from '../../platform/sealed-json.ts'
+import { BackendError } from '../errors.ts'
 
 export interface CheckpointFile {
-  /** A generation's name, `db-<n>`. */
-  readonly generation: string
+  /** A database's name, `db-<n>`. */
+  readonly database: string
   /** Log index of the checkpoint; 0: the empty state. */
   readonly index: number
-  /** Encoded by `state-codec`; empty at index 0. */
-  readonly point: Uint8Array
+  /** Encoded by `metadata.ts`; empty at index 0. */
+  readonly metadata: Uint8Array
 }
 
 /** A file of format 1 has no metadata (`level-1.ts`). */
-export type FoundCheckpoint = Omit<CheckpointFile, 'point'> & { readonly point: Uint8Array | undefined }
+export type FoundCheckpoint = Omit<CheckpointFile, 'metadata'> & { readonly metadata: Uint8Array | undefined }
 
 export function checkpointPath(directory: string): string {
   return `${directory}/checkpoint`
@@ -50,7 +51,12 @@ export function readCheckpointFile(disk: Disk, directory: string): FoundCheckpoi
 
 function parse(value: unknown): FoundCheckpoint {
   if (typeof value !== 'object' || value === null) throw new Error('it holds no object')
-  const { format, generation, index, point } = {
+  const {
+    format,
+    generation: database,
+    index,
+    point: metadata,
+  } = {
     format: undefined,
     generation: undefined,
     index: undefined,
@@ -58,13 +64,12 @@ function parse(value: unknown): FoundCheckpoint {
     ...value,
   }
   if (format !== 1 && format !== 2) throw new Error(`format ${String(format)} is not known here`)
-  if (typeof generation !== 'string' || !/^db-\d+$/.test(generation))
-    throw new Error('generation is not given')
+  if (typeof database !== 'string' || !/^db-\d+$/.test(database)) throw new Error('generation is not given')
   if (typeof index !== 'number' || !Number.isSafeInteger(index) || index < 0)
     throw new Error('index is not given')
-  if (format === 1) return { generation, index, point: undefined }
-  if (typeof point !== 'string') throw new Error('point is not given')
-  return { generation, index, point: new Uint8Array(Buffer.from(point, 'base64')) }
+  if (format === 1) return { database, index, metadata: undefined }
+  if (typeof metadata !== 'string') throw new Error('point is not given')
+  return { database, index, metadata: new Uint8Array(Buffer.from(metadata, 'base64')) }
 }
 
 /** @throws DiskError */
@@ -108,6 +113,6 @@ export function writeCheckpointFileSoon(
 }
 
 function encode(file: CheckpointFile): Uint8Array {
-  const { generation, index, point } = file
-  return sealJson({ format: 2, generation, index, point: Buffer.from(point).toString('base64') })
+  const { database, index, metadata } = file
+  return sealJson({ format: 2, generation: database, index, point: Buffer.from(metadata).toString('base64') })
 }

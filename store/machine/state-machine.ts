@@ -11,8 +11,8 @@
  *
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with all small state → durableIndex
  */
-import { assert } from '../platform/assert.ts'
-import type { Powers } from '../platform/powers.ts'
+import { assert } from '../../platform/assert.ts'
+import type { Powers } from '../../platform/powers.ts'
 import type {
   AppliedEntry,
   PeerBook,
@@ -20,24 +20,24 @@ import type {
   SnapshotReader,
   SnapshotWriter,
   StateMachine,
-} from '../raft/state-machine.ts'
-import type { ConfState, LogIndex, Term } from '../raft/types.ts'
+} from '../../raft/state-machine.ts'
+import type { ConfState, LogIndex, Term } from '../../raft/types.ts'
+import type { Backend, BackendHost } from '../backend/backend.ts'
+import type { RevisionChanges } from '../mvcc/mvcc.ts'
+import { isLastOfRevision, type RecordWithId, recordKeyText, type RecordId } from '../mvcc/record.ts'
+import type { StoredRecords } from '../records/stored-records.ts'
+import type { ChangeLog } from '../watch/change-log.ts'
 import type { EntryOutcome, StoreState } from './apply.ts'
-import type { Backend, BackendHost } from './backend/backend.ts'
 import {
   type CheckpointFile,
   readCheckpointFile,
   writeCheckpointFile,
   writeCheckpointFileSoon,
 } from './checkpoint-file.ts'
-import type { RevisionChanges } from './mvcc/mvcc.ts'
-import { isLastOfRevision, type PlacedRecord, recordKeyText, type RecordPlace } from './mvcc/record.ts'
+import { encodeMetadata } from './metadata.ts'
 import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
 import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
-import type { ChangeLog } from './watch/change-log.ts'
-import { encodeStatePoint } from './state-codec.ts'
-import type { StoredRecords } from './records/stored-records.ts'
 
 /** What the server hears from the state machine. */
 export interface MachineListener {
@@ -61,20 +61,20 @@ export interface MachineOptions {
 }
 
 /** The state that serves, and where it lies. */
-export interface StateInForce extends StateOnBackend {
-  readonly generation: string
+export interface CurrentState extends StateOnBackend {
+  readonly database: string
 }
 
 export class StoreMachine implements StateMachine {
   /** The entry that this member had applied in its last life; the state may be older until it is reached again. */
-  readonly lastLifeIndex: number
+  readonly appliedBeforeRestart: number
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
   readonly #log: ChangeLog
   #listener: MachineListener | undefined
-  #inForce: StateInForce
-  /** The highest number that a generation ever had here. None is used twice: an older one may still be going. */
-  #lastGeneration: number
+  #current: CurrentState
+  /** The highest number that a database ever had here. None is used twice: an older one may still be going. */
+  #lastDatabase: number
   #durableIndex: LogIndex
   /** The one under way. */
   #checkpoint:
@@ -92,18 +92,18 @@ export class StoreMachine implements StateMachine {
     powers: MachinePowers,
     options: MachineOptions,
     opened: {
-      readonly inForce: StateInForce
+      readonly current: CurrentState
       readonly log: ChangeLog
-      readonly lastLifeIndex: number
+      readonly appliedBeforeRestart: number
     },
   ) {
     this.#powers = powers
     this.#options = options
-    this.#inForce = opened.inForce
-    this.#lastGeneration = Number(opened.inForce.generation.slice('db-'.length))
+    this.#current = opened.current
+    this.#lastDatabase = Number(opened.current.database.slice('db-'.length))
     this.#log = opened.log
-    this.#durableIndex = opened.inForce.state.index
-    this.lastLifeIndex = opened.lastLifeIndex
+    this.#durableIndex = opened.current.state.index
+    this.appliedBeforeRestart = opened.appliedBeforeRestart
   }
 
   /** A machine that serves clients has one listener. One that restores a snapshot file has none. */
@@ -113,15 +113,15 @@ export class StoreMachine implements StateMachine {
   }
 
   get state(): StoreState {
-    return this.#inForce.state
+    return this.#current.state
   }
 
   get backend(): Backend {
-    return this.#inForce.backend
+    return this.#current.backend
   }
 
   get records(): StoredRecords {
-    return this.#inForce.records
+    return this.#current.records
   }
 
   get isClosed(): boolean {
@@ -145,7 +145,7 @@ export class StoreMachine implements StateMachine {
     if (this.#isClosed) return
     const outcomes: EntryOutcome[] = []
     const revisions: RevisionChanges[] = []
-    let batch: PlacedRecord[] = []
+    let batch: RecordWithId[] = []
     let bytes = 0
     for (const applied of entries) {
       const { index, term } = applied.entry
@@ -166,7 +166,7 @@ export class StoreMachine implements StateMachine {
     this.#listener?.onApplied(outcomes, revisions)
   }
 
-  #record(revision: RevisionChanges, batch: PlacedRecord[]): number {
+  #record(revision: RevisionChanges, batch: RecordWithId[]): number {
     let bytes = 0
     for (const change of revision.changes) {
       batch.push(change)
@@ -176,8 +176,8 @@ export class StoreMachine implements StateMachine {
     return bytes
   }
 
-  #write(batch: readonly PlacedRecord[]): void {
-    const { state, records, backend } = this.#inForce
+  #write(batch: readonly RecordWithId[]): void {
+    const { state, records, backend } = this.#current
     backend.write(batch.length > 0 ? records.additions(batch, state.index) : [appliedWrite(state)])
     this.#log.stored()
   }
@@ -189,16 +189,16 @@ export class StoreMachine implements StateMachine {
     const { mvcc } = this.state
     const changes: RevisionChanges['changes'][number][] = []
     // A transaction may put a key and delete it: the record before is then one of its own.
-    const before = new Map<string, RecordPlace>()
+    const before = new Map<string, RecordId>()
     const add = (sub: number): Uint8Array => {
       const record = mvcc.readAt({ main: revision, sub })
       const key = recordKeyText(record)
-      const previous = before.get(key) ?? mvcc.placeBefore(key, revision)
+      const previous = before.get(key) ?? mvcc.recordIdBefore(key, revision)
       changes.push({ main: revision, sub, key, record, previous })
       before.set(key, { main: revision, sub })
       return record
     }
-    if (revision === mvcc.compactRevision) mvcc.subsLeft.forEach(add)
+    if (revision === mvcc.compactRevision) mvcc.survivingSubs.forEach(add)
     // Revision 1 is the empty store.
     else if (revision > 1) for (let sub = 0; !isLastOfRevision(add(sub)); ) sub += 1
     return { revision, changes }
@@ -210,10 +210,10 @@ export class StoreMachine implements StateMachine {
       this.#checkpoint.waiting.push(done)
       return
     }
-    const { backend, state, generation } = this.#inForce
+    const { backend, state, database } = this.#current
     this.#checkpoint = { waiting: [], install: undefined }
     const { index } = state
-    const point = encodeStatePoint(state, { withTables: true })
+    const metadata = encodeMetadata(state, { withTables: true })
     const end = (error: Error | undefined) => {
       if (this.#isClosed) return
       if (!error) this.#durableIndex = index
@@ -223,7 +223,7 @@ export class StoreMachine implements StateMachine {
       if (error || this.#isClosed) end(error)
       else
         writeCheckpointFileSoon(this.#powers.disk, this.#options.directory, {
-          file: { generation, index, point },
+          file: { database, index, metadata },
           done: end,
         })
     })
@@ -243,19 +243,19 @@ export class StoreMachine implements StateMachine {
 
   /** The state now, and a view of the backend that goes with it. */
   snapshotSource(): SnapshotReaderOptions {
-    const { state, records, generation } = this.#inForce
-    return { state, snapshot: records.openSnapshot(), path: this.#path(generation) }
+    const { state, records, database } = this.#current
+    return { state, snapshot: records.openSnapshot(), path: this.#path(database) }
   }
 
-  #path(generation: string): string {
-    return `${this.#options.directory}/${generation}`
+  #path(database: string): string {
+    return `${this.#options.directory}/${database}`
   }
 
   beginInstall(meta: SnapshotMeta): SnapshotWriter {
     const { host } = this.#options
-    this.#lastGeneration += 1
-    const generation = `db-${this.#lastGeneration}`
-    const path = this.#path(generation)
+    this.#lastDatabase += 1
+    const database = `db-${this.#lastDatabase}`
+    const path = this.#path(database)
     const remove = (backend: Backend, name: string) => {
       backend
         .close()
@@ -266,32 +266,32 @@ export class StoreMachine implements StateMachine {
     }
     return new SnapshotInstall(meta, {
       openFresh: async () => {
-        await host.remove(generation)
-        return host.open(generation, { onFailure: this.#powers.fatal })
+        await host.remove(database)
+        return host.open(database, { onFailure: this.#powers.fatal })
       },
       newState: (backend) => newStateOn(backend, { path, log: this.#log, fatal: this.#powers.fatal }),
-      discard: (backend) => remove(backend, generation),
+      discard: (backend) => remove(backend, database),
       afterCheckpoint: (install) => {
         if (this.#checkpoint) this.#checkpoint.install = install
         else install()
       },
-      switchTo: (next, point) => {
+      switchTo: (next, metadata) => {
         if (this.#isClosed) throw new Error('the member is closing')
         const { index } = next.state
-        if (!this.#nameInFile({ generation, index, point })) return
-        const old = this.#inForce
-        this.#inForce = { generation, ...next }
+        if (!this.#nameInFile({ database, index, metadata })) return
+        const old = this.#current
+        this.#current = { database, ...next }
         this.#durableIndex = index
         this.#log.clear()
-        remove(old.backend, old.generation)
+        remove(old.backend, old.database)
         this.#listener?.onReplaced()
       },
     })
   }
 
   /**
-   * Names a new generation in the checkpoint file. @returns false when it has the name, and the directory could not be
-   * synced: the next start may find either file, so both generations must stay, and the member ends.
+   * Names a new database in the checkpoint file. @returns false when it has the name, and the directory could not be
+   * synced: the next start may find either file, so both databases must stay, and the member ends.
    * @throws DiskError when the old file stands
    */
   #nameInFile(file: CheckpointFile): boolean {
@@ -301,7 +301,7 @@ export class StoreMachine implements StateMachine {
       writeCheckpointFile(disk, directory, file)
       return true
     } catch (error) {
-      if (readCheckpointFile(disk, directory)?.generation !== file.generation) throw error
+      if (readCheckpointFile(disk, directory)?.database !== file.database) throw error
       fatal(toError(error))
       return false
     }

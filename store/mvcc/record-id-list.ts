@@ -1,19 +1,19 @@
 /**
- * Many record places in revision order, flat: most transactions write one record, so first records are a
+ * Many record ids in revision order, flat: most transactions write one record, so first records are a
  * sorted column of revisions, and only the others are pairs.
  */
 import { assert } from '../../platform/assert.ts'
-import type { RecordPlace } from './record.ts'
+import type { RecordId } from './record.ts'
 
-export class PlaceList {
+export class RecordIdList {
   /** Revisions whose first record is held. */
   readonly #firsts: Float64Array
   #firstCount = 0
-  readonly #later: RecordPlace[] = []
+  readonly #later: RecordId[] = []
   /** Whether the firsts came in order. */
   #isSorted = true
 
-  /** `countMax`: places to come at most. */
+  /** `countMax`: ids to come at most. */
   constructor(countMax: number) {
     this.#firsts = new Float64Array(countMax)
   }
@@ -29,7 +29,7 @@ export class PlaceList {
     }
     assert(
       this.#firstCount < this.#firsts.length,
-      () => `more places than the ${this.#firsts.length} announced`,
+      () => `more records than the ${this.#firsts.length} announced`,
     )
     if (this.#firstCount > 0 && (this.#firsts[this.#firstCount - 1] ?? 0) > main) this.#isSorted = false
     this.#firsts[this.#firstCount] = main
@@ -42,12 +42,12 @@ export class PlaceList {
     this.#later.sort((a, b) => a.main - b.main || a.sub - b.sub)
   }
 
-  /** Each place once, by revision. */
-  *inOrder(): Generator<RecordPlace> {
+  /** Each id once, by revision. */
+  *inOrder(): Generator<RecordId> {
     let next = 0
     for (const main of this.#firsts.subarray(0, this.#firstCount)) {
-      for (let place = this.#later[next]; place && place.main < main; place = this.#later[next]) {
-        yield place
+      for (let recordId = this.#later[next]; recordId && recordId.main < main; recordId = this.#later[next]) {
+        yield recordId
         next += 1
       }
       yield { main, sub: 0 }

@@ -1,9 +1,9 @@
 import t from 'tap'
-import type { Disk } from '../platform/disk.ts'
-import { SimWorld } from '../platform/sim/index.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
 import { readCheckpointFile, writeCheckpointFile, writeCheckpointFileSoon } from './checkpoint-file.ts'
 
-const old = { generation: 'db-1', index: 3, point: Uint8Array.of(1) }
+const old = { database: 'db-1', index: 3, metadata: Uint8Array.of(1) }
 
 void t.test('a checkpoint that a full disk refuses leaves the old one, and no file open', (t) => {
   const world = new SimWorld(1n)

@@ -1,8 +1,8 @@
 import t from 'tap'
+import { putOf } from '../cluster.fixture.ts'
+import { Real } from '../mvcc/model.fixture.ts'
 import { StoreState } from './apply.ts'
-import { putOf } from './cluster.fixture.ts'
-import { Real } from './mvcc/model.fixture.ts'
-import { decodeStatePoint, encodeStatePoint, restoreStatePoint } from './state-codec.ts'
+import { decodeMetadata, encodeMetadata, restoreMetadata } from './metadata.ts'
 
 const id = '00000000000000aa'
 const nospace = { memberId: '1'.repeat(16), alarm: 'nospace' as const, isAutomatic: true }
@@ -17,22 +17,22 @@ function filled(): Real {
   return real
 }
 
-function restored(point: Uint8Array): StoreState {
+function restored(metadata: Uint8Array): StoreState {
   const state = new StoreState(() => {
     throw new Error('there are no records')
   })
-  restoreStatePoint(state, decodeStatePoint(point, 'the point'))
+  restoreMetadata(state, decodeMetadata(metadata, 'the point'))
   return state
 }
 
-void t.test('leases, alarms and the level come back from a state point', (t) => {
+void t.test('leases, alarms and the level come back from the metadata', (t) => {
   const { state } = filled()
-  const point = encodeStatePoint(state, { withTables: true })
-  const back = restored(point)
+  const metadata = encodeMetadata(state, { withTables: true })
+  const back = restored(metadata)
   t.same(back.alarms.list(), [corrupt, nospace])
   t.same(back.leases.list(), [{ id, ttlMs: 5000, expiresAtMs: 5700 }])
   t.same([back.level, back.index, back.leases.clockMs], [2, state.index, 700])
-  t.same(encodeStatePoint(back, { withTables: true }), point, 'and are written as the same bytes')
+  t.same(encodeMetadata(back, { withTables: true }), metadata, 'and are written as the same bytes')
   t.end()
 })
 
@@ -41,7 +41,7 @@ void t.test('the level rises, never falls, and what an alarm refuses is refused 
   real.command({ kind: 'raise-level', level: 1 })
   t.equal(real.state.level, 2)
   t.match(real.txn(putOf('a', '1')), { refusal: { code: 'no-space' } })
-  const back = restored(encodeStatePoint(real.state, { withTables: true }))
+  const back = restored(encodeMetadata(real.state, { withTables: true }))
   t.equal(back.alarms.has('nospace'), true)
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [nospace] })
   t.match(real.command({ kind: 'alarm', action: 'deactivate', ...nospace }), { alarms: [] })

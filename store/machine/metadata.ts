@@ -7,25 +7,25 @@
  *
  * A batch without records holds them without the tables of leases, auth and members, to tell its log index.
  */
-import { crc32c } from '../platform/crc32c.ts'
-import { showValue } from '../platform/msgpack.ts'
-import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../raft/types.ts'
+import { crc32c } from '../../platform/crc32c.ts'
+import { showValue } from '../../platform/msgpack.ts'
+import { type ConfState, type LogIndex, type Term, toLogIndex, toMemberId, toTerm } from '../../raft/types.ts'
+import type { Alarm } from '../alarm/alarm-table.ts'
+import { authCells, parseAuthContents } from '../auth/auth-codec.ts'
+import type { AuthContents } from '../auth/auth-state.ts'
+import { packCells, unpackCells } from '../cells.ts'
+import { BackendError } from '../errors.ts'
+import type { Lease } from '../lease/lease-table.ts'
+import type { MemberContents } from '../members/member-table.ts'
+import { membersCells, parseMembers } from '../members/members-codec.ts'
+import { parseCount, parseFlag, parseList, parseMs, parseText } from '../parse.ts'
 import type { StoreState } from './apply.ts'
-import type { Alarm } from './alarm/alarm-table.ts'
-import { authCells, parseAuthContents } from './auth/auth-codec.ts'
-import type { AuthContents } from './auth/auth-state.ts'
-import { alarmCells, parseAlarm } from './command.ts'
-import { BackendError } from './errors.ts'
-import type { Lease } from './lease/lease-table.ts'
-import type { MemberContents } from './members/member-table.ts'
-import { membersCells, parseMembers } from './members/members-codec.ts'
-import { parseCount, parseFlag, parseList, parseMs, parseText } from './parse.ts'
-import { packCells, unpackCells } from './cells.ts'
 import { knownLevel } from './cluster-level.ts'
+import { alarmCells, parseAlarm } from './command.ts'
 
 const format = 2
 
-export interface StatePoint {
+export interface Metadata {
   readonly index: LogIndex
   readonly term: Term
   readonly revision: number
@@ -40,8 +40,8 @@ export interface StatePoint {
   readonly alarms: readonly Alarm[]
 }
 
-/** The state's point, sealed by a CRC32C. */
-export function encodeStatePoint(state: StoreState, options: { withTables: boolean }): Uint8Array {
+/** The metadata, sealed by a CRC32C. */
+export function encodeMetadata(state: StoreState, options: { withTables: boolean }): Uint8Array {
   return sealCells([
     format,
     state.index,
@@ -79,13 +79,13 @@ export function unsealCells(bytes: Uint8Array, what: string): readonly unknown[]
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const body = bytes.subarray(4)
   if (bytes.length < 5 || view.getUint32(0) !== crc32c(body)) {
-    throw new BackendError('corrupt', `${what} is harmed: its checksum does not match`)
+    throw new BackendError('corrupt', `${what} is damaged: its checksum does not match`)
   }
   return unpackCells(body, what)
 }
 
 /** `what` names the bytes in messages. @throws BackendError `corrupt`, `unavailable` */
-export function decodeStatePoint(bytes: Uint8Array, what: string): StatePoint {
+export function decodeMetadata(bytes: Uint8Array, what: string): Metadata {
   const cells = unsealCells(bytes, what)
   if (cells[0] !== format) {
     throw new BackendError('corrupt', `${what} has format ${showValue(cells[0])}, which is not known here`)
@@ -130,16 +130,16 @@ function parseLease(value: unknown): Lease {
 }
 
 /** Sets everything but the records, which have been loaded before. */
-export function restoreStatePoint(state: StoreState, point: StatePoint): void {
-  state.index = point.index
-  state.term = point.term
-  state.confState = point.confState
-  state.compactIndex = point.index
-  state.leases.advance(point.leaseClockMs)
-  for (const lease of point.leases) state.leases.restore(lease)
-  state.members.restore(point.members)
-  if (point.auth) state.auth.restore(point.auth)
-  state.level = point.level
-  for (const alarm of point.alarms) state.alarms.activate(alarm)
-  state.mvcc.finishLoad(point)
+export function restoreMetadata(state: StoreState, metadata: Metadata): void {
+  state.index = metadata.index
+  state.term = metadata.term
+  state.confState = metadata.confState
+  state.compactIndex = metadata.index
+  state.leases.advance(metadata.leaseClockMs)
+  for (const lease of metadata.leases) state.leases.restore(lease)
+  state.members.restore(metadata.members)
+  if (metadata.auth) state.auth.restore(metadata.auth)
+  state.level = metadata.level
+  for (const alarm of metadata.alarms) state.alarms.activate(alarm)
+  state.mvcc.finishLoad(metadata)
 }

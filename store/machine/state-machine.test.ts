@@ -1,14 +1,14 @@
 import fc from 'fast-check'
 import t from 'tap'
-import { seededRandom } from '../platform/random.ts'
-import { runs } from '../platform/testing/runs.ts'
-import type { Entry } from '../raft/index.ts'
-import type { Operation } from './client/store-client.ts'
-import { bytes } from './cluster.fixture.ts'
+import { seededRandom } from '../../platform/random.ts'
+import { runs } from '../../platform/testing/runs.ts'
+import type { Entry } from '../../raft/index.ts'
+import type { Operation } from '../client/store-client.ts'
+import { bytes } from '../cluster.fixture.ts'
+import type { RevisionChanges } from '../mvcc/mvcc.ts'
+import { backendKeyOf } from '../mvcc/record.ts'
+import { encodeTxn } from '../txn/txn-codec.ts'
 import type { Command } from './command.ts'
-import type { RevisionChanges } from './mvcc/mvcc.ts'
-import { placeKey } from './mvcc/record.ts'
-import { encodeTxn } from './txn/txn-codec.ts'
 import { Bench, entryOf, apply, picture, txnOf, putOf, filled } from './state-machine.fixture.ts'
 
 const key = fc.constantFrom('k1', 'k2', 'k3', 'k4').map(bytes)
@@ -257,7 +257,7 @@ void t.test('a flipped bit met while serving stops the member rather than be ser
   bench.host.kill()
   const again = await bench.open()
   apply(again, wal.slice(again.applied().index))
-  const key = placeKey({ main: again.state.mvcc.revision, sub: 0 })
+  const key = backendKeyOf({ main: again.state.mvcc.revision, sub: 0 })
   const value = again.backend.get(key)?.map((byte, at, { length }) => (at === length - 1 ? byte ^ 1 : byte))
   again.backend.write([{ key, value }])
   t.throws(() => picture(again), { code: 'corrupt' })

@@ -1,14 +1,14 @@
 /** A state on the backend that holds its records, and the two keys that tell how far the log was applied. */
-import { crc32c } from '../platform/crc32c.ts'
+import { crc32c } from '../../platform/crc32c.ts'
+import type { Backend, BackendWrite } from '../backend/backend.ts'
+import { BackendError } from '../errors.ts'
+import { corruptRemedy, recordSource } from '../records/record-source.ts'
+import { StoredRecords } from '../records/stored-records.ts'
+import type { ChangeLog } from '../watch/change-log.ts'
 import { StoreState } from './apply.ts'
-import type { Backend, BackendWrite } from './backend/backend.ts'
-import { BackendError } from './errors.ts'
-import { corruptRemedy, recordSource } from './record-source.ts'
-import { StoredRecords } from './records/stored-records.ts'
-import { encodeStatePoint } from './state-codec.ts'
-import type { ChangeLog } from './watch/change-log.ts'
+import { encodeMetadata } from './metadata.ts'
 
-/** The backend's key of the state point that goes with a batch without records. */
+/** The backend's key of the metadata that goes with a batch without records. */
 export const appliedKey = new TextEncoder().encode('applied')
 
 /** A state on a backend. */
@@ -29,7 +29,7 @@ export function newStateOn(
 
 /** What tells how far this member had come, where no block does. */
 export function appliedWrite(state: StoreState): BackendWrite {
-  return { key: appliedKey, value: encodeStatePoint(state, { withTables: false }) }
+  return { key: appliedKey, value: encodeMetadata(state, { withTables: false }) }
 }
 
 /** The backend's key of the log index that an earlier life had reached: f64, and its CRC32C. */
@@ -50,5 +50,5 @@ export function furthestIndex(backend: Pick<Backend, 'get'>, path: string): numb
   if (value === undefined) return 0
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   if (value.length === 12 && view.getUint32(8) === crc32c(value.subarray(0, 8))) return view.getFloat64(0)
-  throw new BackendError('corrupt', `what ${path} tells of its last life is harmed. ${corruptRemedy}`)
+  throw new BackendError('corrupt', `what ${path} tells of its last life is damaged. ${corruptRemedy}`)
 }

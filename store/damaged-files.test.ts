@@ -14,15 +14,15 @@ import { SimWorld } from '../platform/sim/index.ts'
 import { Identity } from '../raft/driver/identity.ts'
 import { toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
 import { createLevelHost } from './backend/level/level-backend.ts'
-import { readCheckpointFile, writeCheckpointFile } from './checkpoint-file.ts'
 import { putOf } from './cluster.fixture.ts'
-import { type Command, encodeFrame } from './command.ts'
 import { BackendError } from './errors.ts'
-import { openStoreMachine } from './machine-boot.ts'
+import { openStoreMachine } from './machine/boot.ts'
+import { readCheckpointFile, writeCheckpointFile } from './machine/checkpoint-file.ts'
+import { type Command, encodeFrame } from './machine/command.ts'
+import type { StoreMachine } from './machine/state-machine.ts'
 import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 import { openIdentity } from './server/identity.ts'
-import type { StoreMachine } from './state-machine.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
 // Hundreds of databases are opened: a busy machine takes its time.
@@ -62,7 +62,7 @@ const smallFiles: readonly SmallFile[] = [
   {
     path: '/data/checkpoint',
     write: ({ disk }) =>
-      writeCheckpointFile(disk, '/data', { generation: 'db-1', index: 61, point: Uint8Array.of(1, 2, 3) }),
+      writeCheckpointFile(disk, '/data', { database: 'db-1', index: 61, metadata: Uint8Array.of(1, 2, 3) }),
     read: ({ disk }) => JSON.stringify(readCheckpointFile(disk, '/data')),
   },
 ]
@@ -119,7 +119,7 @@ function picture({ state }: StoreMachine): string {
 void t.test(
   'LevelDB’s own files, flipped here and there, give the checkpoint’s state or a refusal',
   async (t) => {
-    const root = mkdtempSync(`${tmpdir()}/skedia-harmed-`)
+    const root = mkdtempSync(`${tmpdir()}/skedia-damaged-`)
     t.teardown(() => rmSync(root, { recursive: true, force: true }))
     const sound = `${root}/sound`
     mkdirSync(sound)
@@ -134,11 +134,11 @@ void t.test(
     const wanted = picture(machine)
     await machine.close()
     let refused = 0
-    let harmed = 0
+    let damaged = 0
     for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
       const content = readFileSync(`${sound}/db-1/${name}`)
       for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
-        harmed += 1
+        damaged += 1
         const copy = `${root}/${name}-${at}`
         cpSync(sound, copy, { recursive: true })
         const flipped = Buffer.from(content)
@@ -156,6 +156,6 @@ void t.test(
         rmSync(copy, { recursive: true, force: true })
       }
     }
-    t.ok(refused > harmed / 3, `${refused} of ${harmed} flips were refused`)
+    t.ok(refused > damaged / 3, `${refused} of ${damaged} flips were refused`)
   },
 )

@@ -4,8 +4,8 @@
  * falls. A release with a new command or format increments `levelOfRelease` and uses the novelty only once
  * `state.level` has reached it (docs/decisions/upgrades.md).
  */
-import type { RaftStatus } from '../raft/raft-node.ts'
-import { BackendError } from './errors.ts'
+import type { RaftStatus } from '../../raft/raft-node.ts'
+import { BackendError } from '../errors.ts'
 
 /** The level of an empty state. */
 export const initialLevel = 2

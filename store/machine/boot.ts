@@ -2,16 +2,18 @@
  * Opens a member's state: back to the last checkpoint, the index rebuilt from the records in revision
  * order, every record's checksum verified. Later records are taken out: the replay of the log writes them again.
  */
+import { BackendError } from '../errors.ts'
+import { checkRecord, allRecordKeys, type RecordWithId, type RecordId } from '../mvcc/record.ts'
+import { corruptRecord, corruptRemedy } from '../records/record-source.ts'
+import { ChangeLog } from '../watch/change-log.ts'
 import {
   type CheckpointFile,
   checkpointPath,
   readCheckpointFile,
   writeCheckpointFile,
 } from './checkpoint-file.ts'
-import { BackendError } from './errors.ts'
-import { checkRecord, placeRange, type PlacedRecord, type RecordPlace } from './mvcc/record.ts'
-import { corruptRecord, corruptRemedy } from './record-source.ts'
-import { decodeStatePoint, restoreStatePoint, type StatePoint } from './state-codec.ts'
+import { convertMetadata, convertRecords } from './level-1.ts'
+import { decodeMetadata, restoreMetadata, type Metadata } from './metadata.ts'
 import { type MachineOptions, type MachinePowers, StoreMachine } from './state-machine.ts'
 import {
   appliedKey,
@@ -20,10 +22,8 @@ import {
   newStateOn,
   type StateOnBackend,
 } from './state-on-backend.ts'
-import { ChangeLog } from './watch/change-log.ts'
-import { convertMetadata, convertRecords } from './level-1.ts'
 
-const firstGeneration = 'db-1'
+const firstDatabase = 'db-1'
 
 /** @throws BackendError, DiskError: the message says what to do */
 export async function openStoreMachine(
@@ -33,16 +33,16 @@ export async function openStoreMachine(
   const file = readCheckpointFile(powers.disk, options.directory) ?? (await firstCheckpoint(powers, options))
   // Whoever wrote it may have been killed before its name was durable, and older states are removed because of it.
   powers.disk.syncDirectory(options.directory)
-  const path = `${options.directory}/${file.generation}`
-  const generations = await options.host.list()
-  if (!generations.includes(file.generation) && file.index > 0) {
+  const path = `${options.directory}/${file.database}`
+  const databases = await options.host.list()
+  if (!databases.includes(file.database) && file.index > 0) {
     throw new BackendError(
       'corrupt',
       `${checkpointPath(options.directory)} names ${path}, which is missing. ${corruptRemedy}`,
     )
   }
-  for (const other of generations) if (other !== file.generation) await options.host.remove(other)
-  const backend = await options.host.open(file.generation, { onFailure: powers.fatal })
+  for (const other of databases) if (other !== file.database) await options.host.remove(other)
+  const backend = await options.host.open(file.database, { onFailure: powers.fatal })
   try {
     const log = new ChangeLog()
     const opened = newStateOn(backend, { path, log, fatal: powers.fatal })
@@ -50,9 +50,9 @@ export async function openStoreMachine(
       { disk: powers.disk, directory: options.directory, backend },
       file,
     )
-    const lastLifeIndex = await loadState(opened, { file: converted, path })
-    const inForce = { generation: file.generation, ...opened }
-    return new StoreMachine(powers, options, { inForce, log, lastLifeIndex })
+    const appliedBeforeRestart = await loadState(opened, { file: converted, path })
+    const current = { database: file.database, ...opened }
+    return new StoreMachine(powers, options, { current, log, appliedBeforeRestart })
   } catch (error) {
     await backend.close()
     throw error
@@ -61,7 +61,7 @@ export async function openStoreMachine(
 
 async function firstCheckpoint(powers: MachinePowers, options: MachineOptions): Promise<CheckpointFile> {
   for (const leftover of await options.host.list()) await options.host.remove(leftover)
-  const file: CheckpointFile = { generation: firstGeneration, index: 0, point: new Uint8Array(0) }
+  const file: CheckpointFile = { database: firstDatabase, index: 0, metadata: new Uint8Array(0) }
   writeCheckpointFile(powers.disk, options.directory, file)
   return file
 }
@@ -76,16 +76,16 @@ async function loadState(into: StateOnBackend, loading: Loading): Promise<number
   const { records, state, backend } = into
   const { file, path } = loading
   const last = backend.get(appliedKey)
-  const lastIndex = last === undefined ? 0 : decodeStatePoint(last, `the applied state in ${path}`).index
-  const point =
+  const lastIndex = last === undefined ? 0 : decodeMetadata(last, `the applied state in ${path}`).index
+  const metadata =
     file.index === 0
       ? undefined
-      : decodeStatePoint(file.point, `the checkpoint of log index ${file.index} in ${path}`)
-  const loader = new RecordLoader(into, point, path)
-  const scan = convertRecords(backend, backend.scan(placeRange))
-  const { logIndex, later } = await records.load(scan, point?.revision ?? 1, (found) => loader.take(found))
+      : decodeMetadata(file.metadata, `the checkpoint of log index ${file.index} in ${path}`)
+  const loader = new RecordLoader(into, metadata, path)
+  const scan = convertRecords(backend, backend.scan(allRecordKeys))
+  const { logIndex, later } = await records.load(scan, metadata?.revision ?? 1, (found) => loader.take(found))
   loader.end()
-  if (point) restoreStatePoint(state, point)
+  if (metadata) restoreMetadata(state, metadata)
   const reachedIndex = Math.max(lastIndex, logIndex, file.index, furthestIndex(backend, path))
   // In one batch: what told of the index is removed here.
   backend.write(reachedIndex > file.index ? [...later, furthestWrite(reachedIndex)] : later)
@@ -98,24 +98,24 @@ class RecordLoader {
   readonly #path: string
   readonly #revision: number
   readonly #compactRevision: number
-  #previous: RecordPlace
+  #previous: RecordId
 
-  constructor(into: StateOnBackend, point: StatePoint | undefined, path: string) {
+  constructor(into: StateOnBackend, metadata: Metadata | undefined, path: string) {
     this.#into = into
     this.#path = path
-    this.#revision = point?.revision ?? 1
-    this.#compactRevision = point?.compactRevision ?? 0
+    this.#revision = metadata?.revision ?? 1
+    this.#compactRevision = metadata?.compactRevision ?? 0
     this.#previous = { main: Math.max(1, this.#compactRevision), sub: 0 }
   }
 
   /** @throws BackendError */
-  take(placed: PlacedRecord): void {
-    const { main, record } = placed
-    const harm = checkRecord(record, placed)
-    if (harm !== undefined) throw corruptRecord(placed, this.#path, harm)
+  take(stored: RecordWithId): void {
+    const { main, record } = stored
+    const harm = checkRecord(record, stored)
+    if (harm !== undefined) throw corruptRecord(stored, this.#path, harm)
     this.#missNone(main - 1)
-    this.#into.state.mvcc.load(placed, record)
-    if (main > this.#compactRevision) this.#previous = { main, sub: placed.sub }
+    this.#into.state.mvcc.load(stored, record)
+    if (main > this.#compactRevision) this.#previous = { main, sub: stored.sub }
   }
 
   end(): void {

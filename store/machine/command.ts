@@ -3,9 +3,9 @@
  * values (lease ids) travel inside, so applying an entry needs nothing but the entry and the state.
  * Format 1 (msgpack, no records): [1, leaseClockMs, [command, …]].
  */
-import { unreachable } from '../platform/assert.ts'
-import { showValue } from '../platform/msgpack.ts'
-import type { Alarm } from './alarm/alarm-table.ts'
+import { unreachable } from '../../platform/assert.ts'
+import { showValue } from '../../platform/msgpack.ts'
+import type { Alarm } from '../alarm/alarm-table.ts'
 import {
   actionCells,
   type AuthAction,
@@ -15,11 +15,16 @@ import {
   callerCommand,
   parseAction,
   parseCaller,
-} from './auth/actions.ts'
-import { Refusal } from './errors.ts'
-import { type MemberAction, memberActionCells, memberCommands, parseMemberAction } from './members/actions.ts'
-import { parseBytes, parseCount, parseFlag, parseLeaseId, parseList, parseMs, parseText } from './parse.ts'
-import { packCells, unpackCells } from './cells.ts'
+} from '../auth/actions.ts'
+import { packCells, unpackCells } from '../cells.ts'
+import { Refusal } from '../errors.ts'
+import {
+  type MemberAction,
+  memberActionCells,
+  memberCommands,
+  parseMemberAction,
+} from '../members/actions.ts'
+import { parseBytes, parseCount, parseFlag, parseLeaseId, parseList, parseMs, parseText } from '../parse.ts'
 
 const format = 1
 

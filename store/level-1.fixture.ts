@@ -33,7 +33,6 @@ const text = readFileSync(new URL('./testdata/level-1.json', import.meta.url), '
 export const release: Release = JSON.parse(text) as Release // unsafe: a file of this repository
 
 export const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, 'hex'))
-export const toHex = (bytes: Uint8Array): string => Buffer.from(bytes).toString('hex')
 
 /** `clean`: closed in order; `killed`: as kill -9 leaves it. */
 export type Ending = 'clean' | 'killed'
@@ -57,20 +56,20 @@ export function layOut(ending: Ending, member: string): { readonly directory: st
   return { directory, remove: () => rmSync(directory, { recursive: true, force: true }) }
 }
 
-/** What a member's LevelDB holds, and the name of its generation. */
+/** What a member's LevelDB holds, and the name of its database. */
 export async function backendOf(
   ending: Ending,
   member: string,
-): Promise<{ readonly generation: string; readonly entries: readonly BackendEntry[] }> {
+): Promise<{ readonly database: string; readonly entries: readonly BackendEntry[] }> {
   const { directory, remove } = layOut(ending, member)
   const host = createLevelHost({ directory, clock: createNodeClock() })
-  const [generation = ''] = await host.list()
-  const backend = await host.open(generation, { onFailure: () => {} })
+  const [database = ''] = await host.list()
+  const backend = await host.open(database, { onFailure: () => {} })
   const entries: BackendEntry[] = []
   for await (const batch of backend.scan({ start: new Uint8Array(0), end: Uint8Array.of(0xff, 0xff) })) {
     entries.push(...batch)
   }
   await backend.close()
   remove()
-  return { generation, entries }
+  return { database, entries }
 }

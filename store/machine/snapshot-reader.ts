@@ -3,12 +3,12 @@
  * is taken from the index at once; their bytes are read chunk by chunk from a backend snapshot, so writes
  * and compaction go on meanwhile.
  */
-import { assert } from '../platform/assert.ts'
-import type { SnapshotReader } from '../raft/state-machine.ts'
+import { assert } from '../../platform/assert.ts'
+import type { SnapshotReader } from '../../raft/state-machine.ts'
+import { readRecord, type RecordSnapshot } from '../records/record-source.ts'
 import type { StoreState } from './apply.ts'
-import { readRecord, type RecordSnapshot } from './record-source.ts'
+import { encodeMetadata } from './metadata.ts'
 import { SnapshotEncoder } from './snapshot-stream.ts'
-import { encodeStatePoint } from './state-codec.ts'
 
 export interface SnapshotReaderOptions {
   readonly state: StoreState
@@ -21,21 +21,21 @@ export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotRead
   const { index, term, confState } = state
   assert(confState !== undefined, 'a snapshot is taken of a state without membership')
   const encoder = new SnapshotEncoder()
-  const point = encodeStatePoint(state, { withTables: true })
-  const places = state.mvcc.places()
-  const order = places.inOrder()
+  const metadata = encodeMetadata(state, { withTables: true })
+  const recordIds = state.mvcc.recordIds()
+  const order = recordIds.inOrder()
   let part: 'state' | 'records' | 'end' | 'over' = 'state'
   const nextRecord = () => {
     const next = order.next()
     if (next.done) return undefined
-    return { place: next.value, record: readRecord(snapshot, next.value, path) }
+    return { recordId: next.value, record: readRecord(snapshot, next.value, path) }
   }
   return {
     meta: { index, term, confState },
     read: (bytesMax) => {
       if (part === 'state') {
         part = 'records'
-        return encoder.state(point)
+        return encoder.state(metadata)
       }
       if (part === 'records') {
         const frame = encoder.records(nextRecord, bytesMax)
@@ -44,7 +44,7 @@ export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotRead
       }
       if (part === 'over') return undefined
       part = 'over'
-      return encoder.end(places.length)
+      return encoder.end(recordIds.length)
     },
     close: () => snapshot.close(),
   }
