@@ -4,6 +4,7 @@
  * datagrams for DNS. On real machines ws, https, net and dgram; in a simulation directed links that carry bytes.
  */
 import type { GrpcChannel, GrpcHandler, GrpcObserver } from './grpc.ts'
+import type { Revocations } from './revocation-list.ts'
 
 /** Who the other side proved to be by its certificate; `undefined` where none was presented. */
 export interface PeerIdentity {
@@ -23,11 +24,8 @@ export interface TlsRules {
   readonly maxVersion?: TlsVersion
   /** OpenSSL's names with colons between them, those of TLS 1.3 too: a version without any is not spoken. */
   readonly ciphers?: string
-  /**
-   * PEM, of certificates that no longer count: one list for every authority, none of them out of date, or nobody is
-   * let in. May be a getter as the texts of an identity may.
-   */
-  readonly revocationLists?: string
+  /** Certificates that no longer count. May be a getter, as the texts of an identity may. */
+  readonly revocations?: Revocations
   /** The other side's certificate must have one of these common names. */
   readonly commonNames?: readonly string[]
   /** The other side's certificate must be valid for one of these DNS names or IP addresses. */

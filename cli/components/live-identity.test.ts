@@ -29,19 +29,25 @@ function start(revocations: string | Buffer) {
   return { clock, file, open: () => liveIdentity(powers, paths, { commonNames: ['m'] }) }
 }
 
-const pem = (text: string) => `-----BEGIN X509 CRL-----\n${text}\n-----END X509 CRL-----\n`
+const sequence = (...parts: readonly (readonly number[])[]) => [0x30, parts.flat().length, ...parts.flat()]
+/** The skeleton of a list that revokes one serial number: algorithm, issuer, date, entries. */
+const der = (serial: number) =>
+  Buffer.from(sequence(sequence(sequence(), sequence(), [0x17, 0], sequence(sequence([2, 1, serial])))))
+const pem = (serial: number) =>
+  `-----BEGIN X509 CRL-----\n${der(serial).toString('base64')}\n-----END X509 CRL-----\n`
 
-void t.test('a list of certificates that were taken back follows its file, PEM or DER', async (t) => {
-  const { clock, file, open } = start(pem('AAAA'))
+void t.test('the revoked certificates follow their file, PEM or DER', async (t) => {
+  const { clock, file, open } = start(pem(1) + pem(2))
   const { rules } = open()
-  t.match(rules, { commonNames: ['m'], revocationLists: pem('AAAA') })
-  file('crl', Buffer.from([0x30, 0, 0]))
-  t.equal(rules?.revocationLists, pem('AAAA'), 'within a second')
+  const serials = () => [...(rules?.revocations?.keys() ?? [])]
+  t.same([rules?.commonNames, serials()], [['m'], ['01', '02']])
+  file('crl', der(3))
+  t.same(serials(), ['01', '02'], 'within a second')
   await clock.advance(1000)
-  t.equal(rules?.revocationLists, pem('MAAA'))
-  file('crl', 'half a li')
+  t.same(serials(), ['03'])
+  file('crl', der(4).subarray(0, -1))
   await clock.advance(1000)
-  t.equal(rules?.revocationLists, pem('MAAA'), 'what is no list changes nothing')
+  t.same(serials(), ['03'], 'half a list changes nothing')
 })
 
 void t.test('a file that holds no list is refused at the start: it would let in everybody', (t) => {

@@ -4,6 +4,7 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import type { TlsIdentity, TlsRules } from '../../platform/network.ts'
+import { parseRevocations, type Revocations } from '../../platform/revocation-list.ts'
 
 /** How long what was read counts as fresh. */
 const freshMs = 1000
@@ -32,7 +33,7 @@ export function liveIdentity(
     certificateAuthority: paths.authority === undefined ? '' : files.readText(paths.authority),
     certificate: files.readText(paths.certificate),
     privateKey: files.readText(paths.key),
-    revocationLists: paths.revocations === undefined ? undefined : readLists(files, paths.revocations),
+    revocations: paths.revocations === undefined ? undefined : readRevocations(files, paths.revocations),
   })
   let texts = read()
   let readAtMs = clock.monotonicMs()
@@ -59,22 +60,19 @@ export function liveIdentity(
     },
     rules: {
       ...rules,
-      get revocationLists() {
-        return current().revocationLists
+      get revocations() {
+        return current().revocations
       },
     },
   }
 }
 
-/** As PEM. @throws Error when the file holds no list */
-function readLists(files: Files, path: string): string {
-  const bytes = Buffer.from(files.readBytes(path))
-  const isDer = bytes[0] === 0x30
-  if (isDer) {
-    const lines = bytes.toString('base64').match(/.{1,64}/g) ?? []
-    return ['-----BEGIN X509 CRL-----', ...lines, '-----END X509 CRL-----', ''].join('\n')
+/** @throws Error when the file holds no list */
+function readRevocations(files: Files, path: string): Revocations {
+  const bytes = files.readBytes(path)
+  try {
+    return parseRevocations(bytes)
+  } catch (cause) {
+    throw new Error(`${path} holds no list of revoked certificates: ${messageOf(cause)}`, { cause })
   }
-  const text = bytes.toString('utf8')
-  if (text.includes('-----BEGIN X509 CRL-----')) return text
-  throw new Error(`${path} holds no list of revoked certificates`)
 }

@@ -20,7 +20,7 @@ import {
 import { closeServer, codeOf, listen, remoteOf, trackSockets } from './bytes.ts'
 import { peerOf } from './identity.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
-import { contextRules, hasAllowedName } from './tls-rules.ts'
+import { contextRules, isAllowed } from './tls-rules.ts'
 
 /** How long a closing connection may take to flush before it is cut. */
 const closeGraceMs = 1000
@@ -158,10 +158,13 @@ export function dialFrames(options: {
       signal?.removeEventListener('abort', onAbort)
       socket.off('error', onError)
       if (tcp === undefined) refuse('EPROTO', 'the WebSocket opened without a socket')
-      else if (hasAllowedName(tcp, tls?.rules)) resolve(new WebSocketFrames(socket, tcp))
+      else if (isAllowed(tcp, tls?.rules)) resolve(new WebSocketFrames(socket, tcp))
       else {
         socket.terminate()
-        refuse('EACCES', `the certificate of ${formatAddress(address)} has no name that is allowed here`)
+        refuse(
+          'EACCES',
+          `the certificate of ${formatAddress(address)} is revoked, or has no name that is allowed here`,
+        )
       }
     })
   })

@@ -11,13 +11,12 @@ import {
   type TLSSocket,
 } from 'node:tls'
 import type { ServerTls, TlsIdentity } from '../../network.ts'
-import { contextRules, hasAllowedName } from './tls-rules.ts'
+import { contextRules, isAllowed } from './tls-rules.ts'
 
 interface Texts {
   readonly ca: string
   readonly cert: string
   readonly key: string
-  readonly revocationLists: string | undefined
 }
 
 function textsOf(identity: TlsIdentity): Texts {
@@ -25,14 +24,13 @@ function textsOf(identity: TlsIdentity): Texts {
     ca: identity.certificateAuthority,
     cert: identity.certificate,
     key: identity.privateKey,
-    revocationLists: identity.rules?.revocationLists,
   }
 }
 
 /** An authority that is empty stands for none: the system's. */
-function contextOf({ ca, cert, key, revocationLists }: Texts, { rules }: TlsIdentity): SecureContextOptions {
+function contextOf({ ca, cert, key }: Texts, { rules }: TlsIdentity): SecureContextOptions {
   const authority = ca === '' ? {} : { ca }
-  return { ...authority, cert, key, ...contextRules({ ...rules, revocationLists }) }
+  return { ...authority, cert, key, ...contextRules(rules) }
 }
 
 /** TLS options of a server that shows `identity`. A plain `TlsIdentity` demands a certificate of its authority. */
@@ -47,7 +45,7 @@ export function serverOptions(identity: TlsIdentity | ServerTls): TlsOptions & {
   }
 }
 
-/** Keeps `server` up to date with `identity`, and cuts off who has no name that its rules allow. */
+/** Keeps `server` up to date with `identity`, and cuts off clients that its rules do not allow. */
 export function followIdentity(
   server: Server,
   identity: TlsIdentity,
@@ -56,14 +54,14 @@ export function followIdentity(
   if (!(server instanceof TlsServer)) return
   // Before the server's own listener, which then finds the socket destroyed.
   server.prependListener('secureConnection', (socket: TLSSocket) => {
-    if (!hasAllowedName(socket, identity.rules)) socket.destroy()
+    if (!isAllowed(socket, identity.rules)) socket.destroy()
   })
   let shown = textsOf(identity)
   // Before the server's own listener makes the TLS socket, which takes the context of that moment.
   server.prependListener('connection', () => {
     const now = textsOf(identity)
     const isSame = now.ca === shown.ca && now.cert === shown.cert && now.key === shown.key
-    if (isSame && now.revocationLists === shown.revocationLists) return
+    if (isSame) return
     shown = now
     try {
       const context = contextOf(now, identity)

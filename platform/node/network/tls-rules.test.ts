@@ -6,6 +6,7 @@ import t from 'tap'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
 import { createAuthority, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
+import { parseRevocations, type Revocations } from '../../revocation-list.ts'
 
 const authority = await createAuthority({ commonName: 'members CA' })
 
@@ -23,8 +24,8 @@ async function identityOf(commonName: string, rules?: TlsRules): Promise<TlsIden
 
 const [one, other] = [await identityOf('one'), await identityOf('other')]
 
-/** The authority's word that these certificates no longer count. */
-async function revoke(...identities: readonly TlsIdentity[]): Promise<string> {
+/** The authority's word that these certificates no longer count. The list ran out long ago. */
+async function revoke(...identities: readonly { readonly certificate: string }[]): Promise<Revocations> {
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
   const key = Buffer.from(authority.privateKey.replace(/-----[^-]+-----|\s/g, ''), 'base64')
   const list = await X509CrlGenerator.create({
@@ -32,12 +33,12 @@ async function revoke(...identities: readonly TlsIdentity[]): Promise<string> {
     signingAlgorithm: algorithm,
     signingKey: await webcrypto.subtle.importKey('pkcs8', key, algorithm, false, ['sign']),
     thisUpdate: new Date(0),
-    nextUpdate: new Date(Date.UTC(2049, 0)),
+    nextUpdate: new Date(Date.UTC(2001, 0)),
     entries: identities.map(({ certificate }) => ({
       serialNumber: new X509Certificate(certificate).serialNumber,
     })),
   })
-  return list.toString('pem').replaceAll(/(BEGIN|END) CRL/g, '$1 X509 CRL')
+  return parseRevocations(new Uint8Array(list.rawData))
 }
 
 const network = createNodeNetwork((error) => t.comment(String(error)))
@@ -85,19 +86,28 @@ t.test('only who has an allowed common name or host name may connect, and is con
   }
 })
 
-t.test('a certificate that was taken back is refused on either side', async (t) => {
-  const rules = { revocationLists: await revoke(other) }
+t.test('a certificate that is revoked is refused on either side, and no other', async (t) => {
+  const rules = { revocations: await revoke(other) }
   t.equal(await canTalk({ ...one, rules }, other), false)
   t.equal(await canTalk({ ...one, rules }, one), true)
   t.equal(await canTalk(other, { ...one, rules }), false)
-  await t.rejects(canTalk({ ...one, rules: { revocationLists: '' } }, one), { message: /holds no list/ })
+  t.equal(await canTalk(one, { ...one, rules: { ...rules, commonNames: ['one'] } }), true)
+  t.equal(
+    await canTalk({ ...one, rules: { revocations: await revoke(authority) } }, one),
+    false,
+    'its authority',
+  )
+  t.throws(
+    () => parseRevocations(new Uint8Array(new X509Certificate(one.certificate).rawData)),
+    'a certificate is no list',
+  )
 })
 
 t.test('a list that changes counts for the next connection to a port of clients', async (t) => {
-  let revocationLists = await revoke()
+  let revocations = await revoke()
   const rules = {
-    get revocationLists() {
-      return revocationLists
+    get revocations() {
+      return revocations
     },
   }
   const listener = await network.listenClients({
@@ -119,7 +129,7 @@ t.test('a list that changes counts for the next connection to a port of clients'
     return isAnswered.finally(() => client.close())
   }
   t.equal(await isServed(), true)
-  revocationLists = await revoke(other)
+  revocations = await revoke(other)
   t.equal(await isServed(), false)
   await listener.close()
 })

@@ -1,29 +1,42 @@
-/** The rules of an identity (`TlsRules`) in OpenSSL's terms, and what OpenSSL does not look at: names. */
-import { X509Certificate } from 'node:crypto'
+/** The rules of an identity (`TlsRules`) in OpenSSL's terms, and what OpenSSL does not look at: names and revocations. */
+import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
-import { type SecureContextOptions, TLSSocket } from 'node:tls'
+import { type DetailedPeerCertificate, type SecureContextOptions, TLSSocket } from 'node:tls'
 import type { TlsRules } from '../../network.ts'
+import { isRevoked } from '../../revocation-list.ts'
 
-/** @throws Error when there are to be revocation lists and the text holds none: it would let in everybody */
 export function contextRules(rules: TlsRules = {}): SecureContextOptions {
-  const { minVersion, maxVersion, ciphers, revocationLists } = rules
+  const { minVersion, maxVersion, ciphers, revocations } = rules
   return {
     ...(minVersion === undefined ? {} : { minVersion }),
     ...(maxVersion === undefined ? {} : { maxVersion }),
     ...(ciphers === undefined ? {} : { ciphers }),
-    ...(revocationLists === undefined ? {} : { crl: listsOf(revocationLists) }),
+    // A resumed session does not show the intermediate authorities, one of which may be revoked.
+    ...(revocations === undefined ? {} : { secureOptions: constants.SSL_OP_NO_TICKET }),
   }
 }
 
-/** OpenSSL reads one list of a text. */
-function listsOf(text: string): string[] {
-  const lists = text.match(/-----BEGIN X509 CRL-----[^-]+-----END X509 CRL-----/g)
-  if (lists === null) throw new Error('the file of revoked certificates holds no list in PEM form')
-  return lists
+/** Whether the rules let the other side in, once OpenSSL has verified its certificate. */
+export function isAllowed(socket: Socket, rules: TlsRules = {}): boolean {
+  return !hasRevokedCertificate(socket, rules) && hasAllowedName(socket, rules)
+}
+
+function hasRevokedCertificate(socket: Socket, { revocations }: TlsRules): boolean {
+  if (revocations === undefined || !(socket instanceof TLSSocket)) return false
+  // Without a certificate Node gives an empty object. A root is its own issuer.
+  const chain = new Set<Uint8Array>()
+  let each: Partial<DetailedPeerCertificate> | undefined = socket.getPeerCertificate(true)
+  for (; each?.raw !== undefined && !chain.has(each.raw); each = each.issuerCertificate) chain.add(each.raw)
+  try {
+    return isRevoked(revocations, [...chain])
+  } catch {
+    // OpenSSL takes some encodings that are not DER. Such a certificate cannot be looked up, so it is refused.
+    return true
+  }
 }
 
 /** Whether the other side's certificate has a name that the rules ask for. Without a certificate it has none. */
-export function hasAllowedName(socket: Socket, { commonNames, hostnames }: TlsRules = {}): boolean {
+function hasAllowedName(socket: Socket, { commonNames, hostnames }: TlsRules): boolean {
   if (commonNames === undefined && hostnames === undefined) return true
   const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined
   if (certificate === undefined) return false
