@@ -50,7 +50,6 @@ interface Column {
 type Row = Record<string, unknown>
 
 const none: readonly never[] = Object.freeze([])
-const writer = new ProtoWriter()
 
 /** A message of these fields. */
 export function message<const F extends Fields>(fields: F): Message<OutOf<F>, InOf<F>> {
@@ -112,13 +111,9 @@ class Table implements Message<Row, Row> {
   }
 
   encode(value: Row): Uint8Array {
-    try {
-      this.#write(writer, value)
-      return writer.finish()
-    } catch (error) {
-      writer.discard()
-      throw error
-    }
+    const writer = new ProtoWriter(256)
+    this.#write(writer, value)
+    return writer.finish()
   }
 
   #writeNested(into: ProtoWriter, value: Row): void {

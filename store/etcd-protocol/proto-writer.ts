@@ -8,14 +8,22 @@
  *
  * Source: protobuf.dev/programming-guides/encoding. Negative int64 take ten bytes.
  */
-const slabBytes = 16 * 1024
+const noSlab = Buffer.alloc(0)
 const slabRestBytes = 512
+/** Room for the key and the tags that precede a large value. */
+const headroomBytes = 256
 const two32 = 0x1_0000_0000
 
 export class ProtoWriter {
-  #slab = Buffer.allocUnsafe(slabBytes)
-  #at = slabBytes
-  #end = slabBytes
+  readonly #slabBytes: number
+  #slab = noSlab
+  #at = 0
+  #end = 0
+
+  /** `slabBytes`: large for a writer of many messages, small for a writer of one. */
+  constructor(slabBytes: number) {
+    this.#slabBytes = slabBytes
+  }
 
   /** Bytes of the message so far: taken before a nested message, its difference is that message's length. */
   get length(): number {
@@ -29,7 +37,7 @@ export class ProtoWriter {
 
   #grow(bytes: number): void {
     const written = this.length
-    const size = Math.max(slabBytes, written * 2 + bytes)
+    const size = Math.max(this.#slabBytes, written * 2 + bytes + headroomBytes)
     const slab = Buffer.allocUnsafe(size)
     this.#slab.copy(slab, size - written, this.#at, this.#end)
     this.#slab = slab
@@ -42,9 +50,9 @@ export class ProtoWriter {
     const message = this.#slab.subarray(this.#at, this.#end)
     this.#end = this.#at
     if (this.#at < slabRestBytes) {
-      this.#slab = Buffer.allocUnsafe(slabBytes)
-      this.#end = slabBytes
-      this.#at = slabBytes
+      this.#slab = noSlab
+      this.#end = 0
+      this.#at = 0
     }
     return message
   }
@@ -52,11 +60,6 @@ export class ProtoWriter {
   /** A copy of the last `bytes` bytes written, to be written again with `raw`. */
   copyOfLast(bytes: number): Uint8Array {
     return Uint8Array.prototype.slice.call(this.#slab, this.#at, this.#at + bytes)
-  }
-
-  /** Forgets the message under way. */
-  discard(): void {
-    this.#at = this.#end
   }
 
   byte(value: number): void {

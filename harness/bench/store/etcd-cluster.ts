@@ -3,7 +3,7 @@ import { type ChildProcess, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { GrpcDriver } from './grpc-driver.ts'
 import { end, isListening, pidOf, start, until } from './processes.ts'
-import { bytesFields, numberField } from './protobuf.ts'
+import { bytesFields, numberField } from './reply-fields.ts'
 import { leaderFirst } from './skedia-cluster.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
 

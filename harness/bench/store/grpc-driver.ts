@@ -5,15 +5,9 @@
  */
 import type { GrpcChannel, GrpcClientStream } from '../../../platform/grpc.ts'
 import { createNodeNetwork } from '../../../platform/node/network/index.ts'
-import {
-  bytesFields,
-  numberField,
-  putManyRequest,
-  putRequest,
-  rangeRequest,
-  updateRequest,
-  watchRequest,
-} from './protobuf.ts'
+import { PutRequest, RangeRequest, TxnRequest } from '../../../store/etcd-protocol/kv.ts'
+import { WatchRequest } from '../../../store/etcd-protocol/watch.ts'
+import { bytesFields, numberField } from './reply-fields.ts'
 import type { Driver, KeyedValue } from './subject.ts'
 
 const toBytes = (text: string): Uint8Array => Buffer.from(text, 'latin1')
@@ -64,12 +58,12 @@ export class GrpcDriver implements Driver {
   }
 
   async put(key: string, value: Uint8Array): Promise<void> {
-    await this.unary('/etcdserverpb.KV/Put', putRequest(toBytes(key), value))
+    await this.unary('/etcdserverpb.KV/Put', PutRequest.encode({ key: toBytes(key), value }))
   }
 
   async putMany(puts: readonly KeyedValue[]): Promise<void> {
-    const requests = puts.map(({ key, value }) => putRequest(toBytes(key), value))
-    await this.unary('/etcdserverpb.KV/Txn', putManyRequest(requests))
+    const requests = puts.map(({ key, value }) => ({ requestPut: { key: toBytes(key), value } }))
+    await this.unary('/etcdserverpb.KV/Txn', TxnRequest.encode({ success: requests }))
   }
 
   async update(key: string, value: Uint8Array, modRevision: number): Promise<number> {
@@ -83,7 +77,7 @@ export class GrpcDriver implements Driver {
   async get(key: string, isSerializable: boolean): Promise<void> {
     const answer = await this.unary(
       '/etcdserverpb.KV/Range',
-      rangeRequest({ key: toBytes(key), isSerializable }),
+      RangeRequest.encode({ key: toBytes(key), serializable: isSerializable }),
     )
     if (bytesFields(answer, 2).length !== 1) throw new Error(`${key} is not there`)
   }
@@ -91,7 +85,7 @@ export class GrpcDriver implements Driver {
   async list(prefix: string, from: string, limit: number): Promise<number> {
     const rangeEnd = Buffer.from(prefix)
     rangeEnd[rangeEnd.length - 1] = (rangeEnd[rangeEnd.length - 1] ?? 0) + 1
-    const request = rangeRequest({ key: toBytes(from), rangeEnd, limit })
+    const request = RangeRequest.encode({ key: toBytes(from), rangeEnd, limit })
     const answer = await this.unary('/etcdserverpb.KV/Range', request)
     return bytesFields(answer, 2).length
   }
@@ -110,7 +104,7 @@ export class GrpcDriver implements Driver {
     slot.count += 1
     return new Promise((resolve) => {
       waiting.push(resolve)
-      stream.send(watchRequest(toBytes(key)))
+      stream.send(WatchRequest.encode({ createRequest: { key: toBytes(key) } }))
     })
   }
 
@@ -134,4 +128,13 @@ export class GrpcDriver implements Driver {
     this.#channel.close()
     return Promise.resolve()
   }
+}
+
+/** Kubernetes' update: put if the modRevision still is this one, else read. */
+function updateRequest(key: Uint8Array, value: Uint8Array, modRevision: number): Uint8Array {
+  return TxnRequest.encode({
+    compare: [{ key, target: 'MOD', result: 'EQUAL', modRevision }],
+    success: [{ requestPut: { key, value } }],
+    failure: [{ requestRange: { key } }],
+  })
 }

@@ -121,7 +121,7 @@ const scenarios: Readonly<Record<ScenarioName, (bench: Bench) => Promise<void>>>
   },
   watch: benchWatch,
   put: (bench) => benchLoad(bench, 'put', { what: 'put 1 KiB', clients: bench.options.clients }),
-  txn: (bench) => benchLoad(bench, 'txn', { what: 'Kubernetes txn 1 KiB', clients: [100] }),
+  txn: (bench) => benchLoad(bench, 'txn', { what: 'Kubernetes txn 1 KiB', clients: [10, 100] }),
   failover: benchFailover,
   restart: benchRestart,
   soak: benchSoak,

@@ -46,7 +46,7 @@ export interface EventsOf {
 }
 
 export class Replies {
-  readonly #writer = new ProtoWriter()
+  readonly #writer = new ProtoWriter(16 * 1024)
   readonly #ids: Uint8Array
   readonly #self: { readonly clusterId: string; readonly memberId: string }
   readonly #term: () => number
