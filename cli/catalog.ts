@@ -127,7 +127,7 @@ export const catalog: readonly VerbEntry[] = [
     name: 'store',
     group: 'Single components',
     summary: "one store member, with etcd's flags",
-    load: async () => (await import('./components/store.ts')).store,
+    load: async () => (await import('./components/store/verb.ts')).store,
   },
   {
     name: 'snapshot',

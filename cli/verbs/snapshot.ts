@@ -17,7 +17,7 @@ import {
   type SnapshotStatus,
 } from '../../store/index.ts'
 import { CliError, exitCodes, type Fix } from '../cli-error.ts'
-import { parseMembers, parseUrls, positive, type StoreUrl } from '../components/store-flags.ts'
+import { parseMembers, parseUrls, positive, type StoreUrl } from '../components/store/flags.ts'
 import { renderTable } from '../output/table.ts'
 import type { Shell } from '../shell.ts'
 import type { Verb } from '../verb.ts'

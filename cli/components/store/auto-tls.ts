@@ -1,6 +1,6 @@
 /** Self-signed certificates that a member makes for itself (`--auto-tls`, `--peer-auto-tls`): encryption, no proof. */
-import type { Files } from '../../platform/files.ts'
-import type { IdentityFiles } from './live-identity.ts'
+import type { Files } from '../../../platform/files.ts'
+import type { IdentityFiles } from '../live-identity.ts'
 
 const dayMs = 86_400_000
 const validDays = 365
@@ -22,7 +22,7 @@ export async function ensureSelfSigned(
     key: `${directory}/${side}.key`,
     authority: `${directory}/${side}.crt`,
   }
-  const maker = await import('../../platform/node/certificates.ts')
+  const maker = await import('../../../platform/node/certificates.ts')
   const isThere = files.exists(paths.certificate) && files.exists(paths.key)
   if (isThere && maker.expiryMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs) return paths
   files.makeDirectory(directory, { mode: 0o700 })

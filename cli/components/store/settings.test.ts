@@ -1,8 +1,8 @@
 import { Command, CommanderError } from 'commander'
 import t from 'tap'
-import { CliError } from '../cli-error.ts'
-import { defineStoreFlags, type StoreFlags } from './store-flags.ts'
-import { settingsOf, type StoreSettings } from './store-settings.ts'
+import { CliError } from '../../cli-error.ts'
+import { defineStoreFlags, type StoreFlags } from './flags.ts'
+import { settingsOf, type StoreSettings } from './settings.ts'
 
 /** The settings for a command line. */
 function settings(...args: string[]): StoreSettings {

@@ -3,9 +3,9 @@
  * taken back. None is ever ignored without a word: what cannot hold is refused. Source: etcd server/embed/config.go
  * (Validate), client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go (baseConfig).
  */
-import type { TlsRules, TlsVersion } from '../../platform/network.ts'
-import type { StoreFlags } from './store-flags.ts'
-import { refuse } from './store-refusal.ts'
+import type { TlsRules, TlsVersion } from '../../../platform/network.ts'
+import type { StoreFlags } from './flags.ts'
+import { refuse } from './refusal.ts'
 
 /** The suites of TLS 1.2, by the names of IANA that Go takes, with those of OpenSSL. */
 const suites: Readonly<Record<string, string>> = {

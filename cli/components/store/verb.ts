@@ -5,25 +5,25 @@ import {
   type Listener,
   type Network,
   type TlsIdentity,
-} from '../../platform/network.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Powers } from '../../platform/powers.ts'
+} from '../../../platform/network.ts'
+import { createNodeFiles } from '../../../platform/node/files.ts'
+import type { Powers } from '../../../platform/powers.ts'
 import {
   MemberRemoved,
   startStoreMember,
   type StoreMember,
   type StoreMemberConfig,
-} from '../../store/index.ts'
-import { CliError } from '../cli-error.ts'
-import { FaultPort } from '../faults/fault-port.ts'
-import type { Verb } from '../verb.ts'
-import type { Shell } from '../shell.ts'
+} from '../../../store/index.ts'
+import { CliError } from '../../cli-error.ts'
+import { FaultPort } from '../../faults/fault-port.ts'
+import type { Verb } from '../../verb.ts'
+import type { Shell } from '../../shell.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
-import { readFlagFile } from './component-flags.ts'
-import { liveIdentity } from './live-identity.ts'
-import { runComponent } from './run-component.ts'
-import { defineStoreFlags, type StoreFlags, type StoreUrl } from './store-flags.ts'
-import { type StoreSettings, settingsOf, type TlsSource } from './store-settings.ts'
+import { readFlagFile } from '../component-flags.ts'
+import { liveIdentity } from '../live-identity.ts'
+import { runComponent } from '../run-component.ts'
+import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
+import { type StoreSettings, settingsOf, type TlsSource } from './settings.ts'
 
 /** The verb. */
 export const store: Verb = {

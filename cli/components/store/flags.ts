@@ -1,7 +1,7 @@
 /** The flags of `skedia store`: etcd's own, with etcd's defaults, plus those that every component of ours has. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { Address } from '../../platform/network.ts'
-import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from './component-flags.ts'
+import type { Address } from '../../../platform/network.ts'
+import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'
 import { addIdleFlags } from './idle-flags.ts'
 
 /** An URL of a listener or of a member: nothing but scheme, host and port. */

@@ -2,11 +2,11 @@
  * What `skedia store` is to do, from its flags: defaults, and the combinations that cannot work. Pure. What etcd
  * refuses is refused in etcd's words; where etcd would make a guess that nobody can reach, too.
  */
-import { type Address, formatAddress, type TlsRules } from '../../platform/network.ts'
-import { requestBytesLargest, type StoreMemberConfig } from '../../store/index.ts'
-import type { StoreFlags, StoreUrl } from './store-flags.ts'
-import { refuse } from './store-refusal.ts'
-import { clientProofOf, peerProofOf, protocolFlagsOf, protocolRulesOf } from './store-tls-rules.ts'
+import { type Address, formatAddress, type TlsRules } from '../../../platform/network.ts'
+import { requestBytesLargest, type StoreMemberConfig } from '../../../store/index.ts'
+import type { StoreFlags, StoreUrl } from './flags.ts'
+import { refuse } from './refusal.ts'
+import { clientProofOf, peerProofOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
 
 /** Where the certificates of one side (clients, or members) come from. */
 export type TlsSource =
