@@ -35,7 +35,7 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(platform|tools|harness\/(bench|jepsen)|harness\/sim\/(main|worker)\.ts)/.test(source.path)
+  !/^(platform|tools|harness\/(bench|jepsen|planted)|harness\/sim\/(main|worker)\.ts)/.test(source.path)
 
 const lineRules: readonly LineRule[] = [
   {

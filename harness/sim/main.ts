@@ -1,143 +1,196 @@
 /**
- * The simulation's command:
- *
- *     npm run sim -- --seeds N [--base B] [--jobs J] [--log]
- *
- * Runs seeds B … B+N-1, spread over J worker processes, and every one of them a second time in another process, to
- * compare the trace hashes.
- * Exit 0: all held. 1: violated; the seed and the command that replays it are printed. 64: usage.
+ * The simulation's command. It spreads seeds over worker processes, and runs every twentieth a second time in another
+ * process to compare the traces. Exit 0: all held. 1: violated. 2: a run proved nothing. 64: usage.
  */
+import { messageOf } from '../../platform/assert.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import type { ChildProcess, Processes } from '../../platform/processes.ts'
-import type { SeedResult } from './run-seed.ts'
+import { Progress } from '../report/progress.ts'
+import { writeRun } from '../report/run-folder.ts'
+import { findingsText } from '../report/run-text.ts'
+import { describeFault } from '../schedule/fault.ts'
+import { type Batch, type Outcome, runBatch } from './batch.ts'
+import { parseScenario } from './parse-scenario.ts'
+import type { Scenario, Scope } from './scenario.ts'
+
+const usage = `usage: npm run sim -- [--store] [--seeds N] [--base B] [--jobs J] [--log] [--report]
+       npm run sim -- --scenario FILE [--log] [--report]
+
+  --store          the store alone, instead of the whole control plane
+  --seeds, --base  run seeds B to B+N-1 (default: 1 to 100)
+  --jobs           worker processes at a time (default 2)
+  --scenario       run the scenario in a file of harness/corpus, or in a run's run.json
+  --log            print what the simulated processes logged
+  --report         keep every run in runs/, not only those that did not hold
+`
 
 interface Options {
-  readonly seeds: number
-  readonly base: bigint
+  readonly scope: Scope
+  readonly items: Batch['items']
   readonly jobs: number
-  readonly keepLog: boolean
+  readonly printsLog: boolean
+  readonly keepsRuns: boolean
 }
 
-type TimedResult = SeedResult & { readonly wallMs: number }
+/** A worker is slow until its code is compiled, so batches are long. */
+const batchLengthMax = 500
+const seedsMax = 10_000_000
+const repeatEvery = 20
+/** More seeds than this get a line of progress instead of a line each. */
+const listedMax = 100
 
-const usage = 'usage: npm run sim -- --seeds N [--base B] [--jobs J] [--log]\n'
+const { processes, files, clock } = createNodePowers({ component: 'sim', logLevel: 'error' })
+const worker = {
+  processes,
+  node: process.execPath,
+  script: decodeURIComponent(new URL('./worker.js', import.meta.url).pathname),
+}
+const print = (text: string): void => void process.stdout.write(text)
 
-function parseOptions(args: readonly string[]): Options | string {
-  const options = { seeds: 100, base: 1n, jobs: 2, keepLog: false }
+/** @throws with a sentence for the user */
+function parseOptions(args: readonly string[]): Options {
+  const given = new Map<string, string>()
   for (let index = 0; index < args.length; index += 1) {
-    const flag = args[index]
-    if (flag === '--log') {
-      options.keepLog = true
-      continue
-    }
-    const value = args[(index += 1)] ?? ''
-    if (!/^\d+$/.test(value)) return `${flag ?? ''} needs a whole number, found "${value}"`
-    if (flag === '--seeds') options.seeds = Number(value)
-    else if (flag === '--base') options.base = BigInt(value)
-    else if (flag === '--jobs') options.jobs = Math.max(1, Number(value))
-    else return `unknown flag ${flag ?? ''}`
+    const flag = args[index] ?? ''
+    if (['--store', '--log', '--report'].includes(flag)) given.set(flag, '')
+    else if (['--seeds', '--base', '--jobs', '--scenario'].includes(flag))
+      given.set(flag, args[(index += 1)] ?? '')
+    else throw new Error(`unknown flag ${flag}`)
   }
-  return options
+  const numberOf = (flag: string, fallback: string): bigint => {
+    const value = given.get(flag) ?? fallback
+    if (!/^\d+$/.test(value)) throw new Error(`${flag} needs a whole number, found "${value}"`)
+    return BigInt(value)
+  }
+  const [length, base, path] = [
+    Number(numberOf('--seeds', '100')),
+    numberOf('--base', '1'),
+    given.get('--scenario'),
+  ]
+  if (length < 1 || length > seedsMax)
+    throw new Error(`--seeds must be from 1 to ${seedsMax}, found ${length}`)
+  const surplus = ['--store', '--seeds', '--base'].find((flag) => given.has(flag))
+  if (path !== undefined && surplus)
+    throw new Error(`${surplus} does not go with --scenario, whose file says what to run`)
+  return {
+    scope: given.has('--store') ? 'store' : 'plane',
+    items:
+      path === undefined
+        ? Array.from({ length }, (_, index) => String(base + BigInt(index)))
+        : [readScenario(path)],
+    jobs: Math.min(length + 1, Math.max(1, Number(numberOf('--jobs', '2')))),
+    printsLog: given.has('--log'),
+    keepsRuns: given.has('--report'),
+  }
 }
 
-/** Seeds that one worker process runs, one after the other: starting a process costs as much as a short run. */
-const seedsPerWorker = 10
+function readScenario(path: string): Scenario {
+  try {
+    return parseScenario(JSON.parse(files.readText(path))?.scenario)
+  } catch (cause) {
+    throw new Error(`cannot run the scenario in "${path}": ${messageOf(cause)}`, { cause })
+  }
+}
 
-function chunksOf<T>(items: readonly T[], length: number): readonly (readonly T[])[] {
+function show(outcome: Outcome, options: Options): void {
+  const { seed, result, traceHash, events, virtualMs, faults, operations, run } = outcome
+  const column = (value: string | number, width: number): string => String(value).padStart(width)
+  if (run && options.printsLog) print(`${run.log.join('\n')}\n`)
+  if (run && result !== 'held') {
+    const schedule = run.scenario.schedule.map((fault) => `    ${describeFault(fault)}\n`)
+    print(
+      `${result === 'violated' ? '✗' : '?'} seed ${seed} ${result}: ${run.title}\n${findingsText(run.verdict, run.history)}`,
+    )
+    print(`  schedule\n${schedule.join('') || '    no fault is needed\n'}`)
+  } else if (options.items.length <= listedMax) {
+    print(
+      `seed ${column(seed, 6)}  held  trace ${traceHash}  ${column(events, 7)} events  ${column((virtualMs / 1000).toFixed(1), 5)} s virtual  ${column(faults, 2)} faults  ${column(operations, 4)} operations\n`,
+    )
+  }
+  if (!run || (result === 'held' && !options.keepsRuns)) return
+  const folder = writeRun(files, `${process.cwd()}/runs`, `sim-${run.scenario.scope}-${seed}`, run)
+  print(`  report  ${folder}/report.html\n  replay  npm run sim -- --scenario ${folder}/run.json --log\n`)
+}
+
+function batchesOf(items: Batch['items'], jobs: number): readonly Batch['items'][] {
+  const length = Math.min(batchLengthMax, Math.ceil(items.length / jobs))
   return Array.from({ length: Math.ceil(items.length / length) }, (_, index) =>
     items.slice(index * length, (index + 1) * length),
   )
 }
 
-/** Runs seeds in a process of their own. */
-function runWorker(
-  processes: Processes,
-  seeds: readonly bigint[],
-  keepLog: boolean,
-  onResult: (result: TimedResult) => void,
-): Promise<void> {
-  const worker = new URL('./worker.js', import.meta.url).pathname
-  const args = ['--max-old-space-size=2048', worker, ...(keepLog ? ['--log'] : []), ...seeds.map(String)]
-  return processes.spawn({ command: process.execPath, args }).then(async (child: ChildProcess) => {
-    let stderr = ''
-    child.onLine = (line, stream) => {
-      if (stream === 'stdout' && line.startsWith('{'))
-        onResult(JSON.parse(line) as TimedResult) // unsafe: the worker's own line
-      else stderr += `${line}\n`
-    }
-    const exit = await child.exited
-    if (exit.code !== 0)
-      throw new Error(
-        `the worker for seeds ${seeds.join(', ')} ended with ${exit.code ?? exit.signal}:\n${stderr}`,
-      )
-  })
-}
-
-function describeHeld(result: TimedResult): string {
-  const { seed, traceHash, events, virtualMs, wallMs, faults, acknowledgedWrites } = result
-  return `seed ${seed.padStart(6)}  held  trace ${traceHash}  ${String(events).padStart(7)} events  ${(virtualMs / 1000).toFixed(1).padStart(5)} s virtual  ${(wallMs / 1000).toFixed(1).padStart(5)} s  ${String(faults.length).padStart(2)} faults  ${acknowledgedWrites} writes\n`
-}
-
-function describeViolated(result: TimedResult): string {
-  const log = result.log.slice(-40).map((line) => `    ${line}\n`)
-  const faults = result.faults.map((fault) => `    ${JSON.stringify(fault)}\n`)
-  return [
-    `✗ seed ${result.seed} violated\n`,
-    ...result.violations.map((violation) => `  ${violation}\n`),
-    '  faults\n',
-    ...faults,
-    '  last lines of the log\n',
-    ...log,
-    `  replay  npm run sim -- --seeds 1 --base ${result.seed} --log\n`,
-  ].join('')
-}
-
-async function run(options: Options): Promise<number> {
-  const { processes } = createNodePowers({ component: 'sim', logLevel: 'error' })
-  const first = new Map<string, TimedResult>()
-  const second = new Map<string, TimedResult>()
-  const seeds = Array.from({ length: options.seeds }, (_, index) => options.base + BigInt(index))
+async function runAll(options: Options): Promise<number> {
+  const { scope, items, jobs } = options
+  const outcomes: Outcome[] = []
+  const secondTraces = new Map<string, string>()
+  const progress = new Progress(clock, { isTty: process.stdout.isTTY, write: print })
+  const onFirst = (outcome: Outcome): void => {
+    if (outcome.run) progress.clear()
+    show(outcome, options)
+    const count = outcomes.push({ ...outcome, run: undefined })
+    if (items.length > listedMax) progress.update({ fraction: count / items.length, count, unit: 'seeds' })
+  }
+  const first = {
+    scope,
+    shrinks: typeof items[0] === 'string',
+    keepsRuns: options.keepsRuns || options.printsLog,
+  }
+  // Backwards, so that a run meets other leftovers in its process than it did the first time.
+  const repeated = items.toReversed().filter((_, index) => index % repeatEvery === 0)
   const queue = [
-    ...chunksOf(seeds, seedsPerWorker).map((chunk) => ({ chunk, isSecond: false })),
-    // Backwards: whatever one run left behind in its process, the second one meets something else.
-    ...chunksOf(seeds.toReversed(), seedsPerWorker).map((chunk) => ({ chunk, isSecond: true })),
+    ...batchesOf(items, jobs).map((batch) => () => runBatch(worker, { ...first, items: batch }, onFirst)),
+    ...batchesOf(repeated, 1).map(
+      (batch) => () =>
+        runBatch(worker, { scope, shrinks: false, items: batch }, ({ seed, traceHash }) =>
+          secondTraces.set(seed, traceHash),
+        ),
+    ),
   ]
   const work = async (): Promise<void> => {
-    for (let job = queue.shift(); job !== undefined; job = queue.shift()) {
-      const results = job.isSecond ? second : first
-      await runWorker(processes, job.chunk, options.keepLog, (result) => {
-        results.set(result.seed, result)
-        if (job?.isSecond) return
-        process.stdout.write(result.violations.length === 0 ? describeHeld(result) : describeViolated(result))
-        if (options.keepLog) process.stdout.write(`${result.log.join('\n')}\n`)
-      })
-    }
+    for (let job = queue.shift(); job; job = queue.shift()) await job()
   }
-  await Promise.all(Array.from({ length: options.jobs }, work))
-  const violated = [...first.values()].filter((result) => result.violations.length > 0)
-  const different = [...second.values()].filter(
-    (result) => first.get(result.seed)?.traceHash !== result.traceHash,
-  )
-  for (const result of different) {
-    process.stdout.write(
-      `✗ seed ${result.seed} is not deterministic: trace ${first.get(result.seed)?.traceHash} in one process, ${result.traceHash} in another\n`,
-    )
-  }
-  const held = first.size - new Set([...violated, ...different].map((result) => result.seed)).size
-  process.stdout.write(
-    `${held} of ${options.seeds} seeds held; ${second.size} ran in a second process with ${different.length === 0 ? 'the same trace' : `${different.length} different traces`}\n`,
-  )
-  if (violated.length > 0)
-    process.stdout.write(
-      `violated: ${violated.map((result) => `npm run sim -- --seeds 1 --base ${result.seed}`).join('; ')}\n`,
-    )
-  return held === options.seeds ? 0 : 1
+  await Promise.all(Array.from({ length: jobs }, work))
+  progress.clear()
+  return conclude(outcomes, secondTraces, items.length)
 }
 
-const options = parseOptions(process.argv.slice(2))
-if (typeof options === 'string') {
-  process.stderr.write(`${options}\n${usage}`)
-  process.exitCode = 64
-} else {
-  process.exitCode = await run(options)
+function conclude(
+  outcomes: readonly Outcome[],
+  secondTraces: ReadonlyMap<string, string>,
+  count: number,
+): number {
+  const different = outcomes.filter(
+    ({ seed, traceHash }) => (secondTraces.get(seed) ?? traceHash) !== traceHash,
+  )
+  for (const { seed, traceHash } of different)
+    print(
+      `✗ seed ${seed} is not deterministic: trace ${traceHash} in one process, ${secondTraces.get(seed)} in another\n`,
+    )
+  const sum = (field: 'faults' | 'operations' | 'virtualMs' | 'processorMs'): number =>
+    outcomes.reduce((total, outcome) => total + outcome[field], 0)
+  const held = outcomes.filter((outcome) => outcome.result === 'held' && !different.includes(outcome)).length
+  print(
+    `${sum('faults')} faults and ${sum('operations')} operations in ${Math.round(sum('virtualMs') / 1000)} virtual seconds, ${(sum('virtualMs') / sum('processorMs')).toFixed(1)} for each second of processor time\n`,
+  )
+  print(
+    `${held} of ${count} seeds held; ${secondTraces.size} ran in a second process with ${different.length === 0 ? 'the same trace' : `${different.length} different traces`}\n`,
+  )
+  if (different.length > 0 || outcomes.some(({ result }) => result === 'violated')) return 1
+  return held === count ? 0 : 2
 }
+
+async function main(args: readonly string[]): Promise<number> {
+  if (args.includes('--help')) {
+    print(usage)
+    return 0
+  }
+  let options: Options
+  try {
+    options = parseOptions(args)
+  } catch (error) {
+    process.stderr.write(`${messageOf(error)}\n${usage}`)
+    return 64
+  }
+  return runAll(options)
+}
+
+process.exitCode = await main(process.argv.slice(2))

@@ -1,102 +1,127 @@
-/**
- * One supervised process of a simulated cluster: started, killed, started again, as the real supervisor
- * does it. A component that cannot start (no quorum yet, say) is started again after a pause.
- */
-import type { Component, Powers } from '../../platform/powers.ts'
+/** One supervised process of a simulated cluster. It is started again whenever it has ended and no fault holds it down. */
+import { messageOf } from '../../platform/assert.ts'
+import type { Component } from '../../platform/powers.ts'
 import type { SimMachine, SimProcess, SimWorld } from '../../platform/sim/index.ts'
 
 const restartDelayMs = 300
 
-export type StartComponent = (powers: Powers, process: SimProcess) => Promise<Component>
+interface SlotOptions {
+  readonly name: string
+  readonly start: (process: SimProcess) => Promise<Component>
+  /** Whether the process may rightly end with this error. Any other is a violation. */
+  readonly isExcused: (error: unknown, phase: 'start' | 'run') => boolean
+  /** Called after the process is gone, so that what outlives it can act as its hardware would. */
+  readonly onDeath?: (cause: 'kill' | 'power-cut') => void
+}
+
+interface Life {
+  readonly process: SimProcess
+  /** Set once it serves. */
+  component: Component | undefined
+  pauses: number
+}
 
 export class Slot {
   readonly name: string
   readonly machine: SimMachine
   readonly #world: SimWorld
-  readonly #start: StartComponent
-  readonly #onDeath: (cause: 'killed' | 'power cut') => void
-  #process: SimProcess | undefined
-  #component: Component | undefined
-  #isWanted = false
+  readonly #options: SlotOptions
+  #life: Life | undefined
+  /** The number of faults that keep it down. */
+  #holds = 0
+  #resumedMs = Number.NEGATIVE_INFINITY
 
-  constructor(
-    world: SimWorld,
-    options: {
-      name: string
-      machine: SimMachine
-      start: StartComponent
-      /** Told after the process is gone, so that what outlives it can act as its hardware would. */
-      onDeath?: (cause: 'killed' | 'power cut') => void
-    },
-  ) {
+  constructor(world: SimWorld, options: SlotOptions) {
     this.#world = world
+    this.#options = options
     this.name = options.name
-    this.machine = options.machine
-    this.#start = options.start
-    this.#onDeath = options.onDeath ?? (() => {})
+    this.machine = world.machine(options.name)
   }
 
   get isAlive(): boolean {
-    return this.#process?.isAlive === true
+    return this.#life !== undefined
   }
 
-  /** The running component, once it serves. */
-  get component(): Component | undefined {
-    return this.isAlive ? this.#component : undefined
+  /** The time since its last pause ended; 0 while it is paused. */
+  get awakeMs(): number {
+    return this.#life?.process.isPaused ? 0 : this.#world.nowMs - this.#resumedMs
   }
 
   start(): void {
-    if (this.isAlive) return
-    this.#isWanted = true
-    const process = this.#world.startProcess({ name: this.name, machine: this.machine })
-    this.#process = process
-    this.#component = undefined
-    this.#start(process.powers, process).then(
-      (component) => {
-        if (this.#process === process) this.#component = component
-      },
-      (error: unknown) => this.#restartLater(process, error),
-    )
-  }
-
-  /** SIGKILL. Stays down until `start`. */
-  kill(): void {
-    this.#isWanted = false
-    if (!this.#process?.isAlive) return
-    this.#world.kill(this.#process)
-    this.#onDeath('killed')
-  }
-
-  /** The machine loses power; what was not synced may be lost. */
-  cutPower(): void {
-    this.#isWanted = false
-    this.#world.cutPower(this.machine)
-    this.#onDeath('power cut')
-  }
-
-  pause(): void {
-    if (this.#process?.isAlive) this.#world.pause(this.#process)
-  }
-
-  resume(): void {
-    if (this.#process?.isAlive && this.#process.isPaused) this.#world.resume(this.#process)
-  }
-
-  #restartLater(process: SimProcess, error: unknown): void {
-    if (!process.isAlive) return
-    this.#world.log(
-      this.name,
-      'warn',
-      `could not start: ${error instanceof Error ? error.message : String(error)}`,
-    )
-    this.#world.kill(process)
-    this.#onDeath('killed')
-    this.#world.loop.schedule({
-      delayUs: restartDelayMs * 1000,
-      label: `restart ${this.name}`,
-      run: () => {
-        if (this.#isWanted && this.#process === process) this.start()
-      },
+    if (this.#life || this.#holds > 0) return
+    const { name, machine } = this
+    const process = this.#world.startProcess({
+      name,
+      machine,
+      onCrash: (error) => this.#fail(life, error, 'run'),
     })
+    const life: Life = { process, component: undefined, pauses: 0 }
+    this.#life = life
+    this.#options.start(process).then(
+      (component) => {
+        life.component = component
+      },
+      (error: unknown) => this.#fail(life, error, 'start'),
+    )
+  }
+
+  /** Ends the process and keeps it down until the result is called. */
+  takeDown(how: 'kill' | 'stop' | 'power-cut'): () => void {
+    this.#holds += 1
+    if (how === 'stop' && this.#life?.component) this.#stop(this.#life, this.#life.component)
+    else this.#end(how === 'power-cut' ? how : 'kill')
+    return () => {
+      this.#holds -= 1
+      this.start()
+    }
+  }
+
+  /** SIGSTOP until the result is called; undefined when there is no process. */
+  pause(): (() => void) | undefined {
+    const life = this.#life
+    if (!life) return undefined
+    life.pauses += 1
+    this.#world.pause(life.process)
+    return () => {
+      life.pauses -= 1
+      if (life.pauses > 0) return
+      this.#resumedMs = this.#world.nowMs
+      this.#world.resume(life.process)
+    }
+  }
+
+  /** The signal is an event of the process, so a paused one handles it when it wakes. */
+  #stop(life: Life, component: Component): void {
+    const exit = (): void => {
+      if (this.#life !== life) return
+      this.#end('kill')
+      this.#startAfter(0)
+    }
+    life.process.powers.clock.setTimer(0, () => {
+      component.close().then(exit, (error: unknown) => this.#fail(life, error, 'run'))
+    })
+  }
+
+  #end(cause: 'kill' | 'power-cut'): void {
+    if (cause === 'power-cut') this.#world.cutPower(this.machine)
+    else if (this.#life) this.#world.kill(this.#life.process)
+    this.#life = undefined
+    this.#options.onDeath?.(cause)
+  }
+
+  #fail(life: Life, error: unknown, phase: 'start' | 'run'): void {
+    if (this.#life !== life) return
+    const what = `${this.name} ${phase === 'start' ? 'cannot start' : 'ended'}: ${messageOf(error)}`
+    if (this.#options.isExcused(error, phase)) this.#world.log(this.name, 'warn', what)
+    else {
+      if (error instanceof Error) this.#world.log(this.name, 'error', error.stack ?? '')
+      this.#world.violate(what)
+    }
+    this.#end('kill')
+    this.#startAfter(restartDelayMs)
+  }
+
+  #startAfter(delayMs: number): void {
+    this.#world.loop.schedule({ delayUs: delayMs * 1000, label: 'restart', run: () => this.start() })
   }
 }

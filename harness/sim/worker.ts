@@ -1,29 +1,52 @@
 /**
- * Runs seeds one after the other in this process and prints one JSON line each.
+ * Runs scenarios one after the other in this process, and prints one `Outcome` for each as a line of JSON.
  *
- *     node dist/harness/sim/worker.js <seed>…
+ *     node dist/harness/sim/worker.js <a Batch as JSON>
  */
-import { runSeed } from './run-seed.ts'
+import { watchParent } from '../../platform/node/parent.ts'
+import type { Batch, Outcome } from './batch.ts'
+import { runScenario } from './run-scenario.ts'
+import { type Runner, shrink } from './shrink.ts'
+import { scenarioOf } from './swarm.ts'
 
-async function main(): Promise<void> {
-  let report: (error: unknown) => void = (error) => {
+function processorMs(): number {
+  const { user, system } = process.cpuUsage()
+  return Math.round((user + system) / 1000)
+}
+
+async function work(batch: Batch): Promise<void> {
+  let fail: (error: unknown) => void = (error) => {
     throw error
   }
-  process.on('unhandledRejection', (error) => report(error))
-  const [flag, ...rest] = process.argv.slice(2)
-  const keepLog = flag === '--log'
-  for (const seed of keepLog ? rest : process.argv.slice(2)) {
-    const startedMs = performance.now()
-    const result = await runSeed(BigInt(seed), {
-      keepLog,
-      onStart: (reportHere) => {
-        report = reportHere
-      },
-    })
-    process.stdout.write(
-      `${JSON.stringify({ ...result, wallMs: Math.round(performance.now() - startedMs) })}\n`,
-    )
+  process.on('unhandledRejection', (error) => fail(error))
+  const onStart = (failRun: typeof fail): void => {
+    fail = failRun
+  }
+  const run: Runner = (scenario, options) => runScenario(scenario, { ...options, onStart })
+  // One bug fails many seeds, and shrinking costs dozens of runs.
+  let mayShrink = batch.shrinks
+  for (const item of batch.items) {
+    const scenario = typeof item === 'string' ? scenarioOf(batch.scope, BigInt(item)) : item
+    const startMs = processorMs()
+    const result = await run(scenario)
+    const tookMs = processorMs() - startMs
+    const { verdict, strikes, history } = result.run
+    const isViolated = verdict.result === 'violated'
+    const shown = isViolated && mayShrink ? await shrink(result, run) : result
+    const outcome: Outcome = {
+      ...result,
+      seed: scenario.seed,
+      result: verdict.result,
+      processorMs: tookMs,
+      faults: strikes.length,
+      operations: history.operations.length,
+      run: batch.keepsRuns || verdict.result !== 'held' ? shown.run : undefined,
+    }
+    process.stdout.write(`${JSON.stringify(outcome)}\n`)
+    mayShrink &&= !isViolated
+    if (batch.huntMs !== undefined && (isViolated || processorMs() > batch.huntMs)) return
   }
 }
 
-await main()
+watchParent(() => process.exit(1))
+await work(JSON.parse(process.argv[2] ?? '') as Batch) // unsafe: written by `runBatch`

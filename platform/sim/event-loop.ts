@@ -1,6 +1,6 @@
 /**
- * Virtual time: one heap of events, run one at a time, each followed by one turn of Node's event loop so
- * that every promise it settled has run before the next event starts. Nothing here waits for real time.
+ * Virtual time: one heap of events, run one at a time, and every promise that one has settled
+ * runs before the next starts. Nothing here waits for real time.
  *
  * Order is by (time, sequence): two events of one instant run in the order in which they were scheduled.
  * Times are integer microseconds, so no rounding differs between machines.
@@ -84,9 +84,21 @@ class EventHeap {
 /** A real process would do so many turns in no time at all only if it were caught in a loop. */
 const eventsPerInstantMax = 200_000
 
-/** One turn of the real event loop: all microtasks of the last event have then run. */
-function barrier(): Promise<void> {
+/** Between so many events the real event loop gets a turn, for its timers, its I/O and unhandled rejections. */
+const eventsPerTurn = 256
+
+function realTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
+}
+
+/** A tick that a microtask asks for runs when no microtask is left. Unlike a turn, it costs no system call. */
+function microtasksDone(): Promise<void> {
+  return new Promise((resolve) => process.nextTick(resolve))
+}
+
+/** One step of FNV-1a over 32-bit words. */
+function mix(hash: number, word: number): number {
+  return Math.imul(hash ^ word, 0x0100_0193) >>> 0
 }
 
 export class EventLoop {
@@ -165,7 +177,7 @@ export class EventLoop {
 
   /** Runs events up to and including `timeUs`, or until `stop`, and leaves the time there. */
   async runUntil(timeUs: number): Promise<void> {
-    await barrier() // what was started before the first event settles first
+    await realTurn() // what was started before the first event settles first
     while (!this.#isStopped) {
       const event = this.#heap.peek()
       if (event === undefined || event.timeUs > timeUs) break
@@ -188,7 +200,7 @@ export class EventLoop {
         continue
       }
       this.#execute(event)
-      await barrier()
+      await (this.#eventCount % eventsPerTurn === 0 ? realTurn() : microtasksDone())
       for (const observer of this.#observers) observer(event.owner)
     }
     if (!this.#isStopped) this.#nowUs = Math.max(this.#nowUs, timeUs)
@@ -196,7 +208,7 @@ export class EventLoop {
 
   #execute(event: ScheduledEvent): void {
     this.#eventCount += 1
-    this.trace(`${event.timeUs} ${event.owner?.name ?? ''} ${event.label}`)
+    this.#hash = mix(mix(this.#hash, event.timeUs), event.sequence)
     try {
       event.run()
     } catch (error) {

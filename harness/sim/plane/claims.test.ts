@@ -1,6 +1,6 @@
 import t from 'tap'
-import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
+import { claimTiedTo, volumeTiedTo } from '../../../api/core/volume-binding.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types.ts'
 import { bindingProblem } from './claims.ts'
 
 const claim: PersistentVolumeClaim = {

@@ -2,13 +2,13 @@
  * Volumes and claims that are made while everything is being broken. In the end each claim has a volume of its own, and
  * both sides say so: no change of leader in the middle of a binding has given one volume to two, or two to one.
  */
-import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
-import { persistentVolumes } from '../../api/core/persistent-volume.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
-import { insist } from './workload.ts'
+import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
+import { persistentVolumes } from '../../../api/core/persistent-volume.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { sleep } from '../../../platform/clock.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { insist } from './insist.ts'
 
 const namespace = 'default'
 const storageClassName = 'by-hand'

@@ -2,20 +2,21 @@
  * What the controllers promise while leaders change: a CronJob has one Job for each minute, and a quota is never
  * exceeded. Judged by everything that is ever written, not by how it ends.
  */
-import { cronJobs } from '../../api/batch/cron-job.ts'
-import { resourceQuotas } from '../../api/core/resource-quota.ts'
-import { holdsResources } from '../../api/core/quota/usage.ts'
-import { namespaces } from '../../api/core/namespace.ts'
-import { pods as podResource } from '../../api/core/pod.ts'
-import type { CronJob, Job, Pod } from '../../api/types.ts'
-import type { ApiClient } from '../../client/index.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
-import { insist } from './workload.ts'
+import { cronJobs } from '../../../api/batch/cron-job.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
+import { holdsResources } from '../../../api/core/quota/usage.ts'
+import { namespaces } from '../../../api/core/namespace.ts'
+import { pods as podResource } from '../../../api/core/pod.ts'
+import type { CronJob, Job, Pod } from '../../../api/types.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { sleep } from '../../../platform/clock.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { insist } from './insist.ts'
+import type { ObjectLog } from './object-log.ts'
 
 const namespace = 'limited'
 const quotaPods = 3
-const crowdEveryMs = 300
+const crowdEveryMs = 600
 const cronNames = ['minutely-a', 'minutely-b', 'minutely-c']
 const minuteMs = 60_000
 
@@ -33,10 +34,9 @@ export class ControllerWatch {
     this.#nowMs = options.nowMs
   }
 
-  /** A key of the store has a new value, or none any more. */
-  observe(key: string, value: string | undefined): void {
-    if (key.startsWith('/registry/jobs/') && value !== undefined) this.#observeJob(JSON.parse(value) as Job) // unsafe: the apiserver's own JSON
-    if (key.startsWith(`/registry/pods/${namespace}/`)) this.#observePod(key, value)
+  watch(objects: ObjectLog): void {
+    objects.onChange<Job>('jobs/', ({ after }) => after && this.#observeJob(after))
+    objects.onChange<Pod>(`pods/${namespace}/`, ({ key, after }) => this.#observePod(key, after))
   }
 
   /** From now on the quota counts. */
@@ -51,9 +51,9 @@ export class ControllerWatch {
     if (uids.size > 1) this.#violate(`the run ${name} was made ${uids.size} times`)
   }
 
-  #observePod(key: string, value: string | undefined): void {
-    if (value === undefined) this.#pods.delete(key)
-    else this.#pods.set(key, JSON.parse(value) as Pod) // unsafe: the apiserver's own JSON
+  #observePod(key: string, stored: Pod | undefined): void {
+    if (stored === undefined) this.#pods.delete(key)
+    else this.#pods.set(key, stored)
     const held = [...this.#pods.values()].filter((pod) => holdsResources(pod, this.#nowMs()))
     if (this.#isLimited && held.length > quotaPods)
       this.#violate(`${held.length} pods under a quota of ${quotaPods}`)

@@ -1,0 +1,65 @@
+/** Carries out a schedule in virtual time: it waits for each fault's time and trigger, finds its targets, and ends it. */
+import type { Strike } from '../../history/run.ts'
+import type { Fault, Schedule, Target } from '../../schedule/fault.ts'
+import { injectorOf, type Victims } from './injectors.ts'
+import { Overrides } from './overrides.ts'
+
+export class Nemesis {
+  readonly #victims: Victims
+  readonly #overrides = new Overrides()
+  readonly #strikes: Strike[] = []
+
+  constructor(victims: Victims) {
+    this.#victims = victims
+  }
+
+  /** The faults that found something to act on. */
+  get strikes(): readonly Strike[] {
+    const { nowMs } = this.#victims.simulation.world
+    return this.#strikes.map((strike) => ({ ...strike, endMs: Math.min(strike.endMs, nowMs) }))
+  }
+
+  /** To be called at time 0. Resolves at `endMs`, when every fault has ended and none begins any more. */
+  async run(schedule: Schedule, endMs: number): Promise<void> {
+    const { simulation } = this.#victims
+    const { clock } = simulation.outside
+    const strike = (fault: Fault, cause?: string): void => {
+      const leftMs = endMs - clock.monotonicMs()
+      if (leftMs > 0) clock.setTimer(Math.min(fault.durationMs, leftMs), this.begin(fault, cause))
+    }
+    for (const fault of schedule) {
+      clock.setTimer(fault.atMs, () => {
+        if (fault.when) simulation.once(fault.when, (cause) => strike(fault, cause))
+        else strike(fault)
+      })
+    }
+    await simulation.sleep(endMs + 1)
+  }
+
+  /** Begins a fault now; the result ends it, and is idempotent. `cause` is the process that fired its trigger. */
+  begin(fault: Fault, cause?: string): () => void {
+    const { world, roles, slots } = this.#victims.simulation
+    const resolve = (target: Target): readonly string[] =>
+      roles.get(target)?.() ?? [target === 'trigger' && cause ? cause : target]
+    const to = 'to' in fault ? resolve(fault.to)[0] : undefined
+    const hits = resolve(fault.target).flatMap((name) => {
+      const slot = slots.get(name)
+      const undo =
+        slot && injectorOf(fault, { ...this.#victims, overrides: this.#overrides, slot, to }).begin()
+      return undo ? [{ name, undo }] : []
+    })
+    const targets = hits.map(({ name }) => name)
+    const evidence = `injected into ${targets.join(', ')}`
+    const strike = { fault, targets, startMs: world.nowMs, endMs: Number.POSITIVE_INFINITY, evidence }
+    if (hits.length > 0) {
+      this.#strikes.push(strike)
+      world.log('world', 'fault', `${fault.kind} begins`, { targets, to })
+    }
+    return () => {
+      if (hits.length === 0) return
+      strike.endMs = world.nowMs
+      world.log('world', 'fault', `${fault.kind} ends`, { targets, to })
+      for (const { undo } of hits.splice(0)) undo()
+    }
+  }
+}

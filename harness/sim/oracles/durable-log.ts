@@ -1,0 +1,76 @@
+/**
+ * What one member's disk would hold after the worst power cut: the WAL's synced frames, read as they become durable. It
+ * shares the frame format with the WAL and nothing of its recovery, and it forgets nothing when the member compacts.
+ */
+import type { SimDisk } from '../../../platform/sim/index.ts'
+import {
+  decodeSegmentHeader,
+  frameAt,
+  frameHeaderBytes,
+  segmentHeaderBytes,
+} from '../../../raft/wal/frame.ts'
+import { decodeRecords, type WalRecord } from '../../../raft/wal/records.ts'
+import { segmentPath } from '../../../raft/wal/recovery.ts'
+
+interface Place {
+  readonly path: string
+  readonly position: number
+}
+
+export class DurableLog {
+  readonly #disk: SimDisk
+  readonly #directory: string
+  #version = 0
+  #segment = { sequence: 0, salt: 0, path: '', position: 0 }
+  #nextPath: string
+  #last: Place | undefined
+  #beforeLast: Place | undefined
+
+  constructor(disk: SimDisk, directory: string) {
+    this.#disk = disk
+    this.#directory = directory
+    this.#nextPath = segmentPath(directory, 1)
+  }
+
+  /** A byte of a frame that another follows in its segment: damage there cannot pass for a torn write. */
+  get confirmedByte(): Place | undefined {
+    return this.#beforeLast?.path === this.#last?.path ? this.#beforeLast : undefined
+  }
+
+  /** The records that have become durable since the last call. */
+  read(): readonly WalRecord[] {
+    const records: WalRecord[] = []
+    if (this.#version === this.#disk.durableVersion) return records
+    this.#version = this.#disk.durableVersion
+    do this.#readSegment(records)
+    while (this.#enterNextSegment())
+    return records
+  }
+
+  #readSegment(records: WalRecord[]): void {
+    const segment = this.#segment
+    const bytes = this.#disk.durableBytes(segment.path)
+    if (!bytes) return
+    for (
+      let frame = frameAt(bytes, segment.position, segment.salt);
+      frame;
+      frame = frameAt(bytes, frame.end, segment.salt)
+    ) {
+      records.push(...decodeRecords(frame.payload))
+      this.#beforeLast = this.#last
+      this.#last = { path: segment.path, position: segment.position + frameHeaderBytes }
+      segment.position = frame.end
+    }
+  }
+
+  /** Segments are prepared ahead, so the next one counts from its first frame on. */
+  #enterNextSegment(): boolean {
+    const bytes = this.#disk.durableBytes(this.#nextPath)
+    const result = bytes && decodeSegmentHeader(bytes)
+    if (!bytes || !result?.ok || !frameAt(bytes, segmentHeaderBytes, result.header.salt)) return false
+    const sequence = this.#segment.sequence + 1
+    this.#segment = { sequence, salt: result.header.salt, path: this.#nextPath, position: segmentHeaderBytes }
+    this.#nextPath = segmentPath(this.#directory, sequence + 1)
+    return true
+  }
+}

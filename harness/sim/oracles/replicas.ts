@@ -1,0 +1,58 @@
+/**
+ * Members that have applied the same entry hold the same state, whether they got there by the log, by a snapshot or by a
+ * restart. The digest covers keys, leases, membership and alarms.
+ */
+import { crc32c } from '../../../platform/crc32c.ts'
+import type { KeyValue } from '../../../store/client/index.ts'
+import type { StoreMember } from '../../../store/index.ts'
+import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
+import { encodeStatePoint } from '../../../store/state-codec.ts'
+
+/** For a deletion, `kv` has only key and `modRevision`. */
+type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void
+
+export class Replicas {
+  readonly #violate: (checker: string, message: string) => void
+  /** By applied index. */
+  readonly #digests = new Map<number, { readonly name: string; readonly digest: number }>()
+  readonly #listeners: ChangeListener[] = []
+  #revision = 1
+
+  constructor(violate: (checker: string, message: string) => void) {
+    this.#violate = violate
+  }
+
+  /** `listener` hears of each change of a key when the first member applies it. No compaction hides one. */
+  onChange(listener: ChangeListener): void {
+    this.#listeners.push(listener)
+  }
+
+  /** To be called when the member's applied index has changed. */
+  observe(name: string, { machine, raft }: StoreMember['inspect']): void {
+    const { state } = machine
+    const { revision, hash } = state.mvcc
+    const digest = crc32c(encodeStatePoint(state, { withTables: true }), hash.at(revision))
+    const known = this.#digests.get(state.index)
+    if (!known) this.#digests.set(state.index, { name, digest })
+    else if (known.digest !== digest)
+      this.#violate(
+        'members agree',
+        `after entry ${state.index}, the state of ${name} differs from what ${known.name} had there`,
+      )
+    const { confState } = raft.standing
+    if (
+      state.confState &&
+      state.confState !== confState &&
+      JSON.stringify(state.confState) !== JSON.stringify(confState)
+    )
+      this.#violate(
+        'members agree',
+        `after entry ${state.index}, ${name} counts quorums by another membership than it has applied`,
+      )
+    while (this.#listeners.length > 0 && this.#revision < revision) {
+      this.#revision += 1
+      for (const { record } of machine.changesAt(this.#revision).changes)
+        for (const listener of this.#listeners) listener(toKeyValue(record), isTombstone(record))
+    }
+  }
+}

@@ -1,0 +1,87 @@
+/**
+ * No two processes lead by one Lease, and one that has lost it writes nothing while another leads. A process tells that it
+ * leads by its metric, and its writes are seen as they leave it. Leader election cannot fence a process that is paused,
+ * so that one is excused until it has had a moment to read its clock.
+ */
+import type { Metrics } from '../../../platform/metrics.ts'
+import type { HttpClient } from '../../../platform/network.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import type { SimProcess } from '../../../platform/sim/index.ts'
+import type { Simulation } from '../simulation.ts'
+
+const wakeUpMs = 50
+/** What a process that does not lead may write. */
+const unfenced = /\/(leases|events|token|tokenreviews|subjectaccessreviews)\b/
+
+export class LeaseHolders {
+  readonly #simulation: Simulation
+  /** Each process that ever led. */
+  readonly #holders = new Map<SimProcess, { readonly lease: string; readonly isLeading: boolean }>()
+  #hasLostTrack = false
+
+  constructor(simulation: Simulation) {
+    this.#simulation = simulation
+    simulation.roles.set('lease-holders', () => this.#leaders().map(({ name }) => name))
+  }
+
+  /** Whether a Lease was won anew, or the outcome of a pod's creation was lost: then too many pods may be created. */
+  get hasLostTrack(): boolean {
+    return this.#hasLostTrack
+  }
+
+  /** The powers with which the process is to be started. */
+  watch(process: SimProcess): Powers {
+    const { metrics, network } = process.powers
+    const gauge: Metrics['gauge'] = (instrument) => {
+      const inner = metrics.gauge(instrument)
+      if (instrument.name !== 'leader_election_master_status') return inner
+      return { ...inner, set: (value, labels) => this.#note(process, labels?.['name'] ?? '', value === 1) }
+    }
+    return {
+      ...process.powers,
+      metrics: { ...metrics, gauge },
+      network: { ...network, httpClient: (options) => this.#tap(process, network.httpClient(options)) },
+    }
+  }
+
+  #leaders(): readonly SimProcess[] {
+    return [...this.#holders]
+      .filter(([process, { isLeading }]) => isLeading && process.isAlive)
+      .map(([process]) => process)
+  }
+
+  #note(process: SimProcess, lease: string, isLeading: boolean): void {
+    this.#hasLostTrack ||= [...this.#holders.values()].some((holder) => holder.lease === lease)
+    this.#holders.set(process, { lease, isLeading })
+    if (isLeading) this.#checkAlone(process, `begins to lead ${lease}`)
+  }
+
+  #tap(process: SimProcess, client: HttpClient): HttpClient {
+    const request: HttpClient['request'] = async (call) => {
+      const { method, url } = call
+      if (method === 'GET' || unfenced.test(url)) return client.request(call)
+      this.#checkAlone(process, `sends ${method} ${url}`)
+      this.#simulation.fire('api-write', process.name)
+      let isKnown = false
+      try {
+        const response = await client.request(call)
+        isKnown = response.status < 500
+        return response
+      } finally {
+        this.#hasLostTrack ||= !isKnown && method === 'POST'
+      }
+    }
+    return { ...client, request }
+  }
+
+  #checkAlone(process: SimProcess, deed: string): void {
+    const isAwake = ({ name, isAlive }: SimProcess): boolean =>
+      isAlive && (this.#simulation.slots.get(name)?.awakeMs ?? 0) > wakeUpMs
+    const lease = this.#holders.get(process)?.lease
+    const rival = this.#leaders().find(
+      (other) => other !== process && this.#holders.get(other)?.lease === lease,
+    )
+    if (rival && isAwake(rival) && isAwake(process))
+      this.#simulation.violate('one lease holder', `${process.name} ${deed} while ${rival.name} leads`)
+  }
+}

@@ -1,0 +1,72 @@
+/** A Deployment is created, scaled and rolled over in the midst of the faults, and must come to rest after them. */
+import { deployments } from '../../../api/apps/deployment.ts'
+import { pods } from '../../../api/core/pod.ts'
+import { isPodReady } from '../../../api/core/pod-conditions.ts'
+import type { Deployment, Pod } from '../../../api/types.ts'
+import type { ApiClient } from '../../../client/index.ts'
+import { sleep } from '../../../platform/clock.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { insist } from './insist.ts'
+
+const times = { createAtMs: 2000, scaleAtMs: 6000, updateAtMs: 9500 }
+const wanted = { replicas: 5, image: 'skedia.local/web:2' }
+
+/** Creates the Deployment `web`, scales it, then rolls it over to another image. */
+export async function rollOut(powers: Powers, api: ApiClient): Promise<void> {
+  const { clock } = powers
+  const client = api.resource(deployments, 'default')
+  await sleep(clock, Math.max(0, times.createAtMs - clock.monotonicMs()))
+  await insist(powers, 'create the Deployment', () => client.create(webDeployment(3, 'skedia.local/web:1')))
+  await sleep(clock, Math.max(0, times.scaleAtMs - clock.monotonicMs()))
+  await insist(powers, 'scale the Deployment', () =>
+    client.patch('web', { spec: { replicas: wanted.replicas } }, { type: 'merge' }),
+  )
+  await sleep(clock, Math.max(0, times.updateAtMs - clock.monotonicMs()))
+  const template = { spec: { containers: [{ name: 'web', image: wanted.image }] } }
+  await insist(powers, 'update the Deployment', () =>
+    client.patch('web', { spec: { template } }, { type: 'strategic' }),
+  )
+}
+
+function webDeployment(replicas: number, image: string): Deployment {
+  const labels = { app: 'web' }
+  return {
+    apiVersion: 'apps/v1',
+    kind: 'Deployment',
+    metadata: { name: 'web', namespace: 'default' },
+    spec: {
+      replicas,
+      selector: { matchLabels: labels },
+      template: { metadata: { labels }, spec: { containers: [{ name: 'web', image }] } },
+    },
+  }
+}
+
+/** Whether the Deployment has come to rest as it was asked to; a sentence about what is missing otherwise. */
+function rolloutProblem(deployment: Deployment, owned: readonly Pod[]): string | undefined {
+  const { status, spec, metadata } = deployment
+  if ((status?.observedGeneration ?? 0) < (metadata.generation ?? 0))
+    return 'the controller has not seen the last change'
+  if (spec?.replicas !== wanted.replicas)
+    return `spec.replicas is ${spec?.replicas}, asked for ${wanted.replicas}`
+  const counts = [status?.replicas, status?.updatedReplicas, status?.readyReplicas, status?.availableReplicas]
+  if (counts.some((count) => count !== wanted.replicas)) {
+    return `replicas, updated, ready, available are ${counts.map((count) => count ?? 0).join(', ')}; ${wanted.replicas} are wanted`
+  }
+  const wrong = owned.filter(
+    (pod) =>
+      pod.spec?.containers[0]?.image !== wanted.image ||
+      !isPodReady(pod) ||
+      pod.metadata.deletionTimestamp !== undefined,
+  )
+  if (owned.length !== wanted.replicas || wrong.length > 0)
+    return `${owned.length} pods, ${wrong.length} of them not ready on ${wanted.image}`
+  return undefined
+}
+
+/** Reads the rollout's state through the API. */
+export async function readRollout(api: ApiClient): Promise<string | undefined> {
+  const deployment = await api.resource(deployments, 'default').get('web')
+  const { items } = await api.resource(pods, 'default').list({ labelSelector: 'app=web' })
+  return rolloutProblem(deployment, items)
+}

@@ -1,0 +1,45 @@
+/** All that decides a simulated run, as plain JSON: the same scenario on the same code gives the same run, event by event. */
+import type { RaftTuning } from '../../raft/index.ts'
+import type { Schedule } from '../schedule/fault.ts'
+import type { Ending } from './store/endings.ts'
+
+/** The store alone, or the whole control plane on top of it. */
+export type Scope = 'store' | 'plane'
+
+export interface Settings {
+  /** At the start: 1 to 7. */
+  readonly members: number
+  readonly tuning: Partial<RaftTuning>
+  /** The longest that a healthy disk takes to sync. */
+  readonly syncUs: number
+  /** How long the backend takes for a checkpoint. */
+  readonly checkpointMs: number
+  /** Clients of the store, and the mean pause of each between two turns. */
+  readonly clients: number
+  readonly pauseMs: number
+  readonly compactEveryMs: number
+  /** All faults end by then. */
+  readonly faultsEndMs: number
+  /** Only for the store alone. */
+  readonly ending: Ending
+}
+
+export interface Scenario {
+  readonly scope: Scope
+  /** In decimal. It decides what the rest leaves open: latencies, timeouts, what clients ask, what a power cut tears. */
+  readonly seed: string
+  readonly settings: Settings
+  readonly schedule: Schedule
+}
+
+export function memberNames(count: number): readonly string[] {
+  return Array.from({ length: count }, (_, index) => `m${index + 1}`)
+}
+
+/** The processes above the store. */
+export const planeNames = {
+  apiservers: ['a1', 'a2'],
+  controllerManagers: ['c1', 'c2'],
+  schedulers: ['s1', 's2'],
+  nodes: ['n1', 'n2', 'n3'],
+} as const

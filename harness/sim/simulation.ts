@@ -1,0 +1,81 @@
+/** What the parts of one simulated run share: the world, its supervised processes, its triggers and its violations. */
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
+import type { Violation } from '../checkers/verdict.ts'
+import type { Target, Trigger } from '../schedule/fault.ts'
+import type { Slot } from './slot.ts'
+
+/** Eight seconds before a full minute, so that CronJobs are due in the midst of the faults. */
+const startMs = Date.UTC(2026, 0, 1, 0, 0, 52)
+const pollMs = 50
+
+/** What is still wrong, in a sentence; undefined when nothing is. */
+export type Problem = string | undefined
+
+export class Simulation {
+  readonly world: SimWorld
+  /** The powers of clients and operators. No fault touches their machine. */
+  readonly outside: Powers
+  readonly slots = new Map<string, Slot>()
+  /** For each role that a fault can name, the processes that have it now. */
+  readonly roles = new Map<Target, () => readonly string[]>()
+  readonly #waiting = new Map<Trigger, ((name: string) => void)[]>()
+  /** By message. */
+  readonly #checkers = new Map<string, string>()
+
+  constructor(seed: bigint) {
+    this.world = new SimWorld(seed, { startMs })
+    this.outside = this.world.startProcess({ name: 'outside', machine: this.world.machine('outside') }).powers
+  }
+
+  /** Those that the world found by itself are crashes. */
+  get violations(): readonly Violation[] {
+    return this.world.violations.map(({ atMs, message }) => ({
+      checker: this.#checkers.get(message) ?? 'crash',
+      message,
+      atMs,
+      operations: [],
+    }))
+  }
+
+  /** Ends the run. */
+  violate(checker: string, message: string): void {
+    this.#checkers.set(message, checker)
+    this.world.violate(message)
+  }
+
+  /** Calls `listener` once, in an event of its own, at the instant at which `trigger` next fires. */
+  once(trigger: Trigger, listener: (name: string) => void): void {
+    this.#waiting.set(trigger, [...(this.#waiting.get(trigger) ?? []), listener])
+  }
+
+  /** Each firing serves one listener, so several faults on one trigger strike at successive moments. */
+  fire(trigger: Trigger, name: string): void {
+    const listener = this.#waiting.get(trigger)?.shift()
+    if (listener) this.outside.clock.setTimer(0, () => listener(name))
+  }
+
+  /** A task that fails is a violation. */
+  background(name: string, task: Promise<unknown>): void {
+    task.catch((error: unknown) => this.violate(name, messageOf(error)))
+  }
+
+  sleep(delayMs: number): Promise<void> {
+    return sleep(this.outside.clock, delayMs)
+  }
+
+  /** Waits until `find` neither throws nor finds a problem. Waiting longer than `withinMs` ends the run as violated. */
+  async eventually(what: string, withinMs: number, find: () => Problem | Promise<Problem>): Promise<void> {
+    let problem: Problem = 'no answer'
+    const deadline = this.outside.clock.setTimer(withinMs, () =>
+      this.violate('liveness', `waited ${withinMs / 1000} s for ${what}: ${problem}`),
+    )
+    for (let round = 1; problem !== undefined; round += 1) {
+      problem = await Promise.resolve().then(find).catch(messageOf)
+      if (problem !== undefined) await this.sleep(pollMs * Math.min(round, 10))
+    }
+    deadline.cancel()
+  }
+}

@@ -1,0 +1,202 @@
+/** The store's members in one simulation: it starts them, also those that are added later, and fires their triggers. */
+import type { GrpcChannel } from '../../../platform/grpc.ts'
+import type { Address } from '../../../platform/network.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { simIdentity } from '../../../platform/sim/index.ts'
+import type { MemberId } from '../../../raft/index.ts'
+import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
+import type { MemberSample } from '../../history/run.ts'
+import { RaftSafety, type Step } from '../oracles/raft-safety.ts'
+import { Replicas } from '../oracles/replicas.ts'
+import { memberNames, type Settings } from '../scenario.ts'
+import type { Problem, Simulation } from '../simulation.ts'
+import { SimMember } from './member.ts'
+
+const tls = simIdentity('store-ca', 'simulation')
+const sampleEveryEntries = 20
+
+export const peerAddress = (host: string): Address => ({ host, port: 2380 })
+const clientAddress = (host: string): Address => ({ host, port: 2379 })
+
+export class StoreCluster {
+  /** All that ever ran, removed ones too. */
+  readonly members = new Map<string, SimMember>()
+  readonly samples: MemberSample[] = []
+  readonly replicas: Replicas
+  readonly #simulation: Simulation
+  readonly #settings: Settings
+  readonly #safety: RaftSafety
+  readonly #joinListeners: ((name: string) => void)[] = []
+  /** The membership as the foremost member has applied it. */
+  #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
+
+  constructor(simulation: Simulation, settings: Settings) {
+    this.#simulation = simulation
+    this.#settings = settings
+    const violate = (checker: string, message: string): void => simulation.violate(checker, message)
+    this.#safety = new RaftSafety(violate)
+    this.replicas = new Replicas(violate)
+  }
+
+  start(): void {
+    const { roles, world } = this.#simulation
+    // Between two leaders the next is most likely the member with the highest term.
+    roles.set('leader', () => this.#ranked().slice(0, 1))
+    roles.set('follower', () => this.#ranked().slice(1, 2))
+    roles.set('members', () => this.names)
+    world.loop.afterEachEvent((owner) => {
+      const member = owner && this.members.get(owner.name)
+      const step = member?.observe()
+      if (member && step) this.#follow(member, step)
+    })
+    for (const name of this.names) this.#add(name, 'new')
+  }
+
+  /** The present members, learners included. */
+  get names(): readonly string[] {
+    return this.#membership ? [...this.#membership.ids.keys()].sort() : memberNames(this.#settings.members)
+  }
+
+  get commitIndex(): number {
+    return this.#safety.commitIndex
+  }
+
+  get leader(): SimMember | undefined {
+    const first = this.members.get(this.#ranked()[0] ?? '')
+    return first?.status?.role === 'leader' ? first : undefined
+  }
+
+  idOf(name: string): MemberId | undefined {
+    return this.#membership?.ids.get(name)
+  }
+
+  onJoin(listener: (name: string) => void): void {
+    this.#joinListeners.push(listener)
+  }
+
+  /** It goes to the leader, whichever member it reaches first. */
+  nativeClient(powers: Powers): StoreClient {
+    return createStoreClient(powers, { endpoints: this.names.map(clientAddress), tls })
+  }
+
+  /** It speaks etcd's protocol, and to the named members only. */
+  etcdClient(powers: Powers, names: readonly string[]): StoreClient {
+    return createEtcdClient(powers, { endpoints: names.map(clientAddress), tls })
+  }
+
+  /** Gives `call` a connection of its own to one member, as one command of etcdctl has. */
+  async withChannel<T>(name: string, call: (channel: GrpcChannel) => Promise<T>): Promise<T> {
+    const { network } = this.#simulation.outside
+    const channel = network.grpcChannel({
+      address: clientAddress(name),
+      tls,
+      connectTimeoutMs: 500,
+      messageBytesMax: 1 << 20,
+    })
+    try {
+      return await call(channel)
+    } finally {
+      channel.close()
+    }
+  }
+
+  /** What keeps the store from being whole: a leader, every member a voter, and all of them at `index` or beyond. */
+  findLag(index: number): Problem {
+    const leader = this.leader?.status
+    if (!leader) return 'no member leads'
+    const { learners, votersOutgoing } = leader.confState
+    const replacement = this.leader?.running?.inspect.machine.state.members.replacement
+    if (replacement || learners.length + votersOutgoing.length > 0) return 'a membership change has not ended'
+    for (const name of this.names) {
+      const status = this.members.get(name)?.status
+      if (!status) return `${name} does not run`
+      if (status.leaderId !== leader.id) return `${name} does not follow the leader`
+      if (status.appliedIndex < index) return `${name} has applied ${status.appliedIndex} of ${index} entries`
+    }
+    return undefined
+  }
+
+  #ranked(): readonly string[] {
+    const rankOf = (name: string): number => {
+      const status = this.members.get(name)?.status
+      return status ? 2 * status.term + Number(status.role === 'leader') : -1
+    }
+    return this.names.toSorted((a, b) => rankOf(b) - rankOf(a))
+  }
+
+  #add(name: string, initialClusterState: 'new' | 'existing'): void {
+    const { world, slots } = this.#simulation
+    const { tuning, checkpointMs, syncUs } = this.#settings
+    const member = new SimMember(this.#simulation, {
+      config: {
+        name,
+        initialCluster: this.names.map((each) => ({ name: each, address: peerAddress(each) })),
+        initialClusterState,
+        initialClusterToken: 'simulation',
+        listenPeer: peerAddress(name),
+        listenClient: clientAddress(name),
+        tls,
+        peerTls: tls,
+        raftTuning: tuning,
+        progressEveryMs: 1000,
+        // The check wants five calm seconds before a change, and safety must not depend on it.
+        strictReconfigCheck: false,
+      },
+      checkpointMs,
+      safety: this.#safety,
+      replicas: this.replicas,
+      onDown: () => this.samples.push({ atMs: world.nowMs, member: name, role: 'down' }),
+    })
+    member.slot.machine.disk.faults.syncUs = [100, syncUs]
+    this.members.set(name, member)
+    slots.set(name, member.slot)
+    member.slot.start()
+  }
+
+  #follow(member: SimMember, step: Step): void {
+    const { name, before, after } = step
+    if (!member.running) return
+    fireTriggers(this.#simulation, step)
+    const { role, term, commitIndex, appliedIndex } = after
+    const hasApplied = appliedIndex !== before?.appliedIndex
+    if (
+      role !== before?.role ||
+      term !== before.term ||
+      (hasApplied && appliedIndex % sampleEveryEntries === 0)
+    )
+      this.samples.push({
+        atMs: this.#simulation.world.nowMs,
+        member: name,
+        role,
+        term,
+        commitIndex,
+        appliedIndex,
+      })
+    if (appliedIndex <= (this.#membership?.index ?? 0)) return
+    const { members } = member.running.inspect.machine.peers()
+    // At first the log tells of the initial members one by one.
+    if (!this.#membership && members.length < this.#settings.members) return
+    this.#membership = {
+      index: appliedIndex,
+      ids: new Map(members.map(({ id, peerAddress: { host } }) => [host, id])),
+    }
+    for (const joined of this.#membership.ids.keys()) {
+      if (this.members.has(joined)) continue
+      this.#add(joined, 'existing')
+      for (const listener of this.#joinListeners) listener(joined)
+    }
+  }
+}
+
+function fireTriggers(simulation: Simulation, { name, before, after, records, sent }: Step): void {
+  if (!before) return
+  if (after.role === 'leader' && before.role !== 'leader') simulation.fire('became-leader', name)
+  if (after.role === 'leader' && after.commitIndex > before.commitIndex) simulation.fire('committed', name)
+  if (after.confState !== before.confState) simulation.fire('membership-changed', name)
+  if (records.some(({ type }) => type === 'marker')) simulation.fire('installing-snapshot', name)
+  for (const message of sent) {
+    if (message.type === 'append-accepted') simulation.fire('acknowledged', name)
+    if (message.type === 'vote-response' && message.isGranted && !message.isPre)
+      simulation.fire('voted', name)
+  }
+}

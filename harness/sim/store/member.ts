@@ -1,0 +1,181 @@
+/** One store member in the simulation: production code on a machine of its own, shown to the oracles after each event. */
+import { defined, messageOf } from '../../../platform/assert.ts'
+import type { Clock } from '../../../platform/clock.ts'
+import type { SimProcess } from '../../../platform/sim/index.ts'
+import { type RaftStatus, WalError } from '../../../raft/index.ts'
+import type { WireMessage } from '../../../raft/message.ts'
+import {
+  JoinError,
+  MemoryBackendHost,
+  type StoreMember,
+  type StoreMemberConfig,
+  startStoreMember,
+} from '../../../store/index.ts'
+import { DurableLog } from '../oracles/durable-log.ts'
+import type { RaftSafety, Step } from '../oracles/raft-safety.ts'
+import type { Replicas } from '../oracles/replicas.ts'
+import type { Simulation } from '../simulation.ts'
+import { Slot } from '../slot.ts'
+import { type FrameFaults, tapPeers } from './peer-tap.ts'
+
+const dataDir = '/data'
+/** On average. A read costs a round of heartbeats. */
+const readEveryMs = 400
+
+interface MemberOptions {
+  readonly config: Omit<StoreMemberConfig, 'backend' | 'dataDir'>
+  readonly checkpointMs: number
+  readonly safety: RaftSafety
+  readonly replicas: Replicas
+  readonly onDown: () => void
+}
+
+export class SimMember {
+  readonly name: string
+  readonly slot: Slot
+  readonly backend: MemoryBackendHost
+  readonly #simulation: Simulation
+  readonly #options: MemberOptions
+  readonly #wal: DurableLog
+  readonly #frameFaults = new Map<string, FrameFaults>()
+  /** Of its latest process. */
+  #clock: Clock | undefined
+  /** Stays after the process has ended, because its last event must still be observed. */
+  #running: { readonly member: StoreMember; status: RaftStatus | undefined } | undefined
+  #sent: WireMessage[] = []
+  #diskRequests = 0
+  #isDamaged = false
+
+  constructor(simulation: Simulation, options: MemberOptions) {
+    const { world } = simulation
+    this.#simulation = simulation
+    this.#options = options
+    this.name = options.config.name
+    const random = world.random.fork(`backend ${this.name}`)
+    // The backend outlives processes, but its callbacks are events of the process that asked.
+    const setTimer: Clock['setTimer'] = (delayMs, callback) =>
+      defined(this.#clock, 'a process').setTimer(delayMs, callback)
+    this.backend = new MemoryBackendHost({
+      clock: { ...simulation.outside.clock, setTimer },
+      checkpointMs: options.checkpointMs,
+    })
+    this.slot = new Slot(world, {
+      name: this.name,
+      start: (process) => this.#start(process),
+      isExcused: (error) =>
+        error instanceof JoinError ||
+        /ENOSPC|EIO|no space left/.test(messageOf(error)) ||
+        (this.#isDamaged && error instanceof WalError),
+      onDeath: (cause) => {
+        if (cause === 'kill') this.backend.kill()
+        else this.backend.crash(random)
+        options.onDown()
+      },
+    })
+    this.#wal = new DurableLog(this.slot.machine.disk, `${dataDir}/wal`)
+  }
+
+  /** Undefined while it is down or starting. */
+  get running(): StoreMember | undefined {
+    return this.slot.isAlive ? this.#running?.member : undefined
+  }
+
+  /** As of its last event; undefined while it is down or starting. */
+  get status(): RaftStatus | undefined {
+    return this.slot.isAlive ? this.#running?.status : undefined
+  }
+
+  frameFaultsTo(host: string): FrameFaults {
+    const faults = this.#frameFaults.get(host) ?? { drop: 0, duplicate: 0, reorder: 0 }
+    this.#frameFaults.set(host, faults)
+    return faults
+  }
+
+  /** Restarts it with a wrong bit in its WAL, which it must refuse. The result repairs the bit. */
+  damageWal(): (() => void) | undefined {
+    const place = this.#wal.confirmedByte
+    if (!place || !this.running || this.#isDamaged) return undefined
+    const restart = this.slot.takeDown('kill')
+    const repair = this.slot.machine.disk.flipBit(place.path, place.position)
+    this.#isDamaged = true
+    restart()
+    return () => {
+      const release = this.slot.takeDown('kill')
+      repair()
+      this.#isDamaged = false
+      release()
+    }
+  }
+
+  /** Runs the oracles on what the member's last event did. Undefined while it is starting. */
+  observe(): Step | undefined {
+    const { name } = this
+    const { requestCount } = this.slot.machine.disk
+    if (requestCount > this.#diskRequests) this.#simulation.fire('before-sync', name)
+    this.#diskRequests = requestCount
+    if (!this.#running) return undefined
+    const { member, status: before } = this.#running
+    const after = member.inspect.raft.status()
+    const checkpointIndex = member.inspect.machine.durableIndex()
+    const step: Step = { name, before, after, records: this.#wal.read(), checkpointIndex, sent: this.#sent }
+    this.#running.status = after
+    this.#sent = []
+    this.#options.safety.observe(step)
+    if (!this.slot.isAlive) return step
+    if (after.appliedIndex !== before?.appliedIndex) this.#options.replicas.observe(name, member.inspect)
+    if (after.role === 'leader' && step.sent[0]?.type === 'heartbeat') this.#checkProgress(after)
+    if (after.role === 'leader' && before?.role !== 'leader') this.#read(member)
+    return step
+  }
+
+  async #start(process: SimProcess): Promise<StoreMember> {
+    const { powers } = process
+    this.#clock = powers.clock
+    this.#running = undefined
+    const network = tapPeers(powers, {
+      faultsTo: (host) => this.frameFaultsTo(host),
+      onMessages: (messages) => {
+        if (process.isAlive) this.#sent.push(...messages)
+      },
+      onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
+    })
+    const member = await startStoreMember(
+      { ...powers, network },
+      { ...this.#options.config, dataDir, backend: this.backend },
+    )
+    this.#running = { member, status: undefined }
+    this.#simulation.background(
+      'removal',
+      member.removed.then(() => this.slot.takeDown('kill')),
+    )
+    const random = powers.random.fork('reads')
+    const readAgain = (): void => {
+      this.#read(member)
+      powers.clock.setTimer(random.int(2 * readEveryMs), readAgain)
+    }
+    readAgain()
+    return member
+  }
+
+  /** A read index covers all that was committed when it was asked for. A client sees this only if it races a write. */
+  #read({ inspect }: StoreMember): void {
+    const { commitIndex } = this.#options.safety
+    inspect.raft.readIndex((result) => {
+      if (result.ok && result.index < commitIndex)
+        this.#simulation.violate(
+          'read index',
+          `${this.name} may read at entry ${result.index}, but ${commitIndex} was committed before it asked`,
+        )
+    })
+  }
+
+  #checkProgress({ term, progress }: RaftStatus): void {
+    for (const { id, matchIndex: index } of progress) {
+      if (!this.#options.safety.holds(id, { term, index }))
+        this.#simulation.violate(
+          'commit rule',
+          `${this.name} counts entry ${index} as stored by ${id}, whose disk does not hold it`,
+        )
+    }
+  }
+}

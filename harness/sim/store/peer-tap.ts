@@ -1,0 +1,57 @@
+/**
+ * Stands between a member and its peers. It shows the oracles every Raft message that leaves, and it loses, repeats and
+ * reorders frames, which the simulated TCP below never does and Raft must bear all the same.
+ */
+import type { FrameConnection, Network } from '../../../platform/network.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { pick } from '../../../platform/random.ts'
+import type { WireMessage } from '../../../raft/message.ts'
+import { decodeMessages } from '../../../raft/transport/codec.ts'
+import { decodeHello, type Hello } from '../../../raft/transport/handshake.ts'
+import { isIntroduction } from '../../../raft/transport/introduction.ts'
+
+/** Of one directed link: the percentage of frames that suffer each. */
+export interface FrameFaults {
+  drop: number
+  duplicate: number
+  reorder: number
+}
+
+interface TapOptions {
+  readonly faultsTo: (host: string) => FrameFaults
+  readonly onMessages: (messages: readonly WireMessage[]) => void
+  readonly onSnapshotFrame: () => void
+}
+
+/** From "after the next frame" to "after the next election". */
+const latenessesMs = [1, 5, 30, 150, 600]
+
+/** The network of `powers`, with every connection that it dials tapped. */
+export function tapPeers({ network, clock, random: parent }: Powers, options: TapOptions): Network {
+  const random = parent.fork('frame faults')
+  const strikes = (percent: number): boolean => percent > 0 && random.int(100) < percent
+  const tap = (connection: FrameConnection): FrameConnection => {
+    const send = connection.send.bind(connection)
+    const faults = options.faultsTo(connection.remote.host)
+    const sendMessages = (frame: Uint8Array, hello: Hello): void => {
+      const messages = decodeMessages(frame, hello)
+      options.onMessages(messages)
+      if (strikes(faults.drop)) return
+      const isLate = strikes(faults.reorder)
+      if (!isLate) send(frame)
+      // A forwarded command relies on TCP to arrive at most once.
+      const isRepeated =
+        strikes(faults.duplicate) && !messages.some(({ type }) => type === 'forward' || type === 'question')
+      if (isLate || isRepeated) clock.setTimer(random.float() * pick(random, latenessesMs), () => send(frame))
+    }
+    let hello: Hello | undefined
+    connection.send = (frame) => {
+      if (hello?.channel === 'raft') return sendMessages(frame, hello)
+      if (hello) options.onSnapshotFrame()
+      else if (!isIntroduction(frame)) hello = decodeHello(frame)
+      send(frame)
+    }
+    return connection
+  }
+  return { ...network, dialFrames: (dial) => network.dialFrames(dial).then(tap) }
+}
