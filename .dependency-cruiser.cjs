@@ -26,6 +26,7 @@ module.exports = {
     only('store', ['platform', 'raft'], 'The store knows nothing of Kubernetes.'),
     only('api', [], 'api/ is pure: no I/O, no powers. Hand in what it needs as an argument.', { exceptFrom: test }),
     only('client', ['platform', 'api'], 'Clients meet the API server at the API.', { exceptFrom: test }),
+    only('dashboard', ['platform', 'api', 'client'], 'What needs the supervisor or the store belongs in cli/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver stands between clients and the store.', { exceptFrom: test }),
     { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver knows the store by store/client/store-client.ts alone.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
     ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((room) =>

@@ -29,7 +29,8 @@ function output(stream) {
   })
   return {
     isTty: stream.isTTY === true,
-    columns: () => stream.columns ?? 100,
+    columns: () => stream.columns || 100,
+    rows: () => stream.rows,
     write: (text) => stream.write(text),
   }
 }

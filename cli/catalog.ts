@@ -28,6 +28,18 @@ export const catalog: readonly VerbEntry[] = [
     load: async () => (await import('./verbs/status.ts')).status,
   },
   {
+    name: 'dashboard',
+    group: 'Look',
+    summary: 'print the link to the page on which you break the cluster',
+    load: async () => (await import('./verbs/dashboard.ts')).dashboard,
+  },
+  {
+    name: 'top',
+    group: 'Look',
+    summary: 'watch members, failovers and their story in the terminal',
+    load: async () => (await import('./verbs/top.ts')).top,
+  },
+  {
     name: 'logs',
     group: 'Look',
     summary: 'the logs of all processes, or of one',

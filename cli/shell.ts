@@ -7,6 +7,8 @@
 export interface Output {
   readonly isTty: boolean
   columns(): number
+  /** Of a terminal. */
+  rows?(): number | undefined
   write(text: string): void
 }
 

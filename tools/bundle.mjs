@@ -41,13 +41,30 @@ export async function bundle(root) {
     legalComments: 'none',
     logLevel: 'warning',
   })
-  writeFileSync(join(outdir, 'LICENSES.txt'), licences(root, packagesIn(metafile)))
+  const page = await bundlePage(root, join(outdir, 'dashboard'))
+  writeFileSync(join(outdir, 'LICENSES.txt'), licences(root, packagesIn({ ...metafile.inputs, ...page.metafile.inputs })))
+}
+
+/** The dashboard's three files, for browsers. */
+function bundlePage(root, outdir) {
+  return build({
+    absWorkingDir: root,
+    entryPoints: ['html', 'css', 'tsx'].map((type) => `dashboard/browser/page.${type}`),
+    loader: { '.html': 'copy' },
+    outdir,
+    bundle: true,
+    minify: true,
+    metafile: true,
+    format: 'esm',
+    legalComments: 'none',
+    logLevel: 'warning',
+  })
 }
 
 /** Folders of the packages whose files are in the bundle, sorted. */
-function packagesIn(metafile) {
+function packagesIn(inputs) {
   const found = new Set()
-  for (const path of Object.keys(metafile.inputs)) {
+  for (const path of Object.keys(inputs)) {
     const match = /^(.*node_modules\/(?:@[^/]+\/)?[^/]+)\//.exec(path)
     if (match) found.add(match[1])
   }

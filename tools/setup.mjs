@@ -28,6 +28,7 @@ const systemPackages = [
 
 /** What only tests and benchmarks need. The packages' services are never started, nor at the next boot. */
 const testPackages = [
+  { program: 'chromium', package: 'chromium', why: 'is the browser in which the dashboard is tested' },
   { program: 'etcd', package: 'etcd-server', why: 'is what the store is compared with' },
   { program: 'etcdctl', package: 'etcd-client', why: 'is the client that the store must serve' },
   { program: 'containerd', package: 'containerd', why: 'is the CRI runtime that the kubelet is tested with' },
@@ -147,7 +148,7 @@ function copyData(dist) {
     const directory = join(root, room)
     if (!existsSync(directory)) continue
     for (const path of walk(directory)) {
-      if (/\.(ts|md|mjs|js|cjs)$/.test(path)) continue
+      if (/\.(tsx?|md|mjs|js|cjs)$/.test(path)) continue
       const target = join(dist, relative(root, path))
       mkdirSync(dirname(target), { recursive: true })
       cpSync(path, target)

@@ -52,7 +52,7 @@ export function storeTarget(powers: Powers, found: FoundCluster, run: string): P
 }
 
 /** The cluster's own store, or the etcd that it uses. */
-function openStoreOf(powers: Powers, found: FoundCluster): StoreClient {
+export function openStoreOf(powers: Powers, found: FoundCluster): StoreClient {
   const { cluster, dir } = found
   if (cluster.etcd) return openEtcdEngine(powers, cluster.etcd)
   return createStoreClient(powers, {

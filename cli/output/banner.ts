@@ -17,6 +17,8 @@ export interface ReadyEvent {
   readonly name: string
   readonly kubeconfig: string
   readonly endpoint: string
+  /** The link to the page, with this run's token. */
+  readonly dashboard: string
   readonly dir: string
   readonly runtime: RuntimeChoice
   readonly members: number
@@ -34,6 +36,7 @@ export interface ReadyEvent {
 export function readyEvent(running: {
   readonly cluster: ClusterFile
   readonly dir: string
+  readonly dashboard: string
   readonly readiness: { readonly missing: readonly string[]; readonly timedOut: boolean }
   readonly readyMs: number
   readonly reasons: Readonly<Record<string, string>>
@@ -45,6 +48,7 @@ export function readyEvent(running: {
     name: cluster.name,
     kubeconfig: clusterPaths(dir).kubeconfig,
     endpoint: endpointOf(cluster),
+    dashboard: running.dashboard,
     dir,
     runtime: cluster.runtime,
     members: cluster.shape.members,
@@ -74,6 +78,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
   const lines = [
     '',
     row('Kubernetes', `${event.endpoint}  → ${event.apiservers.join(' ')}`),
+    row('Dashboard', strong(event.dashboard)),
     row('Kubeconfig', event.kubeconfig),
     row(
       'Data',

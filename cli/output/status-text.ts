@@ -1,4 +1,5 @@
 /** `skedia status` for people: who leads, who lags, how many more may be lost, and what to type when it is too many. */
+import { actorsOf, type Impairment } from '../faults/impairment.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../supervisor/cluster-status.ts'
 import { formatAge, renderTable } from './table.ts'
 
@@ -8,6 +9,7 @@ export function renderStatus(status: ClusterStatus, nameFlag: string): string {
     headline(status),
     membersTable(status.members),
     processesTable(status.processes),
+    status.impairments.map((one) => ` ! ${impairmentText(one)}\n`).join(''),
     footer(status, nameFlag),
   ]
     .filter((part) => part !== '')
@@ -62,12 +64,32 @@ function processesTable(processes: readonly ProcessRow[]): string {
   return renderTable([heading, ...cells], '   ')
 }
 
+function impairmentText(impairment: Impairment): string {
+  const whose =
+    'links' in impairment ? impairment.links.map((link) => link.join('→')).join(' ') : impairment.member
+  switch (impairment.kind) {
+    case 'cut':
+      return `links are cut: ${whose}`
+    case 'delay':
+      return `links are ${impairment.delayMs} ms slower: ${whose}`
+    case 'slow-disk':
+      return `the disk of ${whose} is ${impairment.delayMs} ms slower`
+    case 'clock-jump':
+      return `the clock of ${whose} is off by ${impairment.offsetMs} ms`
+    case 'clock-drift':
+      return `the clock of ${whose} runs at ${impairment.ratePercent} %`
+  }
+}
+
 function footer(status: ClusterStatus, nameFlag: string): string {
   const mend = [
     ...status.members.flatMap((row) => mendMember(row, nameFlag)),
     ...status.processes.flatMap((row) => mendProcess(row, nameFlag)),
+    ...status.impairments.map((one) => `skedia heal ${actorsOf(one)[0]}${nameFlag}`),
   ]
-  return mend.map((line, index) => `   ${index === 0 ? 'fix    ' : '       '} ${line}\n`).join('')
+  return [...new Set(mend)]
+    .map((line, index) => `   ${index === 0 ? 'fix    ' : '       '} ${line}\n`)
+    .join('')
 }
 
 function mendMember(row: MemberRow, nameFlag: string): readonly string[] {

@@ -37,6 +37,7 @@ void t.test('the banner says plainly when pods are simulated and what is missing
     networkIndex: undefined,
   })
   const event = readyEvent({
+    dashboard: 'http://127.0.0.1:4000/#token=abc',
     cluster,
     dir: '/d',
     readiness: { missing: ['m2'], timedOut: false },

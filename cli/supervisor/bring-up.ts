@@ -2,11 +2,8 @@
  * From a wish to a running cluster. What does not depend on one another runs at the same time: certificates
  * beside the network, and all processes at once.
  */
-import { toHex } from '../../platform/hex.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Powers } from '../../platform/powers.ts'
-import type { Listener } from '../../platform/network.ts'
-import { CliError } from '../cli-error.ts'
 import { writeAddons } from '../cluster/addons.ts'
 import { awakened } from '../cluster/awakened.ts'
 import { authorityNames } from '../cluster/certificate-plan.ts'
@@ -29,8 +26,7 @@ import { ensureNodeNetwork } from '../network/node-network.ts'
 import { removeNodes, stopPods } from '../network/node-cleanup.ts'
 import type { Step } from '../output/steps.ts'
 import type { Shell } from '../shell.ts'
-import { writeControlFile } from './control-file.ts'
-import { listenControl } from './control-server.ts'
+import { type ControlPort, newToken, openControlPort } from './control-port.ts'
 import { endLeftovers } from './leftovers.ts'
 import { lastError, trimLogs } from './log-files.ts'
 import { apiStage, awaitReady, type Readiness } from './readiness.ts'
@@ -56,6 +52,8 @@ export interface RunningCluster {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly supervisor: Supervisor
+  /** The link to the page, with its token. */
+  readonly dashboard: string
   readonly readiness: Readiness
   readonly readyMs: number
   /** Of what is missing, the reason, where its log has one. */
@@ -78,20 +76,20 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   const steps = new StepCounter(options, usesEtcd ? stepsWithMembers - 1 : stepsWithMembers)
   const lock = lockDirectory(powers, { dir, name: existing?.name ?? options.wish.name })
   let supervisor: Supervisor | undefined
-  let listener: Listener | undefined
+  let control: ControlPort | undefined
   let front: Front | undefined
   const stop = async (isGentle: boolean) => {
+    if (isGentle) await control?.closeDashboard()
     await front?.close()
     await (isGentle ? supervisor?.stop() : supervisor?.stopNow())
-    await listener?.close()
-    powers.files.remove(clusterPaths(dir).control)
+    await control?.close()
     lock.release()
   }
   try {
     const { cluster, network } = await prepare(options, existing, steps)
     front = await standInForFront(options, cluster)
     supervisor = supervisorOf(options, cluster, front)
-    listener = await openControl(options, supervisor)
+    control = await openControlPort(options, { cluster, dir, supervisor })
     trimLogs(powers.files, clusterPaths(dir).logs)
     await supervisor.start((spec) => !needsNetwork(spec))
     await network
@@ -120,6 +118,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       cluster,
       dir,
       supervisor,
+      dashboard: control.dashboardLink,
       readiness,
       readyMs: Math.round(powers.clock.monotonicMs() - startMs),
       reasons: reasonsOf(options, readiness.missing),
@@ -205,7 +204,7 @@ async function prepare(
     nowMs: powers.clock.wallMs(),
     loadMaker: () => import('../../platform/node/certificates.ts'),
   })
-  writeConfiguration(powers.files, { dir, cluster, faultToken: tokenText(powers) })
+  writeConfiguration(powers.files, { dir, cluster, faultToken: newToken(powers) })
   steps.done(
     'certificates',
     pki.issued > 0 ? `${authorityNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
@@ -252,28 +251,6 @@ function networkDetail(cluster: ClusterFile): string {
   const { network } = cluster
   if (network === undefined) return `loopback only (${cluster.runtime.reason})`
   return `${network.bridge} ${network.nodeCidr}, pods ${network.podCidr}`
-}
-
-async function openControl(options: BringUpOptions, supervisor: Supervisor): Promise<Listener> {
-  const { powers, dir } = options
-  const token = tokenText(powers)
-  const listener = await listenControl({ network: powers.network, token, supervisor, onStop: options.onStop })
-  const { pid } = powers.processes
-  const startTicks = powers.processes.find(pid)?.startTicks
-  if (startTicks === undefined) {
-    throw new CliError({ code: 'E_BUG', message: 'cannot find my own process', found: `pid ${pid}` })
-  }
-  writeControlFile(powers.files, clusterPaths(dir).control, {
-    pid,
-    startTicks,
-    port: listener.address.port,
-    token,
-  })
-  return listener
-}
-
-function tokenText(powers: Powers): string {
-  return toHex(powers.random.bytes(24))
 }
 
 /** Numbers the steps and times each from the end of the one before. */

@@ -1,12 +1,12 @@
 /** How verbs talk to a running cluster: through its supervisor's port. */
-import type { HttpClient } from '../../platform/network.ts'
+import type { ByteSource, HttpClient } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
 import { clusterFlag } from '../cluster/hints.ts'
 import type { FoundCluster } from '../cluster/location.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../faults/impairment.ts'
-import { fetchText } from '../health/http-text.ts'
+import { fetchText, readText } from '../health/http-text.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
 import type { Acted, Action } from './supervisor.ts'
@@ -24,6 +24,8 @@ export interface ControlClient {
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
   /** Ends these impairments (default: all). @returns how many frames, syncs and timers they have hit */
   mend(ids?: readonly number[]): Promise<number>
+  /** The dashboard's stream, until `signal` aborts or the cluster stops. */
+  events(signal: AbortSignal): Promise<ByteSource>
   /** Asks the supervisor to stop the cluster; it has not stopped yet when this resolves. */
   stop(): Promise<void>
   /** Whether the supervisor still runs. */
@@ -43,6 +45,15 @@ export function connectControl(powers: ControlPowers, found: FoundCluster): Cont
     act: (action, target) => call<Acted>(powers, client, control, 'POST', 'act', { action, target }),
     impair: (impairment) => call<ActiveImpairment>(powers, client, control, 'POST', 'impair', impairment),
     mend: (ids) => call<number>(powers, client, control, 'POST', 'mend', { ids }),
+    events: async (signal) => {
+      const { status, body } = await client.request({
+        method: 'GET',
+        ...addressed(control, 'events'),
+        signal,
+      })
+      if (status !== 200) throw errorFrom(JSON.parse(await readText(body)))
+      return body
+    },
     stop: async () => {
       await call<unknown>(powers, client, control, 'POST', 'stop')
     },
@@ -74,6 +85,16 @@ export function notRunning(found: FoundCluster): CliError {
   })
 }
 
+function addressed(
+  { port, token }: ControlFile,
+  path: string,
+): { readonly url: string; readonly headers: Readonly<Record<string, string>> } {
+  return {
+    url: `http://127.0.0.1:${port}/${path}`,
+    headers: { authorization: `Bearer ${token}`, 'content-type': 'application/json' },
+  }
+}
+
 async function call<T>(
   powers: ControlPowers,
   client: HttpClient,
@@ -84,8 +105,7 @@ async function call<T>(
 ): Promise<T> {
   const { status, text } = await fetchText(powers, client, {
     method,
-    url: `http://127.0.0.1:${control.port}/${path}`,
-    headers: { authorization: `Bearer ${control.token}`, 'content-type': 'application/json' },
+    ...addressed(control, path),
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
     timeoutMs: requestTimeoutMs,
   })

@@ -13,6 +13,11 @@ export interface ControlFile {
   readonly token: string
 }
 
+/** The token stands in the fragment, which a browser sends to nobody. */
+export function dashboardLink({ port, token }: ControlFile): string {
+  return `http://127.0.0.1:${port}/#token=${token}`
+}
+
 /** Writes the file, readable by its owner only. */
 export function writeControlFile(files: Files, path: string, control: ControlFile): void {
   files.write(path, `${JSON.stringify(control)}\n`, { mode: 0o600 })

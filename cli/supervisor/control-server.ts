@@ -6,22 +6,32 @@
  *     POST /impair   Impairment         → ActiveImpairment
  *     POST /mend  {ids?}                → how many frames, syncs and timers they have hit
  *     POST /stop                        → {} and then the cluster stops
+ *
+ * All other routes are the dashboard's (`dashboard/server.ts`).
  */
+import type { Dashboard } from '../../dashboard/index.ts'
 import { messageOf } from '../../platform/assert.ts'
+import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
 import { CliError, errorObject, exitCodes } from '../cli-error.ts'
 import { readText } from '../health/http-text.ts'
+import { refusalOf } from './control-guard.ts'
 import { type Action, actions, type Supervisor } from './supervisor.ts'
 
 const requestBytesMax = 64 * 1024
 
-/** Serves until the listener is closed. */
-export function listenControl(options: {
+interface ControlOptions {
   readonly network: Network
+  readonly crypto: Crypto
   readonly token: string
   readonly supervisor: Supervisor
+  /** Called for each request that is none of the supervisor's own. */
+  readonly dashboard: () => Promise<Dashboard>
   readonly onStop: () => void
-}): Promise<Listener> {
+}
+
+/** Serves until the listener is closed. */
+export function listenControl(options: ControlOptions): Promise<Listener> {
   return options.network.listenHttp({
     address: { host: '127.0.0.1', port: 0 },
     tls: undefined,
@@ -29,11 +39,9 @@ export function listenControl(options: {
   })
 }
 
-type ControlOptions = Parameters<typeof listenControl>[0]
-
 async function guarded(options: ControlOptions, request: HttpRequest): Promise<HttpResponse> {
-  if (request.headers['authorization'] !== `Bearer ${options.token}`)
-    return json(401, { message: 'the token is missing or wrong' })
+  const refusal = refusalOf(request, options)
+  if (refusal !== undefined) return json(refusal.status, { message: refusal.message })
   try {
     return await route(options, request)
   } catch (error) {
@@ -64,8 +72,11 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
     case 'POST /stop':
       options.onStop()
       return json(200, {})
-    default:
-      return json(404, { message: `there is no ${path}` })
+    default: {
+      const { method, url } = request
+      const answer = await (await options.dashboard()).answer({ method, url, json: () => readJson(request) })
+      return answer ?? json(404, { message: `there is no ${path}` })
+    }
   }
 }
 

@@ -30,6 +30,9 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
   const existing = prepareDirectory(powers.files, options.dir)
   lockDirectory(powers, { dir: options.dir, name: existing?.name ?? options.name }).release()
   const log = `${clusterPaths(options.dir).logs}/supervisor.log`
+  // The dashboard's token passes through this file.
+  powers.files.write(log, '', { append: true, mode: 0o600 })
+  powers.files.chmod(log, 0o600)
   const from = powers.files.stat(log)?.sizeBytes ?? 0
   if (options.form !== 'json' && !options.isQuiet) {
     shell.stdout.write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)

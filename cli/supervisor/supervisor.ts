@@ -82,6 +82,7 @@ export class Supervisor {
   /** A client of the etcd that is the store, if one is. */
   readonly #etcd: StoreClient | undefined
   #isRemembering = false
+  #lastStoreFaultMs: number | undefined
 
   constructor(options: SupervisorOptions) {
     this.#options = options
@@ -124,14 +125,20 @@ export class Supervisor {
     return this.#etcd?.status({ timeoutMs: etcdTimeoutMs })
   }
 
-  async status(): Promise<ClusterStatus> {
+  /** When a member was last killed, paused or cut off, on the monotonic clock. */
+  get lastStoreFaultMs(): number | undefined {
+    return this.#lastStoreFaultMs
+  }
+
+  /** From `observations` of every process, where the caller has just made them. */
+  async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
     const { cluster, dir, powers } = this.#options
     return clusterStatus({
       cluster,
       dir,
       endpoint: endpointOf(cluster),
       kubeconfig: clusterPaths(dir).kubeconfig,
-      observations: await this.observe(),
+      observations: observations ?? (await this.observe()),
       etcd: await this.observeEtcd(),
       impairments: this.impairments.list(),
       nowMs: powers.clock.monotonicMs(),
@@ -154,6 +161,8 @@ export class Supervisor {
       role: member?.role ?? null,
       term: member?.term ?? null,
     }
+    if (spec.kind === 'store' && ['kill', 'pause', 'cut'].includes(action))
+      this.#lastStoreFaultMs = this.#options.powers.clock.monotonicMs()
     await this.#apply(action, spec, process)
     this.#remember()
     this.#options.powers.log.info(`${action} ${name}, as asked`, { pid: acted.pid })

@@ -42,6 +42,10 @@ function staticChecks(): readonly Job[] {
     check('format', 'node_modules/.bin/biome', 'format', '.'),
     check('lint', 'node_modules/.bin/oxlint', '--type-aware'),
     check('types', 'node_modules/typescript7/bin/tsc', '-p', '.', '--noEmit'),
+    {
+      ...check('types', 'node_modules/typescript7/bin/tsc', '-p', 'dashboard/browser'),
+      name: 'browser-types',
+    },
     { ...check('dependencies', 'node_modules/.bin/depcruise', ...rooms()), read: readModuleCount },
     check('tidy', 'dist/tools/tidy.js'),
   ]

@@ -1,0 +1,66 @@
+/** The dashboard's buttons, in terms of the supervisor's actions and impairments. */
+import type { FaultCommand } from '../../dashboard/index.ts'
+import type { MemberLink } from '../faults/impairment.ts'
+import type { ImpairmentBoard } from '../faults/impairment-board.ts'
+import type { Supervisor } from '../supervisor/supervisor.ts'
+
+/** Plain to see in the latency of writes once a majority has it. */
+const slowDiskDelayMs = 100
+
+/** @throws CliError */
+export async function carryOut(supervisor: Supervisor, command: FaultCommand): Promise<unknown> {
+  if (command.action === 'heal-all') return healAll(supervisor)
+  const { impairments } = supervisor
+  const { target } = command
+  switch (command.action) {
+    case 'restart':
+      return supervisor.act('start', (await supervisor.act('kill', target)).name)
+    case 'isolate':
+      return supervisor.act('cut', target)
+    case 'rejoin':
+      return supervisor.act('heal', target)
+    case 'slow-disk':
+      return impairments.impair({ kind: 'slow-disk', member: target, delayMs: slowDiskDelayMs })
+    case 'heal-disk':
+      return impairments.mend(
+        impairments
+          .list()
+          .filter((one) => one.kind === 'slow-disk' && one.member === target)
+          .map(({ id }) => id),
+      )
+    case 'cut-link':
+      return impairments.impair({
+        kind: 'cut',
+        links: [
+          [target, command.peer],
+          [command.peer, target],
+        ],
+      })
+    case 'heal-link':
+      return healLink(impairments, [target, command.peer])
+    default:
+      return supervisor.act(command.action, target)
+  }
+}
+
+/** The other links of a partition stay cut. */
+async function healLink(impairments: ImpairmentBoard, ends: MemberLink): Promise<void> {
+  for (const cut of impairments.list()) {
+    if (cut.kind !== 'cut') continue
+    const links = cut.links.filter((link) => !link.every((name) => ends.includes(name)))
+    if (links.length === cut.links.length) continue
+    if (links.length > 0) await impairments.impair({ ...cut, links })
+    await impairments.mend([cut.id])
+  }
+}
+
+async function healAll(supervisor: Supervisor): Promise<void> {
+  await supervisor.impairments.mend()
+  const observations = await supervisor.observe()
+  await Promise.all(
+    observations.map(async ({ view, isCut }) => {
+      if (view.phase === 'down' || view.isPaused) await supervisor.act('start', view.name)
+      if (isCut) await supervisor.act('heal', view.name)
+    }),
+  )
+}

@@ -1,0 +1,97 @@
+/**
+ * Measures each change of the leader as `skedia kill leader` does.
+ *
+ *     old leader seen │ fault ✗ │ leader missed │ new term seen │ writes settled and read back → Failover
+ *
+ * The clock starts at the fault where the supervisor has injected one just before. Otherwise it starts at the last
+ * acknowledgement before the longest silence. Times are monotonic.
+ */
+import type { Failover } from '../../dashboard/index.ts'
+import type { Clock } from '../../platform/clock.ts'
+import { figuresOf, slowMs, type WriteRecord } from '../faults/write-record.ts'
+import type { WriteTraffic } from './write-traffic.ts'
+
+interface Leadership {
+  readonly leader: string
+  readonly term: number
+}
+
+interface Change {
+  readonly from: string
+  readonly term: number
+  /** Up to this time the old leader has served. */
+  readonly servedMs: number
+  readonly faultMs: number | undefined
+  readonly lostBefore: number
+}
+
+export class FailoverMeter {
+  readonly #clock: Clock
+  readonly #traffic: WriteTraffic
+  #known: (Leadership & { readonly firstSeenMs: number; readonly lastSeenMs: number }) | undefined
+  #change: Change | undefined
+  #last: Failover | null = null
+
+  constructor(clock: Clock, traffic: WriteTraffic) {
+    this.#clock = clock
+    this.#traffic = traffic
+  }
+
+  /** Takes one look at the cluster, which began at `startMs`. @returns the last failover that is complete */
+  see(look: {
+    readonly leadership: Leadership | undefined
+    readonly startMs: number
+    readonly lastFaultMs: number | undefined
+    readonly isTrafficOn: boolean
+  }): Failover | null {
+    const { leadership, startMs, lastFaultMs = -Infinity } = look
+    const known = this.#known
+    if (known !== undefined && leadership?.term !== known.term) {
+      const { leader: from, term, lastSeenMs } = known
+      const servedMs = servedUntil(this.#traffic.records(), lastSeenMs)
+      const faultMs = lastFaultMs >= servedMs - slowMs ? lastFaultMs : undefined
+      this.#change ??= { from, term, servedMs, faultMs, lostBefore: this.#traffic.lost }
+    }
+    // Nothing is measured without writes, nor when the old leader has only been slow to answer.
+    if (!look.isTrafficOn || leadership?.term === this.#change?.term) this.#change = undefined
+    const firstSeenMs =
+      known && known.term === leadership?.term ? known.firstSeenMs : this.#clock.monotonicMs()
+    this.#known = leadership && { ...leadership, firstSeenMs, lastSeenMs: startMs }
+    if (this.#change && leadership) this.#measure(this.#change, leadership.leader, firstSeenMs)
+    return this.#last
+  }
+
+  #measure(change: Change, to: string, electedMs: number): void {
+    const all = this.#traffic.records()
+    const proof = all.findIndex(
+      ({ sentMs, ackedMs = Infinity }) => sentMs >= electedMs && ackedMs < this.#traffic.auditedMs,
+    )
+    const sinceMs = change.faultMs ?? change.servedMs
+    const records = all.slice(0, proof + 1).filter(({ sentMs }) => sentMs >= sinceMs - slowMs)
+    if (proof < 0 || records.some(({ ackedMs, error }) => ackedMs === undefined && error === undefined))
+      return
+    const faultMs = change.faultMs ?? startOfLongestSilence(records, sinceMs)
+    const { failoverMs = 0, delayed } = figuresOf(records, faultMs)
+    this.#change = undefined
+    this.#last = {
+      atMs: Math.round(this.#clock.wallMs() - (this.#clock.monotonicMs() - faultMs)),
+      from: change.from,
+      to,
+      durationMs: Math.round(failoverMs),
+      delayed,
+      lost: this.#traffic.lost - change.lostBefore,
+    }
+  }
+}
+
+/** A leader that has lost its links still looks like one for a while, but acknowledges nothing. */
+function servedUntil(records: readonly WriteRecord[], lastSeenMs: number): number {
+  const lastServed = records.findLastIndex(({ ackedMs = Infinity }) => ackedMs <= lastSeenMs)
+  return Math.min(lastSeenMs, records[lastServed + 1]?.sentMs ?? Infinity)
+}
+
+function startOfLongestSilence(records: readonly WriteRecord[], sinceMs: number): number {
+  const silenceEndsMs = figuresOf(records, sinceMs).failoverMs ?? 0
+  const acks = records.flatMap(({ ackedMs }) => ackedMs ?? [])
+  return Math.max(sinceMs, ...acks.filter((ackedMs) => ackedMs - sinceMs < silenceEndsMs))
+}

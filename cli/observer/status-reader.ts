@@ -1,0 +1,112 @@
+/** Turns the supervisor's status into the dashboard's words. It remembers what each process has said last. */
+import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
+import type { RaftActivity } from '../../raft/index.ts'
+import type { MemberStatus } from '../../store/client/index.ts'
+import { actorsOf, type Impairment } from '../faults/impairment.ts'
+import {
+  type ClusterStatus,
+  type MemberRow,
+  memberStatusOf,
+  type Observation,
+} from '../supervisor/cluster-status.ts'
+
+/** What the store verb puts into its `/status`. */
+type MemberDetail = MemberStatus & { readonly activity?: RaftActivity }
+
+type Seen = Pick<Frame, 'leader' | 'toleratesLosing' | 'members' | 'messages' | 'processes' | 'faults'>
+
+const messageKinds: Readonly<Record<string, MessageKind>> = {
+  append: 'entries',
+  snapshot: 'snapshot',
+  vote: 'vote',
+  'vote-response': 'vote',
+}
+
+/** A process counts as silent once it has missed more looks in a row than this. */
+const missedLooksMax = 3
+
+export class StatusReader {
+  /** By name. */
+  readonly #answers = new Map<string, { readonly last: Observation; missed: number }>()
+  /** By name. */
+  readonly #heard = new Map<string, MemberDetail>()
+
+  /** Fills in the last answer of a running process that is only late, so that a busy machine is not told as an outage. */
+  bridge(observation: Observation): Observation {
+    const { name, pid, isPaused } = observation.view
+    if (observation.health !== undefined || isPaused) {
+      this.#answers.set(name, { last: observation, missed: 0 })
+      return observation
+    }
+    const answers = this.#answers.get(name)
+    if (pid === undefined || answers?.last.view.pid !== pid || ++answers.missed > missedLooksMax)
+      return observation
+    return { ...observation, health: answers.last.health }
+  }
+
+  read(status: ClusterStatus, observations: readonly Observation[]): Seen {
+    const details = observations.flatMap((one): MemberDetail | [] => memberStatusOf(one) ?? [])
+    const messages = details.flatMap((detail) => this.#sentSinceLast(detail))
+    for (const detail of details) this.#heard.set(detail.name, detail)
+    return {
+      leader: status.quorum ? status.leader : null,
+      toleratesLosing: status.toleratesLosing,
+      members: status.members.map((row) => this.#memberOf(row)),
+      messages,
+      processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),
+      faults: distinct([
+        ...observations.flatMap(processFaults),
+        ...status.impairments.flatMap(impairmentFaults),
+      ]),
+    }
+  }
+
+  #memberOf({ name, pid, role, term, lag, fsyncP99Ms, commitIndex: told }: MemberRow): Member {
+    const { commitIndex = told, activity } = this.#heard.get(name) ?? {}
+    const log =
+      commitIndex === null
+        ? null
+        : { commitIndex, lastIndex: activity?.lastIndex ?? commitIndex, terms: activity?.tailTerms ?? [] }
+    return { name, pid, role, term, lag, fsyncP99Ms, log }
+  }
+
+  #sentSinceLast({ name: from, activity }: MemberDetail): readonly Messages[] {
+    const before = this.#heard.get(from)?.activity
+    if (before === undefined || activity === undefined) return []
+    return [...this.#heard.values()].flatMap(({ id, name: to }) => {
+      const earlier = new Map(Object.entries(before.sent[id] ?? {}))
+      const counts = new Map<MessageKind, number>()
+      for (const [type, total] of Object.entries(activity.sent[id] ?? {})) {
+        const [kind, more] = [messageKinds[type] ?? 'other', total - (earlier.get(type) ?? 0)]
+        // A restart sets the totals back to zero.
+        if (more !== 0) counts.set(kind, (counts.get(kind) ?? 0) + (more > 0 ? more : total))
+      }
+      return [...counts].map(([kind, count]) => ({ from, to, kind, count }))
+    })
+  }
+}
+
+function processFaults({ view, isCut }: Observation): readonly Fault[] {
+  const kinds = [view.phase === 'down' && 'killed', view.isPaused && 'paused', isCut && 'isolated'] as const
+  return kinds.flatMap((kind) => (kind ? { kind, target: view.name } : []))
+}
+
+/** A link counts as cut when either of its directions is. */
+function impairmentFaults(impairment: Impairment): readonly Fault[] {
+  if (impairment.kind === 'cut')
+    return impairment.links.map(([from, to]) => ({
+      kind: 'link-cut',
+      ...(from < to ? { target: from, peer: to } : { target: to, peer: from }),
+    }))
+  const kinds = {
+    delay: 'slow-links',
+    'slow-disk': 'slow-disk',
+    'clock-jump': 'wrong-clock',
+    'clock-drift': 'wrong-clock',
+  } as const
+  return actorsOf(impairment).map((target) => ({ kind: kinds[impairment.kind], target }))
+}
+
+function distinct(faults: readonly Fault[]): readonly Fault[] {
+  return [...new Map(faults.map((fault) => [JSON.stringify(fault), fault])).values()]
+}

@@ -1,0 +1,114 @@
+/** One screen of `skedia top`: the dashboard's recording as lines of text. */
+import {
+  counted,
+  duration,
+  failoverCost,
+  faultLabel,
+  leasePhrase,
+  type Phrase,
+  processPhrase,
+  quorumPhrase,
+  timeOfDay,
+  toneSigns,
+  verdictPhrase,
+} from '../../dashboard/phrases.ts'
+import type { Frame, Member, ObjectRow } from '../../dashboard/protocol.ts'
+import type { Recording } from '../../dashboard/recording.ts'
+import { renderTable } from './table.ts'
+
+const problemsMax = 3
+const labelWidth = 10
+/** Each bar stands for three times the latency of the one before it; the first for up to 3 ms. */
+const bars = '▁▂▃▄▅▆▇█'
+
+/** At most `rows` lines of at most `columns` characters. The story gets the rows that are left. */
+export function renderTop(
+  { hello, frames, story, objects }: Recording,
+  { columns, rows }: { readonly columns: number; readonly rows: number },
+): readonly string[] {
+  const frame = frames.at(-1)
+  if (frame === undefined) return []
+  const sections = [
+    [
+      `${hello?.cluster}  ${signed(quorumPhrase(frame))}  ${signed(verdictPhrase(frame))}`,
+      failoverLine(frame),
+    ],
+    table([
+      ['member', 'role', 'term', 'commit', 'lag', 'fsync p99', 'terms of the last entries'],
+      ...frame.members.map(memberCells),
+    ]),
+    timeline(frame, frames.slice(-Math.max(1, columns - labelWidth))),
+    [...processLines(frame), ...objectLines([...objects.values()])],
+  ]
+  const lines = sections.flatMap((section) => (rows > 30 ? [...section, ''] : section))
+  const told = story.toReversed().map((line) => `${timeOfDay(line.atMs)} ${signed(line)}`)
+  // Messages come from the cluster's objects, and must not steer the terminal.
+  return [...lines, ...told].slice(0, rows).map((line) => line.replace(/\p{Cc}/gu, ' ').slice(0, columns))
+}
+
+function signed({ tone, text }: Phrase): string {
+  return `${toneSigns[tone]} ${text}`
+}
+
+function table(rows: readonly (readonly string[])[]): readonly string[] {
+  return renderTable(rows).split('\n').slice(0, -1)
+}
+
+function failoverLine({ failover, faults }: Frame): string {
+  const last = failover
+    ? `last failover ${duration(failover.durationMs)} · ${failoverCost(failover)}`
+    : 'no failover yet'
+  return faults.length === 0 ? last : `${last}  ✗ ${faults.map(faultLabel).join(', ')}`
+}
+
+function memberCells({ name, role, term, log, lag, fsyncP99Ms }: Member): readonly string[] {
+  const fsync = fsyncP99Ms === null ? null : duration(fsyncP99Ms)
+  return [name, role, term, log?.commitIndex, lag, fsync, log?.terms.slice(-12).join(' ')].map(
+    (cell) => `${cell ?? '–'}`,
+  )
+}
+
+/** One character for each frame. */
+function timeline({ members }: Frame, frames: readonly Frame[]): readonly string[] {
+  const lane = (label: string, signOf: (frame: Frame) => string) =>
+    label.slice(1 - labelWidth).padEnd(labelWidth) + frames.map(signOf).join('')
+  return [
+    ...members.map(({ name }, index) => lane(name, (frame) => roleSign(frame.members[index]))),
+    lane('faults', ({ faults }) => (faults.length > 0 ? '▒' : ' ')),
+    lane('latency', latencySign),
+  ]
+}
+
+function roleSign(member: Member | undefined): string {
+  if (member === undefined || member.term === null) return '×'
+  if (member.role === 'leader') return '█'
+  return member.role === 'follower' ? '─' : '?'
+}
+
+function latencySign({ traffic }: Frame): string {
+  const acknowledged = traffic.writes.filter(({ ok }) => ok)
+  if (acknowledged.length === 0) return ' '
+  const slowestMs = Math.max(1, ...acknowledged.map(({ latencyMs }) => latencyMs))
+  return bars.charAt(Math.min(bars.length - 1, Math.floor(Math.log(slowestMs) / Math.log(3))))
+}
+
+/** Apiservers and leases always; other processes when they are not ready. */
+function processLines({ processes, caches, leases, atMs }: Frame): readonly string[] {
+  const shown = processes.filter(({ kind, state }) => kind === 'apiserver' || state !== 'ready')
+  return table([
+    ...shown.map((one) => [`${one.kind} ${one.name}`, signed(processPhrase(one, caches))]),
+    ...leases.map((lease) => [`lease ${lease.name}`, signed(leasePhrase(lease, atMs))]),
+  ])
+}
+
+function objectLines(rows: readonly ObjectRow[]): readonly string[] {
+  const counts = ['Node', 'Pod'].map((kind) => {
+    const all = rows.filter((row) => row.kind === kind)
+    return `${counted(all.length, kind.toLowerCase())}, ${all.filter(({ tone }) => tone === 'good').length} ready`
+  })
+  const problems = rows.filter(({ tone }) => tone === 'bad').slice(0, problemsMax)
+  return [
+    counts.join(' · '),
+    ...problems.map(({ kind, name, status, why }) => `✗ ${kind} ${name}: ${why ?? status}`),
+  ]
+}

@@ -1,0 +1,127 @@
+/** The whole page: what is selected and open, and where each panel goes. */
+import type { VNode } from 'preact'
+import { useMemo, useState } from 'preact/hooks'
+import type { Frame, Hello } from '../protocol.ts'
+import type { Recording } from '../recording.ts'
+import { ActionBar, choicesFor, type Send } from './actions.tsx'
+import { type ConnectionState, sendCommand, useRecording } from './connection.ts'
+import { ControlPlane } from './control-plane.tsx'
+import { DetailsDialog, type Inspected } from './details.tsx'
+import { FailoverCard } from './failover.tsx'
+import { type KeyBindings, KeysDialog, useKeys } from './keys.tsx'
+import { LogTails } from './log-tails.tsx'
+import { Objects } from './objects.tsx'
+import { Card } from './parts.tsx'
+import { type Playback, recentFrames, usePlayback } from './playback.ts'
+import { Ring } from './ring.tsx'
+import { Story } from './story.tsx'
+import { Timeline } from './timeline.tsx'
+import { TopBar } from './top-bar.tsx'
+import { Tour } from './tour.tsx'
+
+const connectionTexts: Readonly<Record<ConnectionState, string>> = {
+  connecting: 'Connecting…',
+  open: 'Looking at the cluster…',
+  refused: 'This link has no valid token. "skedia dashboard" prints the right one.',
+  lost: 'The cluster does not answer. Each "skedia up" has a new link, which "skedia dashboard" prints.',
+}
+
+export function App(): VNode {
+  const { recording, state } = useRecording()
+  const { hello } = recording
+  const present = recording.frames.at(-1)
+  if (hello === undefined || present === undefined)
+    return (
+      <p class="splash" role="status">
+        {connectionTexts[state]}
+      </p>
+    )
+  return (
+    <div class={state === 'open' ? '' : 'disconnected'}>
+      <Cluster hello={hello} live={recording} present={present} />
+      {state !== 'open' && (
+        <p class="notice" role="alert">
+          {connectionTexts[state]}
+        </p>
+      )}
+    </div>
+  )
+}
+
+function Cluster(props: { readonly hello: Hello; readonly live: Recording; readonly present: Frame }): VNode {
+  const { hello, live, present } = props
+  const playback = usePlayback(live)
+  const frame = playback.recording.frames[playback.index] ?? present
+  const [selected, select] = useState(present.leader ?? present.members[0]?.name ?? '')
+  const [inspected, inspect] = useState<Inspected>()
+  const [guide, setGuide] = useState<'tour' | 'keys'>()
+  const [refusal, setRefusal] = useState<string>()
+  const canBreak = hello.store === 'skedia'
+  const send: Send = (command) => {
+    playback.goLive()
+    setRefusal(undefined)
+    sendCommand(command).catch((error: Error) => setRefusal(error.message))
+  }
+  const showLog = (name: string) => inspect({ process: name })
+  const closeGuide = () => setGuide(undefined)
+  useKeys({
+    ...playbackKeys(playback),
+    ...(canBreak ? { ...memberKeys(present, selected, select, send), t: () => setGuide('tour') } : {}),
+    h: () => send({ action: 'heal-all' }),
+    '?': () => setGuide('keys'),
+  })
+  // Frames come four times a second, and thousands of pods are not drawn again for each.
+  const objects = useMemo(
+    () => <Objects objects={live.objects} hello={hello} inspect={inspect} />,
+    [live.objects, hello],
+  )
+  const hint = canBreak
+    ? 'Pick a member, or drag across a link to cut it'
+    : 'An etcd that Skedia does not run'
+  return (
+    <>
+      <TopBar hello={hello} frame={frame} playback={playback} send={send} show={setGuide} />
+      <main class={playback.isLive ? '' : 'frozen'}>
+        <Card id="store" title="Store" hint={hint}>
+          <Ring
+            frame={frame}
+            recent={recentFrames(playback, 4)}
+            selected={selected}
+            select={select}
+            send={send}
+          />
+          {canBreak && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />}
+        </Card>
+        <FailoverCard frame={frame} send={send} />
+        <LogTails frame={frame} />
+        <Story playback={playback} frame={frame} />
+        <Timeline playback={playback} frame={frame} />
+        <ControlPlane frame={frame} present={present} send={send} showLog={showLog} />
+        {objects}
+      </main>
+      {guide === 'tour' && <Tour frame={present} select={select} onClose={closeGuide} />}
+      {guide === 'keys' && <KeysDialog onClose={closeGuide} />}
+      {inspected && (
+        <DetailsDialog inspected={inspected} objects={live.objects} onClose={() => inspect(undefined)} />
+      )}
+      {refusal && (
+        <p class="notice" role="alert">
+          {refusal} <button onClick={() => setRefusal(undefined)}>Dismiss</button>
+        </p>
+      )}
+    </>
+  )
+}
+
+function playbackKeys(playback: Playback): KeyBindings {
+  return { ' ': playback.toggle, ',': () => playback.step('back'), '.': () => playback.step('forward') }
+}
+
+function memberKeys(frame: Frame, target: string, select: (name: string) => void, send: Send): KeyBindings {
+  const possible = choicesFor(frame, target).filter(({ isPossible }) => isPossible)
+  return {
+    ...Object.fromEntries(frame.members.map(({ name }, index) => [index + 1, () => select(name)])),
+    ...Object.fromEntries(possible.map(({ key, action }) => [key, () => send({ action, target })])),
+    l: () => select(frame.leader ?? target),
+  }
+}

@@ -1,0 +1,81 @@
+/** The page's side of the supervisor's port: the token, the stream and single requests. */
+import { useEffect, useState } from 'preact/hooks'
+import type { Command, Details } from '../protocol.ts'
+import { emptyRecording, readEvents, record, type Recording } from '../recording.ts'
+
+export type ConnectionState = 'connecting' | 'open' | 'refused' | 'lost'
+
+const reconnectMs = 2_000
+/** A tab that stays hidden for this long hangs up, so that the cluster is left in peace. */
+const hiddenMsMax = 60_000
+
+class TokenRefused extends Error {}
+
+/** Moves the token from the link into the tab's storage, where no screenshot shows it. */
+export function takeToken(): void {
+  const token = new URLSearchParams(location.hash.slice(1)).get('token')
+  if (token === null) return
+  sessionStorage.setItem('token', token)
+  history.replaceState(null, '', location.pathname)
+}
+
+/** Follows the stream while somebody looks, and connects again when it breaks. */
+export function useRecording(): { readonly recording: Recording; readonly state: ConnectionState } {
+  const [recording, setRecording] = useState(emptyRecording)
+  const [state, setState] = useState<ConnectionState>('connecting')
+  const [attempt, setAttempt] = useState(0)
+  const isLookedAt = useIsLookedAt()
+  useEffect(() => {
+    if (!isLookedAt) return undefined
+    const end = new AbortController()
+    const follow = async () => {
+      const reader = (await request('events', { signal: end.signal })).body?.getReader()
+      setState('open')
+      for await (const events of readEvents(async () => (await reader?.read())?.value))
+        setRecording((before) => events.reduce(record, before))
+    }
+    const onEnd = (error: unknown) => {
+      if (end.signal.aborted) return
+      setState(error instanceof TokenRefused ? 'refused' : 'lost')
+      if (!(error instanceof TokenRefused)) window.setTimeout(() => setAttempt(attempt + 1), reconnectMs)
+    }
+    follow().then(onEnd, onEnd)
+    return () => end.abort()
+  }, [attempt, isLookedAt])
+  return { recording, state }
+}
+
+function useIsLookedAt(): boolean {
+  const [isLookedAt, setIsLookedAt] = useState(!document.hidden)
+  useEffect(() => {
+    let timer: number | undefined
+    const onChange = () => {
+      window.clearTimeout(timer)
+      if (document.hidden) timer = window.setTimeout(() => setIsLookedAt(false), hiddenMsMax)
+      else setIsLookedAt(true)
+    }
+    onChange()
+    document.addEventListener('visibilitychange', onChange)
+    return () => document.removeEventListener('visibilitychange', onChange)
+  }, [])
+  return isLookedAt
+}
+
+/** @throws Error with the supervisor's reason */
+export async function sendCommand(command: Command): Promise<void> {
+  await request('command', { method: 'POST', body: JSON.stringify(command) })
+}
+
+/** @throws Error with the supervisor's reason */
+export async function fetchDetails(query: string, signal: AbortSignal): Promise<Details> {
+  return (await request(`details?${query}`, { signal })).json()
+}
+
+async function request(path: string, init: RequestInit): Promise<Response> {
+  const headers = { authorization: `Bearer ${sessionStorage.getItem('token')}` }
+  const response = await window.fetch(path, { ...init, headers })
+  if (response.ok) return response
+  const { message, found }: { message: string; found?: string } = await response.json()
+  if (response.status === 401) throw new TokenRefused(message)
+  throw new Error(found === undefined ? message : `${message}: ${found}`)
+}

@@ -1,0 +1,48 @@
+/** The big number: what the last change of the leader cost a client, or for how long writes have been waiting. */
+import type { VNode } from 'preact'
+import { counted, duration, failoverCost, timeOfDay } from '../phrases.ts'
+import type { Frame } from '../protocol.ts'
+import type { Send } from './actions.tsx'
+import { Card } from './parts.tsx'
+
+const stalledMsMin = 500
+
+export function FailoverCard({ frame, send }: { readonly frame: Frame; readonly send: Send }): VNode {
+  const { isOn, acknowledged } = frame.traffic
+  const { title, hint, tone, figure, text } = contentOf(frame)
+  return (
+    <Card id="failover" title={title} hint={hint}>
+      <p class={`figure ${tone}`}>{figure}</p>
+      <p class="cost">{text}</p>
+      <footer>
+        <span class="hint">{counted(acknowledged, 'test write')} acknowledged</span>
+        <button class="quiet" onClick={() => send({ action: isOn ? 'traffic-off' : 'traffic-on' })}>
+          {isOn ? 'Stop traffic' : 'Start traffic'}
+        </button>
+      </footer>
+    </Card>
+  )
+}
+
+function contentOf({
+  failover,
+  traffic,
+  leader,
+}: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
+  if (traffic.stalledMs >= stalledMsMin) {
+    const text = leader === null ? 'No leader has a majority.' : 'The store has not answered yet.'
+    return { title: 'Writes are waiting', hint: '', tone: 'bad', figure: duration(traffic.stalledMs), text }
+  }
+  const title = 'Last failover'
+  if (failover === null) {
+    const text = traffic.isOn ? 'Kill the leader to measure one.' : 'Start the traffic to measure one.'
+    return { title, hint: '', tone: 'plain', figure: 'None yet', text }
+  }
+  return {
+    title,
+    hint: `${failover.from} → ${failover.to} at ${timeOfDay(failover.atMs)}`,
+    tone: failover.lost > 0 ? 'bad' : '',
+    figure: duration(failover.durationMs),
+    text: failoverCost(failover),
+  }
+}

@@ -1,0 +1,70 @@
+/** The end of each member's log, aligned by index. A box is an entry and shows its term. */
+import type { VNode } from 'preact'
+import type { Frame, LogTail, Member } from '../protocol.ts'
+import { Card } from './parts.tsx'
+
+const columns = 10
+
+export function LogTails({ frame }: { readonly frame: Frame }): VNode {
+  const newest = Math.max(0, ...frame.members.map(({ log }) => log?.lastIndex ?? 0))
+  const leaderLog = frame.members.find(({ name }) => name === frame.leader)?.log
+  return (
+    <Card id="log" title="Replicated log" hint="Each box is an entry, with its term">
+      <table>
+        <thead>
+          <tr>
+            <td />
+            <th class="number">newest →</th>
+            <th class="number">commit</th>
+            <th class="number">lag</th>
+          </tr>
+        </thead>
+        <tbody>
+          {frame.members.map((member) => (
+            <tr key={member.name} class={member.term === null ? 'absent' : ''}>
+              <th class="name">{member.name}</th>
+              <td class="tail">{member.log && <Entries log={member.log} newest={newest} />}</td>
+              <td class="number">{member.log?.commitIndex ?? '–'}</td>
+              <td class="number">{lagOf(member, leaderLog) ?? '–'}</td>
+            </tr>
+          ))}
+        </tbody>
+      </table>
+      <ul class="legend">
+        <li>
+          <i class="entry committed" /> committed by a majority
+        </li>
+        <li>
+          <i class="entry open" /> not yet
+        </li>
+      </ul>
+    </Card>
+  )
+}
+
+function lagOf({ lag, log }: Member, leaderLog: LogTail | null | undefined): number | undefined {
+  return lag ?? (log && leaderLog ? Math.max(0, leaderLog.commitIndex - log.commitIndex) : undefined)
+}
+
+function Entries({ log, newest }: { readonly log: LogTail; readonly newest: number }): VNode {
+  // A log that ends left of the columns shows its own last entries instead of none.
+  const isFarBehind = newest - log.lastIndex >= columns
+  const [last, length] = isFarBehind ? [log.lastIndex, 3] : [newest, columns]
+  const boxes = Array.from({ length }, (_, column) => {
+    const index = last - length + 1 + column
+    const term = log.terms[log.terms.length - 1 - (log.lastIndex - index)]
+    if (term === undefined) return <i class="entry" />
+    const state = index <= log.commitIndex ? 'committed' : 'open'
+    return (
+      <i class={`entry ${state} ${term % 2 === 0 ? 'even' : ''}`} title={`entry ${index}, term ${term}`}>
+        {term}
+      </i>
+    )
+  })
+  return (
+    <div>
+      {boxes}
+      {isFarBehind && <span class="hint">ends at {log.lastIndex}</span>}
+    </div>
+  )
+}

@@ -1,0 +1,126 @@
+/** Each node with a mark for each of its pods. A node's marks are four paths, however many pods it has. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import { counted } from '../phrases.ts'
+import type { ObjectRow, Tone } from '../protocol.ts'
+import { Card, Status } from './parts.tsx'
+
+/** Each is drawn from the top left corner of a cell. */
+const marks: readonly { readonly tone: Tone; readonly meaning: string; readonly path: string }[] = [
+  { tone: 'good', meaning: 'ready', path: 'm2 2h6v6h-6z' },
+  { tone: 'warn', meaning: 'not ready', path: 'm2 5a3 3 0 1 0 6 0a3 3 0 1 0 -6 0' },
+  { tone: 'bad', meaning: 'failing', path: 'm2 2l6 6m0 -6l-6 6' },
+  { tone: 'plain', meaning: 'finished', path: 'm2 5h6' },
+]
+const cellSize = 10
+const columns = 16
+/** With more pods in the cluster, each is a mark without a name. */
+const namedPodsMax = 40
+
+type Inspect = (row: ObjectRow) => void
+
+export function Nodes(props: {
+  readonly rows: readonly ObjectRow[]
+  readonly areSimulated: boolean
+  readonly inspect: Inspect
+}): VNode {
+  const { rows, inspect } = props
+  const { compare } = new Intl.Collator('en', { numeric: true })
+  const nodes = rows.filter(({ kind }) => kind === 'Node').sort((one, other) => compare(one.name, other.name))
+  const pods = rows.filter(({ kind }) => kind === 'Pod')
+  const byNode = new Map<string | undefined, ObjectRow[]>(nodes.map(({ name }) => [name, []]))
+  const unplaced: ObjectRow[] = []
+  for (const pod of pods) (byNode.get(pod.node) ?? unplaced).push(pod)
+  const areNamed = pods.length <= namedPodsMax
+  const Pods = areNamed ? PodNames : PodMarks
+  const hint = `${counted(pods.length, props.areSimulated ? 'simulated pod' : 'pod')} on ${counted(nodes.length, 'node')}`
+  return (
+    <Card id="nodes" title="Nodes" hint={hint}>
+      <ul class={`nodes ${areNamed ? 'named' : ''}`}>
+        {unplaced.length > 0 && (
+          <li key="" class="unplaced">
+            <p>Without a node</p>
+            <Pods pods={unplaced} inspect={inspect} />
+          </li>
+        )}
+        {nodes.map((node) => (
+          <li key={node.uid}>
+            <p>
+              <button class="anchor" onClick={() => inspect(node)}>
+                {node.name}
+              </button>
+              <Status tone={node.tone} text={node.status} />
+            </p>
+            <Pods pods={byNode.get(node.name) ?? []} inspect={inspect} />
+          </li>
+        ))}
+      </ul>
+      <ul class="legend">
+        {marks.map(({ tone, meaning }) => (
+          <li>
+            <Mark tone={tone} />
+            {meaning}
+          </li>
+        ))}
+      </ul>
+    </Card>
+  )
+}
+
+interface PodsProps {
+  readonly pods: readonly ObjectRow[]
+  readonly inspect: Inspect
+}
+
+function Mark({ tone }: { readonly tone: Tone }): VNode {
+  return (
+    <svg class="mark" viewBox="0 0 10 10">
+      <path class={`pod ${tone}`} d={marks.find((mark) => mark.tone === tone)?.path} />
+    </svg>
+  )
+}
+
+function PodNames({ pods, inspect }: PodsProps): VNode {
+  return (
+    <div class="pod-names">
+      {pods.map((pod) => (
+        <button key={pod.uid} title={pod.status} onClick={() => inspect(pod)}>
+          <Mark tone={pod.tone} /> {pod.name}
+        </button>
+      ))}
+    </div>
+  )
+}
+
+function PodMarks(props: PodsProps): VNode {
+  const { pods } = props
+  const [hovered, setHovered] = useState<ObjectRow>()
+  const podAt = (event: MouseEvent & { readonly currentTarget: Element }) => {
+    const { left, top, width } = event.currentTarget.getBoundingClientRect()
+    const cellOf = (pixels: number) => Math.floor((pixels * columns) / width)
+    return pods[cellOf(event.clientY - top) * columns + cellOf(event.clientX - left)]
+  }
+  const corner = (index: number) =>
+    `M${(index % columns) * cellSize} ${Math.floor(index / columns) * cellSize}`
+  if (pods.length === 0) return <span class="hint">no pods</span>
+  return (
+    <svg
+      role="img"
+      aria-label={counted(pods.length, 'pod')}
+      viewBox={`0 0 ${columns * cellSize} ${Math.ceil(pods.length / columns) * cellSize}`}
+      onMouseMove={(event) => setHovered(podAt(event))}
+      onClick={(event) => {
+        const pod = podAt(event)
+        if (pod) props.inspect(pod)
+      }}
+    >
+      <title>{hovered && `${hovered.name}: ${hovered.status}`}</title>
+      {marks.map(({ tone, path }) => (
+        <path
+          class={`pod ${tone}`}
+          d={pods.map((pod, index) => (pod.tone === tone ? corner(index) + path : '')).join('')}
+        />
+      ))}
+    </svg>
+  )
+}

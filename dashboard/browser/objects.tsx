@@ -1,0 +1,123 @@
+/** The cluster's objects as they are now: nodes with their pods, and a list that puts what is wrong first. */
+import type { VNode } from 'preact'
+import { useState } from 'preact/hooks'
+import type { Hello, ObjectRow, Tone } from '../protocol.ts'
+import type { Inspected } from './details.tsx'
+import { Nodes } from './nodes.tsx'
+import { Card, Status } from './parts.tsx'
+
+const pageLength = 12
+const urgency: Readonly<Record<Tone, number>> = { bad: 0, warn: 1, good: 2, plain: 3 }
+
+interface View {
+  readonly name: string
+  readonly has: (row: ObjectRow) => boolean
+  readonly whenEmpty: string
+}
+
+const suggestion = 'Try: kubectl create deployment web --image skedia.local/web:1 --replicas 6'
+const views = [
+  {
+    name: 'Workloads',
+    has: ({ kind }) => kind !== 'Pod' && kind !== 'Node',
+    whenEmpty: `There are no workloads. ${suggestion}`,
+  },
+  { name: 'Pods', has: ({ kind }) => kind === 'Pod', whenEmpty: `There are no pods. ${suggestion}` },
+  { name: 'Problems', has: ({ tone }) => tone === 'bad' || tone === 'warn', whenEmpty: 'Nothing is wrong.' },
+] as const satisfies readonly View[]
+
+export function Objects(props: {
+  readonly objects: ReadonlyMap<string, ObjectRow>
+  readonly hello: Hello
+  readonly inspect: (inspected: Inspected) => void
+}): VNode {
+  const rows = [...props.objects.values()]
+  return (
+    <>
+      <Nodes rows={rows} areSimulated={props.hello.runtime === 'fake'} inspect={props.inspect} />
+      <ObjectList rows={rows} inspect={props.inspect} />
+    </>
+  )
+}
+
+interface ListProps {
+  readonly rows: readonly ObjectRow[]
+  readonly inspect: (inspected: Inspected) => void
+}
+
+function ObjectList({ rows, inspect }: ListProps): VNode {
+  const [view, setView] = useState<View>(views[0])
+  const [filter, setFilter] = useState('')
+  const [length, setLength] = useState(pageLength)
+  const needle = filter.trim().toLowerCase()
+  const found = rows
+    .filter(
+      (row) =>
+        view.has(row) &&
+        `${row.namespace}/${row.name} ${row.status} ${row.node ?? ''}`.toLowerCase().includes(needle),
+    )
+    .sort((one, other) => urgency[one.tone] - urgency[other.tone] || (one.name < other.name ? -1 : 1))
+  const tools = (
+    <div class="tabs">
+      {views.map((one) => (
+        <button aria-pressed={one === view} onClick={() => setView(one)}>
+          {one.name} <span class="hint">{rows.filter(one.has).length}</span>
+        </button>
+      ))}
+      <input
+        type="search"
+        aria-label="Filter"
+        placeholder="Name, status or node"
+        value={filter}
+        onInput={(event) => setFilter(event.currentTarget.value)}
+      />
+    </div>
+  )
+  return (
+    <Card id="objects" title="Objects" hint="Click a name for its events and logs" tools={tools}>
+      {found.length === 0 ? (
+        <p class="empty">{needle === '' ? view.whenEmpty : 'Nothing matches the filter.'}</p>
+      ) : (
+        <ObjectTable rows={found.slice(0, length)} inspect={inspect} />
+      )}
+      {found.length > length && (
+        <button class="quiet" onClick={() => setLength(length * 3)}>
+          Show more of the other {found.length - length}
+        </button>
+      )}
+    </Card>
+  )
+}
+
+function ObjectTable({ rows, inspect }: ListProps): VNode {
+  return (
+    <table>
+      <thead>
+        <tr>
+          <th>name</th>
+          <th class="wide-only">kind</th>
+          <th class="wide-only">namespace</th>
+          <th>status</th>
+          <th class="wide-only">why</th>
+        </tr>
+      </thead>
+      <tbody>
+        {rows.map((row) => (
+          <tr key={row.uid}>
+            <td>
+              <button class="anchor" onClick={() => inspect(row)}>
+                {row.name}
+              </button>
+            </td>
+            <td class="wide-only">{row.kind}</td>
+            <td class="wide-only">{row.namespace}</td>
+            <td>
+              <Status tone={row.tone} text={row.status} />
+            </td>
+            <td class="wide-only why">{row.why}</td>
+          </tr>
+        ))}
+      </tbody>
+    </table>
+  )
+}

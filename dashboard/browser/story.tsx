@@ -1,0 +1,24 @@
+/** What has happened, newest first. A click on a sentence shows its moment. */
+import type { VNode } from 'preact'
+import { timeOfDay } from '../phrases.ts'
+import type { Frame } from '../protocol.ts'
+import { Card, Status } from './parts.tsx'
+import type { Playback } from './playback.ts'
+
+export function Story({ playback, frame }: { readonly playback: Playback; readonly frame: Frame }): VNode {
+  const { story, frames } = playback.recording
+  return (
+    <Card id="story" title="Story" hint="Click a line to go back to it">
+      <ol aria-live="polite">
+        {story.toReversed().map(({ atMs, tone, text }) => (
+          <li key={`${atMs} ${text}`} class={atMs > frame.atMs ? 'future' : ''}>
+            <button disabled={atMs < (frames[0]?.atMs ?? 0)} onClick={() => playback.seek(atMs)}>
+              <Status tone={tone} text={text} />
+              <time>{timeOfDay(atMs)}</time>
+            </button>
+          </li>
+        ))}
+      </ol>
+    </Card>
+  )
+}

@@ -1,0 +1,71 @@
+/** The built page in Chromium, on a made-up history. `harness/e2e/dashboard.e2e.test.ts` has a real cluster. */
+import t from 'tap'
+import type { Command } from './protocol.ts'
+import { openPage } from './testing/browser.ts'
+import { frameAt, objectsWith } from './testing/made-up.ts'
+import { serveMadeUp } from './testing/made-up-server.ts'
+
+const timeout = 200_000
+t.setTimeout(timeout)
+const server = await serveMadeUp(
+  Array.from({ length: 110 }, (_, tick) => frameAt(tick)),
+  objectsWith(2_000),
+)
+const { page, problems, close } = await openPage()
+t.teardown(() => close().then(() => server.close()))
+await page.goto(server.url)
+await page.locator('#failover', { hasText: '500 ms' }).waitFor()
+
+async function commandsOf(act: () => Promise<void>): Promise<readonly Command[]> {
+  await Promise.all([page.waitForResponse('**/command'), act()])
+  return server.commands.splice(0)
+}
+
+void t.test('keys and a stroke across a link become commands', { timeout }, async (t) => {
+  t.same(await commandsOf(() => page.keyboard.type('3s')), [{ action: 'slow-disk', target: 'm3' }])
+  t.same(
+    await commandsOf(() => page.keyboard.type('1kr')),
+    [{ action: 'start', target: 'm1' }],
+    'the dead are not killed',
+  )
+  const link = page.getByLabel('Cut the link between m2 and m3')
+  const cut = [{ action: 'cut-link', target: 'm2', peer: 'm3' }]
+  t.same(await commandsOf(() => link.press('Enter')), cut)
+  const { x = 0, y = 0, width = 0 } = (await link.boundingBox()) ?? {}
+  await page.mouse.move(x + width / 2, y - 20)
+  await page.mouse.down()
+  await page.mouse.move(x + width / 2, y + 40)
+  t.same(await commandsOf(() => page.mouse.up()), cut)
+})
+
+void t.test('a line of the story shows its moment', { timeout }, async (t) => {
+  await page.getByText('m1 was killed.').click()
+  t.match(await page.textContent('#quorum'), 'No leader')
+  await page.keyboard.press(',')
+  t.match(await page.textContent('#quorum'), 'm1 leads')
+  await page.getByText('back to live').click()
+  t.match(await page.textContent('#quorum'), 'm2 leads')
+})
+
+void t.test('2,000 pods need few elements, and a failing one is two clicks away', { timeout }, async (t) => {
+  t.ok((await page.locator('*').count()) < 1_000)
+  await page.getByText('Problems').click()
+  await page.getByLabel('Filter').pressSequentially('k')
+  await page.getByText('web-1007').click()
+  t.equal(await page.textContent('dialog pre'), '<b>web-1007</b> says hello')
+  t.match(await page.textContent('dialog'), 'exited with code 1')
+  t.same(server.commands, [], 'typing into the filter kills nothing')
+  await page.keyboard.press('Escape')
+})
+
+void t.test('a violation turns the lamp red', { timeout }, async (t) => {
+  server.publish({ ...frameAt(110), verdict: { checked: 1, undecided: 0, violation: 'a stale read' } })
+  t.match(await page.textContent('#lamp .bad'), 'Not linearizable')
+})
+
+void t.test('it fits a phone, hides its token, and has asked no other host', { timeout }, async (t) => {
+  await page.setViewportSize({ width: 360, height: 740 })
+  t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360)
+  t.notMatch(page.url(), 'token')
+  t.same(problems, [])
+})

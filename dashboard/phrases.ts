@@ -1,0 +1,92 @@
+/** The words that the page, the terminal and the story share. */
+import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
+
+export interface Phrase {
+  readonly tone: Tone
+  readonly text: string
+}
+
+/** Each tone has a sign, so that nothing is told by colour alone. */
+export const toneSigns: Readonly<Record<Tone, string>> = { good: '✓', warn: '!', bad: '✗', plain: '·' }
+
+/** `0.4 ms`, `72 ms`, `1.2 s`. */
+export function duration(ms: number): string {
+  if (ms >= 999.5) return `${(ms / 1000).toFixed(ms < 10_000 ? 1 : 0)} s`
+  return `${ms.toFixed(ms < 10 ? 1 : 0)} ms`
+}
+
+/** `1 write`, `2,000 pods`. */
+export function counted(count: number, noun: string): string {
+  return `${count.toLocaleString('en')} ${noun}${count === 1 ? '' : 's'}`
+}
+
+/** `14:03:59` in the viewer's time zone. */
+export function timeOfDay(atMs: number): string {
+  return new Date(atMs).toTimeString().slice(0, 8)
+}
+
+export function quorumPhrase({ leader, toleratesLosing }: Frame): Phrase {
+  if (leader === null) return { tone: 'bad', text: 'No leader: writes wait' }
+  if (toleratesLosing === 0) return { tone: 'warn', text: `${leader} leads · no member to spare` }
+  return { tone: 'good', text: `${leader} leads · can lose ${counted(toleratesLosing, 'member')}` }
+}
+
+export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
+  if (traffic.lost > 0) return { tone: 'bad', text: `${counted(traffic.lost, 'acknowledged write')} lost` }
+  if (traffic.duplicated > 0)
+    return { tone: 'bad', text: `${counted(traffic.duplicated, 'write')} applied twice` }
+  if (verdict.violation !== null) return { tone: 'bad', text: 'Not linearizable' }
+  if (verdict.undecided > 0)
+    return { tone: 'warn', text: `No violation found · ${counted(verdict.undecided, 'operation')} undecided` }
+  if (verdict.checked === 0) return { tone: 'plain', text: 'Nothing checked yet' }
+  return { tone: 'good', text: `Linearizable so far · ${counted(verdict.checked, 'operation')}` }
+}
+
+/** `3 writes delayed · 0 lost`. */
+export function failoverCost({ delayed, lost }: Failover): string {
+  return `${counted(delayed, 'write')} delayed · ${lost} lost`
+}
+
+/** The state of a process; of an apiserver that answers, how fresh its cache is as well. */
+export function processPhrase({ name, state }: Process, caches: readonly ApiserverCache[]): Phrase {
+  const cache = caches.find((one) => one.apiserver === name)
+  const text = state === 'starting' ? 'not ready' : state
+  if (state !== 'ready' && state !== 'starting') return { tone: state === 'paused' ? 'warn' : 'bad', text }
+  const tone = state === 'ready' ? 'good' : 'warn'
+  if (cache === undefined || cache.revision === null) return { tone, text }
+  if (cache.staleMs > 0)
+    return { tone: 'warn', text: `${text} · cache up to ${duration(cache.staleMs)} stale` }
+  return { tone, text: `${text} · cache current at revision ${cache.revision}` }
+}
+
+export function leaseLeftMs(lease: LeaseHolder, atMs: number): number {
+  return Math.max(0, lease.renewedAtMs + lease.durationMs - atMs)
+}
+
+export function leasePhrase(lease: LeaseHolder, atMs: number): Phrase {
+  const leftMs = leaseLeftMs(lease, atMs)
+  if (lease.holder === null) return { tone: 'warn', text: 'nobody holds it' }
+  if (leftMs === 0) return { tone: 'bad', text: `${lease.holder} let it expire` }
+  const tone = leftMs > lease.durationMs / 2 ? 'good' : 'warn'
+  return { tone, text: `${lease.holder} holds it · ${Math.ceil(leftMs / 1000)} s left` }
+}
+
+const faultWords = {
+  killed: 'killed',
+  paused: 'paused',
+  isolated: 'cut off',
+  'slow-disk': 'on a slow disk',
+  'slow-links': 'on slow links',
+  'wrong-clock': 'with a wrong clock',
+}
+
+/** Unique among the faults of a frame. */
+export function faultLabel(fault: Fault): string {
+  return fault.kind === 'link-cut'
+    ? `${fault.target}–${fault.peer} cut`
+    : `${fault.target} ${faultWords[fault.kind]}`
+}
+
+export function hasFault(frame: Frame, kind: Fault['kind'], target: string): boolean {
+  return frame.faults.some((fault) => fault.kind === kind && fault.target === target)
+}

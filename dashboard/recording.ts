@@ -1,0 +1,84 @@
+/** What a viewer knows: the stream so far, folded into one immutable value. Runs in Node and in the browser. */
+import type { Frame, Hello, ObjectRow, StoryLine, StreamEvent } from './protocol.ts'
+
+export interface Recording {
+  readonly hello: Hello | undefined
+  /** Oldest first, as is the story. */
+  readonly frames: readonly Frame[]
+  readonly story: readonly StoryLine[]
+  /** By uid, and of the present only. The map is replaced when an object changes. */
+  readonly objects: ReadonlyMap<string, ObjectRow>
+}
+
+export const emptyRecording: Recording = { hello: undefined, frames: [], story: [], objects: new Map() }
+
+/** Five minutes. Beyond either bound the oldest is dropped. */
+const framesMax = 1200
+const storyLinesMax = 200
+
+/** The recording after one more event. */
+export function record(recording: Recording, event: StreamEvent): Recording {
+  switch (event.type) {
+    case 'hello':
+      return { ...emptyRecording, hello: event }
+    case 'frame':
+      return { ...recording, frames: [...recording.frames.slice(1 - framesMax), event] }
+    case 'story':
+      return { ...recording, story: [...recording.story.slice(1 - storyLinesMax), event] }
+    case 'objects': {
+      const objects = new Map(recording.objects)
+      for (const uid of event.removed) objects.delete(uid)
+      for (const row of event.put) objects.set(row.uid, row)
+      return { ...recording, objects }
+    }
+  }
+}
+
+/** The events from which a viewer that comes late gets the same recording. */
+export function eventsOf({ hello, frames, story, objects }: Recording): readonly StreamEvent[] {
+  if (hello === undefined) return []
+  const past: readonly StreamEvent[] = [
+    { type: 'objects', put: [...objects.values()], removed: [] },
+    ...story,
+    ...frames,
+  ]
+  return [{ ...hello, backlog: past.length }, ...past]
+}
+
+/** Reads a stream to its end in batches. The first has the whole backlog, so the past is never taken for the present. */
+export async function* readEvents(
+  read: () => Promise<Uint8Array | undefined>,
+): AsyncGenerator<readonly StreamEvent[]> {
+  const decoder = new TextDecoder()
+  const batch: StreamEvent[] = []
+  let rest = ''
+  for (let chunk = await read(); chunk !== undefined; chunk = await read()) {
+    const lines = (rest + decoder.decode(chunk, { stream: true })).split('\n')
+    rest = lines.pop() ?? ''
+    for (const line of lines) batch.push(JSON.parse(line))
+    const [first] = batch
+    if (first?.type !== 'hello' || batch.length > (first.backlog ?? 0)) yield batch.splice(0)
+  }
+}
+
+/** A stretch of time, half-open, during which something held. */
+export interface Span {
+  readonly label: string
+  readonly fromMs: number
+  readonly toMs: number
+}
+
+/** Joins neighbouring frames that have the same label. A frame without a label belongs to no span. */
+export function spansOf(frames: readonly Frame[], labelOf: (frame: Frame) => string | undefined): Span[] {
+  const spans: Span[] = []
+  for (const [index, frame] of frames.entries()) {
+    const label = labelOf(frame)
+    if (label === undefined) continue
+    // A frame tells what came about since the one before it.
+    const fromMs = (frames[index - 1] ?? frame).atMs
+    const last = spans.at(-1)
+    if (last?.label === label && last.toMs === fromMs) spans[spans.length - 1] = { ...last, toMs: frame.atMs }
+    else spans.push({ label, fromMs, toMs: frame.atMs })
+  }
+  return spans
+}

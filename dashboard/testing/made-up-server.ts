@@ -1,0 +1,62 @@
+/** Serves the built page with a made-up history, and notes the commands that the page sends. */
+import { readAll } from '../../client/byte-source.ts'
+import type { HttpRequest } from '../../platform/network.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
+import { createDashboard, type Subject } from '../server.ts'
+import { tell } from '../story.ts'
+import { hello } from './made-up.ts'
+
+export interface MadeUpServer {
+  readonly url: string
+  readonly commands: Command[]
+  publish(event: StreamEvent): void
+  close(): Promise<void>
+}
+
+export async function serveMadeUp(
+  frames: readonly Frame[],
+  objects: readonly ObjectRow[],
+): Promise<MadeUpServer> {
+  const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+  const commands: Command[] = []
+  let publish: MadeUpServer['publish'] | undefined
+  const subject: Subject = {
+    observe: (given) => {
+      publish = given
+      given(hello)
+      given({ type: 'objects', put: objects, removed: [] })
+      frames.flatMap((frame, index) => [...tell(frames[index - 1], frame), frame]).forEach(given)
+      return {
+        details: async ({ name }) => ({
+          events: [],
+          logs: [{ name: 'web', text: `<b>${name}</b> says hello` }],
+        }),
+        close: async () => {},
+      }
+    },
+    carryOut: async (command) => void commands.push(command),
+    logOf: (name) => name,
+  }
+  const dashboard = createDashboard(powers, subject, `${process.cwd()}/dist/bundle/dashboard`)
+  const request = async ({ method, url, body, signal }: HttpRequest) => {
+    const text = new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1024, signal }))
+    return (
+      (await dashboard.answer({ method, url, json: async () => JSON.parse(text) })) ?? {
+        status: 404,
+        headers: {},
+      }
+    )
+  }
+  const listener = await powers.network.listenHttp({
+    address: { host: '127.0.0.1', port: 0 },
+    tls: undefined,
+    handler: { request },
+  })
+  return {
+    url: `http://127.0.0.1:${listener.address.port}/#token=any`,
+    commands,
+    publish: (event) => publish?.(event),
+    close: () => dashboard.close().then(() => listener.close()),
+  }
+}
