@@ -1,0 +1,114 @@
+/**
+ * The real Raft core with a disk, driven one input at a time for the exhaustive search. Time stands still, and what only
+ * holds elections back is switched off: every pre-vote is won, and no recent leader keeps a member from voting.
+ */
+import type { Random } from '../../platform/random.ts'
+import { initialConfState } from '../../raft/conf-change.ts'
+import type { Message } from '../../raft/message.ts'
+import { type DiskWrite, freshlyRestored, RawNode, type Restored } from '../../raft/raw-node.ts'
+import type { CoreOptions } from '../../raft/state.ts'
+import { type MemberId, toLogIndex, toTerm } from '../../raft/types.ts'
+import type { Observation } from './trace.ts'
+
+/** `sync` makes the oldest write durable; `crash` loses the others and starts the member again. */
+export type Input = 'timeout' | 'propose' | 'sync' | 'crash' | Message
+
+/** One entry a message, so that a log can be replicated in part. */
+const core: CoreOptions = {
+  heartbeatMs: 50, electionTimeoutMs: 250, maxMessageBytes: 1, maxInflightMessages: 64, maxInflightBytes: 1 << 20, maxUncommittedBytes: 1 << 20, maxApplyBytes: 1 << 20,
+}
+/** The core draws only timeouts, which never pass here. */
+const random: Random = { fork: () => random, float: () => 0, int: () => 0, bytes: (length) => new Uint8Array(length) }
+
+export class CoreMember {
+  readonly #id: MemberId
+  readonly #syncsAtOnce: boolean
+  #disk: Restored
+  #node: RawNode
+  /** Each write that is not durable, with the promises that wait for it. */
+  #pending: { readonly write: DiskWrite; readonly promises: Message[] }[] = []
+  #sent: Message[] = []
+  #synced: DiskWrite[] = []
+
+  constructor(id: MemberId, options: { readonly voters: readonly MemberId[]; readonly syncsAtOnce: boolean }) {
+    this.#id = id
+    this.#syncsAtOnce = options.syncsAtOnce
+    this.#disk = freshlyRestored(initialConfState(options.voters))
+    this.#node = this.#boot()
+  }
+
+  /** @throws AssertionFailed from the core */
+  take(input: Input): Omit<Observation, 'sent'> & { readonly sent: readonly Message[] } {
+    this.#sent = []
+    this.#synced = []
+    if (input === 'timeout') this.#node.campaign(0)
+    else if (input === 'propose') this.#node.propose(Uint8Array.of(1))
+    else if (input === 'sync') this.#sync()
+    else if (input === 'crash') this.#node = this.#boot()
+    else this.#node.step(input.type === 'vote' ? { ...input, isTransfer: true } : input, 0)
+    this.#drain()
+    const { term, role, log, confState } = this.#node.status()
+    return {
+      server: this.#id,
+      hardStates: this.#synced.flatMap(({ hardState }) => hardState ?? []),
+      entries: this.#synced.flatMap(({ entries }) => entries),
+      checkpointIndex: 0,
+      sent: this.#sent,
+      leadsTerm: role.kind === 'leader' ? term : undefined,
+      commitIndex: log.commitIndex,
+      appliedIndex: log.appliedIndex,
+      confStates: [confState],
+    }
+  }
+
+  /** Members with equal fingerprints are taken to behave alike. Disk and pending writes together give the log. */
+  fingerprint(): string {
+    const { term, vote, log } = this.#node.status()
+    const pending = this.#pending.map(({ write, promises }) => [write.hardState, write.entries, [...new Set(promises.map((each) => JSON.stringify(each)))].sort()])
+    return JSON.stringify([this.#id, term, vote, log.commitIndex, log.stableIndex, this.#roleState(), this.#disk, pending])
+  }
+
+  #roleState(): unknown {
+    const { role } = this.#node.status()
+    if (role.kind === 'follower') return [role.leaderId, role.verifiedIndex]
+    if (role.kind !== 'leader') return [role.kind, [...role.votes].sort()]
+    return [...role.progress.values()].map((peer) => [peer, peer.state, peer.matchIndex, peer.nextIndex, peer.isPaused, peer.isNudged])
+  }
+
+  #boot(): RawNode {
+    this.#pending = []
+    return new RawNode({ id: this.#id, core, random, restored: this.#disk, nowMs: 0 })
+  }
+
+  #drain(): void {
+    for (let ready = this.#node.ready(); ready; ready = this.#node.ready()) {
+      const { write, promises, promisedAfter, messages } = ready
+      if (write) this.#pending.push({ write, promises: [] })
+      const awaited = this.#pending.findLast((each) => each.write.sequence <= promisedAfter)
+      const queue = awaited?.promises ?? this.#sent
+      queue.push(...promises)
+      for (const message of messages) this.#send(message)
+      if (this.#syncsAtOnce) this.#sync()
+    }
+  }
+
+  #send(message: Message): void {
+    if (message.type !== 'vote' || !message.isPre) {
+      this.#sent.push(message)
+      return
+    }
+    const { from: to, to: from, term } = message
+    this.#node.step({ type: 'vote-response', from, to, term, isPre: true, isGranted: true, commitIndex: toLogIndex(0), commitTerm: toTerm(0) }, 0)
+  }
+
+  #sync(): void {
+    const oldest = this.#pending.shift()
+    if (!oldest) return
+    const { hardState = this.#disk.hardState, entries, sequence } = oldest.write
+    const kept = this.#disk.entries.filter(({ index }) => index < (entries[0]?.index ?? Number.POSITIVE_INFINITY))
+    this.#disk = { ...this.#disk, hardState, entries: [...kept, ...entries] }
+    this.#synced.push(oldest.write)
+    this.#sent.push(...oldest.promises)
+    this.#node.appended(sequence, 0)
+  }
+}

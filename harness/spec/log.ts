@@ -1,0 +1,42 @@
+/**
+ * A log of the model: the term of each entry and nothing else. It is immutable, and kept as runs of equal terms from the
+ * last one back, so that the long logs of a simulation cost little. `1 1 3` is {3, 3, {2, 1, empty}}.
+ */
+export interface Log {
+  readonly lastIndex: number
+  readonly lastTerm: number
+  /** The log before the first entry of `lastTerm`. */
+  readonly earlier?: Log | undefined
+}
+
+export const emptyLog: Log = { lastIndex: 0, lastTerm: 0 }
+
+/** The first `length` entries, or all if there are fewer. */
+export function prefix(log: Log, length: number): Log {
+  if (length >= log.lastIndex || !log.earlier) return log
+  if (length <= log.earlier.lastIndex) return prefix(log.earlier, length)
+  return { lastIndex: length, lastTerm: log.lastTerm, earlier: log.earlier }
+}
+
+/** 0 at index 0; undefined beyond the end. */
+export function termAt(log: Log, index: number): number | undefined {
+  return index > log.lastIndex ? undefined : prefix(log, index).lastTerm
+}
+
+/** With entries of `term` added up to `index`. */
+export function extend(log: Log, { term, index }: { readonly term: number; readonly index: number }): Log {
+  return { lastIndex: index, lastTerm: term, earlier: term === log.lastTerm ? log.earlier : log }
+}
+
+export function startsWith(log: Log, start: Log): boolean {
+  return areEqual(prefix(log, start.lastIndex), start)
+}
+
+function areEqual(a: Log | undefined, b: Log | undefined): boolean {
+  return a === b || (a?.lastIndex === b?.lastIndex && a?.lastTerm === b?.lastTerm && areEqual(a?.earlier, b?.earlier))
+}
+
+/** Raft paper 5.4.1. */
+export function isUpToDate(log: Log, other: Log): boolean {
+  return log.lastTerm === other.lastTerm ? log.lastIndex >= other.lastIndex : log.lastTerm > other.lastTerm
+}

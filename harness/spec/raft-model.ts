@@ -1,0 +1,164 @@
+/**
+ * Raft as a specification, to be read beside Figure 2 of the paper; section numbers are the paper's. It shares no code
+ * with `raft/`. An action may happen whenever all its rules hold.
+ *
+ * The state holds only what is on a disk or has once been true, so a crash changes nothing in it. There are no messages
+ * either: a server may act on anything that another has ever done, which covers loss, delay, repetition and reordering.
+ * Timeouts and pre-votes only choose among the allowed actions, and are absent.
+ */
+import { unreachable } from '../../platform/assert.ts'
+import { emptyLog, extend, isUpToDate, type Log, prefix, termAt } from './log.ts'
+
+type ByTerm<T> = Readonly<Record<number, T>>
+
+export interface Server {
+  readonly currentTerm: number
+  readonly votedFor: ByTerm<string>
+  readonly log: Log
+  /** The log with which it asked for votes. */
+  readonly campaigns: ByTerm<Log>
+  /** How much of each leader's log it has stored in that leader's term. */
+  readonly matchIndex: ByTerm<number>
+}
+
+export interface Leader {
+  readonly server: string
+  readonly term: number
+  /** The log of its campaign and then entries of its own term, as many as clients may ever ask for. */
+  readonly log: Log
+  readonly commitIndex: number
+}
+
+export interface State {
+  readonly servers: Readonly<Record<string, Server>>
+  /** All that have ever led, by term. */
+  readonly leaders: readonly Leader[]
+}
+
+/** The sets of voters of which each must give a majority: one, or two during joint consensus (6). */
+export type Configuration = readonly (readonly string[])[]
+
+export type Action = { readonly server: string } & (
+  | { readonly type: 'campaign'; readonly term: number }
+  | { readonly type: 'vote'; readonly term: number; readonly candidate: string }
+  | { readonly type: 'lead'; readonly term: number; readonly configuration: Configuration }
+  /** Stores entry `index` of the leader of `term`. A leader stores its own entries like everybody else. */
+  | { readonly type: 'append'; readonly term: number; readonly index: number }
+  | { readonly type: 'commit'; readonly term: number; readonly index: number; readonly configuration: Configuration }
+  | { readonly type: 'install-snapshot' | 'apply'; readonly index: number }
+)
+
+export const initialState: State = { servers: {}, leaders: [] }
+const newServer: Server = { currentTerm: 0, votedFor: {}, log: emptyLog, campaigns: {}, matchIndex: {} }
+const endless = 2 ** 30
+
+/** Each rule of an action, and whether it holds. */
+export function rulesOf(state: State, action: Action): Readonly<Record<string, boolean>> {
+  const self = serverOf(state, action.server)
+  switch (action.type) {
+    case 'campaign':
+      return { 'a candidate begins a new term (5.2)': action.term > self.currentTerm }
+    case 'vote': {
+      const asked = serverOf(state, action.candidate).campaigns[action.term]
+      return {
+        'the candidate has campaigned (5.2)': asked !== undefined,
+        'a request of an old term is refused (5.1)': action.term >= self.currentTerm,
+        'a server votes once in a term (5.2)': self.votedFor[action.term] === undefined,
+        "the candidate's log is at least as up to date (5.4.1)": isUpToDate(asked ?? emptyLog, self.log),
+      }
+    }
+    case 'lead':
+      return {
+        'a campaign is won once (5.2)': leaderOf(state, action.term)?.server !== action.server,
+        'a majority has voted for it (5.2)': isQuorum(state, action.configuration, ({ votedFor }) => votedFor[action.term] === action.server),
+      }
+    case 'append': {
+      const leader = leaderOf(state, action.term)
+      return {
+        'entries come from a leader (5.3)': leader !== undefined,
+        'a request of an old term is refused (5.1)': action.term >= self.currentTerm,
+        "the entry before matches the leader's (5.3)": areMatching(self.log, leader?.log ?? emptyLog, action.index - 1),
+      }
+    }
+    case 'commit': {
+      const { term, index, configuration } = action
+      const leader = leaderOf(state, term)
+      return {
+        'only the leader commits (5.3)': leader?.server === action.server,
+        "the entry is of the leader's own term (5.4.2)": termAt(leader?.log ?? emptyLog, index) === term,
+        'a majority has stored the entry (5.3)': isQuorum(state, configuration, ({ matchIndex }) => (matchIndex[term] ?? 0) >= index),
+      }
+    }
+    case 'install-snapshot':
+      return {
+        'a snapshot holds committed entries only (7)': action.index <= committedLog(state).lastIndex,
+        "a log that has the snapshot's last entry is kept (7)": !areMatching(self.log, committedLog(state), action.index),
+      }
+    case 'apply':
+      return { 'only committed entries are applied (5.3)': areMatching(self.log, committedLog(state), action.index) }
+    default:
+      return unreachable(action)
+  }
+}
+
+/** The state after an action. */
+export function perform(state: State, action: Action): State {
+  const { server } = action
+  const self = serverOf(state, server)
+  const become = (changed: Partial<Server>): State => ({ servers: { ...state.servers, [server]: { ...self, ...changed } }, leaders: state.leaders })
+  switch (action.type) {
+    case 'campaign':
+      return become({ currentTerm: action.term, votedFor: { ...self.votedFor, [action.term]: server }, campaigns: { ...self.campaigns, [action.term]: self.log } })
+    case 'vote':
+      return become({ currentTerm: action.term, votedFor: { ...self.votedFor, [action.term]: action.candidate } })
+    case 'lead': {
+      const { term } = action
+      const log = extend(self.campaigns[term] ?? emptyLog, { term, index: endless })
+      return { ...state, leaders: [...state.leaders, { server, term, log, commitIndex: 0 }].sort((a, b) => a.term - b.term) }
+    }
+    case 'append': {
+      const { term, index } = action
+      const entry = { index, term: termAt(leaderOf(state, term)?.log ?? emptyLog, index) ?? 0 }
+      // A conflicting entry goes with all that follow it; an entry that is there already changes nothing.
+      const log = termAt(self.log, index) === entry.term ? self.log : extend(prefix(self.log, index - 1), entry)
+      return become({ currentTerm: term, log, matchIndex: { ...self.matchIndex, [term]: Math.max(index, self.matchIndex[term] ?? 0) } })
+    }
+    case 'commit': {
+      const advance = (leader: Leader): Leader => ({ ...leader, commitIndex: Math.max(leader.commitIndex, action.index) })
+      return { ...state, leaders: state.leaders.map((leader) => (leader.term === action.term ? advance(leader) : leader)) }
+    }
+    case 'install-snapshot':
+      return become({ log: prefix(committedLog(state), action.index) })
+    case 'apply':
+      return state
+    default:
+      return unreachable(action)
+  }
+}
+
+export function serverOf(state: State, server: string): Server {
+  return state.servers[server] ?? newServer
+}
+
+export function leaderOf(state: State, term: number): Leader | undefined {
+  return state.leaders.findLast((leader) => leader.term === term)
+}
+
+/** The longest log that any leader has committed. */
+export function committedLog({ leaders }: State): Log {
+  const last = leaders.findLast(({ commitIndex }) => commitIndex > 0)
+  return last ? prefix(last.log, last.commitIndex) : emptyLog
+}
+
+/** Equal for equal states. */
+export function keyOf({ servers, leaders }: State): string {
+  return JSON.stringify([Object.entries(servers).sort(([a], [b]) => (a < b ? -1 : 1)).map(([id, server]) => [id, Object.values(server)]), leaders])
+}
+
+function areMatching(a: Log, b: Log, index: number): boolean {
+  return index <= a.lastIndex && termAt(a, index) === termAt(b, index)
+}
+
+function isQuorum(state: State, configuration: Configuration, agrees: (server: Server) => boolean): boolean {
+  return configuration.every((voters) => 2 * voters.filter((voter) => agrees(serverOf(state, voter))).length > voters.length)
+}

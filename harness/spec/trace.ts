@@ -1,0 +1,141 @@
+/**
+ * Trace validation: finds for each step of a real member the model's actions that have the same effect, or the rule that
+ * forbids them. What passes is a behaviour of the model, and so has the model's properties.
+ *
+ * One disk write can hold several steps of the core, and does not tell whether a vote came before or after its entries, nor
+ * where a snapshot came in. Those few orders are searched. The configuration is taken from the member: the model does not
+ * say how it may change, so the properties are checked anew for each leader.
+ */
+import type { WireMessage } from '../../raft/message.ts'
+import type { ConfState, HardState, LogPosition } from '../../raft/types.ts'
+import { termAt } from './log.ts'
+import { brokenProperty } from './properties.ts'
+import { type Action, type Configuration, committedLog, leaderOf, perform, rulesOf, type State, serverOf } from './raft-model.ts'
+
+/** What one event did to one member. */
+export interface Observation {
+  readonly server: string
+  /** What has become durable, in order. */
+  readonly hardStates: readonly HardState[]
+  readonly entries: readonly LogPosition[]
+  /** The index up to which its state machine is durable. */
+  readonly checkpointIndex: number
+  readonly sent: readonly WireMessage[]
+  /** The term that it leads, if it does. */
+  readonly leadsTerm: number | undefined
+  readonly commitIndex: number
+  readonly appliedIndex: number
+  /** Those by which it may have counted during the event. */
+  readonly confStates: readonly ConfState[]
+}
+
+/** The next state, or why there is none. */
+type Next = State | string
+
+export function follow(state: State, seen: Observation): Next {
+  const next = explain(state, seen, { votes: newVotes(state, seen), entries: seen.entries })
+  if (typeof next === 'string' || next.leaders.length === state.leaders.length) return next
+  const broken = brokenProperty(next)
+  return broken === undefined ? next : `${broken} does not hold`
+}
+
+/** Takes entries before votes where both orders are allowed, so that an old leader can count all that it may have counted. */
+function explain(start: State, seen: Observation, { votes, entries }: { readonly votes: readonly Action[]; readonly entries: readonly LogPosition[] }): Next {
+  const [vote, ...laterVotes] = votes
+  const states: Next[] = [start]
+  let last: Next = start
+  for (const entry of entries) {
+    last = andThen(last, (state) => orAfterSnapshot(state, seen, (from) => append(from, seen, entry)))
+    states.push(last)
+  }
+  if (!vote) return andThen(last, (state) => conclude(state, seen))
+  const splits = [...states.entries()].filter(([, state]) => typeof state !== 'string').reverse()
+  return firstAllowed(splits, ([count, before]) => {
+    const voted = andThen(before, (state) => vote.type === 'campaign' ? attempt(withSnapshot(state, seen), vote) : orAfterSnapshot(state, seen, (from) => attempt(from, vote)))
+    return andThen(voted, (state) => explain(state, seen, { votes: laterVotes, entries: entries.slice(count) }))
+  })
+}
+
+/** Votes and campaigns count from the moment that they are on disk or on the wire. */
+function newVotes(state: State, { server, hardStates, sent }: Observation): readonly Action[] {
+  const votes: { readonly term: number; readonly candidate: string }[] = []
+  const add = (term: number, candidate: string | undefined): void => {
+    if (candidate === undefined || serverOf(state, server).votedFor[term] === candidate) return
+    if (!votes.some((vote) => vote.term === term && vote.candidate === candidate)) votes.push({ term, candidate })
+  }
+  for (const { term, vote } of hardStates) add(term, vote)
+  for (const message of sent) {
+    if (message.type === 'vote' && !message.isPre) add(message.term, server)
+    if (message.type === 'vote-response' && !message.isPre && message.isGranted) add(message.term, message.to)
+  }
+  return votes
+    .sort((a, b) => a.term - b.term)
+    .map(({ term, candidate }) => (candidate === server ? { type: 'campaign', server, term } : { type: 'vote', server, term, candidate }))
+}
+
+/** The entry comes from the earliest leader that has it and that the member may still listen to. */
+function append(start: State, seen: Observation, { term, index }: LogPosition): Next {
+  const { server } = seen
+  // A leadership may begin and end within one event.
+  return andThen(leaderOf(start, term) ? start : lead(start, seen, term), (state) => {
+    const { currentTerm, log } = serverOf(state, server)
+    const from = state.leaders.find((leader) => leader.term >= currentTerm && termAt(leader.log, index) === term)
+    if (!from) return `no leader since term ${currentTerm} has an entry ${index} of term ${term} (5.1, 5.3)`
+    if (termAt(log, index) === term && log.lastIndex > (seen.entries.at(-1)?.index ?? 0))
+      return `it cut its log at entry ${index} without a conflict (5.3)`
+    return attempt(state, { type: 'append', server, term: from.term, index })
+  })
+}
+
+function conclude(start: State, seen: Observation): Next {
+  const { server, leadsTerm, commitIndex, appliedIndex } = seen
+  const led = leadsTerm === undefined || leaderOf(start, leadsTerm)?.server === server ? start : lead(start, seen, leadsTerm)
+  const committed = andThen(led, (state) => {
+    if (commitIndex <= committedLog(state).lastIndex) return state
+    const term = state.leaders.findLast((leader) => leader.server === server)?.term ?? 0
+    return counting(seen, (configuration) => attempt(state, { type: 'commit', server, term, index: commitIndex, configuration }))
+  })
+  // Up to its checkpoint a member may have got its state from a snapshot.
+  if (appliedIndex <= seen.checkpointIndex) return committed
+  return andThen(committed, (state) => attempt(state, { type: 'apply', server, index: appliedIndex }))
+}
+
+function lead(state: State, seen: Observation, term: number): Next {
+  return counting(seen, (configuration) => attempt(state, { type: 'lead', server: seen.server, term, configuration }))
+}
+
+function counting({ confStates }: Observation, act: (configuration: Configuration) => Next): Next {
+  return firstAllowed(confStates, ({ voters, votersOutgoing }) => act(votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters]))
+}
+
+/** The model installs a snapshot only when an action needs it: a vote that was cast before may reach the disk after it. */
+function orAfterSnapshot(state: State, seen: Observation, act: (state: State) => Next): Next {
+  const next = act(state)
+  return typeof next === 'string' ? act(withSnapshot(state, seen)) : next
+}
+
+function withSnapshot(state: State, { server, checkpointIndex: index }: Observation): State {
+  const installed = attempt(state, { type: 'install-snapshot', server, index })
+  return typeof installed === 'string' ? state : installed
+}
+
+function attempt(state: State, action: Action): Next {
+  const rules = rulesOf(state, action)
+  for (const rule in rules) if (!rules[rule]) return `${JSON.stringify(action)} breaks the rule that ${rule}`
+  return perform(state, action)
+}
+
+function andThen(next: Next, act: (state: State) => Next): Next {
+  return typeof next === 'string' ? next : act(next)
+}
+
+/** The first choice that is allowed; else why the very first is not. */
+function firstAllowed<T>(choices: readonly T[], act: (choice: T) => Next): Next {
+  let refusal: string | undefined
+  for (const choice of choices) {
+    const next = act(choice)
+    if (typeof next !== 'string') return next
+    refusal ??= next
+  }
+  return refusal ?? 'there was nothing to choose from'
+}
