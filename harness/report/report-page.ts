@@ -63,14 +63,15 @@ function finding(run: Run, { atMs, checker, message, operations }: Violation): M
   return html`<li><b>${seconds(atMs)}, ${checker}:</b> ${message}${lines}</li>`
 }
 
-/** Around the first violation that names operations; without one, around the first violation or fault. */
+/** Around the first conflict between operations; without one, around the first violation or fault. */
 function operationsSection(run: Run): Content {
   const {
     verdict: { violations },
     history: { operations },
     strikes,
   } = run
-  const violation = violations.find((each) => each.operations.length > 0) ?? violations[0]
+  const naming = (count: number): Violation | undefined => violations.find((each) => each.operations.length >= count)
+  const violation = naming(2) ?? naming(1) ?? violations[0]
   const atMs = violation?.atMs ?? strikes[0]?.startMs ?? 0
   const conflict = violation?.operations ?? []
   const near = around(

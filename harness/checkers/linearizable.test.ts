@@ -1,0 +1,118 @@
+import fc from 'fast-check'
+import t from 'tap'
+import { runs } from '../../platform/testing/runs.ts'
+import { type Guard, type History, type Operation, type Step, steps } from '../history/history.ts'
+import { crowd } from './crowd.fixture.ts'
+import { checkLinearizable } from './linearizable.ts'
+import { get, put, Script } from './scripted-history.fixture.ts'
+import { storeLogOf } from './store-log.ts'
+import { checkWitness } from './witness.ts'
+
+type Cells = Readonly<Record<string, { readonly value: string; readonly modRevision: number } | undefined>>
+
+/** The oracle: tries every order, and every revision for an unknown write. It shares nothing with the checkers. */
+function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
+  const answers = left.flatMap(({ outcome, returnMs }) => (outcome.type === 'ok' ? [{ ...outcome, returnMs }] : []))
+  if (answers.length === 0) return true
+  const lowest = Math.min(...answers.map((answer) => answer.revision))
+  const free = lowest === 0 ? [0] : Array.from({ length: Math.max(0, lowest - revision) }, (_, index) => revision + 1 + index)
+  return left.some((next) => {
+    const { request, outcome, callMs } = next
+    if (request.type !== 'txn' || outcome.type === 'failed' || answers.some(({ returnMs }) => returnMs < callMs)) return false
+    return (outcome.type === 'ok' ? [outcome.revision] : free).some((at) => {
+      const succeeded = request.guards.every((guard) => {
+        const cell = cells[guard.key]
+        if ('value' in guard) return cell?.value === guard.value
+        return guard.modRevision === 0 ? !cell : cell?.modRevision === guard.modRevision
+      })
+      const after = { ...cells }
+      const results = (succeeded ? request.success : request.failure).map((step) => {
+        const keys = ['a', 'b'].filter((key) => key.startsWith(step.key) && after[key])
+        const found = keys.map((key) => [key, after[key]?.value, after[key]?.modRevision])
+        if (step.type === 'delete') for (const key of keys) after[key] = undefined
+        if (step.type === 'put') after[step.key] = { value: step.value, modRevision: at }
+        return step.type === 'put' && step.isBlind ? [] : found
+      })
+      if (outcome.type === 'ok') {
+        const told = outcome.results.map((entries) => entries.map(({ key, value, modRevision }) => [key, value, at && modRevision]))
+        const hasWritten = after['a'] !== cells['a'] || after['b'] !== cells['b']
+        if (at > 0 && at < revision + Number(hasWritten)) return false
+        if (succeeded !== outcome.succeeded || JSON.stringify(told) !== JSON.stringify(results)) return false
+      }
+      return bruteForce(left.filter((other) => other !== next), after, at)
+    })
+  })
+}
+
+const turn = fc.record({
+  key: fc.constantFrom('a', 'a', 'b'),
+  body: fc.nat(6),
+  guard: fc.nat(6),
+  otherwise: fc.nat(2),
+  fate: fc.constantFrom('ok', 'ok', 'ok', 'unknown', 'never'),
+  lie: fc.constantFrom(...Array.from({ length: 12 }, () => 'none'), 'lost', 'stale', 'failed', 'late'),
+  earlyMs: fc.nat(30),
+  lateMs: fc.nat(30),
+  gap: fc.nat(1),
+})
+const turns = fc.array(turn, { maxLength: 7, size: 'max' })
+type Turns = typeof turns extends fc.Arbitrary<infer T> ? T : never
+
+/** Without revisions, values repeat. */
+function historyOf(given: Turns, hasRevisions: boolean): History {
+  const list: Step = { type: 'get', key: '', isPrefix: true }
+  // Revisions tie all keys together, and so does this read.
+  const script = hasRevisions ? new Script().run(steps(list)) : new Script()
+  let shown = 0
+  given.forEach(({ key, body, guard, otherwise, fate, lie, earlyMs, lateMs, gap }, index) => {
+    const value = `v${hasRevisions ? index : index % 3}`
+    const write: Step = { type: 'put', key, value, isBlind: true }
+    const read: Step = { type: 'get', key }
+    const bodies: readonly Step[][] = [[read], [list], [write], [{ ...write, isBlind: false }], [{ type: 'delete', key }], [{ type: 'delete', key: '', isPrefix: true }], [{ ...write, key: 'a' }, { ...write, key: 'b' }]]
+    const guards: readonly Guard[] = [{ key, modRevision: 0 }, { key, modRevision: shown }, { key, value: `v${Math.max(0, index - 1)}` }].slice(guard, guard + 1)
+    const failure = guards.length === 0 ? [] : [read, { ...write, value: `w${index}` }].slice(otherwise, otherwise + 1)
+    const atMs = script.nowMs + (lie === 'late' ? 45 : 10)
+    const heard = lie === 'failed' ? lie : fate === 'ok' ? undefined : 'unknown'
+    script.revision += gap
+    const before = script.revision
+    script.run({ type: 'txn', guards, success: bodies[body] ?? [], failure }, { spanMs: [atMs - earlyMs, atMs + lateMs], heard, isLost: fate === 'never' || lie === 'lost', isStale: lie === 'stale' })
+    if (hasRevisions && !heard && script.revision > before) shown = script.revision
+  })
+  return script.history()
+}
+
+function withoutRevisions(operations: readonly Operation[]): readonly Operation[] {
+  return operations.map((each) => (each.outcome.type === 'ok' ? { ...each, outcome: { ...each.outcome, revision: 0 } } : each))
+}
+
+for (const hasRevisions of [true, false]) {
+  t.test(`the search agrees with brute force, ${hasRevisions ? 'with' : 'without'} revisions`, async (t) => {
+    const counts = { held: 0, violated: 0, unknown: 0 }
+    const agrees = (given: Turns) => {
+      const { operations } = historyOf(given, hasRevisions)
+      const seen = hasRevisions ? operations : withoutRevisions(operations)
+      const { result } = checkLinearizable(seen)
+      counts[result] += 1
+      return result === (bruteForce(seen) ? 'held' : 'violated')
+    }
+    fc.assert(fc.property(turns, agrees), { numRuns: runs(1000), seed: 1 })
+    t.ok(counts.held > 30 && counts.violated > 30, `both answers are common: ${JSON.stringify(counts)}`)
+  })
+}
+
+t.test('the witness accepts every honest history, and none that brute force rejects', async (t) => {
+  const isRight = (given: Turns) => {
+    const history = historyOf(given, true)
+    const isAccepted = [...checkWitness(history, storeLogOf(history))].length === 0
+    return isAccepted ? bruteForce(history.operations) : given.some(({ lie }) => lie !== 'none')
+  }
+  t.doesNotThrow(() => fc.assert(fc.property(turns, isRight), { numRuns: runs(1000), seed: 1 }))
+})
+
+t.test('among 100 clients, one stale read is named with the write that it missed', async (t) => {
+  const script = crowd(3000)
+  t.equal(checkLinearizable(script.history().operations).result, 'held')
+  const { operations } = script.run(put('r/0', 'new')).run(get('r/0'), { isStale: true }).history()
+  t.match(checkLinearizable(operations), { result: 'violated', violations: [{ operations: [3000, 3001] }] })
+  t.match(checkLinearizable(operations, { deadEndsMax: 1 }), { result: 'unknown', doubts: [/gave up/] })
+})

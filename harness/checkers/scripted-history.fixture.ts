@@ -1,0 +1,74 @@
+/** Histories without a store: requests take effect on the model in the order in which they are given, unless told to misbehave. */
+import { type Change, covers, type Delivery, type Entry, type History, type Operation, type Outcome, type Request, steps, type Transaction } from '../history/history.ts'
+import { allKeys } from '../history/traffic.ts'
+import { execute } from './model.ts'
+
+export interface Twist {
+  /** Default: after the one before has returned. */
+  readonly spanMs?: readonly [number, number]
+  /** What the client hears instead of the answer. */
+  readonly heard?: 'unknown' | 'failed' | undefined
+  /** Its changes are not stored. */
+  readonly isLost?: boolean
+  /** It runs on the state before the last write. */
+  readonly isStale?: boolean
+  readonly client?: string
+}
+
+export const put = (key: string, value: string, lease?: string): Transaction => steps({ type: 'put', key, value, lease })
+export const get = (key: string): Transaction => steps({ type: 'get', key })
+
+export class Script {
+  revision = 1
+  nowMs = 0
+  entries: readonly Entry[] = []
+  #before: readonly Entry[] = []
+  readonly #operations: Omit<Operation, 'id'>[] = []
+  readonly #deliveries: Delivery[] = []
+
+  run(request: Transaction, twist: Twist = {}): this {
+    const entries = twist.isStale ? this.#before : this.entries
+    const { succeeded, results, changes } = execute(request, (keys) => entries.filter(({ key }) => covers(keys, key)), this.revision + 1)
+    const revision = this.revision + Math.sign(changes.length)
+    this.note(request, twist.heard ? { type: twist.heard, code: 'timeout' } : { type: 'ok', revision, succeeded, results }, twist)
+    return changes.length === 0 || twist.isLost ? this : this.#commit(changes)
+  }
+
+  /** Adds an operation that changes no key. */
+  note(request: Request, outcome: Outcome, { spanMs, client = 'c1' }: Twist = {}): this {
+    this.nowMs += 10
+    const [callMs, returnMs] = spanMs ?? [this.nowMs - 2, this.nowMs + 2]
+    this.#operations.push({ client, callMs, returnMs, request, outcome })
+    return this
+  }
+
+  /** Changes keys though no client has asked. */
+  unasked(request: Transaction): this {
+    this.run(request).#operations.pop()
+    return this
+  }
+
+  wait(ms: number): this {
+    this.nowMs += ms
+    return this
+  }
+
+  history(): History {
+    return {
+      operations: this.#operations.toSorted((a, b) => a.callMs - b.callMs).map((operation, id) => ({ id, ...operation })),
+      watches: [{ client: 'witness', keys: allKeys, startRevision: 2, deliveries: [...this.#deliveries, { atMs: this.nowMs + 5, revision: this.revision + 1, changes: [] }] }],
+      startRevision: 1,
+      isShared: this.revision > this.#deliveries.length + 1,
+      stalls: [],
+    }
+  }
+
+  #commit(changes: readonly Change[]): this {
+    this.revision += 1
+    this.#before = this.entries
+    const kept = this.entries.filter((entry) => !changes.some(({ key }) => key === entry.key))
+    this.entries = [...kept, ...changes.flatMap(({ entry }) => entry ?? [])].sort((a, b) => (a.key < b.key ? -1 : 1))
+    this.#deliveries.push({ atMs: this.nowMs + 1, revision: this.revision, changes })
+    return this
+  }
+}

@@ -1,0 +1,18 @@
+import t from 'tap'
+import { faultFamilies as families, kindsOf, planFaults, timeMsMin } from './plan.ts'
+
+const members = ['m1', 'm2', 'm3']
+
+t.test('in the shortest conclusive run each family strikes the leader alone', async (t) => {
+  const schedule = planFaults({ families, members, timeMs: timeMsMin(families), seed: 1 })
+  t.same(schedule.map(({ kind, target }) => [kind, target]), families.map((family) => [kindsOf[family][0], 'leader']))
+  t.ok(schedule.every(({ atMs, durationMs }, index) => atMs + durationMs < (schedule[index + 1]?.atMs ?? timeMsMin(families))))
+})
+
+t.test('the seed decides the schedule, and a long one has every shape that the members allow', async (t) => {
+  const plan = (seed: number) => planFaults({ families: ['partition'], members, timeMs: 120_000, seed })
+  t.same(plan(1), plan(1))
+  t.notSame(plan(1), plan(2))
+  t.same([...new Set(plan(1).map(({ kind }) => kind))].sort(), ['bridge', 'cut', 'isolate', 'partition'])
+  t.same(planFaults({ families: [], members, timeMs: 30_000, seed: 1 }), [])
+})
