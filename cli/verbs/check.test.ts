@@ -13,7 +13,10 @@ const dir = mkdtempSync(`${tmpdir()}/skedia-check-test-`)
 t.teardown(() => rmSync(dir, { recursive: true }))
 
 async function skedia(line: string) {
-  const shell = { ...fakeShell({ args: line.split(' '), uid: 1000, env: { XDG_STATE_HOME: dir, PATH: dir } }), cwd: dir }
+  const shell = {
+    ...fakeShell({ args: line.split(' '), uid: 1000, env: { XDG_STATE_HOME: dir, PATH: dir } }),
+    cwd: dir,
+  }
   return { code: await main(shell), out: shell.out.join(''), err: shell.err.join('') }
 }
 
@@ -28,7 +31,8 @@ t.test('a check that cannot be had is refused before anything starts', async (t)
     '--target skedia --faults full-disk': /needs root/,
     '--target skedia --members 1 --faults partition': /single member/,
   }
-  for (const [flags, err] of Object.entries(cases)) t.match(await skedia(`check ${flags}`), { code: 64, err }, flags)
+  for (const [flags, err] of Object.entries(cases))
+    t.match(await skedia(`check ${flags}`), { code: 64, err }, flags)
 })
 
 t.test('without a cluster nothing was tested, which is not a violation', async (t) => {
@@ -37,8 +41,14 @@ t.test('without a cluster nothing was tested, which is not a violation', async (
 
 t.test('a replay judges the history anew, and tells the steps in order', async (t) => {
   writeRun(files, `${dir}/runs`, 'one', { ...staleRun(), verdict: verdictOf([]) })
-  t.match(await skedia('replay'), { code: 1, out: /partition m1.*m2 is leader in term 2.*#101 c4@m1 get.*✗ violated/s })
-  t.match(JSON.parse((await skedia('replay runs/one --json')).out), { result: 'violated', operations: { ok: 102 } })
+  t.match(await skedia('replay'), {
+    code: 1,
+    out: /partition m1.*m2 is leader in term 2.*#101 c4@m1 get.*✗ violated/s,
+  })
+  t.match(JSON.parse((await skedia('replay runs/one --json')).out), {
+    result: 'violated',
+    operations: { ok: 102 },
+  })
 })
 
 t.test('a run folder that is missing, cut off or of another format is refused', async (t) => {

@@ -15,7 +15,16 @@ t.test('100,000 operations of 100 clients are judged, right or wrong', async (t)
   const script = crowd(100_000)
   const right = script.history()
   const wrong = script.run(put('r/0', 'new')).run(get('r/0'), { isStale: true }).history()
-  t.equal(timed('all checkers', () => checkHistory(right)), 'held')
-  t.equal(timed('the search alone', () => checkLinearizable(right.operations)), 'held')
-  t.equal(timed('all checkers, with a stale read at the end', () => checkHistory(wrong)), 'violated')
+  t.equal(
+    timed('all checkers', () => checkHistory(right)),
+    'held',
+  )
+  t.equal(
+    timed('the search alone', () => checkLinearizable(right.operations)),
+    'held',
+  )
+  t.equal(
+    timed('all checkers, with a stale read at the end', () => checkHistory(wrong)),
+    'violated',
+  )
 })

@@ -9,55 +9,141 @@ const both = steps(...put('x', '2').success, ...put('y', '2').success)
 const remove = (key: string) => steps({ type: 'delete', key, isPrefix: true })
 /** Revisions 2, 3 and 4. */
 const begun = () => new Script().run(put('x', '1')).run(both).run(put('x', '3')).run(get('x'))
-const leased = () => begun().note({ type: 'grant', ttlSeconds: 2 }, { ...done, lease: 'L' }).run(put('l/a', '5', 'L')).run(put('l/b', '6', 'L'))
+const leased = () =>
+  begun()
+    .note({ type: 'grant', ttlSeconds: 2 }, { ...done, lease: 'L' })
+    .run(put('l/a', '5', 'L'))
+    .run(put('l/b', '6', 'L'))
 const revoked = () => leased().note({ type: 'revoke', lease: 'L' }, done)
 const refusedAt = (revision: number) =>
-  begun().note({ type: 'compact', revision: 3 }, done).note({ type: 'local-read', get: { type: 'get', key: 'x' }, revision }, { type: 'failed', code: 'compacted' })
+  begun()
+    .note({ type: 'compact', revision: 3 }, done)
+    .note(
+      { type: 'local-read', get: { type: 'get', key: 'x' }, revision },
+      { type: 'failed', code: 'compacted' },
+    )
 
 /** With a second watch, which delivers what `twist` makes of each delivery of the first. */
-function watched(twist: (delivery: Delivery) => Delivery | readonly Delivery[], rest: Partial<WatchRecord> = {}): History {
+function watched(
+  twist: (delivery: Delivery) => Delivery | readonly Delivery[],
+  rest: Partial<WatchRecord> = {},
+): History {
   const history = begun().history()
-  return { ...history, watches: history.watches.flatMap((watch) => [watch, { ...watch, deliveries: watch.deliveries.flatMap(twist), ...rest }]) }
+  return {
+    ...history,
+    watches: history.watches.flatMap((watch) => [
+      watch,
+      { ...watch, deliveries: watch.deliveries.flatMap(twist), ...rest },
+    ]),
+  }
 }
 
 const correct: Readonly<Record<string, Script | History>> = {
   'an unknown write that took effect': begun().run(put('x', '4'), { heard: 'unknown' }).run(get('x')),
-  'an unknown write that did not': begun().run(put('x', '4'), { heard: 'unknown', isLost: true }).run(get('x')),
+  'an unknown write that did not': begun()
+    .run(put('x', '4'), { heard: 'unknown', isLost: true })
+    .run(get('x')),
   'unknown deletes of which only one fits the later commit': begun()
     .run(remove('x'), { heard: 'unknown', isLost: true })
     .run({ ...remove('x'), guards: [{ key: 'x', value: '3' }] }, { heard: 'unknown' })
-    .run(put('x', '4')).unasked(remove('x')).run(get('x')),
+    .run(put('x', '4'))
+    .unasked(remove('x'))
+    .run(get('x')),
   'a read below the compact revision that is refused': refusedAt(2),
   'a lease that expires in time': leased().wait(2000).unasked(remove('l/')),
   'a lease that is revoked': revoked().unasked(remove('l/')),
   'two watches that agree': watched((delivery) => delivery),
-  'lists that grow': begun().run(put('a/1', '1')).run(put('a/1', '1,2'), { heard: 'unknown' }).run(get('a/1')),
+  'lists that grow': begun()
+    .run(put('a/1', '1'))
+    .run(put('a/1', '1,2'), { heard: 'unknown' })
+    .run(get('a/1')),
 }
 
 const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
-  'a lost write': [begun().run(put('x', '4'), { isLost: true }), /witness: an acknowledged write is not in the log/],
+  'a lost write': [
+    begun().run(put('x', '4'), { isLost: true }),
+    /witness: an acknowledged write is not in the log/,
+  ],
   'a stale value': [begun().run(get('x'), { isStale: true }), /witness: an answer has x=2/],
-  'a stale revision': [begun().run(get('x'), { spanMs: [900, 901] }).run(put('y', '4')), /witness: .* another had returned with revision 5/],
-  'a read behind a watch': [begun().run(get('x'), { spanMs: [900, 901] }).run(put('y', '4'), { heard: 'unknown' }), /witness: .* a watch had delivered/],
-  'a refused write that took effect': [begun().run(put('x', '4'), { heard: 'failed' }), /witness: .* no request accounts for/],
-  'a write applied twice': [begun().run(put('x', '4'), { heard: 'unknown' }).unasked(put('x', '4')), /witness: revision 6 .* no request/],
-  'a guard on old data': [begun().run({ ...put('z', '4'), guards: [{ key: 'x', value: '2' }] }, { isStale: true }), /witness: .* wrong branch/],
+  'a stale revision': [
+    begun()
+      .run(get('x'), { spanMs: [900, 901] })
+      .run(put('y', '4')),
+    /witness: .* another had returned with revision 5/,
+  ],
+  'a read behind a watch': [
+    begun()
+      .run(get('x'), { spanMs: [900, 901] })
+      .run(put('y', '4'), { heard: 'unknown' }),
+    /witness: .* a watch had delivered/,
+  ],
+  'a refused write that took effect': [
+    begun().run(put('x', '4'), { heard: 'failed' }),
+    /witness: .* no request accounts for/,
+  ],
+  'a write applied twice': [
+    begun().run(put('x', '4'), { heard: 'unknown' }).unasked(put('x', '4')),
+    /witness: revision 6 .* no request/,
+  ],
+  'a guard on old data': [
+    begun().run({ ...put('z', '4'), guards: [{ key: 'x', value: '2' }] }, { isStale: true }),
+    /witness: .* wrong branch/,
+  ],
   'a read at the compact revision that is refused': [refusedAt(3), /witness: revision 3 was refused/],
-  'a gap in a watch': [watched((each) => (each.revision === 3 ? [] : each)), /watches: .* skipped revision 3/],
+  'a gap in a watch': [
+    watched((each) => (each.revision === 3 ? [] : each)),
+    /watches: .* skipped revision 3/,
+  ],
   'a repeated event': [watched((each) => [each, each]), /watches: .* after it had reached 2/],
-  'half a revision': [watched((each) => ({ ...each, changes: each.changes.slice(0, 1) })), /watches: .* where another delivered/],
-  'progress ahead of events': [watched((each) => [{ ...each, changes: [] }, each]), /watches: .* skipped revision 2/],
-  'an event of another key': [watched((each) => each, { keys: { key: 'y' } }), /watches: .* has nothing for it/],
-  'a missing previous entry': [watched((each) => ({ ...each, changes: each.changes.map((change) => ({ ...change, previous: undefined })) })), /watches: .* replaced nothing/],
-  'a watch compacted by nobody': [watched(() => [], { error: { code: 'compacted', atMs: 50 } }), /watches: .* ended as compacted/],
+  'half a revision': [
+    watched((each) => ({ ...each, changes: each.changes.slice(0, 1) })),
+    /watches: .* where another delivered/,
+  ],
+  'progress ahead of events': [
+    watched((each) => [{ ...each, changes: [] }, each]),
+    /watches: .* skipped revision 2/,
+  ],
+  'an event of another key': [
+    watched((each) => each, { keys: { key: 'y' } }),
+    /watches: .* has nothing for it/,
+  ],
+  'a missing previous entry': [
+    watched((each) => ({
+      ...each,
+      changes: each.changes.map((change) => ({ ...change, previous: undefined })),
+    })),
+    /watches: .* replaced nothing/,
+  ],
+  'a watch compacted by nobody': [
+    watched(() => [], { error: { code: 'compacted', atMs: 50 } }),
+    /watches: .* ended as compacted/,
+  ],
   'an early expiry': [leased().wait(1500).unasked(remove('l/')), /leases: .* early/],
   'a key that outlives its lease': [leased().wait(2000).unasked(remove('l/a')), /leases: .* l\/b outlived/],
   'a revoke without effect': [revoked().run(get('l/a')), /leases: .* alive after/],
-  'a lease that comes back': [leased().wait(2000).unasked(remove('l/')).run(put('l/c', '7', 'L')), /leases: .* had ended/],
-  'a forgotten lease': [leased().note(put('l/c', '7', 'L'), { type: 'failed', code: 'lease-not-found' }), /leases: .* not found before/],
-  'a lost append': [begun().run(put('a/1', '1')).run(put('a/1', '2'), { isStale: true }), /list-append: .* was lost/],
-  'a read of a refused append': [begun().run(put('a/1', '1'), { heard: 'failed' }).run(get('a/1')), /list-append: .* refused/],
-  'a stale list': [begun().run(put('a/1', '1')).run(get('a/1'), { isStale: true }), /list-append: .* cycle.* returned before/],
+  'a lease that comes back': [
+    leased()
+      .wait(2000)
+      .unasked(remove('l/'))
+      .run(put('l/c', '7', 'L')),
+    /leases: .* had ended/,
+  ],
+  'a forgotten lease': [
+    leased().note(put('l/c', '7', 'L'), { type: 'failed', code: 'lease-not-found' }),
+    /leases: .* not found before/,
+  ],
+  'a lost append': [
+    begun().run(put('a/1', '1')).run(put('a/1', '2'), { isStale: true }),
+    /list-append: .* was lost/,
+  ],
+  'a read of a refused append': [
+    begun().run(put('a/1', '1'), { heard: 'failed' }).run(get('a/1')),
+    /list-append: .* refused/,
+  ],
+  'a stale list': [
+    begun().run(put('a/1', '1')).run(get('a/1'), { isStale: true }),
+    /list-append: .* cycle.* returned before/,
+  ],
   'write skew': [
     begun()
       .run(steps(...get('a/1').success, ...put('a/2', '1').success), { spanMs: [45, 70] })
@@ -69,21 +155,36 @@ const wrong: Readonly<Record<string, readonly [Script | History, RegExp]>> = {
 const verdictOn = (given: Script | History) => checkHistory(given instanceof Script ? given.history() : given)
 
 t.test('correct histories hold', async (t) => {
-  for (const [name, given] of Object.entries(correct)) t.same(verdictOn(given), { result: 'held', violations: [], doubts: [] }, name)
+  for (const [name, given] of Object.entries(correct))
+    t.same(verdictOn(given), { result: 'held', violations: [], doubts: [] }, name)
 })
 
 t.test('each anomaly is found by the checker that is meant for it', async (t) => {
   for (const [name, [given, finding]] of Object.entries(wrong))
-    t.match(verdictOn(given).violations.map(({ checker, message }) => `${checker}: ${message}`).join('\n'), finding, name)
+    t.match(
+      verdictOn(given)
+        .violations.map(({ checker, message }) => `${checker}: ${message}`)
+        .join('\n'),
+      finding,
+      name,
+    )
 })
 
 t.test('a fast clock excuses an early expiry', async (t) => {
-  t.equal(checkHistory(leased().wait(1500).unasked(remove('l/')).history(), { clockRateMax: 2 }).result, 'held')
+  t.equal(
+    checkHistory(leased().wait(1500).unasked(remove('l/')).history(), { clockRateMax: 2 }).result,
+    'held',
+  )
 })
 
 t.test('a run that tested too little is never green', async (t) => {
   const stalled = { ...begun().history(), stalls: ['no write succeeded'] }
-  const strike = { fault: { kind: 'kill', target: 'm1', atMs: 0, durationMs: 1 }, targets: ['m1'], startMs: 0, endMs: 1 } as const
+  const strike = {
+    fault: { kind: 'kill', target: 'm1', atMs: 0, durationMs: 1 },
+    targets: ['m1'],
+    startMs: 0,
+    endMs: 1,
+  } as const
   t.equal(verdictOn(new Script()).result, 'unknown')
   t.equal(verdictOn({ ...begun().history(), watches: [] }).result, 'unknown')
   t.equal(checkHistory(stalled).result, 'unknown')

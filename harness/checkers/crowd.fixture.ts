@@ -11,7 +11,13 @@ export function crowd(operations: number): Script {
     const value = `v${index}`
     const guards = [{ key, value: script.entries.find((entry) => entry.key === key)?.value ?? '' }]
     const swap: Transaction = { ...put(key, value), guards, failure: get(key).success }
-    const write = [put(key, value), swap, swap, steps({ type: 'put', key, value, isBlind: true }), steps({ type: 'delete', key })][random.int(10)]
+    const write = [
+      put(key, value),
+      swap,
+      swap,
+      steps({ type: 'put', key, value, isBlind: true }),
+      steps({ type: 'delete', key }),
+    ][random.int(10)]
     const isUnknown = write !== undefined && random.int(20) === 0
     if (random.int(50) === 0) script.revision += 1
     script.run(write ?? get(key), {

@@ -12,13 +12,23 @@ type Cells = Readonly<Record<string, { readonly value: string; readonly modRevis
 
 /** The oracle: tries every order, and every revision for an unknown write. It shares nothing with the checkers. */
 function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
-  const answers = left.flatMap(({ outcome, returnMs }) => (outcome.type === 'ok' ? [{ ...outcome, returnMs }] : []))
+  const answers = left.flatMap(({ outcome, returnMs }) =>
+    outcome.type === 'ok' ? [{ ...outcome, returnMs }] : [],
+  )
   if (answers.length === 0) return true
   const lowest = Math.min(...answers.map((answer) => answer.revision))
-  const free = lowest === 0 ? [0] : Array.from({ length: Math.max(0, lowest - revision) }, (_, index) => revision + 1 + index)
+  const free =
+    lowest === 0
+      ? [0]
+      : Array.from({ length: Math.max(0, lowest - revision) }, (_, index) => revision + 1 + index)
   return left.some((next) => {
     const { request, outcome, callMs } = next
-    if (request.type !== 'txn' || outcome.type === 'failed' || answers.some(({ returnMs }) => returnMs < callMs)) return false
+    if (
+      request.type !== 'txn' ||
+      outcome.type === 'failed' ||
+      answers.some(({ returnMs }) => returnMs < callMs)
+    )
+      return false
     return (outcome.type === 'ok' ? [outcome.revision] : free).some((at) => {
       const succeeded = request.guards.every((guard) => {
         const cell = cells[guard.key]
@@ -34,12 +44,18 @@ function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0)
         return step.type === 'put' && step.isBlind ? [] : found
       })
       if (outcome.type === 'ok') {
-        const told = outcome.results.map((entries) => entries.map(({ key, value, modRevision }) => [key, value, at && modRevision]))
+        const told = outcome.results.map((entries) =>
+          entries.map(({ key, value, modRevision }) => [key, value, at && modRevision]),
+        )
         const hasWritten = after['a'] !== cells['a'] || after['b'] !== cells['b']
         if (at > 0 && at < revision + Number(hasWritten)) return false
         if (succeeded !== outcome.succeeded || JSON.stringify(told) !== JSON.stringify(results)) return false
       }
-      return bruteForce(left.filter((other) => other !== next), after, at)
+      return bruteForce(
+        left.filter((other) => other !== next),
+        after,
+        at,
+      )
     })
   })
 }
@@ -68,21 +84,47 @@ function historyOf(given: Turns, hasRevisions: boolean): History {
     const value = `v${hasRevisions ? index : index % 3}`
     const write: Step = { type: 'put', key, value, isBlind: true }
     const read: Step = { type: 'get', key }
-    const bodies: readonly Step[][] = [[read], [list], [write], [{ ...write, isBlind: false }], [{ type: 'delete', key }], [{ type: 'delete', key: '', isPrefix: true }], [{ ...write, key: 'a' }, { ...write, key: 'b' }]]
-    const guards: readonly Guard[] = [{ key, modRevision: 0 }, { key, modRevision: shown }, { key, value: `v${Math.max(0, index - 1)}` }].slice(guard, guard + 1)
-    const failure = guards.length === 0 ? [] : [read, { ...write, value: `w${index}` }].slice(otherwise, otherwise + 1)
+    const bodies: readonly Step[][] = [
+      [read],
+      [list],
+      [write],
+      [{ ...write, isBlind: false }],
+      [{ type: 'delete', key }],
+      [{ type: 'delete', key: '', isPrefix: true }],
+      [
+        { ...write, key: 'a' },
+        { ...write, key: 'b' },
+      ],
+    ]
+    const guards: readonly Guard[] = [
+      { key, modRevision: 0 },
+      { key, modRevision: shown },
+      { key, value: `v${Math.max(0, index - 1)}` },
+    ].slice(guard, guard + 1)
+    const failure =
+      guards.length === 0 ? [] : [read, { ...write, value: `w${index}` }].slice(otherwise, otherwise + 1)
     const atMs = script.nowMs + (lie === 'late' ? 45 : 10)
     const heard = lie === 'failed' ? lie : fate === 'ok' ? undefined : 'unknown'
     script.revision += gap
     const before = script.revision
-    script.run({ type: 'txn', guards, success: bodies[body] ?? [], failure }, { spanMs: [atMs - earlyMs, atMs + lateMs], heard, isLost: fate === 'never' || lie === 'lost', isStale: lie === 'stale' })
+    script.run(
+      { type: 'txn', guards, success: bodies[body] ?? [], failure },
+      {
+        spanMs: [atMs - earlyMs, atMs + lateMs],
+        heard,
+        isLost: fate === 'never' || lie === 'lost',
+        isStale: lie === 'stale',
+      },
+    )
     if (hasRevisions && !heard && script.revision > before) shown = script.revision
   })
   return script.history()
 }
 
 function withoutRevisions(operations: readonly Operation[]): readonly Operation[] {
-  return operations.map((each) => (each.outcome.type === 'ok' ? { ...each, outcome: { ...each.outcome, revision: 0 } } : each))
+  return operations.map((each) =>
+    each.outcome.type === 'ok' ? { ...each, outcome: { ...each.outcome, revision: 0 } } : each,
+  )
 }
 
 for (const hasRevisions of [true, false]) {

@@ -1,5 +1,16 @@
 /** Histories without a store: requests take effect on the model in the order in which they are given, unless told to misbehave. */
-import { type Change, covers, type Delivery, type Entry, type History, type Operation, type Outcome, type Request, steps, type Transaction } from '../history/history.ts'
+import {
+  type Change,
+  covers,
+  type Delivery,
+  type Entry,
+  type History,
+  type Operation,
+  type Outcome,
+  type Request,
+  steps,
+  type Transaction,
+} from '../history/history.ts'
 import { allKeys } from '../history/traffic.ts'
 import { execute } from './model.ts'
 
@@ -15,7 +26,8 @@ export interface Twist {
   readonly client?: string
 }
 
-export const put = (key: string, value: string, lease?: string): Transaction => steps({ type: 'put', key, value, lease })
+export const put = (key: string, value: string, lease?: string): Transaction =>
+  steps({ type: 'put', key, value, lease })
 export const get = (key: string): Transaction => steps({ type: 'get', key })
 
 export class Script {
@@ -28,9 +40,17 @@ export class Script {
 
   run(request: Transaction, twist: Twist = {}): this {
     const entries = twist.isStale ? this.#before : this.entries
-    const { succeeded, results, changes } = execute(request, (keys) => entries.filter(({ key }) => covers(keys, key)), this.revision + 1)
+    const { succeeded, results, changes } = execute(
+      request,
+      (keys) => entries.filter(({ key }) => covers(keys, key)),
+      this.revision + 1,
+    )
     const revision = this.revision + Math.sign(changes.length)
-    this.note(request, twist.heard ? { type: twist.heard, code: 'timeout' } : { type: 'ok', revision, succeeded, results }, twist)
+    this.note(
+      request,
+      twist.heard ? { type: twist.heard, code: 'timeout' } : { type: 'ok', revision, succeeded, results },
+      twist,
+    )
     return changes.length === 0 || twist.isLost ? this : this.#commit(changes)
   }
 
@@ -55,8 +75,20 @@ export class Script {
 
   history(): History {
     return {
-      operations: this.#operations.toSorted((a, b) => a.callMs - b.callMs).map((operation, id) => ({ id, ...operation })),
-      watches: [{ client: 'witness', keys: allKeys, startRevision: 2, deliveries: [...this.#deliveries, { atMs: this.nowMs + 5, revision: this.revision + 1, changes: [] }] }],
+      operations: this.#operations
+        .toSorted((a, b) => a.callMs - b.callMs)
+        .map((operation, id) => ({ id, ...operation })),
+      watches: [
+        {
+          client: 'witness',
+          keys: allKeys,
+          startRevision: 2,
+          deliveries: [
+            ...this.#deliveries,
+            { atMs: this.nowMs + 5, revision: this.revision + 1, changes: [] },
+          ],
+        },
+      ],
       startRevision: 1,
       isShared: this.revision > this.#deliveries.length + 1,
       stalls: [],
@@ -67,7 +99,9 @@ export class Script {
     this.revision += 1
     this.#before = this.entries
     const kept = this.entries.filter((entry) => !changes.some(({ key }) => key === entry.key))
-    this.entries = [...kept, ...changes.flatMap(({ entry }) => entry ?? [])].sort((a, b) => (a.key < b.key ? -1 : 1))
+    this.entries = [...kept, ...changes.flatMap(({ entry }) => entry ?? [])].sort((a, b) =>
+      a.key < b.key ? -1 : 1,
+    )
     this.#deliveries.push({ atMs: this.nowMs + 1, revision: this.revision, changes })
     return this
   }

@@ -1,6 +1,7 @@
 /** Carries out a schedule on real processes, and notes for each fault what showed that it took effect. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
+import { hasWritten, isAnswered, type Operation } from '../history/history.ts'
 import type { Strike } from '../history/run.ts'
 import { describeFault, type Fault, type Schedule, type Target } from '../schedule/fault.ts'
 import { linksOf } from '../schedule/links.ts'
@@ -16,8 +17,8 @@ interface NemesisOptions {
   readonly onStrike: (strike: Strike) => void
 }
 
-/** How long a fault waits for its target to be there: a leader, or a member that is starting. */
-const targetWaitMs = 10_000
+/** How long a fault waits for a write to succeed and for its target to be there. */
+const readyWaitMs = 10_000
 /** If this process is killed, an impairment ends by itself so long after its time. */
 const graceMs = 10_000
 const pollMs = 20
@@ -34,17 +35,27 @@ export class Nemesis {
     this.#options = options
   }
 
-  /** Resolves when every fault has ended. A fault that has to wait for its target delays those after it. */
-  async run(schedule: Schedule): Promise<void> {
-    const running: Promise<void>[] = []
+  /**
+   * Resolves when every fault has ended. On a slow machine the schedule stretches: faults overlap only where it says so,
+   * and any other waits until clients write again. `operations` is their history, as it grows.
+   */
+  async run(schedule: Schedule, operations: readonly Operation[]): Promise<void> {
+    const begun: { readonly endMs: number; readonly ended: Promise<void> }[] = []
     let lastMs = 0
     for (const fault of schedule) {
-      await this.#wait(fault.atMs - lastMs)
+      const earlier = begun.filter(({ endMs }) => endMs <= fault.atMs)
+      const due = this.#wait(fault.atMs - lastMs)
+      await Promise.all(earlier.map(({ ended }) => ended))
+      const calmFrom = operations.length
+      await due
+      const isWriting = (): boolean => operations.slice(calmFrom).filter(isAnswered).some(hasWritten)
+      if (earlier.length === begun.length)
+        await this.#wait(readyWaitMs, () => isWriting() && this.#resolve(fault.target).length > 0)
+      if (this.#options.signal.aborted) break
       lastMs = fault.atMs
-      await this.#wait(targetWaitMs, () => this.#resolve(fault.target).length > 0)
-      if (!this.#options.signal.aborted) running.push(this.#strike(fault))
+      begun.push({ endMs: fault.atMs + fault.durationMs, ended: this.#strike(fault) })
     }
-    await Promise.all(running)
+    await Promise.all(begun.map(({ ended }) => ended))
     this.strikes.sort((a, b) => a.startMs - b.startMs)
   }
 

@@ -11,7 +11,11 @@ t.setTimeout(4 * timeout)
 async function check(flags: string, interruptAt?: RegExp) {
   const dir = mkdtempSync(`${tmpdir()}/skedia-nightly-`)
   const args = ['bin/skedia.js', 'check', '--base-port', '16400', ...flags.split(' ')]
-  const child = await createNodeProcesses().spawn({ command: process.execPath, args, env: { PATH: process.env['PATH'] ?? '', TMPDIR: dir } })
+  const child = await createNodeProcesses().spawn({
+    command: process.execPath,
+    args,
+    env: { PATH: process.env['PATH'] ?? '', TMPDIR: dir },
+  })
   let told = ''
   child.onLine = (line) => {
     t.comment(line)
@@ -26,7 +30,10 @@ async function check(flags: string, interruptAt?: RegExp) {
 
 t.test('five members hold under every fault that this machine allows', { timeout }, async (t) => {
   const faults = faultFamilies.filter((family) => family !== 'full-disk' || process.getuid?.() === 0)
-  t.match(await check(`--target skedia --members 5 --time 60s --faults ${faults.join(',')}`), { code: 0, left: 0 })
+  t.match(await check(`--target skedia --members 5 --time 60s --faults ${faults.join(',')}`), {
+    code: 0,
+    left: 0,
+  })
 })
 
 t.test('as a control, the checkers accept a real etcd', { timeout }, async (t) => {
@@ -34,5 +41,9 @@ t.test('as a control, the checkers accept a real etcd', { timeout }, async (t) =
 })
 
 t.test('an interrupted check cleans up and is inconclusive', { timeout }, async (t) => {
-  t.match(await check('--target skedia --no-namespaces', /frames lost/), { code: 2, told: /was interrupted/, left: 0 })
+  t.match(await check('--target skedia --no-namespaces', /frames lost/), {
+    code: 2,
+    told: /was interrupted/,
+    left: 0,
+  })
 })

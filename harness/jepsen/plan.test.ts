@@ -5,8 +5,15 @@ const members = ['m1', 'm2', 'm3']
 
 t.test('in the shortest conclusive run each family strikes the leader alone', async (t) => {
   const schedule = planFaults({ families, members, timeMs: timeMsMin(families), seed: 1 })
-  t.same(schedule.map(({ kind, target }) => [kind, target]), families.map((family) => [kindsOf[family][0], 'leader']))
-  t.ok(schedule.every(({ atMs, durationMs }, index) => atMs + durationMs < (schedule[index + 1]?.atMs ?? timeMsMin(families))))
+  t.same(
+    schedule.map(({ kind, target }) => [kind, target]),
+    families.map((family) => [kindsOf[family][0], 'leader']),
+  )
+  t.ok(
+    schedule.every(
+      ({ atMs, durationMs }, index) => atMs + durationMs < (schedule[index + 1]?.atMs ?? timeMsMin(families)),
+    ),
+  )
 })
 
 t.test('the seed decides the schedule, and a long one has every shape that the members allow', async (t) => {

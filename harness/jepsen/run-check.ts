@@ -126,7 +126,7 @@ async function record(
   const schedule = planFaults({ ...plan, members })
   const startMs = clock.monotonicMs()
   workload.start()
-  const striking = nemesis.run(schedule)
+  const striking = nemesis.run(schedule, workload.history().operations)
   for (
     let fraction = 0;
     fraction < 1 && !signal.aborted;

@@ -70,7 +70,8 @@ function operationsSection(run: Run): Content {
     history: { operations },
     strikes,
   } = run
-  const naming = (count: number): Violation | undefined => violations.find((each) => each.operations.length >= count)
+  const naming = (count: number): Violation | undefined =>
+    violations.find((each) => each.operations.length >= count)
   const violation = naming(2) ?? naming(1) ?? violations[0]
   const atMs = violation?.atMs ?? strikes[0]?.startMs ?? 0
   const conflict = violation?.operations ?? []

@@ -15,10 +15,21 @@ export type Input = 'timeout' | 'propose' | 'sync' | 'crash' | Message
 
 /** One entry a message, so that a log can be replicated in part. */
 const core: CoreOptions = {
-  heartbeatMs: 50, electionTimeoutMs: 250, maxMessageBytes: 1, maxInflightMessages: 64, maxInflightBytes: 1 << 20, maxUncommittedBytes: 1 << 20, maxApplyBytes: 1 << 20,
+  heartbeatMs: 50,
+  electionTimeoutMs: 250,
+  maxMessageBytes: 1,
+  maxInflightMessages: 64,
+  maxInflightBytes: 1 << 20,
+  maxUncommittedBytes: 1 << 20,
+  maxApplyBytes: 1 << 20,
 }
 /** The core draws only timeouts, which never pass here. */
-const random: Random = { fork: () => random, float: () => 0, int: () => 0, bytes: (length) => new Uint8Array(length) }
+const random: Random = {
+  fork: () => random,
+  float: () => 0,
+  int: () => 0,
+  bytes: (length) => new Uint8Array(length),
+}
 
 export class CoreMember {
   readonly #id: MemberId
@@ -30,7 +41,10 @@ export class CoreMember {
   #sent: Message[] = []
   #synced: DiskWrite[] = []
 
-  constructor(id: MemberId, options: { readonly voters: readonly MemberId[]; readonly syncsAtOnce: boolean }) {
+  constructor(
+    id: MemberId,
+    options: { readonly voters: readonly MemberId[]; readonly syncsAtOnce: boolean },
+  ) {
     this.#id = id
     this.#syncsAtOnce = options.syncsAtOnce
     this.#disk = freshlyRestored(initialConfState(options.voters))
@@ -64,15 +78,35 @@ export class CoreMember {
   /** Members with equal fingerprints are taken to behave alike. Disk and pending writes together give the log. */
   fingerprint(): string {
     const { term, vote, log } = this.#node.status()
-    const pending = this.#pending.map(({ write, promises }) => [write.hardState, write.entries, [...new Set(promises.map((each) => JSON.stringify(each)))].sort()])
-    return JSON.stringify([this.#id, term, vote, log.commitIndex, log.stableIndex, this.#roleState(), this.#disk, pending])
+    const pending = this.#pending.map(({ write, promises }) => [
+      write.hardState,
+      write.entries,
+      [...new Set(promises.map((each) => JSON.stringify(each)))].sort(),
+    ])
+    return JSON.stringify([
+      this.#id,
+      term,
+      vote,
+      log.commitIndex,
+      log.stableIndex,
+      this.#roleState(),
+      this.#disk,
+      pending,
+    ])
   }
 
   #roleState(): unknown {
     const { role } = this.#node.status()
     if (role.kind === 'follower') return [role.leaderId, role.verifiedIndex]
     if (role.kind !== 'leader') return [role.kind, [...role.votes].sort()]
-    return [...role.progress.values()].map((peer) => [peer, peer.state, peer.matchIndex, peer.nextIndex, peer.isPaused, peer.isNudged])
+    return [...role.progress.values()].map((peer) => [
+      peer,
+      peer.state,
+      peer.matchIndex,
+      peer.nextIndex,
+      peer.isPaused,
+      peer.isNudged,
+    ])
   }
 
   #boot(): RawNode {
@@ -98,14 +132,28 @@ export class CoreMember {
       return
     }
     const { from: to, to: from, term } = message
-    this.#node.step({ type: 'vote-response', from, to, term, isPre: true, isGranted: true, commitIndex: toLogIndex(0), commitTerm: toTerm(0) }, 0)
+    this.#node.step(
+      {
+        type: 'vote-response',
+        from,
+        to,
+        term,
+        isPre: true,
+        isGranted: true,
+        commitIndex: toLogIndex(0),
+        commitTerm: toTerm(0),
+      },
+      0,
+    )
   }
 
   #sync(): void {
     const oldest = this.#pending.shift()
     if (!oldest) return
     const { hardState = this.#disk.hardState, entries, sequence } = oldest.write
-    const kept = this.#disk.entries.filter(({ index }) => index < (entries[0]?.index ?? Number.POSITIVE_INFINITY))
+    const kept = this.#disk.entries.filter(
+      ({ index }) => index < (entries[0]?.index ?? Number.POSITIVE_INFINITY),
+    )
     this.#disk = { ...this.#disk, hardState, entries: [...kept, ...entries] }
     this.#synced.push(oldest.write)
     this.#sent.push(...oldest.promises)

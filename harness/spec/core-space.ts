@@ -24,7 +24,11 @@ export interface CoreScope {
 
 type Numbered<T> = T & { readonly number: number }
 type Event = Numbered<{ readonly member: MemberId; readonly input: Input; readonly label: string }>
-type Local = Numbered<{ readonly id: MemberId; readonly inputs: readonly Input[]; readonly moves: Map<Event, Move | string> }>
+type Local = Numbered<{
+  readonly id: MemberId
+  readonly inputs: readonly Input[]
+  readonly moves: Map<Event, Move | string>
+}>
 type Model = Numbered<{ readonly state: State; readonly next: Map<Move, Model | string> }>
 
 interface Move {
@@ -53,7 +57,9 @@ export class CoreSpace implements Space<Cluster> {
     this.#options = { voters, syncsAtOnce }
     this.initial = {
       locals: voters.map((id) => this.#local(new CoreMember(id, this.#options), id, [])),
-      events: voters.flatMap((id) => (['timeout', 'propose', 'sync', 'crash'] as const).map((input) => this.#event(id, input))),
+      events: voters.flatMap((id) =>
+        (['timeout', 'propose', 'sync', 'crash'] as const).map((input) => this.#event(id, input)),
+      ),
       model: this.#model(initialState),
       left: { timeout: timeouts, propose: proposals, crash: crashes },
     }
@@ -61,7 +67,12 @@ export class CoreSpace implements Space<Cluster> {
 
   keyOf({ locals, events, model, left }: Cluster): string {
     const messages = events.slice(this.initial.events.length)
-    return [left.timeout, left.propose, left.crash, ...[model, ...locals, ...messages].map(({ number }) => number)].join()
+    return [
+      left.timeout,
+      left.propose,
+      left.crash,
+      ...[model, ...locals, ...messages].map(({ number }) => number),
+    ].join()
   }
 
   *stepsFrom(cluster: Cluster): Generator<readonly [string, Cluster | string]> {
@@ -114,11 +125,20 @@ export class CoreSpace implements Space<Cluster> {
   }
 
   #local(member: CoreMember, id: MemberId, inputs: readonly Input[]): Local {
-    return remembered(this.#locals, member.fingerprint(), () => ({ number: this.#locals.size, id, inputs, moves: new Map() }))
+    return remembered(this.#locals, member.fingerprint(), () => ({
+      number: this.#locals.size,
+      id,
+      inputs,
+      moves: new Map(),
+    }))
   }
 
   #model(state: State): Model {
-    return remembered(this.#models, keyOf(state), () => ({ number: this.#models.size, state, next: new Map() }))
+    return remembered(this.#models, keyOf(state), () => ({
+      number: this.#models.size,
+      state,
+      next: new Map(),
+    }))
   }
 }
 

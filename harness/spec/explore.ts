@@ -23,14 +23,21 @@ interface Path {
 
 export function explore<S extends object>(space: Space<S>, statesMax: number): Exploration {
   const seen = new Set<string>([space.keyOf(space.initial)])
-  let frontier: { readonly state: S; readonly path: Path | undefined }[] = [{ state: space.initial, path: undefined }]
+  let frontier: { readonly state: S; readonly path: Path | undefined }[] = [
+    { state: space.initial, path: undefined },
+  ]
   for (let depth = 0; ; depth += 1) {
     const reached: typeof frontier = []
     for (const { state, path: before } of frontier) {
       if (seen.size >= statesMax) return { states: seen.size, depth, isComplete: false }
       for (const [label, next] of space.stepsFrom(state)) {
         if (typeof next === 'string')
-          return { states: seen.size, depth, isComplete: false, counterexample: { steps: labelsOf({ label, before }), problem: next } }
+          return {
+            states: seen.size,
+            depth,
+            isComplete: false,
+            counterexample: { steps: labelsOf({ label, before }), problem: next },
+          }
         const key = space.keyOf(next)
         if (seen.has(key)) continue
         seen.add(key)

@@ -33,7 +33,10 @@ export function startsWith(log: Log, start: Log): boolean {
 }
 
 function areEqual(a: Log | undefined, b: Log | undefined): boolean {
-  return a === b || (a?.lastIndex === b?.lastIndex && a?.lastTerm === b?.lastTerm && areEqual(a?.earlier, b?.earlier))
+  return (
+    a === b ||
+    (a?.lastIndex === b?.lastIndex && a?.lastTerm === b?.lastTerm && areEqual(a?.earlier, b?.earlier))
+  )
 }
 
 /** Raft paper 5.4.1. */

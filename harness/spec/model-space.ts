@@ -39,8 +39,13 @@ function actionsOf(scope: ModelScope): readonly Action[] {
     for (const index of upTo(scope.entries)) actions.push({ type: 'install-snapshot', server, index })
     for (const term of upTo(scope.terms)) {
       actions.push({ type: 'campaign', server, term }, { type: 'lead', server, term, configuration })
-      for (const candidate of servers) if (candidate !== server) actions.push({ type: 'vote', server, term, candidate })
-      for (const index of upTo(scope.entries)) actions.push({ type: 'append', server, term, index }, { type: 'commit', server, term, index, configuration })
+      for (const candidate of servers)
+        if (candidate !== server) actions.push({ type: 'vote', server, term, candidate })
+      for (const index of upTo(scope.entries))
+        actions.push(
+          { type: 'append', server, term, index },
+          { type: 'commit', server, term, index, configuration },
+        )
     }
   }
   return actions

@@ -7,9 +7,15 @@ const committedBy = ({ log, commitIndex }: Leader): Log => prefix(log, commitInd
 const properties: Readonly<Record<string, (state: State) => boolean>> = {
   'Election Safety': ({ leaders }) => allPairs(leaders, (a, b) => a.term !== b.term),
   'Log Matching': ({ servers, leaders }) =>
-    Object.values(servers).every(({ log }) => leaders.every((leader) => termAt(leader.log, log.lastIndex) !== log.lastTerm || startsWith(leader.log, log))),
-  'Leader Completeness': ({ leaders }) => allPairs(leaders, (earlier, later) => startsWith(later.log, committedBy(earlier))),
-  'State Machine Safety': ({ leaders }) => allPairs(leaders.map(committedBy), (a, b) => startsWith(b, a) || startsWith(a, b)),
+    Object.values(servers).every(({ log }) =>
+      leaders.every(
+        (leader) => termAt(leader.log, log.lastIndex) !== log.lastTerm || startsWith(leader.log, log),
+      ),
+    ),
+  'Leader Completeness': ({ leaders }) =>
+    allPairs(leaders, (earlier, later) => startsWith(later.log, committedBy(earlier))),
+  'State Machine Safety': ({ leaders }) =>
+    allPairs(leaders.map(committedBy), (a, b) => startsWith(b, a) || startsWith(a, b)),
 }
 
 /** The name of the first property that does not hold. */

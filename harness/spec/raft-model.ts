@@ -44,7 +44,12 @@ export type Action = { readonly server: string } & (
   | { readonly type: 'lead'; readonly term: number; readonly configuration: Configuration }
   /** Stores entry `index` of the leader of `term`. A leader stores its own entries like everybody else. */
   | { readonly type: 'append'; readonly term: number; readonly index: number }
-  | { readonly type: 'commit'; readonly term: number; readonly index: number; readonly configuration: Configuration }
+  | {
+      readonly type: 'commit'
+      readonly term: number
+      readonly index: number
+      readonly configuration: Configuration
+    }
   | { readonly type: 'install-snapshot' | 'apply'; readonly index: number }
 )
 
@@ -70,14 +75,22 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
     case 'lead':
       return {
         'a campaign is won once (5.2)': leaderOf(state, action.term)?.server !== action.server,
-        'a majority has voted for it (5.2)': isQuorum(state, action.configuration, ({ votedFor }) => votedFor[action.term] === action.server),
+        'a majority has voted for it (5.2)': isQuorum(
+          state,
+          action.configuration,
+          ({ votedFor }) => votedFor[action.term] === action.server,
+        ),
       }
     case 'append': {
       const leader = leaderOf(state, action.term)
       return {
         'entries come from a leader (5.3)': leader !== undefined,
         'a request of an old term is refused (5.1)': action.term >= self.currentTerm,
-        "the entry before matches the leader's (5.3)": areMatching(self.log, leader?.log ?? emptyLog, action.index - 1),
+        "the entry before matches the leader's (5.3)": areMatching(
+          self.log,
+          leader?.log ?? emptyLog,
+          action.index - 1,
+        ),
       }
     }
     case 'commit': {
@@ -86,16 +99,26 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
       return {
         'only the leader commits (5.3)': leader?.server === action.server,
         "the entry is of the leader's own term (5.4.2)": termAt(leader?.log ?? emptyLog, index) === term,
-        'a majority has stored the entry (5.3)': isQuorum(state, configuration, ({ matchIndex }) => (matchIndex[term] ?? 0) >= index),
+        'a majority has stored the entry (5.3)': isQuorum(
+          state,
+          configuration,
+          ({ matchIndex }) => (matchIndex[term] ?? 0) >= index,
+        ),
       }
     }
     case 'install-snapshot':
       return {
         'a snapshot holds committed entries only (7)': action.index <= committedLog(state).lastIndex,
-        "a log that has the snapshot's last entry is kept (7)": !areMatching(self.log, committedLog(state), action.index),
+        "a log that has the snapshot's last entry is kept (7)": !areMatching(
+          self.log,
+          committedLog(state),
+          action.index,
+        ),
       }
     case 'apply':
-      return { 'only committed entries are applied (5.3)': areMatching(self.log, committedLog(state), action.index) }
+      return {
+        'only committed entries are applied (5.3)': areMatching(self.log, committedLog(state), action.index),
+      }
     default:
       return unreachable(action)
   }
@@ -105,27 +128,51 @@ export function rulesOf(state: State, action: Action): Readonly<Record<string, b
 export function perform(state: State, action: Action): State {
   const { server } = action
   const self = serverOf(state, server)
-  const become = (changed: Partial<Server>): State => ({ servers: { ...state.servers, [server]: { ...self, ...changed } }, leaders: state.leaders })
+  const become = (changed: Partial<Server>): State => ({
+    servers: { ...state.servers, [server]: { ...self, ...changed } },
+    leaders: state.leaders,
+  })
   switch (action.type) {
     case 'campaign':
-      return become({ currentTerm: action.term, votedFor: { ...self.votedFor, [action.term]: server }, campaigns: { ...self.campaigns, [action.term]: self.log } })
+      return become({
+        currentTerm: action.term,
+        votedFor: { ...self.votedFor, [action.term]: server },
+        campaigns: { ...self.campaigns, [action.term]: self.log },
+      })
     case 'vote':
-      return become({ currentTerm: action.term, votedFor: { ...self.votedFor, [action.term]: action.candidate } })
+      return become({
+        currentTerm: action.term,
+        votedFor: { ...self.votedFor, [action.term]: action.candidate },
+      })
     case 'lead': {
       const { term } = action
       const log = extend(self.campaigns[term] ?? emptyLog, { term, index: endless })
-      return { ...state, leaders: [...state.leaders, { server, term, log, commitIndex: 0 }].sort((a, b) => a.term - b.term) }
+      return {
+        ...state,
+        leaders: [...state.leaders, { server, term, log, commitIndex: 0 }].sort((a, b) => a.term - b.term),
+      }
     }
     case 'append': {
       const { term, index } = action
       const entry = { index, term: termAt(leaderOf(state, term)?.log ?? emptyLog, index) ?? 0 }
       // A conflicting entry goes with all that follow it; an entry that is there already changes nothing.
-      const log = termAt(self.log, index) === entry.term ? self.log : extend(prefix(self.log, index - 1), entry)
-      return become({ currentTerm: term, log, matchIndex: { ...self.matchIndex, [term]: Math.max(index, self.matchIndex[term] ?? 0) } })
+      const log =
+        termAt(self.log, index) === entry.term ? self.log : extend(prefix(self.log, index - 1), entry)
+      return become({
+        currentTerm: term,
+        log,
+        matchIndex: { ...self.matchIndex, [term]: Math.max(index, self.matchIndex[term] ?? 0) },
+      })
     }
     case 'commit': {
-      const advance = (leader: Leader): Leader => ({ ...leader, commitIndex: Math.max(leader.commitIndex, action.index) })
-      return { ...state, leaders: state.leaders.map((leader) => (leader.term === action.term ? advance(leader) : leader)) }
+      const advance = (leader: Leader): Leader => ({
+        ...leader,
+        commitIndex: Math.max(leader.commitIndex, action.index),
+      })
+      return {
+        ...state,
+        leaders: state.leaders.map((leader) => (leader.term === action.term ? advance(leader) : leader)),
+      }
     }
     case 'install-snapshot':
       return become({ log: prefix(committedLog(state), action.index) })
@@ -152,7 +199,12 @@ export function committedLog({ leaders }: State): Log {
 
 /** Equal for equal states. */
 export function keyOf({ servers, leaders }: State): string {
-  return JSON.stringify([Object.entries(servers).sort(([a], [b]) => (a < b ? -1 : 1)).map(([id, server]) => [id, Object.values(server)]), leaders])
+  return JSON.stringify([
+    Object.entries(servers)
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([id, server]) => [id, Object.values(server)]),
+    leaders,
+  ])
 }
 
 function areMatching(a: Log, b: Log, index: number): boolean {
@@ -160,5 +212,7 @@ function areMatching(a: Log, b: Log, index: number): boolean {
 }
 
 function isQuorum(state: State, configuration: Configuration, agrees: (server: Server) => boolean): boolean {
-  return configuration.every((voters) => 2 * voters.filter((voter) => agrees(serverOf(state, voter))).length > voters.length)
+  return configuration.every(
+    (voters) => 2 * voters.filter((voter) => agrees(serverOf(state, voter))).length > voters.length,
+  )
 }

@@ -8,11 +8,18 @@ const statesMax = 400_000
 function searched(name: string, search: () => Exploration): void {
   t.test(name, async (t) => {
     const { counterexample, states, depth, isComplete } = search()
-    t.same(counterexample, undefined, `${states} states: ${isComplete ? 'all that can be reached' : `all behaviours of ${depth} steps`}`)
+    t.same(
+      counterexample,
+      undefined,
+      `${states} states: ${isComplete ? 'all that can be reached' : `all behaviours of ${depth} steps`}`,
+    )
   })
 }
 
-for (const scope of [{ servers: 3, terms: 2, entries: 1 }, { servers: 2, terms: 3, entries: 2 }])
+for (const scope of [
+  { servers: 3, terms: 2, entries: 1 },
+  { servers: 2, terms: 3, entries: 2 },
+])
   searched(`the model with ${JSON.stringify(scope)}`, () => explore(modelSpace(scope), statesMax))
 
 for (const scope of [

@@ -11,12 +11,34 @@ import { follow, type Observation } from './trace.ts'
 type Seen = Partial<Observation> & Pick<Observation, 'server'>
 
 const servers = ['a', 'b', 'c']
-const nothing = { hardStates: [], entries: [], sent: [], checkpointIndex: 0, leadsTerm: undefined, commitIndex: 0, appliedIndex: 0, confStates: [initialConfState(servers.map(toMemberId))] }
-const votes = (server: string, term: number, vote: string): Seen => ({ server, hardStates: [{ term: toTerm(term), vote: toMemberId(vote), commitIndex: toLogIndex(0) }] })
-const stores = (server: string, index: number, term: number): Seen => ({ server, entries: [{ index: toLogIndex(index), term: toTerm(term) }] })
-const elected = (server: string, term: number, voter: string): Seen[] => [votes(server, term, server), votes(voter, term, server), { server, leadsTerm: term }]
+const nothing = {
+  hardStates: [],
+  entries: [],
+  sent: [],
+  checkpointIndex: 0,
+  leadsTerm: undefined,
+  commitIndex: 0,
+  appliedIndex: 0,
+  confStates: [initialConfState(servers.map(toMemberId))],
+}
+const votes = (server: string, term: number, vote: string): Seen => ({
+  server,
+  hardStates: [{ term: toTerm(term), vote: toMemberId(vote), commitIndex: toLogIndex(0) }],
+})
+const stores = (server: string, index: number, term: number): Seen => ({
+  server,
+  entries: [{ index: toLogIndex(index), term: toTerm(term) }],
+})
+const elected = (server: string, term: number, voter: string): Seen[] => [
+  votes(server, term, server),
+  votes(voter, term, server),
+  { server, leadsTerm: term },
+]
 const replay = (trace: readonly Seen[], from = initialState) =>
-  trace.reduce<State | string>((state, seen) => (typeof state === 'string' ? state : follow(state, { ...nothing, ...seen })), from)
+  trace.reduce<State | string>(
+    (state, seen) => (typeof state === 'string' ? state : follow(state, { ...nothing, ...seen })),
+    from,
+  )
 
 const begun = [...elected('a', 1, 'b'), stores('a', 1, 1)]
 
@@ -38,31 +60,52 @@ t.test('a trace that breaks a rule is refused by the name of that rule', async (
 t.test('an entry and a vote in one write are taken in the order that is allowed', async (t) => {
   const together = (server: string, entry: Seen, vote: Seen): Seen => ({ ...entry, ...vote, server })
   const entryFirst = [votes('a', 2, 'a'), together('b', stores('b', 1, 1), votes('b', 2, 'a'))]
-  const voteFirst = [...elected('a', 2, 'b'), stores('c', 1, 1), together('c', stores('c', 2, 2), votes('c', 2, 'a'))]
+  const voteFirst = [
+    ...elected('a', 2, 'b'),
+    stores('c', 1, 1),
+    together('c', stores('c', 2, 2), votes('c', 2, 'a')),
+  ]
   t.match(replay([...begun, ...entryFirst]), { servers: { b: { matchIndex: { 1: 1 } } } })
   t.match(replay([...begun, ...voteFirst]), { servers: { c: { matchIndex: { 2: 2 } } } })
 })
 
-t.test("Figure 8: an old term's entry on a majority may not be committed, because it can still be lost", async (t) => {
-  const state = replay([...begun, ...elected('c', 2, 'b'), stores('c', 1, 2), ...elected('a', 3, 'b'), stores('b', 1, 1)])
-  if (typeof state === 'string') throw new Error(state)
-  t.match(replay([{ server: 'a', commitIndex: 1 }], state), /own term \(5.4.2\)/)
-  const forced = perform(state, { type: 'commit', server: 'a', term: 3, index: 1, configuration: [servers] })
-  t.equal(brokenProperty(forced), undefined)
-  t.equal(replay(elected('c', 4, 'b'), forced), 'Leader Completeness does not hold')
-})
+t.test(
+  "Figure 8: an old term's entry on a majority may not be committed, because it can still be lost",
+  async (t) => {
+    const state = replay([
+      ...begun,
+      ...elected('c', 2, 'b'),
+      stores('c', 1, 2),
+      ...elected('a', 3, 'b'),
+      stores('b', 1, 1),
+    ])
+    if (typeof state === 'string') throw new Error(state)
+    t.match(replay([{ server: 'a', commitIndex: 1 }], state), /own term \(5.4.2\)/)
+    const forced = perform(state, {
+      type: 'commit',
+      server: 'a',
+      term: 3,
+      index: 1,
+      configuration: [servers],
+    })
+    t.equal(brokenProperty(forced), undefined)
+    t.equal(replay(elected('c', 4, 'b'), forced), 'Leader Completeness does not hold')
+  },
+)
 
 t.test("the model has the paper's properties, and loses them with its rules", async (t) => {
-  const search = (waived?: RegExp) => explore(modelSpace({ servers: 2, terms: 2, entries: 2 }, waived), 100_000)
+  const search = (waived?: RegExp) =>
+    explore(modelSpace({ servers: 2, terms: 2, entries: 2 }, waived), 100_000)
   t.match(search(), { isComplete: true })
   t.equal(search(/majority has voted/).counterexample?.problem, 'Election Safety')
-  for (const rule of [/majority has stored/, /old term/]) t.equal(search(rule).counterexample?.problem, 'Leader Completeness')
+  for (const rule of [/majority has stored/, /old term/])
+    t.equal(search(rule).counterexample?.problem, 'Leader Completeness')
 })
 
 t.test('every behaviour of the real core in the smallest scopes is one of the model', async (t) => {
   for (const scope of [
     { members: 2, timeouts: 2, proposals: 0, crashes: 1, syncsAtOnce: true },
-    { members: 2, timeouts: 1, proposals: 0, crashes: 1, syncsAtOnce: false },
+    { members: 2, timeouts: 1, proposals: 1, crashes: 1, syncsAtOnce: false },
     { members: 3, timeouts: 1, proposals: 0, crashes: 0, syncsAtOnce: true },
   ]) {
     const { counterexample, isComplete, states } = explore(new CoreSpace(scope), 100_000)

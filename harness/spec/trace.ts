@@ -10,7 +10,16 @@ import type { WireMessage } from '../../raft/message.ts'
 import type { ConfState, HardState, LogPosition } from '../../raft/types.ts'
 import { termAt } from './log.ts'
 import { brokenProperty } from './properties.ts'
-import { type Action, type Configuration, committedLog, leaderOf, perform, rulesOf, type State, serverOf } from './raft-model.ts'
+import {
+  type Action,
+  type Configuration,
+  committedLog,
+  leaderOf,
+  perform,
+  rulesOf,
+  type State,
+  serverOf,
+} from './raft-model.ts'
 
 /** What one event did to one member. */
 export interface Observation {
@@ -40,7 +49,11 @@ export function follow(state: State, seen: Observation): Next {
 }
 
 /** Takes entries before votes where both orders are allowed, so that an old leader can count all that it may have counted. */
-function explain(start: State, seen: Observation, { votes, entries }: { readonly votes: readonly Action[]; readonly entries: readonly LogPosition[] }): Next {
+function explain(
+  start: State,
+  seen: Observation,
+  { votes, entries }: { readonly votes: readonly Action[]; readonly entries: readonly LogPosition[] },
+): Next {
   const [vote, ...laterVotes] = votes
   const states: Next[] = [start]
   let last: Next = start
@@ -51,8 +64,14 @@ function explain(start: State, seen: Observation, { votes, entries }: { readonly
   if (!vote) return andThen(last, (state) => conclude(state, seen))
   const splits = [...states.entries()].filter(([, state]) => typeof state !== 'string').reverse()
   return firstAllowed(splits, ([count, before]) => {
-    const voted = andThen(before, (state) => vote.type === 'campaign' ? attempt(withSnapshot(state, seen), vote) : orAfterSnapshot(state, seen, (from) => attempt(from, vote)))
-    return andThen(voted, (state) => explain(state, seen, { votes: laterVotes, entries: entries.slice(count) }))
+    const voted = andThen(before, (state) =>
+      vote.type === 'campaign'
+        ? attempt(withSnapshot(state, seen), vote)
+        : orAfterSnapshot(state, seen, (from) => attempt(from, vote)),
+    )
+    return andThen(voted, (state) =>
+      explain(state, seen, { votes: laterVotes, entries: entries.slice(count) }),
+    )
   })
 }
 
@@ -61,7 +80,8 @@ function newVotes(state: State, { server, hardStates, sent }: Observation): read
   const votes: { readonly term: number; readonly candidate: string }[] = []
   const add = (term: number, candidate: string | undefined): void => {
     if (candidate === undefined || serverOf(state, server).votedFor[term] === candidate) return
-    if (!votes.some((vote) => vote.term === term && vote.candidate === candidate)) votes.push({ term, candidate })
+    if (!votes.some((vote) => vote.term === term && vote.candidate === candidate))
+      votes.push({ term, candidate })
   }
   for (const { term, vote } of hardStates) add(term, vote)
   for (const message of sent) {
@@ -70,7 +90,9 @@ function newVotes(state: State, { server, hardStates, sent }: Observation): read
   }
   return votes
     .sort((a, b) => a.term - b.term)
-    .map(({ term, candidate }) => (candidate === server ? { type: 'campaign', server, term } : { type: 'vote', server, term, candidate }))
+    .map(({ term, candidate }) =>
+      candidate === server ? { type: 'campaign', server, term } : { type: 'vote', server, term, candidate },
+    )
 }
 
 /** The entry comes from the earliest leader that has it and that the member may still listen to. */
@@ -79,7 +101,9 @@ function append(start: State, seen: Observation, { term, index }: LogPosition): 
   // A leadership may begin and end within one event.
   return andThen(leaderOf(start, term) ? start : lead(start, seen, term), (state) => {
     const { currentTerm, log } = serverOf(state, server)
-    const from = state.leaders.find((leader) => leader.term >= currentTerm && termAt(leader.log, index) === term)
+    const from = state.leaders.find(
+      (leader) => leader.term >= currentTerm && termAt(leader.log, index) === term,
+    )
     if (!from) return `no leader since term ${currentTerm} has an entry ${index} of term ${term} (5.1, 5.3)`
     if (termAt(log, index) === term && log.lastIndex > (seen.entries.at(-1)?.index ?? 0))
       return `it cut its log at entry ${index} without a conflict (5.3)`
@@ -89,11 +113,16 @@ function append(start: State, seen: Observation, { term, index }: LogPosition): 
 
 function conclude(start: State, seen: Observation): Next {
   const { server, leadsTerm, commitIndex, appliedIndex } = seen
-  const led = leadsTerm === undefined || leaderOf(start, leadsTerm)?.server === server ? start : lead(start, seen, leadsTerm)
+  const led =
+    leadsTerm === undefined || leaderOf(start, leadsTerm)?.server === server
+      ? start
+      : lead(start, seen, leadsTerm)
   const committed = andThen(led, (state) => {
     if (commitIndex <= committedLog(state).lastIndex) return state
     const term = state.leaders.findLast((leader) => leader.server === server)?.term ?? 0
-    return counting(seen, (configuration) => attempt(state, { type: 'commit', server, term, index: commitIndex, configuration }))
+    return counting(seen, (configuration) =>
+      attempt(state, { type: 'commit', server, term, index: commitIndex, configuration }),
+    )
   })
   // Up to its checkpoint a member may have got its state from a snapshot.
   if (appliedIndex <= seen.checkpointIndex) return committed
@@ -101,11 +130,15 @@ function conclude(start: State, seen: Observation): Next {
 }
 
 function lead(state: State, seen: Observation, term: number): Next {
-  return counting(seen, (configuration) => attempt(state, { type: 'lead', server: seen.server, term, configuration }))
+  return counting(seen, (configuration) =>
+    attempt(state, { type: 'lead', server: seen.server, term, configuration }),
+  )
 }
 
 function counting({ confStates }: Observation, act: (configuration: Configuration) => Next): Next {
-  return firstAllowed(confStates, ({ voters, votersOutgoing }) => act(votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters]))
+  return firstAllowed(confStates, ({ voters, votersOutgoing }) =>
+    act(votersOutgoing.length > 0 ? [voters, votersOutgoing] : [voters]),
+  )
 }
 
 /** The model installs a snapshot only when an action needs it: a vote that was cast before may reach the disk after it. */
