@@ -38,7 +38,7 @@ export function* checkWitness(history: History, log: StoreLog): Generator<Violat
     if (problem) yield violation(problem, operation)
   }
   for (const operation of history.operations) {
-    const problem = localReadProblem(operation, log)
+    const problem = localReadProblem(operation, log) ?? pageProblem(operation, log)
     if (problem) yield violation(problem, operation)
   }
   const frontier = frontierOf(answered)
@@ -78,6 +78,18 @@ function localReadProblem({ request, outcome, returnMs }: Operation, log: StoreL
   const revision = request.revision ?? outcome.revision
   if (revision > log.endRevision) return undefined
   return answerProblem(outcome, execute(steps(request.get), log.stateAt(revision), revision), revision)
+}
+
+function pageProblem({ request, outcome }: Operation, log: StoreLog): string | undefined {
+  if (outcome.type !== 'ok' || !outcome.page) return undefined
+  const isLocal = request.type === 'local-read'
+  const keys = isLocal ? request.get : request.type === 'txn' && request.success[0]
+  const revision = (isLocal && request.revision) || outcome.revision
+  if (!keys || revision > log.endRevision) return undefined
+  const { count, more } = outcome.page
+  const { length } = log.stateAt(revision)(keys)
+  if (count === length && more === length > (outcome.results[0]?.length ?? 0)) return undefined
+  return `an answer has count ${count} and more ${more} where the log at revision ${revision} has ${length} keys`
 }
 
 function answerProblem(answer: Answer, effect: Effect, revision: number): string | undefined {

@@ -64,6 +64,8 @@ export interface Answer {
   readonly succeeded: boolean
   /** For each step of the branch that ran, the entries that it read, replaced or deleted. */
   readonly results: readonly (readonly Entry[])[]
+  /** Of a lone `get`: the number of its keys whatever the limit, and whether the limit cut some off. */
+  readonly page?: { readonly count: number; readonly more: boolean }
   /** The lease that was granted. */
   readonly lease?: string
 }

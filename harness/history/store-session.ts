@@ -86,8 +86,14 @@ export class StoreSession {
   }
 
   async #read(request: RangeRequest, options: CallOptions): Promise<Answer> {
-    const { revision, kvs } = await this.#client.range(request, options)
-    return { type: 'ok', revision, succeeded: true, results: [kvs.map((kv) => this.#entry(kv))] }
+    const { revision, kvs, count, more } = await this.#client.range(request, options)
+    return {
+      type: 'ok',
+      revision,
+      succeeded: true,
+      results: [kvs.map((kv) => this.#entry(kv))],
+      page: { count, more },
+    }
   }
 
   #span({ key, isPrefix }: Keys): { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array } {

@@ -49,7 +49,7 @@ export const traffic: Readonly<
   appends: { weight: 4, turn: append },
   past: { weight: 3, turn: readPast },
   leases: { weight: 1, turn: useLease },
-  watches: { weight: 1, turn: (actor) => actor.watch(someKeys(actor), actor.pastRevision()) },
+  watches: { weight: 2, turn: watch },
 }
 
 const get = (key: string): Get => ({ type: 'get', key })
@@ -126,6 +126,11 @@ async function append(actor: Actor): Promise<void> {
     success: [...puts, ...keys.slice(written.length).map(get)],
     failure: keys.map(get),
   })
+}
+
+/** Now and then from a revision that is yet to come. */
+function watch(actor: Actor): void {
+  actor.watch(someKeys(actor), actor.pastRevision() + pick(actor.random, [0, 0, 0, 30]))
 }
 
 function readPast(actor: Actor): Promise<unknown> {

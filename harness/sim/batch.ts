@@ -7,7 +7,7 @@ import type { Scenario, Scope } from './scenario.ts'
 export interface Batch {
   /** Of the items that are seeds. */
   readonly scope: Scope
-  readonly items: readonly (string | Scenario)[]
+  readonly items: readonly (string | { readonly scenario: Scenario; readonly untilMs?: number })[]
   /** Whether the first violated schedule is shrunk. */
   readonly shrinks: boolean
   /** Whether runs that held are sent back too. */

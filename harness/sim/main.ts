@@ -76,7 +76,7 @@ function parseOptions(args: readonly string[]): Options {
     items:
       path === undefined
         ? Array.from({ length }, (_, index) => String(base + BigInt(index)))
-        : [readScenario(path)],
+        : [{ scenario: readScenario(path) }],
     jobs: Math.min(length + 1, Math.max(1, Number(numberOf('--jobs', '2')))),
     printsLog: given.has('--log'),
     keepsRuns: given.has('--report'),

@@ -21,6 +21,7 @@ import { playEnding } from './store/endings.ts'
 import { keepLease } from './store/lease-keeper.ts'
 import { Operator } from './store/operator.ts'
 
+const firstCheckMs = 750
 const recoverWithinMs = 30_000
 /** Every wait has a shorter deadline of its own; this one is for a task that never ends. */
 const endWithinMs = 600_000
@@ -64,6 +65,12 @@ export async function runScenario(scenario: Scenario, options: RunOptions = {}):
     'client',
     play(scenario, parts, options).then(() => world.loop.stop()),
   )
+  // A history that is violated already need not grow any longer.
+  for (let atMs = firstCheckMs; atMs <= scenario.settings.faultsEndMs; atMs *= 2) {
+    simulation.outside.clock.setTimer(atMs, () => {
+      if (judge(scenario, parts).verdict.result === 'violated') world.loop.stop()
+    })
+  }
   await world.run(options.untilMs ?? endMs).catch((error: unknown) => world.violate(messageOf(error)))
   return {
     run: judge(scenario, parts),

@@ -26,9 +26,12 @@ async function work(batch: Batch): Promise<void> {
   // One bug fails many seeds, and shrinking costs dozens of runs.
   let mayShrink = batch.shrinks
   for (const item of batch.items) {
-    const scenario = typeof item === 'string' ? scenarioOf(batch.scope, BigInt(item)) : item
+    const { scenario, untilMs } =
+      typeof item === 'string'
+        ? { scenario: scenarioOf(batch.scope, BigInt(item)), untilMs: undefined }
+        : item
     const startMs = processorMs()
-    const result = await run(scenario)
+    const result = await run(scenario, { untilMs })
     const tookMs = processorMs() - startMs
     const { verdict, strikes, history } = result.run
     const isViolated = verdict.result === 'violated'

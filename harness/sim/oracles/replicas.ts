@@ -6,7 +6,7 @@ import { crc32c } from '../../../platform/crc32c.ts'
 import type { KeyValue } from '../../../store/client/index.ts'
 import type { StoreMember } from '../../../store/index.ts'
 import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
-import { encodeStatePoint } from '../../../store/state-codec.ts'
+import { encodeMetadata } from '../../../store/machine/metadata.ts'
 
 /** For a deletion, `kv` has only key and `modRevision`. */
 type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void
@@ -31,7 +31,7 @@ export class Replicas {
   observe(name: string, { machine, raft }: StoreMember['inspect']): void {
     const { state } = machine
     const { revision, hash } = state.mvcc
-    const digest = crc32c(encodeStatePoint(state, { withTables: true }), hash.at(revision))
+    const digest = crc32c(encodeMetadata(state, { withTables: true }), hash.at(revision))
     const known = this.#digests.get(state.index)
     if (!known) this.#digests.set(state.index, { name, digest })
     else if (known.digest !== digest)

@@ -17,6 +17,7 @@ import type { Replicas } from '../oracles/replicas.ts'
 import type { Simulation } from '../simulation.ts'
 import { Slot } from '../slot.ts'
 import { type FrameFaults, tapPeers } from './peer-tap.ts'
+import { withSlowReaders } from './slow-readers.ts'
 
 const dataDir = '/data'
 /** On average. A read costs a round of heartbeats. */
@@ -140,7 +141,7 @@ export class SimMember {
       onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
     })
     const member = await startStoreMember(
-      { ...powers, network },
+      { ...powers, network: withSlowReaders(network, powers.clock) },
       { ...this.#options.config, dataDir, backend: this.backend },
     )
     this.#running = { member, status: undefined }

@@ -1,0 +1,30 @@
+/** The scenarios that once found a bug, real or planted: one JSON file each, named after the bug. */
+import { defined } from '../../platform/assert.ts'
+import type { Files } from '../../platform/files.ts'
+import { parseScenario } from '../sim/parse-scenario.ts'
+import type { SimResult } from '../sim/run-scenario.ts'
+import type { Scenario } from '../sim/scenario.ts'
+
+/** From the project's root. */
+const folder = 'harness/corpus'
+
+interface CorpusEntry {
+  readonly name: string
+  /** When the bug showed. */
+  readonly atMs: number
+  readonly scenario: Scenario
+}
+
+export function readCorpus(files: Files): readonly CorpusEntry[] {
+  const names = files.list(folder).filter((name) => name.endsWith('.json'))
+  return names.map((name) => {
+    const { atMs, scenario } = JSON.parse(files.readText(`${folder}/${name}`))
+    return { name, atMs: Number(defined(atMs, `atMs in ${name}`)), scenario: parseScenario(scenario) }
+  })
+}
+
+export function addToCorpus(files: Files, name: string, { scenario, verdict }: SimResult['run']): void {
+  const { checker, message, atMs } = defined(verdict.violations[0], 'the violation of a run for the corpus')
+  const entry = { found: `${checker}: ${message.split('\n')[0]}`, atMs: Math.ceil(atMs), scenario }
+  files.write(`${folder}/${name}.json`, `${JSON.stringify(entry, undefined, 2)}\n`)
+}

@@ -1,0 +1,40 @@
+/** Plants one bug and runs seeds 1, 2, 3 … until one is violated or the time is up. */
+import { mkdtempSync, rmSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { type Outcome, runBatch } from '../sim/batch.ts'
+import { type Bug, buildMutant } from './mutant.ts'
+
+const seedsMax = 5000
+
+export interface Hunt {
+  readonly seeds: number
+  /** Processor time of the seeds, without building and shrinking. */
+  readonly seconds: number
+  /** Undefined when the bug survived. */
+  readonly caught: Outcome['run']
+}
+
+/** `seconds` is processor time, so a busy machine runs about as many seeds as a quiet one. */
+export async function hunt(
+  bug: Bug,
+  { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },
+): Promise<Hunt> {
+  const { processes } = createNodePowers({ component: 'planted', logLevel: 'error' })
+  const folder = mkdtempSync(resolve('dist/mutant-'))
+  const outcomes: Outcome[] = []
+  try {
+    const worker = { processes, node: process.execPath, script: await buildMutant(bug, folder) }
+    const items = Array.from({ length: seedsMax }, (_, index) => String(index + 1))
+    await runBatch(worker, { scope: bug.scope, items, shrinks, huntMs: seconds * 1000 }, (outcome) =>
+      outcomes.push(outcome),
+    )
+  } finally {
+    rmSync(folder, { recursive: true })
+  }
+  return {
+    seeds: outcomes.length,
+    seconds: Math.ceil(outcomes.reduce((sum, { processorMs }) => sum + processorMs, 0) / 1000),
+    caught: outcomes.find(({ result }) => result === 'violated')?.run,
+  }
+}

@@ -1,0 +1,90 @@
+/** Hunts planted bugs. Exit 0: all were caught. 1: one survived, or a patch no longer applies. 64: usage. */
+import { parseArgs } from 'node:util'
+import { messageOf } from '../../platform/assert.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { addToCorpus } from '../corpus/corpus.ts'
+import { bugs } from './bugs.ts'
+import { recordResults } from './evidence.ts'
+import { hunt } from './hunt.ts'
+import type { Bug } from './mutant.ts'
+
+const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--write] [PATTERN…]
+
+  PATTERN    only the bugs whose name or file contains it
+  --seconds  processor time for each bug (default 60)
+  --jobs     bugs at a time (default 2)
+  --write    update docs/evidence.md, and keep each shrunk schedule in harness/corpus
+`
+
+interface Options {
+  readonly chosen: readonly Bug[]
+  readonly seconds: number
+  readonly jobs: number
+  readonly writes: boolean
+}
+
+const { files } = createNodePowers({ component: 'planted', logLevel: 'error' })
+
+/** @throws with a sentence for the user */
+function parseOptions(): Options {
+  const { values, positionals } = parseArgs({
+    allowPositionals: true,
+    options: {
+      seconds: { type: 'string', default: '60' },
+      jobs: { type: 'string', default: '2' },
+      write: { type: 'boolean', default: false },
+    },
+  })
+  for (const flag of ['seconds', 'jobs'] as const)
+    if (!/^[1-9]\d{0,4}$/.test(values[flag]))
+      throw new Error(`--${flag} must be from 1 to 99999, found "${values[flag]}"`)
+  const matches = positionals.flatMap((pattern) => {
+    const found = bugs.filter(({ name, file }) => name.includes(pattern) || file.includes(pattern))
+    if (found.length === 0) throw new Error(`no bug matches "${pattern}"; docs/evidence.md lists them`)
+    return found
+  })
+  return {
+    chosen: matches.length > 0 ? [...new Set(matches)] : bugs,
+    seconds: Number(values.seconds),
+    jobs: Number(values.jobs),
+    writes: values.write,
+  }
+}
+
+/** Whether the bug was caught. */
+async function huntAndReport(bug: Bug, options: Options): Promise<boolean> {
+  const { seeds, seconds, caught } = await hunt(bug, { seconds: options.seconds, shrinks: true })
+  const violation = caught?.verdict.violations[0]
+  const faults = caught?.scenario.schedule.length
+  const finding = violation ? `${faults} faults\n    ${violation.checker}: ${violation.message}` : 'survived'
+  console.log(`${violation ? '✓' : '✗'} ${bug.name}: ${seeds} seeds, ${seconds} s, ${finding}`)
+  if (options.writes) recordResults({ [bug.name]: { seeds, seconds, detector: violation?.checker, faults } })
+  if (options.writes && caught && faults) addToCorpus(files, bug.name, caught)
+  return violation !== undefined
+}
+
+async function main(): Promise<number> {
+  let options: Options
+  try {
+    options = parseOptions()
+  } catch (error) {
+    console.error(`${messageOf(error)}\n${usage}`)
+    return 64
+  }
+  const queue = [...options.chosen]
+  let caught = 0
+  const work = async (): Promise<void> => {
+    for (let bug = queue.shift(); bug; bug = queue.shift()) {
+      try {
+        if (await huntAndReport(bug, options)) caught += 1
+      } catch (error) {
+        console.error(`✗ ${bug.name}: ${messageOf(error)}`)
+      }
+    }
+  }
+  await Promise.all(Array.from({ length: options.jobs }, work))
+  console.log(`${caught} of ${options.chosen.length} planted bugs were caught`)
+  return caught === options.chosen.length ? 0 : 1
+}
+
+process.exitCode = await main()

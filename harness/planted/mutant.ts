@@ -1,0 +1,61 @@
+/** Builds a scratch copy of the simulation's worker with one patch in it. The sources stay as they are. */
+import { readFileSync } from 'node:fs'
+import { resolve } from 'node:path'
+import { build, type Plugin } from 'esbuild'
+import type { Scope } from '../sim/scenario.ts'
+
+export interface Patch {
+  /** The bug as a sentence, in kebab case. */
+  readonly name: string
+  /** From the project's root. */
+  readonly file: string
+  /** Must occur exactly once. A space stands for any white space. */
+  readonly find: string
+  /** Its types are not checked. */
+  readonly replace: string
+}
+
+export interface Bug extends Patch {
+  /** The simulation that is to catch it. */
+  readonly scope: Scope
+}
+
+/** @throws when the patch no longer applies */
+export function patchedSource({ name, file, find, replace }: Patch): string {
+  const pattern = new RegExp(find.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&').replaceAll(' ', '\\s+'))
+  const parts = readFileSync(file, 'utf8').split(pattern)
+  if (parts.length !== 2)
+    throw new Error(
+      `cannot plant ${name}: ${file} has "${find}" ${parts.length - 1} times instead of once; update the patch`,
+    )
+  return parts.join(replace)
+}
+
+/** `folder` must lie within the project, for its packages. @returns the worker's path */
+export async function buildMutant(bug: Bug, folder: string): Promise<string> {
+  const [target, contents] = [resolve(bug.file), patchedSource(bug)]
+  const plant: Plugin = {
+    name: 'plant',
+    setup: (builder) =>
+      builder.onLoad({ filter: new RegExp(`${bug.file}$`) }, ({ path }) =>
+        path === target ? { contents, loader: 'ts' } : undefined,
+      ),
+  }
+  const outfile = `${folder}/worker.js`
+  const { metafile } = await build({
+    entryPoints: ['harness/sim/worker.ts'],
+    outfile,
+    bundle: true,
+    format: 'esm',
+    platform: 'node',
+    packages: 'external',
+    // A run of the store never loads the control plane.
+    external: bug.scope === 'store' ? ['*/plane.ts'] : [],
+    plugins: [plant],
+    metafile: true,
+    logLevel: 'silent',
+  })
+  if (!(bug.file in metafile.inputs))
+    throw new Error(`cannot plant ${bug.name}: the simulation does not load ${bug.file}`)
+  return outfile
+}

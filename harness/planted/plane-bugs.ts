@@ -1,0 +1,78 @@
+/** Bugs to plant in the apiserver, its clients and the controllers. */
+import type { Patch } from './mutant.ts'
+
+export const planeBugs: readonly Patch[] = [
+  {
+    name: 'an-update-ignores-its-resource-version',
+    file: 'apiserver/registry/update.ts',
+    find: 'version !== current.metadata.resourceVersion',
+    replace: 'false',
+  },
+  {
+    name: 'a-list-does-not-wait-for-the-cache',
+    file: 'apiserver/cacher/fresh-objects.ts',
+    find: 'await cacher.waitFor(wanted,',
+    replace: 'await cacher.waitFor(0,',
+  },
+  {
+    name: 'a-second-page-is-of-a-later-version',
+    file: 'apiserver/verbs/list.ts',
+    find: 'token.revision > 0 ? token.revision : undefined',
+    replace: 'undefined',
+  },
+  {
+    name: 'a-resumed-watch-repeats-an-event',
+    file: 'client/reflector.ts',
+    find: 'resourceVersion: from,',
+    replace: 'resourceVersion: String(Math.max(1, Number(from) - 1)),',
+  },
+  {
+    name: 'a-bookmark-runs-ahead-of-events',
+    file: 'apiserver/verbs/watch.ts',
+    find: 'bookmark(options.cacher.revision)',
+    replace: 'bookmark(options.cacher.revision + 20)',
+  },
+  {
+    name: 'a-reflector-goes-on-after-410',
+    file: 'client/reflector.ts',
+    find: 'if (isGone(error)) resourceVersion = undefined',
+    replace: "if (isGone(error)) resourceVersion = '0'",
+  },
+  {
+    name: 'a-recreated-object-keeps-its-uid',
+    file: 'apiserver/registry/metadata.ts',
+    find: 'uid: uuid(parts.random),',
+    replace:
+      "uid: object.kind === 'ConfigMap' ? object.metadata.namespace + object.metadata.name : uuid(parts.random),",
+  },
+  {
+    name: 'a-binding-overwrites-the-node',
+    file: 'apiserver/subresources/binding.ts',
+    find: "if (present !== '')",
+    replace: 'if (false)',
+  },
+  {
+    name: 'a-leader-outstays-its-lease',
+    file: 'client/leader-election.ts',
+    find: 'this.#observedMs + this.#timings.renewDeadlineMs',
+    replace: 'this.#observedMs + 10 * this.#timings.renewDeadlineMs',
+  },
+  {
+    name: 'a-statefulset-deletes-by-force',
+    file: 'controllers/statefulset/controller.ts',
+    find: '{ preconditions: { uid }, signal }',
+    replace: '{ preconditions: { uid }, signal, gracePeriodSeconds: 0 }',
+  },
+  {
+    name: 'a-replicaset-ignores-its-expectations',
+    file: 'controllers/replicaset.ts',
+    find: 'expectations.isSatisfied(key)',
+    replace: 'true',
+  },
+  {
+    name: 'the-collector-finds-owners-by-name',
+    file: 'controllers/garbage-collector/controller.ts',
+    find: 'live.metadata.uid === identity.uid ? live : undefined',
+    replace: 'live',
+  },
+]
