@@ -7,6 +7,7 @@ import type { MemberId } from '../../../raft/index.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import type { MemberSample } from '../../history/run.ts'
 import { RaftSafety, type Step } from '../oracles/raft-safety.ts'
+import { Refinement } from '../oracles/refinement.ts'
 import { Replicas } from '../oracles/replicas.ts'
 import { memberNames, type Settings } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
@@ -26,6 +27,7 @@ export class StoreCluster {
   readonly #simulation: Simulation
   readonly #settings: Settings
   readonly #safety: RaftSafety
+  readonly #refinement: Refinement
   readonly #joinListeners: ((name: string) => void)[] = []
   /** The membership as the foremost member has applied it. */
   #membership: { readonly index: number; readonly ids: ReadonlyMap<string, MemberId> } | undefined
@@ -35,6 +37,7 @@ export class StoreCluster {
     this.#settings = settings
     const violate = (checker: string, message: string): void => simulation.violate(checker, message)
     this.#safety = new RaftSafety(violate)
+    this.#refinement = new Refinement(violate)
     this.replicas = new Replicas(violate)
   }
 
@@ -155,6 +158,7 @@ export class StoreCluster {
 
   #follow(member: SimMember, step: Step): void {
     const { name, before, after } = step
+    this.#refinement.observe(step)
     if (!member.running) return
     fireTriggers(this.#simulation, step)
     const { role, term, commitIndex, appliedIndex } = after

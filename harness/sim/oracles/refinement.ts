@@ -1,0 +1,37 @@
+/** Validates every step of the simulated members against the model of Raft in `harness/spec`. */
+import { initialState, type State } from '../../spec/raft-model.ts'
+import { follow } from '../../spec/trace.ts'
+import type { Step } from './raft-safety.ts'
+
+export class Refinement {
+  readonly #violate: (checker: string, message: string) => void
+  #state: State = initialState
+
+  constructor(violate: (checker: string, message: string) => void) {
+    this.#violate = violate
+  }
+
+  observe(step: Step): void {
+    if (isStuttering(step)) return
+    const { name, before, after, records, checkpointIndex, sent } = step
+    const next = follow(this.#state, {
+      server: after.id,
+      hardStates: records.flatMap((record) => (record.type === 'hard-state' ? record.hardState : [])),
+      entries: records.flatMap((record) => (record.type === 'entries' ? record.entries : [])),
+      checkpointIndex,
+      sent,
+      leadsTerm: after.role === 'leader' ? after.term : undefined,
+      commitIndex: after.commitIndex,
+      appliedIndex: after.appliedIndex,
+      confStates: [(before ?? after).confState, after.confState],
+    })
+    if (typeof next === 'string') this.#violate('specification', `the model cannot follow ${name}: ${next}`)
+    else this.#state = next
+  }
+}
+
+/** Most events change nothing that the model has. */
+function isStuttering({ before, after, records, sent }: Step): boolean {
+  const isSame = after.role === before?.role && after.commitIndex === before.commitIndex && after.appliedIndex === before.appliedIndex
+  return isSame && records.length === 0 && !sent.some(({ type }) => type === 'vote' || type === 'vote-response')
+}
