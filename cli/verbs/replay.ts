@@ -1,6 +1,7 @@
 /** `skedia replay`: a kept run again, step by step. See `docs/checking.md`. */
-import { readRun, replayRun, RunFolderError, stepsText, writeReport } from '../../harness/report/index.ts'
+import { readRun, replayRun, RunFolderError, stepsText } from '../../harness/report/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
+import { installFatalHandlers } from '../../platform/node/powers.ts'
 import { CliError } from '../cli-error.ts'
 import { absolute } from '../cluster/location.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
@@ -28,16 +29,12 @@ export const replay: Verb = {
 async function runReplay(shell: Shell, folder: string, flags: ReplayFlags): Promise<number> {
   const files = createNodeFiles()
   try {
-    const { run, note } = await replayRun(readRun(files, folder))
+    const { run, note } = await replayRun(readRun(files, folder), { onStart: installFatalHandlers })
     if (!flags.json)
       shell.stdout.write(
         `   ${run.title}\n${stepsText(run, flags.operations ? 'all' : 'conflicting')}   ${note}\n`,
       )
-    const keep = (): string => {
-      writeReport(files, folder, run)
-      return folder
-    }
-    return concludeRun(shell, run, { json: flags.json, keep })
+    return concludeRun(shell, run, { json: flags.json, keep: () => folder })
   } catch (cause) {
     if (!(cause instanceof RunFolderError)) throw cause
     const fixes = [{ command: 'skedia check --report', why: 'makes a run and keeps it' }]

@@ -12,7 +12,7 @@ export function describeOperation({ id, client, request, outcome }: Operation): 
 export function describeEntries(entries: readonly Entry[]): string {
   const shown = entries
     .slice(0, entriesShownMax)
-    .map(({ key, value, modRevision }) => `${key}=${value}@${modRevision}`)
+    .map(({ key, value, modRevision }) => `${key}=${value}${modRevision > 0 ? `@${modRevision}` : ''}`)
   const more = entries.length - shown.length
   return `[${shown.join(' ')}${more > 0 ? ` and ${more} more` : ''}]`
 }

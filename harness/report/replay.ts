@@ -1,7 +1,11 @@
 /** Goes through a kept run again. */
+import { messageOf } from '../../platform/assert.ts'
 import { checkHistory, historyCheckers } from '../checkers/check-history.ts'
 import { verdictOf } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
+import type { RunOptions } from '../sim/run-scenario.ts'
+import type { Scenario } from '../sim/scenario.ts'
+import { RunFolderError } from './run-folder.ts'
 
 export interface Replay {
   readonly run: Run
@@ -9,8 +13,23 @@ export interface Replay {
   readonly note: string
 }
 
-/** A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is judged again. */
-export async function replayRun(kept: Run): Promise<Replay> {
+/** A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is judged again. @throws RunFolderError */
+export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
+  if (kept.scenario === undefined) return judgeAgain(kept)
+  const { parseScenario, runScenario } = await import('../sim/index.ts')
+  let scenario: Scenario
+  try {
+    scenario = parseScenario(kept.scenario)
+  } catch (cause) {
+    throw new RunFolderError(`run.json: ${messageOf(cause)}`, { cause })
+  }
+  const { run } = await runScenario(scenario, options)
+  const isSame = JSON.stringify(run.history.operations) === JSON.stringify(kept.history.operations)
+  const note = `the simulation ran again and gave ${isSame ? 'the same history' : 'another history: the code or the scenario has changed'}`
+  return { run: { ...run, command: kept.command }, note }
+}
+
+function judgeAgain(kept: Run): Replay {
   const { violations, doubts } = checkHistory(kept.history, kept.checkOptions)
   const observed = kept.verdict.violations.filter(({ checker }) => !historyCheckers.includes(checker))
   const verdict = verdictOf([...violations, ...observed], [...new Set([...doubts, ...kept.verdict.doubts])])

@@ -30,14 +30,9 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
   files.write(`${folder}/operations.jsonl`, lines(operations))
   files.write(`${folder}/watches.jsonl`, lines(watches))
   files.write(`${folder}/run.json`, `${JSON.stringify({ format, counts, ...run, history }, undefined, 1)}\n`)
-  writeReport(files, folder, run)
+  files.write(`${folder}/report.html`, reportPage(run, `skedia replay ${folder}`))
   files.symlink(name, `${runsDir}/latest`)
   return folder
-}
-
-/** @throws FilesError */
-export function writeReport(files: Files, folder: string, run: Run): void {
-  files.write(`${folder}/report.html`, reportPage(run, `skedia replay ${folder}`))
 }
 
 /** Notices files that are missing, cut off or of another format; the fields within are trusted. @throws RunFolderError */

@@ -21,7 +21,7 @@ const commonKinds: readonly FaultKind[] = [
   'reset',
   'slow-disk',
 ]
-const storeKinds: readonly FaultKind[] = [
+export const storeKinds: readonly FaultKind[] = [
   ...commonKinds,
   'power-cut',
   'isolate',
@@ -51,7 +51,7 @@ const planeKinds: readonly FaultKind[] = [
   'stale-apiserver',
   'stale-apiserver',
 ]
-const storeTriggers: readonly Trigger[] = [
+export const storeTriggers: readonly Trigger[] = [
   'became-leader',
   'became-leader',
   'voted',

@@ -32,6 +32,11 @@ export class Refinement {
 
 /** Most events change nothing that the model has. */
 function isStuttering({ before, after, records, sent }: Step): boolean {
-  const isSame = after.role === before?.role && after.commitIndex === before.commitIndex && after.appliedIndex === before.appliedIndex
-  return isSame && records.length === 0 && !sent.some(({ type }) => type === 'vote' || type === 'vote-response')
+  const isSame =
+    after.role === before?.role &&
+    after.commitIndex === before.commitIndex &&
+    after.appliedIndex === before.appliedIndex
+  return (
+    isSame && records.length === 0 && !sent.some(({ type }) => type === 'vote' || type === 'vote-response')
+  )
 }

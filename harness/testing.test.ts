@@ -1,0 +1,60 @@
+import { mkdtempSync, rmSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import fc from 'fast-check'
+import t from 'tap'
+import { createNodeFiles } from '../platform/node/files.ts'
+import { readRun, replayRun } from './report/index.ts'
+import { faults, keep, linearizable, type RegisterOperation, simulate, type TaskContext } from './testing.ts'
+
+t.test('a simulated run holds, and is the same run when it is replayed from its folder', async (t) => {
+  const runs = mkdtempSync(`${tmpdir()}/skedia-runs-`)
+  t.teardown(() => rmSync(runs, { recursive: true }))
+  const run = await simulate([{ kind: 'power-cut', target: 'leader', atMs: 500, durationMs: 400 }])
+  t.ok(linearizable(run))
+  const kept = readRun(createNodeFiles(), keep(run, 'one', runs))
+  t.match(await replayRun(kept), { note: /same history/, run: { verdict: { result: 'held' } } })
+  await t.rejects(replayRun({ ...kept, scenario: {} }), { name: 'RunFolderError', message: /scenario.scope/ })
+})
+
+t.test("a task's wrong belief fails the property", async (t) => {
+  const task = async ({ store }: TaskContext) => {
+    const { count } = await store.range({ key: Uint8Array.of(1) })
+    if (count === 0) throw new Error('nobody wrote my key')
+  }
+  const property = fc.asyncProperty(faults({ countMax: 2 }), async (schedule) =>
+    linearizable(await simulate(schedule, { task })),
+  )
+  const { counterexample, errorInstance } = await fc.check(property, { seed: 1 })
+  t.same(counterexample, [[]], 'it shrinks to no fault at all')
+  t.match(errorInstance, { message: /nobody wrote my key/ })
+})
+
+t.test('a history of any register is judged', async (t) => {
+  const read = (value: unknown, callMs: number): RegisterOperation => ({
+    type: 'read',
+    value,
+    callMs,
+    returnMs: callMs + 1,
+  })
+  const begun: readonly RegisterOperation[] = [
+    { type: 'cas', expected: null, value: 1, succeeded: true, callMs: 0, returnMs: 1 },
+    { type: 'write', value: 2, callMs: 2 },
+  ]
+  t.ok(linearizable([...begun, read(1, 10), read(2, 20)]))
+  t.throws(() => linearizable([...begun, read(2, 10), read(1, 20)]), /violated.*answer to #3/s)
+  t.throws(() => linearizable([...begun, read(null, 10)]), /violated/)
+  t.throws(() => linearizable([]), /inconclusive/)
+})
+
+t.test('mistakes are named', async (t) => {
+  t.throws(() => faults({ kinds: ['stale-apiserver'] }), /no fault "stale-apiserver"/)
+  t.throws(
+    () => linearizable([{ type: 'write', value: 1, callMs: 5, returnMs: 4 }]),
+    /operation 0 needs a callMs/,
+  )
+  await t.rejects(
+    simulate([{ kind: 'kill', target: 'boss', atMs: 0, durationMs: 1 }]),
+    /schedule\[0\].target/,
+  )
+  await t.rejects(simulate([], { members: 9 }), /members must be/)
+})

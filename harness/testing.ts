@@ -1,0 +1,125 @@
+/**
+ * `skedia/testing`: properties of your own on fast-check, against the store in virtual time. See `docs/checking.md`.
+ *
+ *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
+ */
+import fc from 'fast-check'
+import { sleep } from '../platform/clock.ts'
+import { createNodeFiles } from '../platform/node/files.ts'
+import type { StoreClient } from '../store/client/store-client.ts'
+import { checkLinearizable } from './checkers/linearizable.ts'
+import { mergeVerdicts, type Verdict, verdictOf } from './checkers/verdict.ts'
+import type { Operation } from './history/history.ts'
+import { parseRegisterHistory, type RegisterOperation } from './history/register-history.ts'
+import type { Run } from './history/run.ts'
+import { writeRun } from './report/run-folder.ts'
+import { findingsText } from './report/run-text.ts'
+import { schedules } from './schedule/arbitraries.ts'
+import type { FaultKind, Schedule } from './schedule/fault.ts'
+import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
+import { memberNames } from './sim/scenario.ts'
+import { storeKinds, storeTriggers } from './sim/swarm.ts'
+
+export { type StoreClient, StoreError } from '../store/client/store-client.ts'
+export type { RegisterOperation } from './history/register-history.ts'
+export type { Run } from './history/run.ts'
+export type { Fault, FaultKind, Schedule } from './schedule/fault.ts'
+
+export interface FaultsOptions {
+  /** Default: all that the store can suffer. */
+  readonly kinds?: readonly FaultKind[]
+  /** As for `simulate`. Default 3. */
+  readonly members?: number
+  /** The faults strike within so much virtual time. Default 3,000. */
+  readonly timeMs?: number
+  /** Default 12. */
+  readonly countMax?: number
+}
+
+/** Schedules of faults. A failing one shrinks to the faults that matter. @throws RangeError */
+export function faults({
+  kinds = storeKinds,
+  members = 3,
+  timeMs = 3_000,
+  countMax,
+}: FaultsOptions = {}): fc.Arbitrary<Schedule> {
+  const unknown = kinds.find((kind) => !storeKinds.includes(kind))
+  if (unknown !== undefined)
+    throw new RangeError(
+      `there is no fault "${unknown}"; the kinds are ${[...new Set(storeKinds)].join(', ')}`,
+    )
+  return schedules({
+    kinds,
+    members: memberNames(members),
+    triggers: storeTriggers,
+    startMs: 0,
+    endMs: timeMs,
+    countMax,
+  })
+}
+
+/** What a task of yours may wait for. Anything real, such as a timer or a socket, is overtaken by virtual time. */
+export interface TaskContext {
+  readonly store: StoreClient
+  sleep(ms: number): Promise<void>
+  nowMs(): number
+}
+
+export interface SimulateOptions {
+  /** 1 to 7. Default 3. */
+  readonly members?: number
+  /** Decides all that the schedule leaves open: limits, latencies, requests. Default 1. */
+  readonly seed?: number | bigint
+  /** A client of your own beside the harness's. What it throws is a violation. */
+  readonly task?: (context: TaskContext) => Promise<void>
+}
+
+/** Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs. @throws RangeError */
+export async function simulate(
+  schedule: Schedule,
+  { members = 3, seed = 1, task }: SimulateOptions = {},
+): Promise<Run> {
+  const blank = scenarioOf('store', BigInt(seed), { members, schedule: [] })
+  const scenario = scenarioOf('store', BigInt(seed), {
+    members,
+    schedule: parseScenario({ ...blank, schedule }).schedule,
+  })
+  const { run } = await runScenario(scenario, {
+    task:
+      task &&
+      (({ store, clock }) =>
+        task({ store, sleep: (ms) => sleep(clock, ms), nowMs: () => clock.monotonicMs() })),
+  })
+  const command = `simulate(${JSON.stringify(schedule)}, { members: ${members}, seed: ${seed}${task ? ', task' : ''} })`
+  // Without the task, which no file can keep, the scenario would give another run.
+  return { ...run, command, scenario: task ? undefined : scenario }
+}
+
+/**
+ * Asserts that a run held, or that a history which you recorded, of any system, is linearizable.
+ * @throws Error that names the conflicting operations. For an inconclusive run it is the error by which `fc.pre` discards a
+ * case, so fast-check does not count it and draws another.
+ */
+export function linearizable(subject: Run | readonly RegisterOperation[]): true {
+  const { verdict, history } = 'verdict' in subject ? subject : judge(parseRegisterHistory(subject))
+  if (verdict.result === 'held') return true
+  const findings = findingsText(verdict, history)
+  if (verdict.result === 'violated') throw new Error(`violated\n${findings}`)
+  throw Object.assign(new fc.PreconditionFailure(), { message: `inconclusive\n${findings}` })
+}
+
+function judge(operations: readonly Operation[]): {
+  readonly verdict: Verdict
+  readonly history: { readonly operations: readonly Operation[] }
+} {
+  const doubts = operations.some(({ outcome }) => outcome.type === 'ok') ? [] : ['no operation returned']
+  return {
+    verdict: mergeVerdicts([checkLinearizable(operations), verdictOf([], doubts)]),
+    history: { operations },
+  }
+}
+
+/** Keeps a run with its report in `runs/<name>`, for `skedia replay`. @returns the folder */
+export function keep(run: Run, name: string, runsDir: string = 'runs'): string {
+  return writeRun(createNodeFiles(), runsDir, name, run)
+}
