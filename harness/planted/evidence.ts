@@ -9,7 +9,7 @@ const resultsPath = 'harness/planted/results.json'
 export interface Result {
   readonly seeds: number
   readonly seconds: number
-  /** Both are absent for a bug that survived. */
+  /** Both are absent for a bug that survived; `faults` also when the schedule was not shrunk. */
   readonly detector?: string | undefined
   readonly faults?: number | undefined
 }
@@ -38,7 +38,8 @@ Each bug below is a small patch in [\`harness/planted\`](../harness/planted). It
 takes part. \`npm run planted -- --write\` generates this page.
 
 *Seconds* are the processor time of those seeds in a fresh process, on two shared cores of an AMD EPYC that ran other work
-too. *Faults* is the length of the schedule after shrinking; at 0 the bug shows without one. The detector \`crash\` is an
+too. *Faults* is the length of the schedule after shrinking; at 0 the bug shows without one, and an empty cell was not shrunk.
+The detector \`crash\` is an
 assertion or a refusal of the product itself. The model that wrote the oracles also chose the bugs, so expect a lower
 rate on bugs that nobody thought of.
 

@@ -8,11 +8,12 @@ import { recordResults } from './evidence.ts'
 import { hunt } from './hunt.ts'
 import type { Bug } from './mutant.ts'
 
-const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--write] [PATTERN…]
+const usage = `usage: npm run planted -- [--seconds S] [--jobs J] [--quick] [--write] [PATTERN…]
 
   PATTERN    only the bugs whose name or file contains it
   --seconds  processor time for each bug (default 60)
   --jobs     bugs at a time (default 2)
+  --quick    do not shrink, which takes longer than catching
   --write    update docs/evidence.md, and keep each shrunk schedule in harness/corpus
 `
 
@@ -20,6 +21,7 @@ interface Options {
   readonly chosen: readonly Bug[]
   readonly seconds: number
   readonly jobs: number
+  readonly shrinks: boolean
   readonly writes: boolean
 }
 
@@ -32,6 +34,7 @@ function parseOptions(): Options {
     options: {
       seconds: { type: 'string', default: '60' },
       jobs: { type: 'string', default: '2' },
+      quick: { type: 'boolean', default: false },
       write: { type: 'boolean', default: false },
     },
   })
@@ -47,16 +50,19 @@ function parseOptions(): Options {
     chosen: matches.length > 0 ? [...new Set(matches)] : bugs,
     seconds: Number(values.seconds),
     jobs: Number(values.jobs),
+    shrinks: !values.quick,
     writes: values.write,
   }
 }
 
 /** Whether the bug was caught. */
 async function huntAndReport(bug: Bug, options: Options): Promise<boolean> {
-  const { seeds, seconds, caught } = await hunt(bug, { seconds: options.seconds, shrinks: true })
+  const { seeds, seconds, caught } = await hunt(bug, options)
   const violation = caught?.verdict.violations[0]
-  const faults = caught?.scenario.schedule.length
-  const finding = violation ? `${faults} faults\n    ${violation.checker}: ${violation.message}` : 'survived'
+  const faults = options.shrinks ? caught?.scenario.schedule.length : undefined
+  const finding = violation
+    ? `${faults === undefined ? 'caught' : `${faults} faults`}\n    ${violation.checker}: ${violation.message}`
+    : 'survived'
   console.log(`${violation ? '✓' : '✗'} ${bug.name}: ${seeds} seeds, ${seconds} s, ${finding}`)
   if (options.writes) recordResults({ [bug.name]: { seeds, seconds, detector: violation?.checker, faults } })
   if (options.writes && caught && faults) addToCorpus(files, bug.name, caught)

@@ -1,0 +1,34 @@
+import t from 'tap'
+import { SimWorld } from './world.ts'
+
+function start() {
+  const world = new SimWorld(1n, { startMs: 0 })
+  const process = world.startProcess({ name: 'p', machine: world.machine('p') })
+  return { world, process, clock: process.powers.clock }
+}
+
+t.test('a timer keeps to a clock that slows down, and a jump moves only the wall clock', async (t) => {
+  const { world, process, clock } = start()
+  const seen: number[] = []
+  clock.setTimer(100, () => seen.push(world.nowMs, clock.monotonicMs(), clock.wallMs()))
+  await world.run(50)
+  process.machine.clock.rate = 0.5
+  process.machine.clock.wallOffsetMs = 1000
+  await world.run(500)
+  t.same(seen, [150, 100, 1100])
+})
+
+t.test('a timer that fell due during a pause can still be cancelled by an earlier one', async (t) => {
+  const { world, process, clock } = start()
+  const fired: string[] = []
+  const second = clock.setTimer(20, () => fired.push('second'))
+  clock.setTimer(10, () => {
+    fired.push(`first at ${world.nowMs}`)
+    second.cancel()
+  })
+  world.pause(process)
+  await world.run(50)
+  world.resume(process)
+  await world.run(50)
+  t.same(fired, ['first at 50'])
+})
