@@ -101,6 +101,27 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
   t.same(node.powers.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
 })
 
+t.test('the mirror pod of a host process has its log, and no exec', async (t) => {
+  const { files } = node.powers
+  const logFile = `${node.dir}/m1.log`
+  const isShown = async () =>
+    (await node.pods.list()).items.some(({ metadata }) => metadata.name === 'store-m1')
+  files.write(
+    logFile,
+    '{"time":"2026-01-01T00:00:00Z","msg":"old"}\n{"time":"2026-01-03T00:00:00Z","msg":"new"}\n',
+  )
+  files.write(
+    node.machine.hostProcessesFile,
+    JSON.stringify([{ name: 'm1', component: 'store', nodeName: 'n1', logFile }]),
+  )
+  await node.until('the mirror', isShown)
+  const log = await node.stream('/containerLogs/kube-system/store-m1/store?sinceTime=2026-01-02T00:00:00Z')
+  t.same(log.match(/old|new/g), ['new'])
+  t.match(await node.stream('/exec/kube-system/store-m1/store?command=ls'), 'shows a process of the machine')
+  files.remove(node.machine.hostProcessesFile)
+  await node.until('the mirror to go', async () => !(await isShown()))
+})
+
 t.test('a node that stops runs preStop, sends the stop signal, and ends sidecars last', async (t) => {
   const path = `${node.dir}/order`
   const volumeMounts = [{ name: 'order', mountPath: '/order' }]

@@ -141,7 +141,12 @@ function parseEndpoint(text: string): string {
   throw new InvalidArgumentError('expected a socket, such as unix:///run/containerd/containerd.sock.')
 }
 
-function runKubelet(shell: Shell, flags: KubeletFlags): Promise<number> {
+function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
+  // Runtimes and plugins are told paths below it, and have working directories of their own.
+  const flags = {
+    ...given,
+    rootDir: given.rootDir.startsWith('/') ? given.rootDir : `${shell.cwd}/${given.rootDir}`,
+  }
   const isMany = flags.fakeNodes !== undefined
   return runComponent({
     shell,

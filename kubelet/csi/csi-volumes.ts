@@ -25,6 +25,7 @@ import type { ApiClient } from '../../client/index.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import { toHex } from '../../platform/hex.ts'
+import { requestPodToken } from '../volumes/pod-token.ts'
 import { VolumeError } from '../volumes/volume-content.ts'
 import { RpcError } from '../rpc/socket-rpc.ts'
 import type { CsiHost, Publication } from './csi-host.ts'
@@ -105,6 +106,7 @@ export class CsiVolumes {
         volumePath: driver.pathSeen(known?.target ?? ''),
         stagingTargetPath: driver.pathSeen(known?.staging ?? ''),
         capacityRange: { requiredBytes: sizeBytes },
+        secrets: await this.#secret(csi.nodeExpandSecretRef, signal),
         volumeCapability: volumeCapabilityOf({ ...mount.spec, fsType: csi.fsType }),
       }
       const answer = await driver.call<{ capacityBytes?: number }>('NodeExpandVolume', request, signal)
@@ -186,6 +188,7 @@ export class CsiVolumes {
       stagingTargetPath,
       targetPath: driver.pathSeen(publication.target),
       readonly: mount.isReadOnly,
+      volumeContext: { ...request.volumeContext, ...(await this.#tokens(pod, features, signal)) },
     }
     await driver.call('NodePublishVolume', { ...request, ...publish }, signal)
     if (features.requiresRepublish !== true) this.#mounted.add(publication.target)
@@ -233,6 +236,15 @@ export class CsiVolumes {
       if (isNotFound(error)) throw new VolumeError(`volume "${specName}" is not attached to this node yet`)
       throw error
     }
+  }
+
+  /** The pod's tokens by audience, for a driver that acts in its name. */
+  async #tokens(pod: Pod, { tokenRequests = [] }: CSIDriverSpec, signal: AbortSignal): Promise<TextMap> {
+    if (tokenRequests.length === 0) return {}
+    const tokens = new Map<string, unknown>()
+    for (const wanted of tokenRequests)
+      tokens.set(wanted.audience ?? '', await requestPodToken(this.#options.client, pod, wanted, signal))
+    return { 'csi.storage.k8s.io/serviceAccount.tokens': JSON.stringify(Object.fromEntries(tokens)) }
   }
 
   async #secret(reference: SecretReference | undefined, signal: AbortSignal): Promise<TextMap> {

@@ -179,3 +179,15 @@ t.test('a driver in a pod hears paths as it sees them', async (t) => {
   t.equal(driver.calls.at(-1)?.request['targetPath'], target.replace(rootDir, '/var/lib/kubelet'))
   t.ok(powers.files.exists(target))
 })
+
+t.test('a driver gets the tokens that it asks for, and hears when a volume is a raw block', async (t) => {
+  const { client, driver, volumes } = await nodeWithDriver(t)
+  await client
+    .resource(csiDrivers)
+    .create({ ...withoutAttaching, spec: { attachRequired: false, tokenRequests: [{ audience: 'vault' }] } })
+  await volumes.mount({ ...mountOf('a'), spec: { volumeMode: 'Block' } }, signal)
+  t.match(driver.calls.at(-1)?.request, {
+    volumeCapability: { block: {} },
+    volumeContext: { 'csi.storage.k8s.io/serviceAccount.tokens': /^{"vault":{"token":"token-/ },
+  })
+})

@@ -123,6 +123,7 @@ export const methods = {
       capacityRange: one(3, capacityRange),
       stagingTargetPath: text(4),
       volumeCapability: one(5, capability),
+      secrets: map(6),
     },
     { capacityBytes: field(1, 'int64') },
   ),

@@ -25,6 +25,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   readonly machine = {
     nodeName: 'n1',
     rootDir: `${this.dir}/n1`,
+    hostProcessesFile: `${this.dir}/processes.json`,
     logDir: `${this.dir}/log`,
     podCidr: `10.251.${this.powers.processes.pid % 250}.0/24`,
     bridge: `skt${this.powers.processes.pid % 100_000}`,
@@ -138,7 +139,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       upgrade: 'websocket',
       'sec-websocket-version': '13',
       'sec-websocket-key': btoa('sixteen byte key'),
-      'sec-websocket-protocol': 'v4.channel.k8s.io',
+      'sec-websocket-protocol': 'v4.channel.k8s.io, binary.k8s.io',
     }
     const response = await client.upgrade({
       method: 'GET',

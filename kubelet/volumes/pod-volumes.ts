@@ -5,7 +5,6 @@
  */
 import { configMaps } from '../../api/core/config-map.ts'
 import { secrets } from '../../api/core/secret.ts'
-import { serviceAccounts } from '../../api/core/service-account.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import type { ConfigMap, Container, Pod, Secret, Volume, VolumeMount } from '../../api/types.ts'
@@ -17,6 +16,7 @@ import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '.
 import { allContainersOf } from '../pod-model.ts'
 import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
 import type { NodeStorage } from './node-storage.ts'
+import { requestPodToken } from './pod-token.ts'
 import { VolumeError, volumeContent } from './volume-content.ts'
 import type { VolumeHost } from './volume-host.ts'
 import { hugePageVolumeOf } from '../huge-pages.ts'
@@ -287,21 +287,8 @@ export class PodVolumes {
     nowMs: number,
     signal: AbortSignal,
   ): Promise<Token> {
-    const { metadata, spec } = this.#pod
-    const body = {
-      apiVersion: 'authentication.k8s.io/v1',
-      kind: 'TokenRequest',
-      metadata: {},
-      spec: {
-        audiences: audience === undefined || audience === '' ? [] : [audience],
-        expirationSeconds,
-        boundObjectRef: { kind: 'Pod', apiVersion: 'v1', name: metadata.name, uid: metadata.uid },
-      },
-    }
-    const account = spec?.serviceAccountName || 'default'
-    const accounts = this.#client.resource(serviceAccounts, metadata.namespace)
-    const answer = await accounts.createSubresource(account, 'token', body, { signal })
-    const { token, expirationTimestamp } = tokenStatus(answer)
+    const wanted = { audience, expirationSeconds }
+    const { token, expirationTimestamp } = await requestPodToken(this.#client, this.#pod, wanted, signal)
     const endMs = parseTime(expirationTimestamp) ?? nowMs + expirationSeconds * 1000
     return { text: token, renewAtMs: nowMs + (endMs - nowMs) * 0.8 }
   }
@@ -322,13 +309,6 @@ function subPathOf(mount: VolumeMount, values: ReadonlyMap<string, string>): str
 
 function tokenKey(audience: string | undefined, expirationSeconds: number): string {
   return `${expirationSeconds}/${audience ?? ''}`
-}
-
-function tokenStatus(answer: unknown): { readonly token: string; readonly expirationTimestamp: string } {
-  const { status } = answer as { status?: { token?: string; expirationTimestamp?: string } } // unsafe: TokenRequest, checked below
-  if (status?.token === undefined)
-    throw new VolumeError('the API server answered a token request without a token')
-  return { token: status.token, expirationTimestamp: status.expirationTimestamp ?? '' }
 }
 
 interface References {

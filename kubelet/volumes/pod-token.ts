@@ -1,0 +1,37 @@
+/** Tokens of a pod's service account, bound to the pod: for projected volumes and for storage drivers. */
+import { serviceAccounts } from '../../api/core/service-account.ts'
+import { trusted } from '../../api/meta/json.ts'
+import type { Pod } from '../../api/types.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { VolumeError } from './volume-content.ts'
+
+interface PodToken {
+  readonly token: string
+  readonly expirationTimestamp: string
+}
+
+/** Without an audience the token is for the API server. @throws VolumeError, ApiError, NetworkError */
+export async function requestPodToken(
+  client: ApiClient,
+  { metadata, spec }: Pod,
+  { audience, expirationSeconds }: { readonly audience?: string; readonly expirationSeconds?: number },
+  signal: AbortSignal,
+): Promise<PodToken> {
+  const body = {
+    apiVersion: 'authentication.k8s.io/v1',
+    kind: 'TokenRequest',
+    metadata: {},
+    spec: {
+      audiences: audience ? [audience] : [],
+      expirationSeconds,
+      boundObjectRef: { kind: 'Pod', apiVersion: 'v1', name: metadata.name, uid: metadata.uid },
+    },
+  }
+  const accounts = client.resource(serviceAccounts, metadata.namespace)
+  const answer = await accounts.createSubresource(spec?.serviceAccountName || 'default', 'token', body, {
+    signal,
+  })
+  const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(answer).status ?? {}
+  if (token === undefined) throw new VolumeError('the API server answered a token request without a token')
+  return { token, expirationTimestamp }
+}
