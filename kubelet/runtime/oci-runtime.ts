@@ -169,7 +169,6 @@ export interface ContainerRecord extends ContainerOwner {
   readonly isExitUnknown?: boolean
   /** Its first process could not be started; `terminationMessage` says why. */
   readonly hasNotStarted?: boolean
-  readonly pid?: number
 }
 
 export const execOutputMax = 10 * 1024
@@ -224,7 +223,7 @@ export interface RuntimeInfo {
   readonly isReal: boolean
 }
 
-export interface ContainerRuntime {
+interface ContainerRuntime {
   info(): Promise<RuntimeInfo>
   /**
    * Makes the container's root file system and all that its first process will see. Gives what the node cannot

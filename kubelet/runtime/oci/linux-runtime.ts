@@ -567,13 +567,12 @@ class LinuxRuntime implements OciRuntime {
   }
 
   #recordOf(stored: StoredContainer): ContainerRecord {
-    const { record, process, startedAtMs, end } = stored
+    const { record, startedAtMs, end } = stored
     const known = {
       ...record.owner,
       id: record.id,
       createdAtMs: record.createdAtMs,
       ...(startedAtMs === undefined ? {} : { startedAtMs }),
-      ...(process === undefined ? {} : { pid: process.pid }),
     }
     if (end === undefined) return { ...known, state: startedAtMs === undefined ? 'created' : 'running' }
     return {
