@@ -1,11 +1,15 @@
 import t from 'tap'
+import { leases } from '../api/coordination/lease.ts'
 import { nodes } from '../api/core/node.ts'
 import { pods } from '../api/core/pod.ts'
 import { conflict } from '../api/meta/status.ts'
+import type { Pod } from '../api/types.ts'
 import { testWorld, type TestWorld } from '../client/testing/world.ts'
 import type { SimProcess } from '../platform/sim/index.ts'
+import { defaultSettings } from './configuration/plugin-selection.ts'
 import { type Scheduler, startScheduler } from './scheduler.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
+import { decideAgain } from './why.ts'
 
 interface Replica {
   readonly process: SimProcess
@@ -80,4 +84,29 @@ void t.test('a pod that names another scheduler is left alone', async (t) => {
   await world.until(() => bound.includes('ours'), 'our pod is bound')
   await world.world.run(5000)
   t.same(bound, ['ours'])
+})
+
+void t.test('without leader election it schedules and takes no Lease', async (t) => {
+  const world = await testWorld(4n)
+  const bound = bindAnswersAreLost(world)
+  const { process, client } = world.client('s1')
+  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  world.cluster.set(pods, podOf({ name: 'p' }))
+  const scheduler = await startScheduler(process.powers, { identity: 's1', client, leaderElection: { isEnabled: false } })
+  await world.until(() => bound.includes('p'), 'the pod is bound')
+  await world.settle(scheduler.close())
+  t.same([world.cluster.all(leases), world.world.violations], [[], []])
+})
+
+void t.test('a dry run does not count a placed pod against itself, and preempts nobody', async (t) => {
+  const world = await testWorld(5n)
+  const { process, client } = world.client('cli')
+  world.cluster.set(nodes, nodeOf({ name: 'n1' }))
+  world.cluster.set(pods, podOf({ name: 'placed', nodeName: 'n1', cpu: '4' }))
+  const before = world.cluster.all(pods)
+  const explain = (pod: Pod) => world.settle(decideAgain(process.powers, { client, settings: defaultSettings(), pod }, new AbortController().signal))
+  t.match(await Promise.all(before.map(explain)), [{ chosen: 'n1' }])
+  t.match(await explain(podOf({ name: 'urgent', cpu: '1', priority: 9 })), { refused: [{ node: 'n1', reason: 'Insufficient cpu' }] })
+  t.equal(await explain(podOf({ name: 'foreign', spec: { schedulerName: 'other' } })), undefined)
+  t.same(world.cluster.all(pods), before)
 })

@@ -32,6 +32,7 @@ const testPackages = [
   { program: 'etcd', package: 'etcd-server', why: 'is what the store is compared with' },
   { program: 'etcdctl', package: 'etcd-client', why: 'is the client that the store must serve' },
   { program: 'containerd', package: 'containerd', why: 'is the CRI runtime that the kubelet is tested with' },
+  { program: 'redis-check-rdb', package: 'redis-tools', why: 'is the database in the images of the workload tests' },
 ]
 
 function fail(message) {

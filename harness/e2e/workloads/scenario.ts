@@ -1,0 +1,90 @@
+/** A small cluster with real containers, on which a test applies the files of `manifests/` with kubectl. */
+import type { Test } from 'tap'
+import { writeLayout } from '../../../kubelet/images/image-build.ts'
+import { E2eCluster } from '../cluster.ts'
+import { User } from '../user.ts'
+import { debianImage, type ImageName, imagePrograms } from './debian-images.ts'
+
+/** Of one step. The longest waits for a node's grace of 50 s, or for the next full minute. */
+const stepTimeoutMs = 240_000
+
+/** Of one test. */
+export const scenarioTimeout = { timeout: 1_200_000 }
+
+interface ScenarioOptions {
+  readonly name: string
+  readonly basePort: number
+  readonly nodes: number
+  readonly image: ImageName
+  /** More for `skedia up`. */
+  readonly flags?: readonly string[]
+}
+
+export class Scenario {
+  readonly cluster: E2eCluster
+  readonly #user: User
+
+  private constructor(cluster: E2eCluster) {
+    this.cluster = cluster
+    this.#user = new User(cluster)
+  }
+
+  /** The cluster goes when `t` ends. Undefined, with a line that says why, where the machine cannot run it. */
+  static async start(t: Test, { name, basePort, nodes, image, flags = [] }: ScenarioOptions): Promise<Scenario | undefined> {
+    const cluster = new E2eCluster(name, basePort)
+    const programs = ['kubectl', ...Object.values(imagePrograms[image])]
+    if ((await cluster.run('which', programs)).code !== 0) {
+      t.pass(`not run: it needs ${programs.join(', ')}`)
+      return undefined
+    }
+    t.teardown(() => cluster.purge())
+    // Nothing listens at this upstream in a node's namespace, so no name leaves the machine.
+    await cluster.create('--members=1', '--apiservers=1', `--nodes=${nodes}`, `--dns-upstream=127.0.0.1:${basePort}`, '--timeout=110', ...flags)
+    if (!cluster.hasRealPods) {
+      t.pass(`not run: pods are simulated here: ${cluster.file.runtime.reason}`)
+      return undefined
+    }
+    await writeLayout(cluster.powers, `${cluster.dir}/layout`, [debianImage(image)])
+    await cluster.mustSkedia('image', 'load', `${cluster.dir}/layout`)
+    const scenario = new Scenario(cluster)
+    await scenario.until(/default/, () => scenario.kubectl('get serviceaccount default'))
+    return scenario
+  }
+
+  /** `words` are split at spaces, `rest` is passed as it is. Gives the trimmed output. @throws unless it exits with 0 */
+  async kubectl(words: string, ...rest: readonly string[]): Promise<string> {
+    return (await this.#user.kubectl(...words.split(' '), ...rest)).trim()
+  }
+
+  /** Runs a shell command in a pod, `pod/x` or `deploy/x`. */
+  exec(target: string, script: string): Promise<string> {
+    return this.kubectl(`exec ${target} -- sh -c`, script)
+  }
+
+  /** Waits until what `look` gives matches. @throws with the cluster's pods and events when it never does */
+  async until(expected: RegExp, look: () => Promise<string>): Promise<string> {
+    try {
+      return await this.cluster.waitFor(`an answer like ${expected}`, stepTimeoutMs, async () => {
+        const seen = await look()
+        if (!expected.test(seen)) throw new Error(seen)
+        return seen
+      })
+    } catch (error) {
+      throw new Error(`${error}\n${await this.kubectl('get pods,events -o wide')}`, { cause: error })
+    }
+  }
+
+  /** `kubectl wait`, for an object that may not exist yet. */
+  async wait(object: string, condition: string): Promise<void> {
+    await this.until(/condition met/, () => this.kubectl(`wait ${object} --for=${condition} --timeout=60s`))
+  }
+
+  async rolledOut(workload: string): Promise<void> {
+    await this.until(/successfully|complete/, () => this.kubectl(`rollout status ${workload} --timeout=60s`))
+  }
+}
+
+/** The path of a file of `manifests/`. */
+export function manifest(name: string): string {
+  return `harness/e2e/workloads/manifests/${name}.yaml`
+}
