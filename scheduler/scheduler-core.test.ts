@@ -310,3 +310,38 @@ function assertNothingFits(cluster: FakeCluster): void {
     }
   }
 }
+
+void t.test(
+  'a pod that is resized holds its room until it has shrunk, and none that it cannot get',
+  async (t) => {
+    await withCluster(1n, async (cluster) => {
+      const resize = async ({
+        asked,
+        actual,
+        reason,
+      }: {
+        asked: string
+        actual: string
+        reason?: string
+      }) => {
+        const resources = { requests: { cpu: actual } }
+        const containerStatuses = [
+          { name: 'c', image: 'i', imageID: '', ready: true, restartCount: 0, resources },
+        ]
+        const conditions = reason ? [{ type: 'PodResizePending', status: 'True', reason }] : []
+        cluster.setPod({
+          ...podOf({ name: 'old', nodeName: 'n1', cpu: asked }),
+          status: { containerStatuses, conditions },
+        })
+        await cluster.runUntilAtRest()
+        return cluster.nodeOf('new')
+      }
+      cluster.setNode(nodeOf({ name: 'n1', cpu: '4' }))
+      await resize({ asked: '4', actual: '4' })
+      cluster.setPod(podOf({ name: 'new', cpu: '2' }))
+      t.equal(await resize({ asked: '1', actual: '4' }), undefined)
+      t.equal(await resize({ asked: '99', actual: '1' }), undefined)
+      t.equal(await resize({ asked: '99', actual: '1', reason: 'Infeasible' }), 'n1')
+    })
+  },
+)

@@ -92,7 +92,11 @@ void t.test('without leader election it schedules and takes no Lease', async (t)
   const { process, client } = world.client('s1')
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   world.cluster.set(pods, podOf({ name: 'p' }))
-  const scheduler = await startScheduler(process.powers, { identity: 's1', client, leaderElection: { isEnabled: false } })
+  const scheduler = await startScheduler(process.powers, {
+    identity: 's1',
+    client,
+    leaderElection: { isEnabled: false },
+  })
   await world.until(() => bound.includes('p'), 'the pod is bound')
   await world.settle(scheduler.close())
   t.same([world.cluster.all(leases), world.world.violations], [[], []])
@@ -104,9 +108,14 @@ void t.test('a dry run does not count a placed pod against itself, and preempts 
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   world.cluster.set(pods, podOf({ name: 'placed', nodeName: 'n1', cpu: '4' }))
   const before = world.cluster.all(pods)
-  const explain = (pod: Pod) => world.settle(decideAgain(process.powers, { client, settings: defaultSettings(), pod }, new AbortController().signal))
+  const explain = (pod: Pod) =>
+    world.settle(
+      decideAgain(process.powers, { client, settings: defaultSettings(), pod }, new AbortController().signal),
+    )
   t.match(await Promise.all(before.map(explain)), [{ chosen: 'n1' }])
-  t.match(await explain(podOf({ name: 'urgent', cpu: '1', priority: 9 })), { refused: [{ node: 'n1', reason: 'Insufficient cpu' }] })
+  t.match(await explain(podOf({ name: 'urgent', cpu: '1', priority: 9 })), {
+    refused: [{ node: 'n1', reason: 'Insufficient cpu' }],
+  })
   t.equal(await explain(podOf({ name: 'foreign', spec: { schedulerName: 'other' } })), undefined)
   t.same(world.cluster.all(pods), before)
 })

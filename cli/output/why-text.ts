@@ -60,7 +60,8 @@ function renderScores({ chosen, plugins, fitting }: Explanation, isRecorded: boo
     return fitting.map(({ node }) => `  ${node} fits; no scores were needed\n`).join('')
   const rows = fitting.map(({ node, total, scores }) => {
     // A dry run draws its own lot among equals, which says nothing about the real one.
-    const verdict = isRecorded && node === chosen ? 'chosen' : total === fitting[0]?.total ? 'best' : 'fits'
+    const top = isRecorded ? (node === chosen ? 'chosen' : 'tied') : 'best'
+    const verdict = total === fitting[0]?.total ? top : 'fits'
     return [node, verdict, `${total}`, ...scores.map(String)]
   })
   const headings = plugins.map(({ name, weight }) => (weight === 1 ? name : `${name}×${weight}`))

@@ -18,6 +18,7 @@ import { createPods, deletePods, untilAvailableMs } from '../framework/pod-contr
 import {
   cleanHistory,
   hashOfRevision,
+  ownedRevisions,
   planHistory,
   revisionHashLabel,
   syncHistory,
@@ -129,7 +130,7 @@ async function currentHash(
   signal: AbortSignal,
 ): Promise<string | undefined> {
   const { uid = '', namespace } = set.metadata
-  const revisions = context.informer(controllerRevisions).byIndex(controllerIndex, uid)
+  const revisions = await ownedRevisions(context, daemonSets, set)
   const { collisionCount } = set.status ?? {}
   const plan = planHistory({
     owner: set,

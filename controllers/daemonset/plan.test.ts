@@ -203,3 +203,16 @@ t.test('with surge every node keeps a pod all the while', (t) => {
   t.equal(model.pods.length, 5)
   t.end()
 })
+
+t.test('with surge, broken pods are all replaced at once', async (t) => {
+  const names = ['n1', 'n2', 'n3', 'n4']
+  const plan = planDaemonSet({
+    set: setOf({ maxSurge: 1, maxUnavailable: 0 }),
+    nodes: names.map((name) => nodeOf(name)),
+    pods: names.map((name, index) => podOf({ name, nodeName: name, ready: index < 2 })),
+    hash: 'new',
+    nowMs: epochMs + 1000,
+    mayReplaceFailed: () => true,
+  })
+  t.same(plan.create, ['n3', 'n4', 'n1'])
+})

@@ -3,7 +3,8 @@
  *
  * Rolling update without surge: an old pod that is not available goes at once; an available one goes while
  * fewer than maxUnavailable nodes are without an available pod. With surge the new pod comes first, on up to
- * maxSurge nodes, and the old one goes when the new one is available.
+ * maxSurge nodes, and the old one goes when the new one is available. A node whose old pod is not available does not
+ * wait for its turn.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -162,14 +163,17 @@ function replace(observed: ObservedDaemonSet, views: readonly NodeView[], maxUna
 
 function surge(observed: ObservedDaemonSet, views: readonly NodeView[], maxSurge: number): NodePlan {
   const candidates: string[] = []
+  const urgent: string[] = []
   let surging = 0
   for (const { nodeName, pods, hasGoing } of views) {
     const updated = pods.some((pod) => isUpdated(pod, observed.hash))
     const old = pods.some((pod) => !isUpdated(pod, observed.hash))
     if (updated && old) surging += 1
-    if (old && !updated && !hasGoing) candidates.push(nodeName)
+    if (!old || updated || hasGoing) continue
+    if (pods.some((pod) => isAvailable(observed, pod))) candidates.push(nodeName)
+    else urgent.push(nodeName)
   }
-  return { ...none, create: candidates.slice(0, Math.max(maxSurge - surging, 0)) }
+  return { ...none, create: [...urgent, ...candidates.slice(0, Math.max(maxSurge - surging, 0))] }
 }
 
 function statusOf(observed: ObservedDaemonSet, views: readonly NodeView[]): DaemonSetStatus {

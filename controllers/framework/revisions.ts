@@ -8,10 +8,12 @@ import type { Resource } from '../../api/kind.ts'
 import { fnv32, hashOf, safeEncode } from '../../api/meta/hash.ts'
 import { deepEqual, escapeJson } from '../../api/meta/json.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
+import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { ControllerRevision, PodTemplateSpec } from '../../api/types.ts'
+import type { ControllerRevision, DaemonSet, PodTemplateSpec, StatefulSet } from '../../api/types.ts'
 import type { ApiClient, ApiObject } from '../../client/index.ts'
-import { compareTexts } from './adoption.ts'
+import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
+import type { ControllerContext } from './controller.ts'
 import { ignoreNotFound } from './errors.ts'
 import { templateOf, templatePatch } from './template-patch.ts'
 
@@ -33,6 +35,23 @@ export type HistoryPlan =
   /** It is there, under a number that is not the highest: it came back. */
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
   | { readonly type: 'create'; readonly revision: ControllerRevision }
+
+/** The owner's revisions, with those that a predecessor left behind as orphans. @throws ApiError, NetworkError */
+export function ownedRevisions<O extends DaemonSet | StatefulSet>(
+  context: ControllerContext,
+  ownerResource: Resource<O>,
+  owner: O,
+): Promise<readonly ControllerRevision[]> {
+  return adoptAndRelease({
+    client: context.client,
+    owner,
+    ownerResource,
+    resource: controllerRevisions,
+    selector: labelSelectorFrom(owner.spec?.selector),
+    candidates: candidatesFor(context.informer(controllerRevisions), owner),
+    signal: context.signal,
+  })
+}
 
 /** Finds, renumbers or makes the revision of the present template. Pure. */
 export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): HistoryPlan {

@@ -18,7 +18,13 @@ import type { Controller, ControllerContext, ReconcileResult } from '../framewor
 import { ignoreNotFound } from '../framework/errors.ts'
 import { handleOwned } from '../framework/owned.ts'
 import { untilAvailableMs } from '../framework/pod-control.ts'
-import { cleanHistory, planHistory, revisionHashLabel, syncHistory } from '../framework/revisions.ts'
+import {
+  cleanHistory,
+  ownedRevisions,
+  planHistory,
+  revisionHashLabel,
+  syncHistory,
+} from '../framework/revisions.ts'
 import { templateOf } from '../framework/template-patch.ts'
 import { ensureClaims, keepClaimOwners } from './claims.ts'
 import { ordinalOf, type Revision, statefulPod } from './identity.ts'
@@ -89,7 +95,7 @@ async function syncRevisions(
   signal: AbortSignal,
 ): Promise<{ readonly current: Revision; readonly update: Revision } | undefined> {
   const { uid = '', namespace } = set.metadata
-  const known = context.informer(controllerRevisions).byIndex(controllerIndex, uid)
+  const known = await ownedRevisions(context, statefulSets, set)
   const { collisionCount, currentRevision } = set.status ?? {}
   const { template } = set.spec ?? {}
   const history = planHistory({

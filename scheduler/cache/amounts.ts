@@ -3,9 +3,11 @@
  * all else (bytes, devices). Sums stay exact below 2^53. How a pod's requests add up is
  * `api/core/pod-resources`' business.
  */
-import { parseResources, podRequests, type Resources } from '../../api/core/pod-resources.ts'
-import { toMilli, toWhole } from '../../api/meta/quantity.ts'
-import type { Container, Pod } from '../../api/types.ts'
+import { maxResources, parseResources, podRequests, type Resources } from '../../api/core/pod-resources.ts'
+import { findCondition } from '../../api/meta/conditions.ts'
+import { deepEqual } from '../../api/meta/json.ts'
+import { formatQuantity, toMilli, toWhole } from '../../api/meta/quantity.ts'
+import type { Container, Pod, PodSpec } from '../../api/types.ts'
 
 export interface Amounts {
   readonly milliCpu: number
@@ -79,12 +81,33 @@ export interface Unrequested {
 
 /** What a pod takes of its node, by its requests alone. */
 export function podAmounts(pod: Pod): Amounts {
-  return amountsOfQuantities(podRequests(pod))
+  return amountsOfQuantities(podRequests({ spec: heldSpec(pod) }))
+}
+
+/**
+ * While a pod is resized it holds the larger of what it asks for and what it runs with. When its node has called the
+ * resize infeasible, it holds only the latter. Source: KEP-1287.
+ */
+function heldSpec({ spec, status }: Pod): PodSpec | undefined {
+  if (spec === undefined || status?.containerStatuses === undefined) return spec
+  const statuses = [...status.containerStatuses, ...(status.initContainerStatuses ?? [])]
+  const isInfeasible = findCondition(status.conditions, 'PodResizePending')?.reason === 'Infeasible'
+  const held = (container: Container): Container => {
+    const actual = statuses.find(({ name }) => name === container.name)?.resources?.requests
+    const asked = container.resources?.requests
+    if (actual === undefined || deepEqual(actual, asked)) return container
+    const larger = maxResources(parseResources(actual), parseResources(isInfeasible ? undefined : asked))
+    const requests = Object.fromEntries(
+      Array.from(larger, ([name, quantity]) => [name, formatQuantity(quantity)]),
+    )
+    return { ...container, resources: { requests } }
+  }
+  return { ...spec, containers: spec.containers.map(held), initContainers: spec.initContainers?.map(held) }
 }
 
 /** The same, but a container that requests no CPU or no memory counts as `unrequested`. */
 export function scoredPodAmounts(pod: Pod, unrequested: Unrequested): Amounts {
-  const spec = pod.spec
+  const spec = heldSpec(pod)
   if (spec === undefined) return noAmounts
   const filled = (container: Container): Container => {
     const requests = container.resources?.requests

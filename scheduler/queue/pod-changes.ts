@@ -52,7 +52,6 @@ export function nodeChanges(previous: Node, next: Node): readonly ClusterChange[
 }
 
 function isScaledDown(previous: Pod, next: Pod): boolean {
-  if (previous.spec === next.spec) return false
   const before = podAmounts(previous)
   const after = podAmounts(next)
   return (

@@ -5,7 +5,12 @@ import { manifest, Scenario, scenarioTimeout } from './scenario.ts'
 t.setTimeout(2 * scenarioTimeout.timeout)
 
 void t.test('applications', { timeout: 2 * scenarioTimeout.timeout }, async (t) => {
-  const scenario = await Scenario.start(t, { name: 'applications', basePort: 13_240, nodes: 2, image: 'redis' })
+  const scenario = await Scenario.start(t, {
+    name: 'applications',
+    basePort: 13_240,
+    nodes: 2,
+    image: 'redis',
+  })
   if (scenario === undefined) return
   await scenario.kubectl(`apply -f ${manifest('guestbook')} -f ${manifest('visitor')}`)
   await scenario.wait('pod/visitor', 'condition=Ready')
@@ -16,7 +21,8 @@ void t.test('applications', { timeout: 2 * scenarioTimeout.timeout }, async (t) 
     "a chart in Bitnami's style runs without root on a read-only file system": chart,
     'an autoscaler follows real load up and down': autoscaler,
   }
-  for (const [name, run] of Object.entries(claims)) await t.test(name, scenarioTimeout, (t) => run(t, scenario))
+  for (const [name, run] of Object.entries(claims))
+    await t.test(name, scenarioTimeout, (t) => run(t, scenario))
 })
 
 function visit(scenario: Scenario, guest = ''): Promise<string> {
@@ -26,7 +32,10 @@ function visit(scenario: Scenario, guest = ''): Promise<string> {
 async function databaseOnClaim(t: Test, scenario: Scenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('claim')}`)
   const volumes = [{ name: 'data', persistentVolumeClaim: { claimName: 'redis' } }]
-  await scenario.kubectl('patch deploy/redis --type=merge -p', JSON.stringify({ spec: { template: { spec: { volumes } } } }))
+  await scenario.kubectl(
+    'patch deploy/redis --type=merge -p',
+    JSON.stringify({ spec: { template: { spec: { volumes } } } }),
+  )
   await scenario.rolledOut('deploy/redis')
   await scenario.until(/ada/, () => visit(scenario, 'ada'))
   await scenario.kubectl('rollout restart deploy/redis')
@@ -37,7 +46,15 @@ async function databaseOnClaim(t: Test, scenario: Scenario): Promise<void> {
 }
 
 async function cronJob(t: Test, scenario: Scenario): Promise<void> {
-  await scenario.kubectl('create cronjob count --image=skedia.local/redis:1', '--schedule=* * * * *', '--', 'redis-cli', '-h', 'redis', 'ping')
+  await scenario.kubectl(
+    'create cronjob count --image=skedia.local/redis:1',
+    '--schedule=* * * * *',
+    '--',
+    'redis-cli',
+    '-h',
+    'redis',
+    'ping',
+  )
   await scenario.wait('cronjob/count', 'jsonpath={.status.lastSuccessfulTime}')
   t.match(await scenario.kubectl('get cronjob/count -o jsonpath={.status.lastScheduleTime}'), /:00Z$/)
   const [job] = (await scenario.kubectl('get jobs --field-selector=status.successful=1 -o name')).split('\n')
@@ -60,10 +77,14 @@ async function denyingPolicy(t: Test, scenario: Scenario): Promise<void> {
 async function chart(t: Test, scenario: Scenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('chart')}`)
   await scenario.rolledOut('statefulset/cache-master')
-  const ask = (command: string) => scenario.exec('visitor', `timeout 10 redis-cli -h cache-master-0.cache-headless ${command}`)
+  const ask = (command: string) =>
+    scenario.exec('visitor', `timeout 10 redis-cli -h cache-master-0.cache-headless ${command}`)
   await scenario.until(/NOAUTH/, () => ask('get k'))
   t.equal(await ask('-a sesame set k kept'), 'OK')
-  t.match(await scenario.exec('cache-master-0', 'id -u; touch /www/x 2>&1; touch /tmp/x && echo written'), /^1001\n.*Read-only file system\nwritten$/)
+  t.match(
+    await scenario.exec('cache-master-0', 'id -u; touch /www/x 2>&1; touch /tmp/x && echo written'),
+    /^1001\n.*Read-only file system\nwritten$/,
+  )
   await scenario.kubectl('rollout restart statefulset/cache-master')
   await scenario.rolledOut('statefulset/cache-master')
   await scenario.until(/^kept$/, () => ask('-a sesame get k'))
@@ -75,7 +96,10 @@ async function chart(t: Test, scenario: Scenario): Promise<void> {
 async function autoscaler(t: Test, scenario: Scenario): Promise<void> {
   await scenario.kubectl(`apply -f ${manifest('autoscaler')}`)
   await scenario.wait('hpa/worker', 'condition=ScalingActive')
-  await scenario.kubectl('run load --image=skedia.local/web:1 --command -- sh -c', 'trap exit TERM; while :; do timeout 20 wget -qO- http://worker/ || sleep 1; done')
+  await scenario.kubectl(
+    'run load --image=skedia.local/web:1 --command -- sh -c',
+    'trap exit TERM; while :; do timeout 20 wget -qO- http://worker/ || sleep 1; done',
+  )
   await scenario.wait('deploy/worker', 'jsonpath={.status.readyReplicas}=3')
   t.match(await scenario.kubectl('describe hpa/worker'), /New size: 3; reason: cpu resource utilization/)
   await scenario.kubectl('delete pod/load --now')

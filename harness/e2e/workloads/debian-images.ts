@@ -19,8 +19,16 @@ export function debianImage(name: ImageName): ImageDescription {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const base = webImages(readFileSync('/bin/busybox'), architecture)[0]?.layers ?? []
   const sources = new Map(Object.entries(imagePrograms[name]).flatMap(filesOf))
-  const layer = Array.from(sources, ([path, source]): RootfsEntry => ({ type: 'file', path, content: readFileSync(source), mode: 0o755 }))
-  return { name: `skedia.local/${name}:1`, architecture, layers: [...base, layer], config: { Env: ['PATH=/bin'] } }
+  const layer = Array.from(
+    sources,
+    ([path, source]): RootfsEntry => ({ type: 'file', path, content: readFileSync(source), mode: 0o755 }),
+  )
+  return {
+    name: `skedia.local/${name}:1`,
+    architecture,
+    layers: [...base, layer],
+    config: { Env: ['PATH=/bin'] },
+  }
 }
 
 /** Pairs of a path in the image and one on this machine. Only the dynamic loader must keep its place. */
@@ -29,6 +37,9 @@ function filesOf([name, program]: readonly [string, string]): readonly (readonly
   const libraries = execFileSync('ldd', [path], { encoding: 'utf8' }).matchAll(/(=> )?(\/\S+) \(/g)
   return [
     [`/bin/${name}`, path],
-    ...Array.from(libraries, ([, arrow, source = '']) => [arrow ? `/lib/${basename(source)}` : source, source] as const),
+    ...Array.from(
+      libraries,
+      ([, arrow, source = '']) => [arrow ? `/lib/${basename(source)}` : source, source] as const,
+    ),
   ]
 }

@@ -11,7 +11,8 @@ void t.test('a StatefulSet survives the death of a node', scenarioTimeout, async
   const scenario = await Scenario.start(t, { name: 'node-death', basePort: 13_360, nodes: 3, image: 'etcd' })
   if (scenario === undefined) return
   const { cluster } = scenario
-  const put = (key: string) => scenario.until(/OK/, () => scenario.exec('etcd-0', `etcdctl --endpoints=http://etcd:2379 put ${key} yes`))
+  const put = (key: string) =>
+    scenario.until(/OK/, () => scenario.exec('etcd-0', `etcdctl --endpoints=http://etcd:2379 put ${key} yes`))
   await scenario.kubectl(`apply -f ${manifest('etcd')}`)
   await scenario.rolledOut('statefulset/etcd')
   await put('before')
@@ -21,24 +22,41 @@ void t.test('a StatefulSet survives the death of a node', scenarioTimeout, async
   for (const name of processes) await cluster.mustSkedia('kill', name, '--no-measure')
   t.equal(await killContainers(cluster, node), 1, 'the node ran one member')
   await scenario.wait(`node/${node}`, 'condition=Ready=Unknown')
-  await scenario.until(/^etcd-[01] etcd-[01]$/, () => scenario.kubectl('get endpoints etcd -o jsonpath={..addresses[*].targetRef.name}'))
+  await scenario.until(/^etcd-[01] etcd-[01]$/, () =>
+    scenario.kubectl('get endpoints etcd -o jsonpath={..addresses[*].targetRef.name}'),
+  )
   await put('during')
 
   await scenario.kubectl(`taint node ${node} ${outOfService}`)
   await scenario.wait('pod/etcd-2', 'condition=PodScheduled=False')
-  t.match(await cluster.mustSkedia('why', 'etcd-2'), new RegExp(`${node} +TaintToleration`), "the new pod waits for its volume's node")
+  t.match(
+    await cluster.mustSkedia('why', 'etcd-2'),
+    new RegExp(`${node} +TaintToleration`),
+    "the new pod waits for its volume's node",
+  )
 
   for (const name of processes) await cluster.mustSkedia('start', name)
   await scenario.kubectl(`taint node ${node} ${outOfService}-`)
   await scenario.wait('pod/etcd-2', 'condition=Ready')
-  await scenario.until(/^before\s+during$/, () => scenario.exec('etcd-2', 'etcdctl get "" --prefix --keys-only --consistency=s'))
-  t.match(await scenario.kubectl('logs etcd-2'), /restarting (local )?member/, 'it started from its own volume')
+  await scenario.until(/^before\s+during$/, () =>
+    scenario.exec('etcd-2', 'etcdctl get "" --prefix --keys-only --consistency=s'),
+  )
+  t.match(
+    await scenario.kubectl('logs etcd-2'),
+    /restarting (local )?member/,
+    'it started from its own volume',
+  )
 })
 
 /** Containers outlive their kubelet, but not their machine. Gives how many there were. */
 async function killContainers(cluster: E2eCluster, node: string): Promise<number> {
-  const all: readonly { id: string; status: string; bundle: string }[] = parsed((await cluster.run('runc', ['list', '--format=json'])).stdout)
-  const own = all.filter(({ status, bundle }) => status === 'running' && bundle.startsWith(`${cluster.dir}/nodes/${node}/`))
-  for (const { id } of own) await cluster.powers.processes.run({ command: 'runc', args: ['kill', id, 'KILL'], timeoutMs: 30_000 })
+  const all: readonly { id: string; status: string; bundle: string }[] = parsed(
+    (await cluster.run('runc', ['list', '--format=json'])).stdout,
+  )
+  const own = all.filter(
+    ({ status, bundle }) => status === 'running' && bundle.startsWith(`${cluster.dir}/nodes/${node}/`),
+  )
+  for (const { id } of own)
+    await cluster.powers.processes.run({ command: 'runc', args: ['kill', id, 'KILL'], timeoutMs: 30_000 })
   return own.length
 }

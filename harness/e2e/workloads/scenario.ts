@@ -30,7 +30,10 @@ export class Scenario {
   }
 
   /** The cluster goes when `t` ends. Undefined, with a line that says why, where the machine cannot run it. */
-  static async start(t: Test, { name, basePort, nodes, image, flags = [] }: ScenarioOptions): Promise<Scenario | undefined> {
+  static async start(
+    t: Test,
+    { name, basePort, nodes, image, flags = [] }: ScenarioOptions,
+  ): Promise<Scenario | undefined> {
     const cluster = new E2eCluster(name, basePort)
     const programs = ['kubectl', ...Object.values(imagePrograms[image])]
     if ((await cluster.run('which', programs)).code !== 0) {
@@ -39,7 +42,14 @@ export class Scenario {
     }
     t.teardown(() => cluster.purge())
     // Nothing listens at this upstream in a node's namespace, so no name leaves the machine.
-    await cluster.create('--members=1', '--apiservers=1', `--nodes=${nodes}`, `--dns-upstream=127.0.0.1:${basePort}`, '--timeout=110', ...flags)
+    await cluster.create(
+      '--members=1',
+      '--apiservers=1',
+      `--nodes=${nodes}`,
+      `--dns-upstream=127.0.0.1:${basePort}`,
+      '--timeout=110',
+      ...flags,
+    )
     if (!cluster.hasRealPods) {
       t.pass(`not run: pods are simulated here: ${cluster.file.runtime.reason}`)
       return undefined
