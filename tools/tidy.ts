@@ -35,7 +35,9 @@ interface LineRule {
 const inProduction = (source: Source): boolean => !source.isTest && !source.isGenerated
 const abovePlatform = (source: Source): boolean =>
   inProduction(source) &&
-  !/^(platform|tools|harness\/(bench|jepsen|planted)|harness\/sim\/(main|worker)\.ts)/.test(source.path)
+  !/^(platform|tools|harness\/(bench|processes|jepsen|planted)|harness\/sim\/(main|worker)\.ts)/.test(
+    source.path,
+  )
 
 const lineRules: readonly LineRule[] = [
   {

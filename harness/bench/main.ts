@@ -6,7 +6,7 @@ import { Command, InvalidArgumentError, Option } from 'commander'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { runBareMember } from './store/bare-limit.ts'
-import { withPorts } from './store/processes.ts'
+import { withPorts } from '../processes/children.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
 

@@ -13,7 +13,8 @@ import { defined } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
-import { EtcdProcesses, findEtcd } from './etcd-processes.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { hasEtcd } from '../processes/store-member.ts'
 
 t.setTimeout(300_000)
 
@@ -364,8 +365,7 @@ class Draw {
   }
 }
 
-const binary = findEtcd()
-if (binary === undefined) {
+if (!hasEtcd()) {
   t.pass('there is no etcd on this machine (Debian package etcd-server): nothing was compared with it')
 } else {
   const directory = `${tmpdir()}/skedia-e2e-differential`
@@ -377,8 +377,13 @@ if (binary === undefined) {
     })
   const both = async () => {
     rmSync(directory, { recursive: true, force: true })
-    const etcd = new EtcdProcesses(powers, { binary, dir: `${directory}/etcd`, basePort, members: 1 })
-    await etcd.start()
+    const etcd = new StoreCluster({
+      program: 'etcd',
+      dir: `${directory}/etcd`,
+      basePort,
+      flags: ['--heartbeat-interval=50', '--election-timeout=500'],
+    })
+    await etcd.start(1)
     const member = await startStoreMember(powers, {
       name: 'm1',
       dataDir: `${directory}/m1`,

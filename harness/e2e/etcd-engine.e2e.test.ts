@@ -12,14 +12,20 @@ import { createAuthority, issueCertificate } from '../../platform/node/certifica
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
 import { E2eCluster } from './cluster.ts'
-import { EtcdProcesses, type EtcdProcessesOptions, type EtcdTlsFiles, findEtcd } from './etcd-processes.ts'
+import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../processes/store-cluster.ts'
+import { hasEtcd } from '../processes/store-member.ts'
 
 t.setTimeout(900_000)
 
 const cluster = new E2eCluster('etcd-engine', 21_700)
 const { powers } = cluster
 const settleTimeoutMs = 60_000
-const binary = findEtcd()
+const members = [0, 1, 2]
+
+async function restart(etcd: StoreCluster, member: number): Promise<void> {
+  if (etcd.child(member) === undefined) etcd.spawn(member, { members, state: 'new' })
+  await etcd.untilListening(member)
+}
 
 /** What never settles fails its test by name. */
 function inTime<T>(promise: Promise<T>): Promise<T> {
@@ -34,9 +40,10 @@ function inTime<T>(promise: Promise<T>): Promise<T> {
   )
 }
 
-function conformance(name: string, etcd: EtcdProcesses, tls?: TlsIdentity): void {
+function conformance(name: string, etcd: StoreCluster, tls?: TlsIdentity): void {
   let runs = 0
-  const connect = () => createEtcdClient(powers, { endpoints: etcd.endpoints, tls })
+  const connect = () =>
+    createEtcdClient(powers, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
   const create = async () => {
     runs += 1
     const client = connect()
@@ -46,9 +53,11 @@ function conformance(name: string, etcd: EtcdProcesses, tls?: TlsIdentity): void
       clock: powers.clock,
       prefix: `/conformance/${runs}/`,
       settle: inTime,
-      members: etcd.endpoints.length,
-      kill: (member: number) => etcd.kill(member),
-      restart: (member: number) => etcd.restart(member),
+      members: members.length,
+      kill: async (member: number) => {
+        await etcd.stop(member, 'SIGKILL')
+      },
+      restart: (member: number) => restart(etcd, member),
       close: () => client.close(),
     }
   }
@@ -62,7 +71,7 @@ async function configMaps(): Promise<readonly string[]> {
   return stdout.split('\n').filter((line) => line.startsWith('configmap/e2e-'))
 }
 
-async function aClusterOnIt(etcd: EtcdProcesses, files: EtcdTlsFiles): Promise<void> {
+async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> {
   await t.test('kubectl works on it, and goes on when the etcd leader is killed', async (t) => {
     const tlsFlags = [
       '--etcd-cafile',
@@ -72,7 +81,8 @@ async function aClusterOnIt(etcd: EtcdProcesses, files: EtcdTlsFiles): Promise<v
       '--etcd-keyfile',
       files.key,
     ]
-    await cluster.create('--etcd-servers', etcd.urls.join(','), ...tlsFlags, '--runtime', 'fake')
+    const urls = members.map((member) => etcd.clientUrl(member))
+    await cluster.create('--etcd-servers', urls.join(','), ...tlsFlags, '--runtime', 'fake')
     const heard: string[] = []
     const watching = await cluster.spawn('kubectl', ['get', 'configmaps', '-w', '--output-watch-events'])
     watching.onLine = (line) => {
@@ -88,9 +98,9 @@ async function aClusterOnIt(etcd: EtcdProcesses, files: EtcdTlsFiles): Promise<v
     await kubectl('create', 'configmap', 'e2e-1')
     const before = await cluster.status()
     t.equal(before.quorum, true)
-    const victim = etcd.endpoints.findIndex(({ host, port }) => `${host}:${port}` === before.leader)
+    const victim = urls.indexOf(`https://${before.leader}`)
     t.ok(victim >= 0, `${before.leader} leads`)
-    await etcd.kill(victim)
+    await etcd.stop(victim, 'SIGKILL')
     await kubectl('create', 'configmap', 'e2e-2')
     await kubectl('create', 'configmap', 'e2e-3')
     await kubectl('delete', 'configmap', 'e2e-1')
@@ -100,7 +110,7 @@ async function aClusterOnIt(etcd: EtcdProcesses, files: EtcdTlsFiles): Promise<v
     const after = await cluster.status()
     t.same([after.quorum, after.toleratesLosing], [true, 0])
     t.not(after.leader, before.leader)
-    await etcd.restart(victim)
+    await restart(etcd, victim)
     const last = 'DELETED e2e-1'
     await cluster.waitFor(`the watch to hear ${last}`, 60_000, () => Promise.resolve(heard.includes(last)))
     watching.kill('SIGTERM')
@@ -116,9 +126,7 @@ async function aClusterOnIt(etcd: EtcdProcesses, files: EtcdTlsFiles): Promise<v
 }
 
 /** An authority and one certificate, for servers and clients alike. */
-async function makeTls(
-  dir: string,
-): Promise<{ readonly files: EtcdTlsFiles; readonly identity: TlsIdentity }> {
+async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonly identity: TlsIdentity }> {
   const authority = await createAuthority({ commonName: 'e2e etcd ca' })
   const leaf = await issueCertificate(authority, {
     commonName: 'e2e',
@@ -137,12 +145,16 @@ async function makeTls(
   return { files, identity: { certificateAuthority: authority.certificate, certificate, privateKey } }
 }
 
-const processes: EtcdProcesses[] = []
+const processes: StoreCluster[] = []
 
-async function started(options: Omit<EtcdProcessesOptions, 'dir'>, name: string): Promise<EtcdProcesses> {
-  const etcd = new EtcdProcesses(powers, { ...options, dir: `${tmpdir()}/skedia-e2e-${name}` })
+async function started(options: Omit<StoreClusterOptions, 'dir'>, name: string): Promise<StoreCluster> {
+  const etcd = new StoreCluster({
+    ...options,
+    flags: ['--heartbeat-interval=50', '--election-timeout=500'],
+    dir: `${tmpdir()}/skedia-e2e-${name}`,
+  })
   processes.push(etcd)
-  await etcd.start()
+  await etcd.start(members.length)
   return etcd
 }
 
@@ -151,13 +163,12 @@ t.teardown(async () => {
   await Promise.all(processes.map((each) => each.close()))
 })
 
-const skedia = { binary: process.execPath, args: ['bin/skedia.js', 'store'], basePort: 21_840 }
-conformance("the etcd client on Skedia's store", await started(skedia, 'store'))
-if (binary === undefined) {
+conformance("the etcd client on Skedia's store", await started({ basePort: 21_840 }, 'store'))
+if (!hasEtcd()) {
   t.pass('there is no etcd on this machine (Debian package etcd-server): nothing was run against one')
 } else {
   const { files, identity } = await makeTls(`${tmpdir()}/skedia-e2e-etcd-pki`)
-  const etcd = await started({ binary, basePort: 21_850, tls: files }, 'etcd')
+  const etcd = await started({ program: 'etcd', basePort: 21_850, tls: files }, 'etcd')
   conformance('the etcd client on etcd', etcd, identity)
   await aClusterOnIt(etcd, files)
 }

@@ -7,12 +7,12 @@ import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
-import { StoreCluster } from './store-cluster.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(600_000)
 
 const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
-const store = new StoreCluster(powers, { dir: `${tmpdir()}/skedia-e2e-etcdctl`, basePort: 27_600 })
+const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-etcdctl`, basePort: 27_600 })
 const urls = [0, 1, 2].map((index) => store.clientUrl(index))
 const ctl = new Etcdctl(urls)
 

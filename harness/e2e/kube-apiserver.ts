@@ -10,6 +10,7 @@ import { text } from 'node:stream/consumers'
 import { sleep } from '../../platform/clock.ts'
 import { createAuthority, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
 import type { Powers } from '../../platform/powers.ts'
+import { end } from '../processes/children.ts'
 
 const readyTimeoutMs = 120_000
 const commandTimeoutMs = 60_000
@@ -188,13 +189,7 @@ export class KubeApiserver {
 
   /** Ends it and removes its files. */
   async close(): Promise<void> {
-    const child = this.#child
-    this.#child = undefined
-    if (child !== undefined && child.exitCode === null && child.signalCode === null) {
-      const gone = new Promise((resolve) => child.once('exit', resolve))
-      child.kill('SIGKILL')
-      await gone
-    }
+    if (this.#child) await end(this.#child)
     rmSync(this.#options.dir, { recursive: true, force: true })
   }
 }

@@ -6,7 +6,7 @@ import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import { StoreProcesses } from './store-processes.ts'
+import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(120_000)
 

@@ -8,13 +8,13 @@ import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
-import { StoreCluster } from './store-cluster.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
 import { hasKubectl } from './user.ts'
 
 t.setTimeout(600_000)
 
 const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
-const store = new StoreCluster(powers, { dir: `${tmpdir()}/skedia-e2e-kube-store`, basePort: 27_900 })
+const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-kube-store`, basePort: 27_900 })
 const manyCount = 1_200
 const pageSize = 500
 

@@ -6,7 +6,8 @@ import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
-import { hasEtcd, StoreProcesses } from './store-processes.ts'
+import { hasEtcd } from '../processes/store-member.ts'
+import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(300_000)
 

@@ -14,13 +14,13 @@ import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
-import { StoreCluster } from './store-cluster.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(300_000)
 
 const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
 const dir = `${tmpdir()}/skedia-e2e-doors`
-const store = new StoreCluster(powers, { dir, basePort: 27_700 })
+const store = new StoreCluster({ dir, basePort: 27_700 })
 const bytes = (text: string) => new TextEncoder().encode(text)
 const putOf = (key: string, value: Uint8Array) => ({
   compare: [],
@@ -244,7 +244,7 @@ void t.test('a full disk refuses writes, keeps reads, and is well again when the
     t.pass('this machine lacks the right to mount: the full disk was left out')
     return
   }
-  const small = new StoreCluster(powers, { dir: `${place}/store`, basePort: 27_720 })
+  const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })
   const user = createEtcdClient(powers, { endpoints: [small.clientAddress(0)] })
   t.teardown(async () => {
     await user.close()

@@ -8,7 +8,7 @@ import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { createStoreClient } from '../../store/client/index.ts'
-import { StoreCluster } from './store-cluster.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(240_000)
 
@@ -34,7 +34,7 @@ async function until(what: string, probe: () => Promise<boolean>): Promise<void>
 void t.test(
   'three members are replaced by three others, one by one, and a writer notices nothing',
   async (t) => {
-    const store = new StoreCluster(powers, { dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
+    const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
     t.teardown(() => store.close())
     await store.start(3)
     const client = createStoreClient(powers, {

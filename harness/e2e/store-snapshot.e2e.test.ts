@@ -1,7 +1,8 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import { hasEtcd, StoreProcesses } from './store-processes.ts'
+import { hasEtcd } from '../processes/store-member.ts'
+import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(300_000)
 

@@ -5,7 +5,8 @@ import { sleep } from '../../platform/clock.ts'
 import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import { hasEtcd, StoreProcesses } from './store-processes.ts'
+import { hasEtcd } from '../processes/store-member.ts'
+import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(120_000)
 

@@ -10,7 +10,7 @@ import type { Pod } from '../../../api/types.ts'
 import type { ApiClient, WatchStream } from '../../../client/index.ts'
 import { E2eCluster } from '../../e2e/cluster.ts'
 import { User } from '../../e2e/user.ts'
-import { type Command, cpuMicroseconds, end, pidOf, start } from '../store/processes.ts'
+import { type Command, cpuMicroseconds, end, pidOf, start } from '../../processes/children.ts'
 import { benchNode, benchPod } from './workloads.ts'
 
 export interface BindingOptions {

@@ -11,7 +11,7 @@ import { once } from 'node:events'
 import { closeSync, fdatasync, fsyncSync, mkdirSync, openSync, rmSync, writeSync } from 'node:fs'
 import { Level } from 'level'
 import { WebSocket, WebSocketServer } from 'ws'
-import { end, isListening, pidOf, start, until } from './processes.ts'
+import { end, isListening, pidOf, start, until } from '../../processes/children.ts'
 
 const fileBytes = 64 * 1024 * 1024
 const socketOptions = { perMessageDeflate: false, maxPayload: 64 * 1024 * 1024, generateMask: () => {} }

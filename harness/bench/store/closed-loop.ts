@@ -3,7 +3,7 @@
  * requests per second, latencies, and what each process spent on them.
  */
 import { setTimeout as delay } from 'node:timers/promises'
-import { cpuMicroseconds } from './processes.ts'
+import { cpuMicroseconds } from '../../processes/children.ts'
 
 export interface Load {
   readonly clients: number

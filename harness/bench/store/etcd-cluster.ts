@@ -2,7 +2,8 @@
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { GrpcDriver } from './grpc-driver.ts'
-import { end, isListening, pidOf, start, until } from './processes.ts'
+import { end, isListening, pidOf, until } from '../../processes/children.ts'
+import { startMember } from '../../processes/store-member.ts'
 import { bytesFields, numberField } from './reply-fields.ts'
 import { leaderFirst } from './skedia-cluster.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
@@ -49,23 +50,19 @@ export class EtcdCluster implements Cluster {
     const self = this.members.find((each) => each.name === name)
     const url = (port: number) => `http://127.0.0.1:${port}`
     const cluster = this.members.map((each) => `${each.name}=${url(each.peerPort)}`).join(',')
-    const child = start({
-      path: 'etcd',
-      args: [
-        `--name=${name}`,
-        `--data-dir=${this.#directory}/${name}`,
-        `--listen-client-urls=${url(member.clientPort)}`,
-        `--advertise-client-urls=${url(member.clientPort)}`,
-        `--listen-peer-urls=${url(self?.peerPort ?? 0)}`,
-        `--initial-advertise-peer-urls=${url(self?.peerPort ?? 0)}`,
-        `--initial-cluster=${cluster}`,
+    const child = startMember('etcd', {
+      name,
+      dataDir: `${this.#directory}/${name}`,
+      clientUrl: url(member.clientPort),
+      peerUrl: url(self?.peerPort ?? 0),
+      initialCluster: cluster,
+      flags: [
         '--initial-cluster-token=bench',
         '--quota-backend-bytes=17179869184',
         '--log-level=error',
         '--logger=zap',
       ],
-      name,
-      directory: this.#directory,
+      logDir: this.#directory,
     })
     this.#children.set(name, child)
     member.pid = pidOf(child)

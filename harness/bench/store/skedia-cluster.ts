@@ -8,7 +8,8 @@ import type { Powers } from '../../../platform/powers.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import { GrpcDriver } from './grpc-driver.ts'
 import { NativeDriver } from './native-driver.ts'
-import { end, pidOf, start, until } from './processes.ts'
+import { end, pidOf, start, until } from '../../processes/children.ts'
+import { memberFlags } from '../../processes/store-member.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
 
 export interface SkediaClusterOptions {
@@ -104,11 +105,13 @@ export class SkediaCluster implements Cluster {
       `--${role}trusted-ca-file=${directory}/ca.crt`,
     ])
     return [
-      `--name=${name}`,
-      `--data-dir=${directory}/${name}`,
-      `--listen-client-urls=${url(self.clientPort)}`,
-      `--listen-peer-urls=${url(self.peerPort)}`,
-      `--initial-cluster=${this.members.map((each) => `${each.name}=${url(each.peerPort)}`).join(',')}`,
+      ...memberFlags({
+        name,
+        dataDir: `${directory}/${name}`,
+        clientUrl: url(self.clientPort),
+        peerUrl: url(self.peerPort),
+        initialCluster: this.members.map((each) => `${each.name}=${url(each.peerPort)}`).join(','),
+      }),
       '--initial-cluster-token=bench',
       `--healthz-bind-address=127.0.0.1:${self.healthPort}`,
       `--fault-token-file=${directory}/token`,

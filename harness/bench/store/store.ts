@@ -24,7 +24,7 @@ import {
 } from './scenarios.ts'
 import { SkediaCluster } from './skedia-cluster.ts'
 import { soak } from './soak.ts'
-import { untilCalm } from './processes.ts'
+import { untilCalm } from '../../processes/children.ts'
 import type { Cluster, Subject } from './subject.ts'
 
 /** In the order in which they run: memory is read before anything else has been written. */

@@ -1,9 +1,10 @@
-/** Processes of the bench: started with their output in a file, ended for certain, metered by the kernel. */
+/** Processes of tests and benchmarks: started with their output in a file, ended for certain, metered by the kernel. */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
-import { mkdirSync, openSync, readFileSync } from 'node:fs'
+import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
 import { connect, createServer } from 'node:net'
 import { setTimeout as delay } from 'node:timers/promises'
+import { messageOf } from '../../platform/assert.ts'
 
 const ticksPerSecond = 100
 
@@ -55,6 +56,7 @@ export function start(command: Command): ChildProcess {
     stdio: ['pipe', output, output],
     env: { ...process.env, ...command.env },
   })
+  closeSync(output)
   running.add(child)
   if (child.pid !== undefined) outputs.set(child.pid, path)
   child.on('exit', () => running.delete(child))
@@ -116,6 +118,18 @@ export function isListening(port: number): Promise<boolean> {
     socket.on('connect', () => done(true))
     socket.on('error', () => done(false))
   })
+}
+
+/** Resolves when `port` accepts connections. @throws Error with the process's last output when it ends first, or is late */
+export async function untilListening(child: ChildProcess, port: number): Promise<void> {
+  try {
+    await until(`port ${port} opens`, () => {
+      if (!running.has(child)) throw new Error(`the process for port ${port} has ended`)
+      return isListening(port)
+    })
+  } catch (cause) {
+    throw new Error(`${messageOf(cause)}${lastWordsOf(pidOf(child))}`, { cause })
+  }
 }
 
 /**

@@ -2,10 +2,12 @@
  * Single store members as child processes of a test, ours and etcd's, told apart by nothing but their program:
  * both take the same flags, and `etcdctl` speaks to both.
  */
-import { type ChildProcess, execFile, spawn } from 'node:child_process'
-import { existsSync, mkdirSync, openSync, rmSync } from 'node:fs'
+import { type ChildProcess, execFile } from 'node:child_process'
+import { mkdirSync, rmSync } from 'node:fs'
 import { sleep } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
+import { end, untilListening } from './children.ts'
+import { startMember, type StoreProgram } from './store-member.ts'
 
 const readyTimeoutMs = 30_000
 const commandTimeoutMs = 60_000
@@ -18,7 +20,7 @@ export interface Ran {
 }
 
 export interface MemberWish {
-  readonly program: 'etcd' | 'skedia'
+  readonly program: StoreProgram
   readonly name: string
   readonly dataDir: string
   readonly clientPort: number
@@ -26,11 +28,6 @@ export interface MemberWish {
   /** `name=url,…`; default: it alone. */
   readonly initialCluster?: string
   readonly flags?: readonly string[]
-}
-
-/** Whether etcd and etcdctl are installed. */
-export function hasEtcd(): boolean {
-  return existsSync('/usr/bin/etcd') && existsSync('/usr/bin/etcdctl')
 }
 
 /** Runs programs in a directory of their own. */
@@ -50,47 +47,15 @@ export class StoreProcesses {
   async start(wish: MemberWish): Promise<{ readonly endpoint: string; stop(): Promise<void> }> {
     const endpoint = `127.0.0.1:${wish.clientPort}`
     const peerUrl = `http://127.0.0.1:${wish.peerPort}`
-    const args = [
-      `--name=${wish.name}`,
-      `--data-dir=${wish.dataDir}`,
-      `--listen-client-urls=http://${endpoint}`,
-      `--advertise-client-urls=http://${endpoint}`,
-      `--listen-peer-urls=${peerUrl}`,
-      `--initial-advertise-peer-urls=${peerUrl}`,
-      `--initial-cluster=${wish.initialCluster ?? `${wish.name}=${peerUrl}`}`,
-      ...(wish.flags ?? []),
-    ]
-    const log = openSync(`${this.dir}/${wish.program}-${wish.name}.log`, 'a')
-    const child =
-      wish.program === 'etcd'
-        ? spawn('/usr/bin/etcd', args, { stdio: ['ignore', log, log] })
-        : spawn(process.execPath, ['bin/skedia.js', 'store', ...args], { stdio: ['ignore', log, log] })
+    const child = startMember(wish.program, {
+      ...wish,
+      clientUrl: `http://${endpoint}`,
+      peerUrl,
+      logDir: this.dir,
+    })
     this.#children.add(child)
-    await this.#untilListening(wish.clientPort)
-    return { endpoint, stop: () => this.#stop(child) }
-  }
-
-  async #untilListening(port: number): Promise<void> {
-    const { clock, network } = this.#powers
-    const deadlineMs = clock.monotonicMs() + readyTimeoutMs
-    for (;;) {
-      try {
-        const connection = await network.dialBytes({ address: { host: '127.0.0.1', port }, timeoutMs: 500 })
-        connection.cancel()
-        return
-      } catch (error) {
-        if (clock.monotonicMs() > deadlineMs) throw error
-        await sleep(clock, 100)
-      }
-    }
-  }
-
-  async #stop(child: ChildProcess): Promise<void> {
-    this.#children.delete(child)
-    if (child.exitCode !== null || child.signalCode !== null) return
-    const gone = new Promise((resolve) => child.once('exit', resolve))
-    child.kill('SIGTERM')
-    await gone
+    await untilListening(child, wish.clientPort)
+    return { endpoint, stop: () => end(child, 'SIGTERM') }
   }
 
   /** Waits until the member's cluster has agreed on what it understands; until then auth is refused. */
@@ -122,7 +87,7 @@ export class StoreProcesses {
 
   /** `etcdctl` with these arguments. */
   etcdctl(endpoint: string, ...args: readonly string[]): Promise<Ran> {
-    return run('/usr/bin/etcdctl', [`--endpoints=${endpoint}`, ...args])
+    return run('etcdctl', [`--endpoints=${endpoint}`, ...args])
   }
 
   /** `skedia` with these arguments. */
@@ -139,7 +104,7 @@ export class StoreProcesses {
 
   /** Ends all members and removes their data. */
   async close(): Promise<void> {
-    await Promise.all([...this.#children].map((child) => this.#stop(child)))
+    await Promise.all([...this.#children].map((child) => end(child, 'SIGTERM')))
     rmSync(this.dir, { recursive: true, force: true })
   }
 }

@@ -1,13 +1,21 @@
-/** One cluster of our store as the child processes of a test, started by the command that people type, in plain text. */
-import { type ChildProcess, spawn } from 'node:child_process'
-import { mkdirSync, openSync, readFileSync, rmSync } from 'node:fs'
+/** One cluster of store members, Skedia's or etcd's, as the child processes of a test. */
+import type { ChildProcess } from 'node:child_process'
+import { readFileSync, rmSync } from 'node:fs'
 import type { Address } from '../../platform/network.ts'
-import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { end, untilListening } from './children.ts'
+import { startMember, type StoreProgram } from './store-member.ts'
 
-const readyTimeoutMs = 20_000
+export interface TlsFiles {
+  readonly ca: string
+  readonly certificate: string
+  readonly key: string
+}
 
 export interface StoreClusterOptions {
+  /** Default: skedia. */
+  readonly program?: StoreProgram
+  /** The client ports have TLS and demand certificates. */
+  readonly tls?: TlsFiles
   readonly dir: string
   /** Member n takes client port base + 2n and the peer port after it. */
   readonly basePort: number
@@ -16,12 +24,10 @@ export interface StoreClusterOptions {
 }
 
 export class StoreCluster {
-  readonly #powers: Powers
   readonly #options: StoreClusterOptions
   readonly #children = new Map<number, ChildProcess>()
 
-  constructor(powers: Powers, options: StoreClusterOptions) {
-    this.#powers = powers
+  constructor(options: StoreClusterOptions) {
     this.#options = options
   }
 
@@ -34,7 +40,7 @@ export class StoreCluster {
   }
 
   clientUrl(index: number): string {
-    return `http://127.0.0.1:${this.clientAddress(index).port}`
+    return `${this.#options.tls ? 'https' : 'http'}://127.0.0.1:${this.clientAddress(index).port}`
   }
 
   peerUrl(index: number): string {
@@ -71,7 +77,6 @@ export class StoreCluster {
   /** Wipes the data directories and starts `count` members as a new cluster. */
   async start(count: number): Promise<void> {
     rmSync(this.#options.dir, { recursive: true, force: true })
-    mkdirSync(this.#options.dir, { recursive: true })
     const members = Array.from({ length: count }, (_, index) => index)
     for (const index of members) this.spawn(index, { members, state: 'new' })
     await Promise.all(members.map((index) => this.untilListening(index)))
@@ -86,26 +91,29 @@ export class StoreCluster {
       readonly flags?: readonly string[]
     },
   ): ChildProcess {
-    const output = openSync(`${this.#options.dir}/s${index + 1}.log`, 'a')
-    const child = spawn(
-      process.execPath,
-      [
-        'bin/skedia.js',
-        'store',
-        `--name=s${index + 1}`,
-        `--data-dir=${this.dataDir(index)}`,
-        `--listen-client-urls=${this.clientUrl(index)}`,
-        `--advertise-client-urls=${this.clientUrl(index)}`,
-        `--listen-peer-urls=${this.peerUrl(index)}`,
-        `--initial-advertise-peer-urls=${this.peerUrl(index)}`,
-        `--initial-cluster=${cluster.members.map((each) => `s${each + 1}=${this.peerUrl(each)}`).join(',')}`,
+    const { program = 'skedia', dir, tls, flags = [] } = this.#options
+    const child = startMember(program, {
+      name: `s${index + 1}`,
+      dataDir: this.dataDir(index),
+      clientUrl: this.clientUrl(index),
+      peerUrl: this.peerUrl(index),
+      initialCluster: cluster.members.map((each) => `s${each + 1}=${this.peerUrl(each)}`).join(','),
+      logDir: dir,
+      flags: [
         `--initial-cluster-state=${cluster.state}`,
         '--initial-cluster-token=skedia-e2e',
-        ...(this.#options.flags ?? []),
+        ...(tls
+          ? [
+              `--cert-file=${tls.certificate}`,
+              `--key-file=${tls.key}`,
+              `--trusted-ca-file=${tls.ca}`,
+              '--client-cert-auth',
+            ]
+          : []),
+        ...flags,
         ...(cluster.flags ?? []),
       ],
-      { stdio: ['ignore', output, output] },
-    )
+    })
     this.#children.set(index, child)
     return child
   }
@@ -119,27 +127,15 @@ export class StoreCluster {
     const child = this.#children.get(index)
     if (child === undefined) return null
     this.#children.delete(index)
-    if (child.exitCode !== null) return child.exitCode
-    const gone = new Promise<number | null>((resolve) => child.once('exit', resolve))
-    child.kill(signal)
-    return gone
+    await end(child, signal)
+    return child.exitCode
   }
 
   /** Resolves when a member accepts connections. @throws with its log's end when it does not */
   async untilListening(index: number): Promise<void> {
-    const { clock, network } = this.#powers
-    const deadlineMs = clock.monotonicMs() + readyTimeoutMs
-    for (;;) {
-      try {
-        const connection = await network.dialBytes({ address: this.clientAddress(index), timeoutMs: 500 })
-        connection.cancel()
-        return
-      } catch (error) {
-        if (clock.monotonicMs() >= deadlineMs)
-          throw new Error(`s${index + 1} does not listen: ${this.log(index).slice(-2000)}`, { cause: error })
-        await sleep(clock, 50)
-      }
-    }
+    const child = this.#children.get(index)
+    if (child === undefined) throw new Error(`s${index + 1} was not started`)
+    await untilListening(child, this.clientAddress(index).port)
   }
 
   /** Ends all members and removes their data. */

@@ -1,0 +1,53 @@
+/** A store member as a process on the loopback. Skedia's and etcd's take the same flags and differ only in the program. */
+import type { ChildProcess } from 'node:child_process'
+import { existsSync } from 'node:fs'
+import { start } from './children.ts'
+
+export type StoreProgram = 'etcd' | 'skedia'
+
+export interface MemberPlace {
+  readonly name: string
+  readonly dataDir: string
+  readonly clientUrl: string
+  readonly peerUrl: string
+  /** `name=url,…`; default: it alone. */
+  readonly initialCluster?: string | undefined
+}
+
+/** Whether etcd and etcdctl are on the PATH. */
+export function hasEtcd(): boolean {
+  const folders = (process.env['PATH'] ?? '').split(':')
+  return ['etcd', 'etcdctl'].every((program) => folders.some((folder) => existsSync(`${folder}/${program}`)))
+}
+
+/** The flags that say who a member is and where. */
+export function memberFlags({
+  name,
+  dataDir,
+  clientUrl,
+  peerUrl,
+  initialCluster,
+}: MemberPlace): readonly string[] {
+  return [
+    `--name=${name}`,
+    `--data-dir=${dataDir}`,
+    `--listen-client-urls=${clientUrl}`,
+    `--advertise-client-urls=${clientUrl}`,
+    `--listen-peer-urls=${peerUrl}`,
+    `--initial-advertise-peer-urls=${peerUrl}`,
+    `--initial-cluster=${initialCluster ?? `${name}=${peerUrl}`}`,
+  ]
+}
+
+/** Its output goes to `<logDir>/<name>.log`. */
+export function startMember(
+  program: StoreProgram,
+  member: MemberPlace & { readonly logDir: string; readonly flags?: readonly string[] },
+): ChildProcess {
+  const args = [...memberFlags(member), ...(member.flags ?? [])]
+  const command =
+    program === 'etcd'
+      ? { path: 'etcd', args }
+      : { path: process.execPath, args: ['bin/skedia.js', 'store', ...args] }
+  return start({ ...command, name: member.name, directory: member.logDir })
+}
