@@ -42,6 +42,8 @@ export interface WorkloadOptions {
   readonly traffic?: readonly TrafficKind[]
   /** Compacts the whole store so often. Default: never. */
   readonly compactEveryMs?: number | undefined
+  /** Adds at each member a client that only reads, so often: at a leader that is cut off all others hang in a write. */
+  readonly readEveryMs?: number
   /** Whether others use the store as well. Default false. */
   readonly isShared?: boolean
   /** Of one request. Default 1,000. */
@@ -77,7 +79,7 @@ export class Workload {
 
   /** The clients begin as soon as the store answers. */
   start(): void {
-    const { members, clients, compactEveryMs } = this.#options
+    const { members, clients, compactEveryMs, readEveryMs } = this.#options
     for (const member of members) this.addMember(member)
     this.#clients.run('start', async (signal) => {
       const session = this.#connect('admin', undefined)
@@ -89,6 +91,9 @@ export class Workload {
         const member = index % 2 === 0 ? undefined : members[(index >> 1) % members.length]
         this.#clients.run('client', () => this.#act(this.#connect(`c${index + 1}`, member), signal))
       }
+      if (readEveryMs !== undefined)
+        for (const member of members)
+          this.#clients.run('reader', () => this.#read(this.#connect('reader', member), readEveryMs, signal))
       if (compactEveryMs !== undefined) await this.#compact(session, compactEveryMs, signal)
     })
   }
@@ -192,6 +197,13 @@ export class Workload {
       await pick(random, lots)(actor)
       if (random.int(16) === 0) watch?.requestProgress()
       await sleep(clock, random.float() * 2 * pauseMs)
+    }
+  }
+
+  async #read(session: StoreSession, everyMs: number, signal: AbortSignal): Promise<void> {
+    while (!signal.aborted) {
+      await this.#ask(session, steps({ type: 'get', ...registerKeys, limit: 1 }))
+      await sleep(this.#options.clock, everyMs)
     }
   }
 

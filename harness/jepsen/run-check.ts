@@ -111,13 +111,15 @@ async function record(
   const { members, isShared } = subject
   const { clients, timeMs, signal } = plan
   const prefix = `/skedia/check/${uuid(random).slice(0, 8)}/`
+  const pauseMs = Math.max(15, ((clients + members.length) * timeMs) / turnsMax)
   const workload = new Workload({
     clock,
     random: seededRandom(BigInt(plan.seed)),
     members,
     connect: ({ member }) => subject.connect(member),
     clients,
-    pauseMs: Math.max(15, (clients * timeMs) / turnsMax),
+    pauseMs,
+    readEveryMs: pauseMs,
     prefix,
     isShared,
     compactEveryMs: isShared ? undefined : 3_000,

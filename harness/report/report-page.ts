@@ -21,7 +21,7 @@ h1 { font-size: 1.5rem; margin: 0 } h2 { font-size: 1.1rem; margin: 2rem 0 .5rem
 pre, td, code { font: 12.5px/1.5 ui-monospace, monospace } code { display: block }
 pre { background: #8882; padding: .6rem .8rem; border-radius: 4px; overflow-x: auto }
 li { margin-bottom: .4rem } summary { cursor: pointer; margin-top: .5rem }
-table { border-collapse: collapse; width: 100% } th { text-align: left; font-size: 13px }
+table { border-collapse: collapse; width: 100% } th { text-align: left; font-size: 13px; padding: 0 1rem 0 0; white-space: nowrap }
 td { border-top: 1px solid var(--line); padding: 2px 1rem 2px 0; vertical-align: top } td:not(:last-child) { white-space: nowrap }
 tr:has(:target) { background: #f2c14e55 } mark { background: #e5484d40; color: inherit }
 svg text { font: 11px ui-monospace, monospace; fill: CanvasText } svg .bar text { fill: #111 }
@@ -80,9 +80,12 @@ function operationsSection(run: Run): Content {
     countBefore(operations, ({ callMs }) => callMs < atMs),
     operationsAround,
   )
-  const shown = [...new Set([...near, ...operationsOf(run, conflict)])].sort((a, b) => a.id - b.id)
-  if (shown.length === 0) return undefined
-  const times = [atMs, ...shown.map(({ callMs }) => callMs)]
+  const [first] = near
+  if (!first) return undefined
+  const framed = [...near, ...operationsOf(run, conflict)]
+  const underWay = operations.filter(({ id, returnMs }) => id < first.id && returnMs > first.callMs)
+  const shown = [...new Set([...framed, ...underWay])].sort((a, b) => a.id - b.id)
+  const times = [atMs, ...framed.map(({ callMs }) => callMs)]
   const view = { startMs: Math.min(...times) - 1, endMs: Math.max(...times) + 1 }
   const rows = shown.map((operation) => {
     const { id, callMs, returnMs } = operation
