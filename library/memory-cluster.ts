@@ -1,8 +1,10 @@
 /** The production components on simulated powers, for `inproc` and `sim`. Whoever makes it lets its time pass. */
+import type { Apiserver } from '../apiserver/index.ts'
 import type { ApiClient } from '../client/index.ts'
 import * as components from '../harness/sim/components.ts'
 import { guardService } from '../harness/sim/zombie-guard.ts'
 import { defined } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
 import type { Network } from '../platform/network.ts'
 import type { Powers } from '../platform/powers.ts'
 import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
@@ -30,6 +32,7 @@ export class MemoryCluster {
   readonly #programs = new Map<string, Program>()
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
+  #lastApiserver: Apiserver | undefined
 
   /** `apiserverNetwork` may give apiservers a way out of the world. */
   constructor(world: SimWorld, settings: Settings, apiserverNetwork = (inner: Network): Network => inner) {
@@ -48,10 +51,10 @@ export class MemoryCluster {
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
-      add(name, ({ powers }) => {
+      add(name, async ({ powers }) => {
         const store = createStoreClient(powers, { endpoints, tls: undefined })
         const network = apiserverNetwork(powers.network)
-        return components.startSimApiserver({ ...powers, network }, { name, store }, keyName)
+        this.#lastApiserver = await components.startSimApiserver({ ...powers, network }, { name, store }, keyName)
       })
     }
     for (const name of ['c1', 'c2'])
@@ -66,7 +69,14 @@ export class MemoryCluster {
     }
   }
 
+  /** The API's clients come last: refused before its roles exist, they would back off for a second. */
   start(): void {
+    for (const name of [...this.#memberNames, ...this.#apiservers]) this.act('start', name)
+    this.#startClients().catch(this.powers.fatal)
+  }
+
+  async #startClients(): Promise<void> {
+    while (!this.#lastApiserver?.isReady()) await sleep(this.powers.clock, 5)
     for (const name of this.#programs.keys()) this.act('start', name)
   }
 
