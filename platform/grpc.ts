@@ -4,7 +4,7 @@
  *
  * Source: gRPC over HTTP/2 (grpc/doc/PROTOCOL-HTTP2.md), RFC 9113.
  */
-import type { Address, PeerIdentity } from './network.ts'
+import type { Address, PeerIdentity } from './peer.ts'
 
 /** `google.rpc.Code`. */
 export const grpcCodes = {

@@ -4,17 +4,10 @@
  * datagrams for DNS. On real machines ws, https, net and dgram; in a simulation directed links that carry bytes.
  */
 import type { GrpcChannel, GrpcHandler, GrpcObserver } from './grpc.ts'
+import type { Address, PeerIdentity } from './peer.ts'
 import type { Revocations } from './revocation-list.ts'
 
-/** Who the other side proved to be by its certificate; `undefined` where none was presented. */
-export interface PeerIdentity {
-  /** Subject common name: the Kubernetes user. */
-  readonly commonName: string
-  /** Subject organizations: the Kubernetes groups. */
-  readonly organizations: readonly string[]
-  /** Whether one of these authorities (PEM) has issued its certificate, for servers that trust several. */
-  readonly isIssuedBy?: (authorities: string) => boolean
-}
+export type { Address, PeerIdentity }
 
 export type TlsVersion = 'TLSv1.2' | 'TLSv1.3'
 
@@ -68,12 +61,6 @@ export function asServerTls(
     ...(identity.rules === undefined ? {} : { rules: identity.rules }),
     clientCertificates,
   }
-}
-
-export interface Address {
-  /** An absolute path is a Unix socket of this machine; the port then means nothing. */
-  readonly host: string
-  readonly port: number
 }
 
 /** The path of a Unix socket, or undefined where the address is one of IP. */

@@ -1,5 +1,4 @@
 /** Raft's front door. Source of the words: `types.ts`; contract: `raft-node.ts`, `state-machine.ts`. */
-export type { RaftActivity } from './driver/activity.ts'
 export { beginWal, type BeginWalOptions } from './driver/begin-wal.ts'
 export { openRaftNode, type RaftNodeOptions } from './driver/open-raft-node.ts'
 export { defaultTuning, type RaftTuning } from './driver/tuning.ts'
@@ -7,6 +6,7 @@ export type {
   ChangeResult,
   LeadershipChange,
   ProposeResult,
+  RaftActivity,
   RaftHandlers,
   RaftMember,
   RaftNode,

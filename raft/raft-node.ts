@@ -2,7 +2,6 @@
  * Raft's front door: one member's consensus, from WAL to peers, around a `StateMachine`.
  * `openRaftNode` (in `driver/`) builds it from powers; this file is the contract that the store relies on.
  */
-import type { RaftActivity } from './driver/activity.ts'
 import type { Address } from '../platform/network.ts'
 import type { ChangeRefusal, ConfChange } from './conf-change.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
@@ -61,6 +60,15 @@ export interface RaftStatus {
    * an entry: not heard yet in this life.
    */
   readonly peerLevels: Readonly<Record<string, number>>
+}
+
+/** What the dashboard shows of a member at work. */
+export interface RaftActivity {
+  readonly lastIndex: LogIndex
+  /** The terms of the last entries, oldest first; the last one is that of `lastIndex`. */
+  readonly tailTerms: readonly Term[]
+  /** Counts by peer and type. A message that was sent may still have been lost. */
+  readonly sent: Readonly<Record<string, Readonly<Partial<Record<string, number>>>>>
 }
 
 export type ProposeResult =

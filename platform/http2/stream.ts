@@ -1,6 +1,5 @@
 /** One stream of an HTTP/2 connection: what is known of it, and what its user may do with it. */
 import type { HeaderField } from './hpack.ts'
-import type { Http2Sender } from './sender.ts'
 
 /** Why a stream ended before its time. */
 export interface StreamReset {
@@ -32,7 +31,13 @@ const deaf: StreamHandler = {
 
 /** What a stream needs of its connection. */
 export interface StreamOwner {
-  readonly sender: Http2Sender
+  readonly sender: {
+    fields(id: number, fields: readonly HeaderField[], isEnd: boolean): void
+    data(stream: Http2Stream, prefix: Uint8Array | undefined, bytes: Uint8Array): void
+    end(stream: Http2Stream, trailers: readonly HeaderField[] | undefined): void
+    ended(stream: Http2Stream): void
+    reset(id: number, code: number): void
+  }
   /** Both sides have ended, or one was reset. */
   forget(stream: Http2Stream): void
   /** The user has taken bytes of a stream that is not read by itself. */

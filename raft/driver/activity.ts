@@ -1,18 +1,11 @@
 /** What a member shows to somebody who watches it work: the end of its log, and what it has sent to whom. */
 import type { RaftLog } from '../log.ts'
 import type { WireMessage } from '../message.ts'
-import { type LogIndex, type MemberId, type Term, toLogIndex } from '../types.ts'
+import type { RaftActivity } from '../raft-node.ts'
+import { type MemberId, toLogIndex } from '../types.ts'
 
 /** Messages sent since the member started, by type. */
 type MessageCounts = Partial<Record<WireMessage['type'] | 'snapshot', number>>
-
-export interface RaftActivity {
-  readonly lastIndex: LogIndex
-  /** The terms of the last entries, oldest first; the last one is that of `lastIndex`. */
-  readonly tailTerms: readonly Term[]
-  /** By peer. A message that was sent may still have been lost. */
-  readonly sent: Readonly<Record<string, Readonly<MessageCounts>>>
-}
 
 const tailLength = 24
 
