@@ -54,7 +54,11 @@ export class MemoryCluster {
       add(name, async ({ powers }) => {
         const store = createStoreClient(powers, { endpoints, tls: undefined })
         const network = apiserverNetwork(powers.network)
-        this.#lastApiserver = await components.startSimApiserver({ ...powers, network }, { name, store }, keyName)
+        this.#lastApiserver = await components.startSimApiserver(
+          { ...powers, network },
+          { name, store },
+          keyName,
+        )
       })
     }
     for (const name of ['c1', 'c2'])

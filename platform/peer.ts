@@ -15,4 +15,3 @@ export interface PeerIdentity {
   /** Whether one of these authorities (PEM) has issued its certificate, for servers that trust several. */
   readonly isIssuedBy?: (authorities: string) => boolean
 }
-

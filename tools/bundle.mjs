@@ -12,7 +12,7 @@ import { join } from 'node:path'
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
 
 /** What `exports` in package.json names. */
-export const frontDoors = ['library/index.ts']
+export const frontDoors = ['library/index.ts', 'harness/testing.ts']
 
 /** Every entry lies flat beside its chunks, where `new URL('./x.js', import.meta.url)` finds the others. */
 const entries = [...frontDoors, 'cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']

@@ -65,6 +65,7 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
   t.match(readFileSync('examples/node-test.mjs', 'utf8'), shown)
   t.match(await run(process.execPath, '--test', 'node-test.mjs'), /pass 1/)
   t.match(await run(process.execPath, 'tap.mjs'), /pass: 1/)
+  t.match(await run(process.execPath, 'properties.mjs'), /held/)
   t.match(
     await run(process.execPath, 'node_modules/vitest/vitest.mjs', 'run', '--testTimeout=60000'),
     /2 passed/,
@@ -74,6 +75,7 @@ t.test("the examples pass, and the README's test is one of them", async (t) => {
 t.test('its types are whole', async (t) => {
   const program = `
     import { type Kubernetes, resources, startCluster } from 'skedia'
+    export { faults, linearizable } from 'skedia/testing'
     const cluster = await startCluster({ members: 3 })
     export const pod: Kubernetes.Pod = await cluster.client.resource(resources.pods).get('a')
     await cluster.apply(pod)
