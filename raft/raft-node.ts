@@ -68,7 +68,7 @@ export interface RaftActivity {
   /** The terms of the last entries, oldest first; the last one is that of `lastIndex`. */
   readonly tailTerms: readonly Term[]
   /** Counts by peer and type. A message that was sent may still have been lost. */
-  readonly sent: Readonly<Record<string, Readonly<Partial<Record<string, number>>>>>
+  readonly sent: Readonly<Record<string, Readonly<Record<string, number>>>>
 }
 
 export type ProposeResult =

@@ -1,12 +1,12 @@
 /** Builders for the tables of the gRPC interfaces that a node speaks, and the types that follow from a table. */
 import type { FieldType, MessageTable } from '../../api/meta/protobuf-table.ts'
 
-interface Single<T> {
+export interface Single<T> {
   readonly number: number
   readonly type: T
 }
 
-interface Repeated<T> extends Single<T> {
+export interface Repeated<T> extends Single<T> {
   readonly isRepeated: true
 }
 

@@ -21,6 +21,7 @@ import type {
   LeadershipChange,
   ForwardResult,
   ProposeResult,
+  RaftActivity,
   RaftHandlers,
   RaftMember,
   RaftNode,
@@ -35,7 +36,7 @@ import type { HandshakeRules } from '../transport/handshake.ts'
 import { Transport, type TransportOptions } from '../transport/transport.ts'
 import type { MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
-import { ActivityRecorder, type RaftActivity } from './activity.ts'
+import { ActivityRecorder } from './activity.ts'
 import { Checkpoints } from './checkpoints.ts'
 import { Correspondence, isDriverMessage } from './correspondence.ts'
 import type { ForwardRoute } from './forwarding.ts'
