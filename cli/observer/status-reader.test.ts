@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Observation } from '../supervisor/cluster-status.ts'
 import { StatusReader } from './status-reader.ts'
 
-/** One sign for each look: `a` it answers, `-` it does not, `p` it is paused, `n` a new process does not answer. */
+/** One sign for each look: `a` it answers, `-` it does not, `p` it answers and is paused, `n` a new process does not answer. */
 function bridged(looks: string): string {
   const reader = new StatusReader()
   const observationOf = (sign: string): Observation => ({
@@ -17,7 +17,7 @@ function bridged(looks: string): string {
       startedMs: 0,
       failuresInRow: 0,
     },
-    health: sign === 'a' ? { name: 'm1', ready: true } : undefined,
+    health: 'ap'.includes(sign) ? { name: 'm1', ready: true } : undefined,
     isCut: false,
   })
   return looks.replace(/./g, (sign) => (reader.bridge(observationOf(sign)).health ? 'a' : '-'))

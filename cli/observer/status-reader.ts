@@ -33,8 +33,14 @@ export class StatusReader {
 
   /** Fills in the last answer of a running process that is only late, so that a busy machine is not told as an outage. */
   bridge(observation: Observation): Observation {
-    const { name, pid, isPaused } = observation.view
-    if (observation.health !== undefined || isPaused) {
+    const { view } = observation
+    const { name, pid } = view
+    // An answer may have been under way when its process was killed or paused.
+    if (view.phase !== 'running' || view.isPaused) {
+      this.#answers.delete(name)
+      return { ...observation, health: undefined }
+    }
+    if (observation.health !== undefined) {
       this.#answers.set(name, { last: observation, missed: 0 })
       return observation
     }
