@@ -25,6 +25,11 @@ export function timeOfDay(atMs: number): string {
   return new Date(atMs).toTimeString().slice(0, 8)
 }
 
+/** `m1`; a member of an etcd, whose name is its address, gets a number. */
+export function shortNameOf(name: string, index: number): string {
+  return name.includes(':') ? `#${index + 1}` : name
+}
+
 export function quorumPhrase({ leader, toleratesLosing }: Frame): Phrase {
   if (leader === null) return { tone: 'bad', text: 'No leader: writes wait' }
   if (toleratesLosing === 0) return { tone: 'warn', text: `${leader} leads · no member to spare` }

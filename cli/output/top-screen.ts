@@ -8,6 +8,7 @@ import {
   type Phrase,
   processPhrase,
   quorumPhrase,
+  shortNameOf,
   timeOfDay,
   toneSigns,
   verdictPhrase,
@@ -71,9 +72,9 @@ function memberCells({ name, role, term, log, lag, fsyncP99Ms }: Member): readon
 /** One character for each frame. */
 function timeline({ members }: Frame, frames: readonly Frame[]): readonly string[] {
   const lane = (label: string, signOf: (frame: Frame) => string) =>
-    label.slice(1 - labelWidth).padEnd(labelWidth) + frames.map(signOf).join('')
+    label.padEnd(labelWidth) + frames.map(signOf).join('')
   return [
-    ...members.map(({ name }, index) => lane(name, (frame) => roleSign(frame.members[index]))),
+    ...members.map(({ name }, index) => lane(shortNameOf(name, index), (frame) => roleSign(frame.members[index]))),
     lane('faults', ({ faults }) => (faults.length > 0 ? '▒' : ' ')),
     lane('latency', latencySign),
   ]

@@ -1,5 +1,6 @@
 /** The end of each member's log, aligned by index. A box is an entry and shows its term. */
 import type { VNode } from 'preact'
+import { shortNameOf } from '../phrases.ts'
 import type { Frame, LogTail, Member } from '../protocol.ts'
 import { Card } from './parts.tsx'
 
@@ -20,9 +21,9 @@ export function LogTails({ frame }: { readonly frame: Frame }): VNode {
           </tr>
         </thead>
         <tbody>
-          {frame.members.map((member) => (
+          {frame.members.map((member, index) => (
             <tr key={member.name} class={member.term === null ? 'absent' : ''}>
-              <th class="name">{member.name}</th>
+              <th class="name">{shortNameOf(member.name, index)}</th>
               <td class="tail">{member.log && <Entries log={member.log} newest={newest} />}</td>
               <td class="number">{member.log?.commitIndex ?? '–'}</td>
               <td class="number">{lagOf(member, leaderLog) ?? '–'}</td>
@@ -47,6 +48,7 @@ function lagOf({ lag, log }: Member, leaderLog: LogTail | null | undefined): num
 }
 
 function Entries({ log, newest }: { readonly log: LogTail; readonly newest: number }): VNode {
+  if (log.terms.length === 0) return <span class="hint">it shows no entries</span>
   // A log that ends left of the columns shows its own last entries instead of none.
   const isFarBehind = newest - log.lastIndex >= columns
   const [last, length] = isFarBehind ? [log.lastIndex, 3] : [newest, columns]

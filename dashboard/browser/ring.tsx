@@ -1,7 +1,7 @@
 /** The members on a ring, their links, and the messages on them. A stroke across links cuts them. */
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
-import { duration, hasFault } from '../phrases.ts'
+import { duration, hasFault, shortNameOf } from '../phrases.ts'
 import type { Frame, Member, MessageKind, Messages } from '../protocol.ts'
 import type { Send } from './actions.tsx'
 import { along, crosses, lengthOf, placeOnRing, type Point, ringSize, type Segment } from './geometry.ts'
@@ -178,7 +178,7 @@ function MemberDisc(props: {
   const [role = ''] = member.role.split(' ')
   const isSlow = hasFault(frame, 'slow-disk', name)
   const fsync = fsyncP99Ms === null ? '' : `fsync ${duration(fsyncP99Ms)}`
-  const shortName = name.length > 4 ? `#${frame.members.indexOf(member) + 1}` : name
+  const shortName = shortNameOf(name, frame.members.indexOf(member))
   return (
     <g
       class={`member ${role} ${term === null ? 'absent' : ''}`}

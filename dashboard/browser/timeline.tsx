@@ -1,6 +1,6 @@
 /** One time axis for who led, what was broken and how long writes took, and the scrubber that moves along it. */
 import type { VNode } from 'preact'
-import { faultLabel, timeOfDay } from '../phrases.ts'
+import { faultLabel, shortNameOf, timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
 import { type Span, spansOf } from '../recording.ts'
 import { LatencyPlot } from './latency-plot.tsx'
@@ -41,9 +41,9 @@ export function Timeline({ playback, frame }: Props): VNode {
       tools={<Scrubber playback={playback} frame={frame} />}
     >
       <div class="axis">
-        {frame.members.map(({ name }) => (
+        {frame.members.map(({ name }, index) => (
           <div class="lane" key={name}>
-            <b class="name">{name}</b>
+            <b class="name">{shortNameOf(name, index)}</b>
             <div>
               {spansOf(frames, (one) => roleLabel(one, name)).map((span) =>
                 bar(span, span.label.split(' ')[0] ?? ''),

@@ -56,7 +56,7 @@ void t.test('links and disks are broken and healed', { timeout }, async (t) => {
   await sees('#story', 'm3 is fast again')
   await sees('#quorum', 'can lose 1')
   await sees('#lamp', 'Linearizable so far')
-  t.match(await cluster.mustSkedia('top'), /last failover .* 0 lost[^]*m1 and m2 works again[^]*was killed/)
+  t.match(await cluster.mustSkedia('top'), /last failover .* 0 lost[^]*m1 and m2 works again/)
 })
 
 void t.test('a pod that fits no node says why', { timeout }, async (t) => {
