@@ -69,3 +69,15 @@ void t.test('it fits a phone, hides its token, and has asked no other host', { t
   t.notMatch(page.url(), 'token')
   t.same(problems, [])
 })
+
+void t.test('a tab that stays hidden hangs up, and comes back when it is shown', { timeout }, async (t) => {
+  const setHidden = (isHidden: boolean) =>
+    page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
+      document.dispatchEvent(new Event('visibilitychange'))`)
+  await page.clock.install()
+  await setHidden(true)
+  const hangUp = page.waitForEvent('requestfailed', (request) => request.url().endsWith('/events'))
+  await Promise.all([hangUp, page.clock.fastForward(61_000)])
+  const [response] = await Promise.all([page.waitForResponse('**/events'), setHidden(false)])
+  t.equal(response.status(), 200)
+})

@@ -18,17 +18,19 @@ export interface RememberedChild {
 const pollMs = 5
 const waitMaxMs = 5_000
 
-/** Writes down which processes run now. */
+/** Writes down which processes run now. Those in `known` are not looked up again, which is slow without `/proc`. */
 export function rememberChildren(
   powers: { readonly files: Files; readonly processes: Processes },
   path: string,
   children: readonly { readonly name: string; readonly pid: number }[],
-): void {
+  known: readonly RememberedChild[] = [],
+): readonly RememberedChild[] {
   const remembered = children.flatMap(({ name, pid }) => {
-    const found = powers.processes.find(pid)
+    const found = known.find((child) => child.name === name && child.pid === pid) ?? powers.processes.find(pid)
     return found === undefined ? [] : [{ name, pid, startTicks: found.startTicks }]
   })
   powers.files.write(path, `${JSON.stringify(remembered)}\n`, { mode: 0o600 })
+  return remembered
 }
 
 /** Ends what is left of an earlier run and waits until it is gone; gives the names of what was found alive. */

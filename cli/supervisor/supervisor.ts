@@ -24,7 +24,7 @@ import { touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, askHealth, healthUrl } from '../health/health-client.ts'
 import { type ClusterStatus, clusterStatus, type Observation } from './cluster-status.ts'
-import { rememberChildren } from './leftovers.ts'
+import { type RememberedChild, rememberChildren } from './leftovers.ts'
 import { type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
@@ -82,6 +82,7 @@ export class Supervisor {
   /** A client of the etcd that is the store, if one is. */
   readonly #etcd: StoreClient | undefined
   #isRemembering = false
+  #remembered: readonly RememberedChild[] = []
   #lastStoreFaultMs: number | undefined
 
   constructor(options: SupervisorOptions) {
@@ -324,7 +325,8 @@ export class Supervisor {
       this.#isRemembering = false
       const running = this.views().flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
       try {
-        rememberChildren(this.#options.powers, clusterPaths(this.#options.dir).children, running)
+        const { children } = clusterPaths(this.#options.dir)
+        this.#remembered = rememberChildren(this.#options.powers, children, running, this.#remembered)
         const { clock, files } = this.#options.powers
         const shown = hostProcessesOf(this.#options, this.views(), clock.wallMs() - clock.monotonicMs())
         files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })

@@ -17,8 +17,9 @@ const scripts = {
   ],
   fish: [
     'function __skedia_words',
-    '  set -l typed (commandline -opc) (commandline -ct | string collect --allow-empty)',
-    '  skedia completion words -- $typed[2..] | string match -e ""; or __fish_complete_path $typed[-1]',
+    '  set -l typed (commandline -opc)',
+    '  set -l current (commandline -ct)',
+    '  skedia completion words -- $typed[2..] "$current" | string match "*"; or __fish_complete_path "$current"',
     'end',
     "complete -c skedia -f -a '(__skedia_words)'",
   ],

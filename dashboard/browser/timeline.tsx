@@ -8,6 +8,8 @@ import { Card } from './parts.tsx'
 import type { Playback } from './playback.ts'
 
 const windowMs = 45_000
+/** A shorter span has no room for its label. */
+const labelledMsMin = 1_500
 
 interface Props {
   readonly playback: Playback
@@ -29,7 +31,7 @@ export function Timeline({ playback, frame }: Props): VNode {
       title={span.label}
       style={{ left: percent(span.fromMs - fromMs), width: percent(span.toMs - span.fromMs) }}
     >
-      {span.label}
+      {span.toMs - span.fromMs >= labelledMsMin && span.label}
     </span>
   )
   const faults = spansOf(frames, (one) => one.faults.map(faultLabel).join(', ') || undefined)
@@ -37,7 +39,7 @@ export function Timeline({ playback, frame }: Props): VNode {
     <Card
       id="timeline"
       title="Timeline"
-      hint="Who led, what was broken, and how long each write took"
+      hint="Who led, what was broken, and how long each write took (○ got no acknowledgement)"
       tools={<Scrubber playback={playback} frame={frame} />}
     >
       <div class="axis">
