@@ -61,7 +61,9 @@ function sentencesOf(fault: Fault): readonly [begun: string, mended: string] {
 
 function restarts(before: Frame, now: Frame): readonly Phrase[] {
   const pids = new Map([...before.members, ...before.processes].map(({ name, pid }) => [name, pid]))
-  const killed = new Set([...before.faults, ...now.faults].filter(({ kind }) => kind === 'killed').map(({ target }) => target))
+  const killed = new Set(
+    [...before.faults, ...now.faults].filter(({ kind }) => kind === 'killed').map(({ target }) => target),
+  )
   return [...now.members, ...now.processes]
     .filter(({ name, pid }) => (pids.get(name) ?? pid) !== pid && !killed.has(name))
     .map(({ name }) => ({ tone: 'warn', text: `${name} ended and is being restarted.` }))

@@ -3,7 +3,9 @@ import type { Fix } from '../cli-error.ts'
 
 /** The verbs that take `--name` and `--dir` to choose a cluster. */
 const clusterVerbs = new Set(
-  'check cut dashboard down export heal image kill kubeconfig logs pause resume start status top up why'.split(' '),
+  'check cut dashboard down export heal image kill kubeconfig logs pause resume start status top up why'.split(
+    ' ',
+  ),
 )
 
 /** Nothing for the default cluster, ` --name x` for another of the state directory, and else ` --dir …`. */

@@ -8,7 +8,7 @@ import { renderTable } from '../output/table.ts'
 import type { Shell } from '../shell.ts'
 import { version } from '../version.ts'
 
-export interface Finding {
+interface Finding {
   readonly check: string
   /** `limited`: a cluster runs, but without something. `broken`: no cluster starts. */
   readonly result: 'ok' | 'limited' | 'broken'

@@ -74,7 +74,9 @@ function timeline({ members }: Frame, frames: readonly Frame[]): readonly string
   const lane = (label: string, signOf: (frame: Frame) => string) =>
     label.padEnd(labelWidth) + frames.map(signOf).join('')
   return [
-    ...members.map(({ name }, index) => lane(shortNameOf(name, index), (frame) => roleSign(frame.members[index]))),
+    ...members.map(({ name }, index) =>
+      lane(shortNameOf(name, index), (frame) => roleSign(frame.members[index])),
+    ),
     lane('faults', ({ faults }) => (faults.length > 0 ? '▒' : ' ')),
     lane('latency', latencySign),
   ]

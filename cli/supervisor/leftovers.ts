@@ -26,7 +26,8 @@ export function rememberChildren(
   known: readonly RememberedChild[] = [],
 ): readonly RememberedChild[] {
   const remembered = children.flatMap(({ name, pid }) => {
-    const found = known.find((child) => child.name === name && child.pid === pid) ?? powers.processes.find(pid)
+    const found =
+      known.find((child) => child.name === name && child.pid === pid) ?? powers.processes.find(pid)
     return found === undefined ? [] : [{ name, pid, startTicks: found.startTicks }]
   })
   powers.files.write(path, `${JSON.stringify(remembered)}\n`, { mode: 0o600 })

@@ -9,7 +9,7 @@ const candidates = [
   '/Applications/Google Chrome.app/Contents/MacOS/Google Chrome',
 ]
 
-export interface OpenPage {
+interface OpenPage {
   readonly page: Page
   /** Uncaught errors, breaches of the page's policy, and requests to any other host. */
   readonly problems: readonly string[]

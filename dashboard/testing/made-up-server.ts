@@ -7,7 +7,7 @@ import { createDashboard, type Subject } from '../server.ts'
 import { tell } from '../story.ts'
 import { hello } from './made-up.ts'
 
-export interface MadeUpServer {
+interface MadeUpServer {
   readonly url: string
   readonly commands: Command[]
   publish(event: StreamEvent): void
