@@ -25,7 +25,8 @@ const entry = new URL(import.meta.url).pathname
 
 function output(stream) {
   stream.on('error', (error) => {
-    if (error.code === 'EPIPE') process.exit(0) // the reader (head, less) has seen enough
+    // The reader (head, less) has seen enough. A verb that must clean up first listens for it.
+    if (error.code === 'EPIPE' && !process.emit('EPIPE')) process.exit(0)
   })
   return {
     isTty: stream.isTTY === true,

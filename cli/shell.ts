@@ -12,8 +12,8 @@ export interface Output {
   write(text: string): void
 }
 
-/** The signals that a verb may listen to. */
-export type ShellSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP'
+/** The signals that a verb may listen to. `EPIPE` stands for the end of the reader of its output. */
+export type ShellSignal = 'SIGINT' | 'SIGTERM' | 'SIGHUP' | 'EPIPE'
 
 /** The process as `cli/` sees it. */
 export interface Shell {

@@ -25,7 +25,7 @@ export interface TargetFlags extends ClusterFlags {
   readonly namespaces: boolean
 }
 
-export interface CheckTarget {
+interface CheckTarget {
   readonly families: readonly FaultFamily[]
   /** The flags that choose it again, each with a space before it. */
   readonly flagsText: string

@@ -24,7 +24,7 @@ export interface FaultPortRequest {
 }
 
 /** By the id of each impairment that was in force until this request: the frames, syncs or clock readings that it has hit. */
-export type Hits = Readonly<Record<number, number>>
+type Hits = Readonly<Record<number, number>>
 
 type Counted = ActiveImpairment & { hits: number }
 

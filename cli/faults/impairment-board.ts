@@ -8,7 +8,7 @@ import { CliError } from '../cli-error.ts'
 import type { FaultPortRequest } from './fault-port.ts'
 import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
 
-export interface BoardOptions {
+interface BoardOptions {
   readonly clock: Clock
   readonly peers: FaultPortRequest['peers']
   /** Resolves with the text of the member's answer; with undefined when there is none. Never rejects. */

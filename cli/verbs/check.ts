@@ -68,7 +68,9 @@ async function runVerb(shell: Shell, flags: CheckFlags): Promise<number> {
     if (!interrupt.signal.aborted) shell.stderr.write('\n ! interrupted: ending the faults and cleaning up\n')
     interrupt.abort()
   }
-  const undos = (['SIGINT', 'SIGTERM', 'SIGHUP'] as const).map((signal) => shell.onSignal(signal, onSignal))
+  const undos = (['SIGINT', 'SIGTERM', 'SIGHUP', 'EPIPE'] as const).map((signal) =>
+    shell.onSignal(signal, onSignal),
+  )
   try {
     const run = await perform(shell, powers, flags, interrupt.signal)
     const name = `check-${formatTime(powers.clock.wallMs()).replace(/[-:]/g, '')}-${powers.processes.pid}`

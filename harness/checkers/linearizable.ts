@@ -211,7 +211,11 @@ class Search {
       const revision = this.#hasRevisions ? Math.max(this.#revision + 1, possible.revision) : 0
       if (!this.#leavesRoomFor(next, revision) || this.#skipsSeenWrite(isSeen ? revision - 1 : revision))
         continue
-      const { changes } = execute(possible.operation.request, this.#state, possible.revision)
+      const { changes } = execute(
+        possible.operation.request,
+        this.#state,
+        this.#hasRevisions ? possible.revision : -1,
+      )
       if (changes.length > 0) moves.push({ taken: possible, changes, revision })
     }
     return moves

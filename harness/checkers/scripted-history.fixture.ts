@@ -14,7 +14,7 @@ import {
 import { allKeys } from '../history/traffic.ts'
 import { execute } from './model.ts'
 
-export interface Twist {
+interface Twist {
   /** Default: after the one before has returned. */
   readonly spanMs?: readonly [number, number]
   /** What the client hears instead of the answer. */

@@ -23,7 +23,7 @@ import {
   trafficKinds,
 } from './traffic.ts'
 
-export interface WorkloadOptions {
+interface WorkloadOptions {
   /** Stamps the history: no fault may touch it. */
   readonly clock: Clock
   readonly random: Random

@@ -18,7 +18,7 @@ import type { FaultFamily } from './plan.ts'
 import { mountSmallDisk, type SmallDisk } from './small-disk.ts'
 import { type Harm, impairThrough, type Subject, type Undo } from './subject.ts'
 
-export interface OwnMembersOptions {
+interface OwnMembersOptions {
   readonly shell: Pick<Shell, 'env' | 'nodePath' | 'entry'>
   readonly program: 'skedia' | 'etcd'
   readonly count: number
@@ -53,6 +53,7 @@ class OwnMembers implements Subject {
   readonly title: string
   readonly members: readonly string[]
   readonly isShared = false
+  readonly isCompacted: boolean
   readonly #powers: Powers
   readonly #options: OwnMembersOptions
   readonly #dir: string
@@ -70,6 +71,8 @@ class OwnMembers implements Subject {
     const secret = (bytes: number): string => toHex(powers.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
+    // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the compact revision.
+    this.isCompacted = program === 'skedia'
     this.#powers = powers
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`

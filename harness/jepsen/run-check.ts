@@ -18,7 +18,7 @@ import { type FaultFamily, kindsOf, planFaults } from './plan.ts'
 import { Sampler } from './sampler.ts'
 import type { Subject } from './subject.ts'
 
-export interface CheckPlan {
+interface CheckPlan {
   readonly families: readonly FaultFamily[]
   readonly timeMs: number
   readonly clients: number
@@ -122,19 +122,20 @@ async function record(
     readEveryMs: pauseMs,
     prefix,
     isShared,
-    compactEveryMs: isShared ? undefined : 3_000,
+    compactEveryMs: subject.isCompacted ? 3_000 : undefined,
     timeoutMs: 2_000,
   })
   const schedule = planFaults({ ...plan, members })
   const startMs = clock.monotonicMs()
   workload.start()
-  const striking = nemesis.run(schedule, workload.history().operations)
-  for (
-    let fraction = 0;
-    fraction < 1 && !signal.aborted;
-    fraction = (clock.monotonicMs() - startMs) / timeMs
-  ) {
-    plan.onProgress({ fraction, count: workload.history().operations.length })
+  const { operations } = workload.history()
+  const striking = nemesis.run(schedule, operations)
+  while (!signal.aborted) {
+    // The schedule may have stretched: the run is no further than the end of the next fault.
+    const next = schedule[nemesis.strikes.length]
+    const doneMs = Math.min(clock.monotonicMs() - startMs, next ? next.atMs + next.durationMs : timeMs)
+    if (doneMs >= timeMs) break
+    plan.onProgress({ fraction: doneMs / timeMs, count: operations.length })
     await sleep(clock, pollMs)
   }
   await striking

@@ -33,6 +33,7 @@ export async function openRunningCluster(powers: Powers, found: FoundCluster): P
     title: `cluster ${cluster.name}, members ${specs.map(({ name }) => name).join(' ')}`,
     members: specs.map(({ name }) => name),
     isShared: true,
+    isCompacted: false,
     connect: (member) => {
       const endpoints = specs
         .filter(({ name }) => name === (member ?? name))

@@ -10,8 +10,10 @@ export type Undo = () => Promise<string | undefined>
 export interface Subject {
   readonly title: string
   readonly members: readonly string[]
-  /** Whether others use it too. It is then never compacted, and the check removes its keys at the end. */
+  /** Whether others use it too. The check then removes its keys at the end. */
   readonly isShared: boolean
+  /** Whether the check compacts it. */
+  readonly isCompacted: boolean
   /** A client of one member, or of all. */
   connect(member: string | undefined): StoreClient
   act(action: 'kill' | 'start' | 'pause' | 'resume', member: string): Promise<unknown>

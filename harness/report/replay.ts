@@ -7,7 +7,7 @@ import type { RunOptions } from '../sim/run-scenario.ts'
 import type { Scenario } from '../sim/scenario.ts'
 import { RunFolderError } from './run-folder.ts'
 
-export interface Replay {
+interface Replay {
   readonly run: Run
   /** What was done, in a sentence. */
   readonly note: string

@@ -13,7 +13,7 @@ import { initialState, keyOf, type State } from './raft-model.ts'
 import { follow, type Observation } from './trace.ts'
 
 /** The counts are of the whole cluster. Each election that is won adds an entry too. */
-export interface CoreScope {
+interface CoreScope {
   readonly members: number
   readonly timeouts: number
   readonly proposals: number

@@ -3,7 +3,7 @@ import type { Space } from './explore.ts'
 import { brokenProperty } from './properties.ts'
 import { type Action, initialState, keyOf, perform, rulesOf, type State } from './raft-model.ts'
 
-export interface ModelScope {
+interface ModelScope {
   readonly servers: number
   readonly terms: number
   readonly entries: number
