@@ -19,7 +19,7 @@ const simulated = '^platform/sim/'
 
 module.exports = {
   forbidden: [
-    { name: 'no-cycle', severity: 'error', comment: 'Two files that need each other are one, or a third is missing.', from: {}, to: { circular: true, viaOnly: { dependencyTypesNot: ['type-only'] } } },
+    { name: 'no-cycle', severity: 'error', comment: 'Two files that need each other are one, or a third is missing.', from: {}, to: { circular: true } },
     { name: 'no-orphan-import', severity: 'error', comment: 'The file does not exist.', from: {}, to: { couldNotResolve: true } },
     only('platform', [], 'platform/ is the ground: move what it needs down into it.'),
     only('raft', ['platform'], 'Raft knows neither the store nor Kubernetes: state what it needs in raft/state-machine.ts.'),

@@ -47,6 +47,7 @@ function staticChecks(): readonly Job[] {
       name: 'browser-types',
     },
     { ...check('dependencies', 'node_modules/.bin/depcruise', ...rooms()), read: readModuleCount },
+    check('unused', 'node_modules/.bin/knip', '--no-progress'),
     check('tidy', 'dist/tools/tidy.js'),
   ]
 }
