@@ -40,7 +40,8 @@ import { StaticPods } from './static/static-pods.ts'
 import { Stats } from './stats/stats.ts'
 import { startServer } from './streaming/server.ts'
 import { NodeStorage } from './volumes/node-storage.ts'
-import type { KubeletPowers, WorkerContext } from './worker-context.ts'
+import type { WorkerContext } from './worker-context.ts'
+import type { KubeletPowers } from './powers.ts'
 
 /** How often manifests and the list of host processes are read. */
 const filesPeriodMs = 1000

@@ -1,7 +1,6 @@
 /** What all pod workers of a kubelet share. */
 import type { Pod, PodStatus, Service } from '../api/types.ts'
 import type { ApiClient, EventRecorder } from '../client/index.ts'
-import type { Powers } from '../platform/powers.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { NodeHost } from './node-host.ts'
@@ -9,11 +8,7 @@ import type { NodeStorage } from './volumes/node-storage.ts'
 import type { DeviceManager } from './devices/device-manager.ts'
 import type { HugePagePool } from './huge-pages.ts'
 import type { Sandbox } from './network/pod-network.ts'
-
-export type KubeletPowers = Pick<
-  Powers,
-  'clock' | 'random' | 'crypto' | 'files' | 'network' | 'log' | 'metrics' | 'fatal'
->
+import type { KubeletPowers } from './powers.ts'
 
 export interface WorkerContext {
   readonly powers: KubeletPowers

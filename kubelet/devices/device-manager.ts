@@ -10,7 +10,7 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import { ContainerConfigError } from '../environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf, isSidecar } from '../pod-model.ts'
-import type { KubeletPowers } from '../worker-context.ts'
+import type { KubeletPowers } from '../powers.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
 

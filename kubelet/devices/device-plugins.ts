@@ -10,7 +10,7 @@ import type { Listener } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { isExtendedResource } from '../node/node-object.ts'
 import { listenRpc, readMessage, RpcClient } from '../rpc/socket-rpc.ts'
-import type { KubeletPowers } from '../worker-context.ts'
+import type { KubeletPowers } from '../powers.ts'
 import { deviceMethods, pluginVersion } from './messages.ts'
 
 export interface DevicePlugin {

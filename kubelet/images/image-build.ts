@@ -6,7 +6,7 @@
 import { pack } from 'tar-stream'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
-import { digestOf } from './image-store.ts'
+import { digestOf } from './blob.ts'
 import { packed } from './layers.ts'
 import { mediaTypes } from './manifest.ts'
 

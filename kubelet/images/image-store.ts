@@ -10,13 +10,13 @@
  *
  * Invariant: bytes are hashed before they are used; an entry in images/ has all its layers.
  */
-import { toHex } from '../../platform/hex.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { digestOf, type LayerArchive } from './blob.ts'
 import { type Image, ImageError, type ImageService, type RegistryCredentials } from './image-service.ts'
 import { corrections, writeDirectories } from './implied-directories.ts'
 import { unpackLayer } from './layers.ts'
@@ -45,18 +45,6 @@ interface StoredImage {
   /** Older releases kept no volumes. */
   readonly config: Omit<Image['config'], 'volumes'> & Partial<Pick<Image['config'], 'volumes'>>
   readonly layers: readonly string[]
-}
-
-/** A layer's archive on disk, ready to be unpacked. */
-export interface LayerArchive {
-  readonly digest: string
-  readonly path: string
-  readonly sizeBytes: number
-}
-
-/** `sha256:<hex>` of bytes in memory. */
-export function digestOf(crypto: Crypto, bytes: Uint8Array): string {
-  return `sha256:${toHex(crypto.digest(bytes))}`
 }
 
 export class ImageStore implements ImageService {

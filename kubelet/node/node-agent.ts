@@ -16,7 +16,7 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { NodeHost } from '../node-host.ts'
-import type { KubeletPowers } from '../worker-context.ts'
+import type { KubeletPowers } from '../powers.ts'
 import {
   comparableStatus,
   type DeviceCounts,

@@ -8,7 +8,7 @@ import type { Node, Pod, PodStatus } from '../../api/types.ts'
 import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { StatusManager } from '../status-manager.ts'
-import type { KubeletPowers } from '../worker-context.ts'
+import type { KubeletPowers } from '../powers.ts'
 import { mirrorOf } from './local-pod.ts'
 
 /** After a write that failed, the same pod is left alone for this long. */

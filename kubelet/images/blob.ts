@@ -1,0 +1,15 @@
+/** The content of images, named by its digest. */
+import type { Crypto } from '../../platform/crypto.ts'
+import { toHex } from '../../platform/hex.ts'
+
+/** A layer's archive on disk, ready to be unpacked. */
+export interface LayerArchive {
+  readonly digest: string
+  readonly path: string
+  readonly sizeBytes: number
+}
+
+/** `sha256:<hex>` of bytes in memory. */
+export function digestOf(crypto: Crypto, bytes: Uint8Array): string {
+  return `sha256:${toHex(crypto.digest(bytes))}`
+}
