@@ -15,7 +15,7 @@ import { isNodeReady, isOutOfService } from './framework/node-state.ts'
 
 const periodMs = 20_000
 /** A missing node is believed missing only after this long. */
-export const quarantineMs = 40_000
+const quarantineMs = 40_000
 /** Ended pods that may stay. */
 export const terminatedMax = 12_500
 

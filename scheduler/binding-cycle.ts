@@ -44,7 +44,7 @@ export interface Binding {
 }
 
 /** Between two questions about a pod whose binding had no answer. */
-export const askAgainMs = 500
+const askAgainMs = 500
 
 /** Runs the binding cycle. @throws only the signal's reason: then it is not known whether the pod was bound */
 export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {

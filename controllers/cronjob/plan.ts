@@ -50,7 +50,7 @@ const lateMs = 100
 const waitMsMax = 86_400_000
 
 /** The annotation with the time that a Job stands for. */
-export const scheduledAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp'
+const scheduledAnnotation = 'batch.kubernetes.io/cronjob-scheduled-timestamp'
 
 export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   const { cronJob, nowMs } = observed
@@ -162,7 +162,7 @@ function zonedTime(ms: number, offsetMs: number): string {
   return formatTime(ms + offsetMs).replace('Z', distance)
 }
 
-export function isJobFinished({ status }: Job): boolean {
+function isJobFinished({ status }: Job): boolean {
   return isConditionTrue(status?.conditions, 'Complete') || isConditionTrue(status?.conditions, 'Failed')
 }
 

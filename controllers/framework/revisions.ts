@@ -69,7 +69,7 @@ function isSameData(a: ControllerRevision, b: ControllerRevision): boolean {
 }
 
 /** Oldest first. */
-export function sortRevisions(revisions: readonly ControllerRevision[]): readonly ControllerRevision[] {
+function sortRevisions(revisions: readonly ControllerRevision[]): readonly ControllerRevision[] {
   return [...revisions].sort(
     (a, b) => a.revision - b.revision || compareTexts(a.metadata.name, b.metadata.name),
   )

@@ -28,7 +28,7 @@ import {
 } from './plan.ts'
 
 const monitorPeriodMs = 5000
-export const nodeLeaseNamespace = 'kube-node-lease'
+const nodeLeaseNamespace = 'kube-node-lease'
 
 interface Zone {
   readonly rate: number

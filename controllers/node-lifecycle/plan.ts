@@ -17,7 +17,7 @@ export const graceMs = 50_000
 /** A node that never reported gets longer. */
 export const startupGraceMs = 60_000
 
-export const notReadyTaint = 'node.kubernetes.io/not-ready'
+const notReadyTaint = 'node.kubernetes.io/not-ready'
 export const unreachableTaint = 'node.kubernetes.io/unreachable'
 const unschedulableTaint = 'node.kubernetes.io/unschedulable'
 
@@ -40,7 +40,7 @@ export function nextHealth(
   return { seenMs: isAlive ? observed.monotonicMs : previous.seenMs, heartbeat, renewal }
 }
 
-export function readyCondition(node: Node): NodeCondition | undefined {
+function readyCondition(node: Node): NodeCondition | undefined {
   return findCondition(node.status?.conditions, 'Ready')
 }
 
@@ -82,7 +82,7 @@ const conditionTaints: readonly (readonly [type: string, status: string, key: st
 const ownedKeys = new Set([...conditionTaints.map(([, , key]) => key), unschedulableTaint])
 
 /** The NoSchedule taints that a node's conditions and cordon ask for. */
-export function noScheduleTaints(node: Node): readonly Taint[] {
+function noScheduleTaints(node: Node): readonly Taint[] {
   const taints: Taint[] = []
   for (const [type, status, key] of conditionTaints) {
     if (findCondition(node.status?.conditions, type)?.status === status)

@@ -22,26 +22,57 @@ const timeout = 900_000
 const random = seededRandom(1n)
 const hostname = 'kubernetes.io/hostname'
 const zone = 'topology.kubernetes.io/zone'
-const onSsd = { weight: 30, preference: { matchExpressions: [{ key: 'disk', operator: 'In', values: ['ssd'] }] } }
-const resources = [{ name: 'cpu', weight: 3 }, { name: 'memory', weight: 1 }]
-const shape = [{ utilization: 10, score: 0 }, { utilization: 45, score: 10 }, { utilization: 90, score: 3 }]
+const onSsd = {
+  weight: 30,
+  preference: { matchExpressions: [{ key: 'disk', operator: 'In', values: ['ssd'] }] },
+}
+const resources = [
+  { name: 'cpu', weight: 3 },
+  { name: 'memory', weight: 1 },
+]
+const shape = [
+  { utilization: 10, score: 0 },
+  { utilization: 45, score: 10 },
+  { utilization: 90, score: 3 },
+]
 const profiles = [
   { schedulerName: 'default-scheduler' },
   {
     schedulerName: 'pack',
-    plugins: { multiPoint: { enabled: [{ name: 'TaintToleration' }] }, score: { enabled: [{ name: 'NodeResourcesFit', weight: 4 }] } },
+    plugins: {
+      multiPoint: { enabled: [{ name: 'TaintToleration' }] },
+      score: { enabled: [{ name: 'NodeResourcesFit', weight: 4 }] },
+    },
     pluginConfig: [
       { name: 'NodeResourcesFit', args: { scoringStrategy: { type: 'MostAllocated', resources } } },
       { name: 'InterPodAffinity', args: { hardPodAffinityWeight: 40 } },
-      { name: 'NodeAffinity', args: { addedAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [onSsd] } } },
+      {
+        name: 'NodeAffinity',
+        args: { addedAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [onSsd] } },
+      },
     ],
   },
   {
     schedulerName: 'shaped',
     pluginConfig: [
-      { name: 'NodeResourcesFit', args: { scoringStrategy: { type: 'RequestedToCapacityRatio', resources, requestedToCapacityRatio: { shape } } } },
+      {
+        name: 'NodeResourcesFit',
+        args: {
+          scoringStrategy: {
+            type: 'RequestedToCapacityRatio',
+            resources,
+            requestedToCapacityRatio: { shape },
+          },
+        },
+      },
       { name: 'InterPodAffinity', args: { ignorePreferredTermsOfExistingPods: true } },
-      { name: 'PodTopologySpread', args: { defaultingType: 'List', defaultConstraints: [{ maxSkew: 2, topologyKey: zone, whenUnsatisfiable: 'ScheduleAnyway' }] } },
+      {
+        name: 'PodTopologySpread',
+        args: {
+          defaultingType: 'List',
+          defaultConstraints: [{ maxSkew: 2, topologyKey: zone, whenUnsatisfiable: 'ScheduleAnyway' }],
+        },
+      },
     ],
   },
 ]
@@ -62,14 +93,37 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
   await cluster.create('--members=1', '--apiservers=1', '--nodes=0', '--runtime=fake', '--timeout=110')
   const { client } = user
   const { dir, kubeconfig, powers } = cluster
-  await cluster.waitFor('the default account', 60_000, () => client.resource(serviceAccounts, 'default').get('default'))
+  await cluster.waitFor('the default account', 60_000, () =>
+    client.resource(serviceAccounts, 'default').get('default'),
+  )
   for (const name of ['c1', 'c2', 's1', 's2']) await cluster.mustSkedia('kill', name, '--no-measure')
   for (let index = 0; index < 12; index += 1) await client.resource(nodes).create(drawNode(`n${index}`))
-  await client.resource(services, 'default').create({ apiVersion: 'v1', kind: 'Service', metadata: { name: 'a' }, spec: { selector: { app: 'a' }, ports: [{ port: 80 }] } })
+  await client
+    .resource(services, 'default')
+    .create({
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: { name: 'a' },
+      spec: { selector: { app: 'a' }, ports: [{ port: 80 }] },
+    })
   const path = `${dir}/profiles.json`
-  writeFileSync(path, JSON.stringify({ apiVersion: 'kubescheduler.config.k8s.io/v1', kind: 'KubeSchedulerConfiguration', clientConnection: { kubeconfig }, leaderElection: { leaderElect: false }, profiles }))
+  writeFileSync(
+    path,
+    JSON.stringify({
+      apiVersion: 'kubescheduler.config.k8s.io/v1',
+      kind: 'KubeSchedulerConfiguration',
+      clientConnection: { kubeconfig },
+      leaderElection: { leaderElect: false },
+      profiles,
+    }),
+  )
   const { settings } = await readSchedulerConfiguration(powers.files, path)
-  const theirs = start({ path: binary, args: [`--config=${path}`, '--secure-port=0', '--vmodule=schedule_one=10'], name: 'theirs', directory: dir })
+  const theirs = start({
+    path: binary,
+    args: [`--config=${path}`, '--secure-port=0', '--vmodule=schedule_one=10'],
+    name: 'theirs',
+    directory: dir,
+  })
   t.teardown(() => end(theirs))
 
   const resource = client.resource(pods, 'default')
@@ -85,7 +139,11 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
     const logged = loggedScores(readFileSync(`${dir}/theirs.log`, 'utf8'), name)
     const winner = ours?.fitting.find(({ node }) => node === pod.spec?.nodeName)
     t.same(ours && scoresOf(ours), logged, `${name} by ${pod.spec?.schedulerName}`)
-    t.same([winner?.node, winner?.total], [pod.spec?.nodeName, ours?.fitting[0]?.total], 'it went to one of our best')
+    t.same(
+      [winner?.node, winner?.total],
+      [pod.spec?.nodeName, ours?.fitting[0]?.total],
+      'it went to one of our best',
+    )
     if (!pod.spec?.nodeName) await resource.delete(name)
     compared += logged.length
   }
@@ -94,11 +152,17 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
 
 /** `node plugin score`, weighted. Zeros are left out, since a plugin may skip in their place. */
 function scoresOf({ plugins, fitting }: Explanation): readonly string[] {
-  return withoutZeros(fitting.flatMap(({ node, scores }) => plugins.map(({ name, weight }, index) => `${node} ${name} ${(scores[index] ?? 0) * weight}`)))
+  return withoutZeros(
+    fitting.flatMap(({ node, scores }) =>
+      plugins.map(({ name, weight }, index) => `${node} ${name} ${(scores[index] ?? 0) * weight}`),
+    ),
+  )
 }
 
 function loggedScores(log: string, pod: string): readonly string[] {
-  const lines = log.matchAll(new RegExp(`pod="default/${pod}" plugin="(\\w+)" node="(\\w+)" score=(\\d+)`, 'g'))
+  const lines = log.matchAll(
+    new RegExp(`pod="default/${pod}" plugin="(\\w+)" node="(\\w+)" score=(\\d+)`, 'g'),
+  )
   return withoutZeros(Array.from(lines, ([, plugin, node, score]) => `${node} ${plugin} ${score}`))
 }
 
@@ -122,15 +186,26 @@ function drawNode(name: string): Node {
 }
 
 function drawPod(name: string): Pod {
-  const term = { topologyKey: oneOf(hostname, zone), labelSelector: { matchLabels: { app: oneOf('a', 'b', 'c') } } }
-  const preferred = { preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1 + random.int(100), podAffinityTerm: term }] }
-  const terms = oneOf<object>(preferred, preferred, { requiredDuringSchedulingIgnoredDuringExecution: [term] })
+  const term = {
+    topologyKey: oneOf(hostname, zone),
+    labelSelector: { matchLabels: { app: oneOf('a', 'b', 'c') } },
+  }
+  const preferred = {
+    preferredDuringSchedulingIgnoredDuringExecution: [{ weight: 1 + random.int(100), podAffinityTerm: term }],
+  }
+  const terms = oneOf<object>(preferred, preferred, {
+    requiredDuringSchedulingIgnoredDuringExecution: [term],
+  })
   const wish = oneOf<Partial<PodSpec>>(
     {},
     { affinity: { podAffinity: terms } },
     { affinity: { podAntiAffinity: terms } },
     { affinity: { nodeAffinity: { preferredDuringSchedulingIgnoredDuringExecution: [onSsd] } } },
-    { topologySpreadConstraints: [{ ...term, maxSkew: oneOf(1, 2), whenUnsatisfiable: oneOf('DoNotSchedule', 'ScheduleAnyway') }] },
+    {
+      topologySpreadConstraints: [
+        { ...term, maxSkew: oneOf(1, 2), whenUnsatisfiable: oneOf('DoNotSchedule', 'ScheduleAnyway') },
+      ],
+    },
   )
   return podOf({
     name,
