@@ -25,7 +25,7 @@ const wanted = [
 ]
 
 void t.test('each bug that a new store must be tested against has a test with its name', async (t) => {
-  const [list = ''] = readFileSync(`${root}docs/bugs.md`, 'utf8').split('## Bugs of our own')
+  const list = readFileSync(`${root}docs/bugs.md`, 'utf8')
   const rows = list.split('\n').flatMap((line) => {
     const cells = line.split('|').map((cell) => cell.trim())
     const file = /^`(.*)`$/.exec(cells[3] ?? '')?.[1]
