@@ -11,7 +11,7 @@ import type { TokenEvent } from './auth-state.ts'
 /** Life of a token after its last use. */
 export const tokenTtlMs = 300_000
 /** Tokens at most; beyond them the least recently used go. */
-export const tokensMax = 100_000
+const tokensMax = 100_000
 
 interface Held {
   readonly user: string

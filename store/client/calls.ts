@@ -162,7 +162,7 @@ export class Calls {
     this.#again(call)
   }
 
-  /** Waits a moment, or for news of a leader, and is tried again. */
+  /** Waits a moment, or until a leader is known, and is tried again. */
   #again(call: Call): void {
     call.avoid = call.at
     call.at = undefined

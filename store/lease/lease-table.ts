@@ -20,7 +20,7 @@ export interface Lease {
 }
 
 /** Leases at most; the state of each lies in memory and in every checkpoint. */
-export const leasesMax = 1_000_000
+const leasesMax = 1_000_000
 
 export class LeaseTable {
   readonly #leases = new Map<string, Lease>()

@@ -35,7 +35,7 @@ interface Effects {
   readonly lease?: Lease
   /** Of an auth command: where it lies in the log, and the auth revision after it. */
   readonly auth?: { readonly index: LogIndex; readonly revision: number }
-  /** Those that came or went. */
+  /** The alarms that were raised or ended. */
   readonly alarms?: readonly Alarm[]
 }
 
@@ -53,7 +53,7 @@ export type ChangeSink = (changes: RevisionChanges) => void
 
 interface ApplyOptions {
   readonly sink: ChangeSink
-  /** Somebody waits for the outcomes. */
+  /** True only on the member that proposed the entry. The others skip reads that only its answers need. */
   readonly wantsResults: boolean
 }
 
@@ -76,19 +76,19 @@ export class StoreState {
     this.mvcc = new Mvcc(read)
   }
 
-  /** The live keys that hang on a lease. */
+  /** The live keys that are attached to a lease. */
   keysOfLease(id: string): readonly string[] {
     return this.mvcc.keysOfLease(id)
   }
 
-  /** Applies one entry, the next. @throws what is not deterministic: the member must halt */
+  /** Applies the next entry. @throws any error that is not deterministic: the member must halt */
   apply({ entry, confState, context }: AppliedEntry, wantsResults: boolean, sink: ChangeSink): EntryOutcome {
     this.index = entry.index
     this.term = entry.term
     if (confState) this.confState = confState
     const data = entry.kind === 'normal' ? entry.data : context
     const outcomes = data ? this.#applyFrame(data, { sink, wantsResults }) : []
-    // The membership had become one that the change does not fit any more: it was not made.
+    // Raft gives no context with a change that no longer fitted the membership, and was not made.
     if (entry.kind === 'conf-change' && !context) outcomes.push({ ok: false, refusal: overtaken() })
     return { index: entry.index, term: entry.term, outcomes }
   }

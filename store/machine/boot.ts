@@ -31,7 +31,7 @@ export async function openStoreMachine(
   options: MachineOptions,
 ): Promise<StoreMachine> {
   const file = readCheckpointFile(powers.disk, options.directory) ?? (await firstCheckpoint(powers, options))
-  // Whoever wrote it may have been killed before its name was durable, and older states are removed because of it.
+  // The process that wrote it may have been killed before its name was durable, and older states are removed because of it.
   powers.disk.syncDirectory(options.directory)
   const path = `${options.directory}/${file.database}`
   const databases = await options.host.list()
@@ -44,15 +44,15 @@ export async function openStoreMachine(
   for (const other of databases) if (other !== file.database) await options.host.remove(other)
   const backend = await options.host.open(file.database, { onFailure: powers.fatal })
   try {
-    const log = new ChangeLog()
-    const opened = newStateOn(backend, { path, log, fatal: powers.fatal })
+    const changeLog = new ChangeLog()
+    const opened = newStateOn(backend, { path, changeLog, fatal: powers.fatal })
     const converted = await convertMetadata(
       { disk: powers.disk, directory: options.directory, backend },
       file,
     )
     const appliedBeforeRestart = await loadState(opened, { file: converted, path })
     const current = { database: file.database, ...opened }
-    return new StoreMachine(powers, options, { current, log, appliedBeforeRestart })
+    return new StoreMachine(powers, options, { current, changeLog, appliedBeforeRestart })
   } catch (error) {
     await backend.close()
     throw error
@@ -71,7 +71,7 @@ interface Loading {
   readonly path: string
 }
 
-/** Loads the checkpoint; gives the index that earlier lives had reached, and notes it: the next life may be short. */
+/** Loads the checkpoint; gives the index that earlier runs had applied, and notes it in case this run is short. */
 async function loadState(into: StateOnBackend, loading: Loading): Promise<number> {
   const { records, state, backend } = into
   const { file, path } = loading

@@ -1,5 +1,5 @@
 /**
- * The file `checkpoint` in the data directory: which database of the backend is in force, up to which log entry
+ * The file `checkpoint` in the data directory: which database of the backend is current, up to which log entry
  * it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
  * atomically; a snapshot install switches databases by it. JSON with a checksum; the database is
  * its field `generation`, the metadata are its field `point`.

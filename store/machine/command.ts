@@ -28,7 +28,7 @@ import { parseBytes, parseCount, parseFlag, parseLeaseId, parseList, parseMs, pa
 
 const format = 1
 
-/** A command as it goes into the log: for a user, checked against his rights when it is applied, or not. */
+/** A command as it goes into the log. `as` names the user whose rights are checked when it is applied. */
 export type Command =
   | PlainCommand
   | { readonly kind: 'as'; readonly caller: Caller; readonly command: PlainCommand }
@@ -73,7 +73,7 @@ export function encodeFrame({ leaseClockMs, commands }: CommandFrame, sizeBytes 
 /** Bytes of a msgpack number by its first; of any other it is the number. */
 const numberBytes: Readonly<Record<number, number>> = { 0xcb: 9, 0xcc: 2, 0xcd: 3, 0xce: 5, 0xcf: 9 }
 
-/** A frame's commands at another reading of the lease clock. */
+/** The same frame with another lease clock, without decoding its commands: for frames that followers forward. */
 export function frameAt(bytes: Uint8Array, leaseClockMs: number): Uint8Array {
   const commands = bytes.subarray(2 + (numberBytes[bytes[2] ?? 0] ?? 1))
   const frame = new Uint8Array(11 + commands.length)

@@ -21,7 +21,7 @@ export interface InstallHost {
    * state.
    */
   readonly afterCheckpoint: (install: () => void) => void
-  /** Puts the new state in force; `metadata` goes into the checkpoint file. @throws when the old state stays in force */
+  /** Switches to the new state; `metadata` goes into the checkpoint file. @throws when the old state stays */
   readonly switchTo: (next: StateOnBackend, metadata: Uint8Array) => void
   /** Drops the fresh database. */
   readonly discard: (backend: Backend) => void
@@ -39,7 +39,7 @@ export class SnapshotInstall implements SnapshotWriter {
   #failure: Error | undefined
   #isOver = false
   #isFinished = false
-  /** Who waits for the end, until it begins. */
+  /** The callback of `finish`, while it waits for the backend to open. */
   #finish: ((error: Error | undefined) => void) | undefined
 
   constructor(meta: SnapshotMeta, host: InstallHost) {
@@ -104,7 +104,7 @@ export class SnapshotInstall implements SnapshotWriter {
         })
         this.#records += batch.length
         const { index } = defined(this.#metadata, 'the state before its records')
-        fresh.backend.write(fresh.records.additions(batch, index))
+        fresh.backend.write(fresh.records.append(batch, index))
         return
       }
       case 'end':

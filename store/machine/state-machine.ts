@@ -7,9 +7,9 @@
  * Durability. The backend may lose un-checkpointed batches from the middle and still open without a word,
  * so the applied index that it holds proves nothing. At boot the state goes back to the last checkpoint
  * named by the checkpoint file, ignores every later record, and Raft replays its WAL from there; replay is
- * deterministic and writes the same bytes to the same keys again. The WAL is kept for that (`durableIndex`).
+ * deterministic and writes the same records again. The WAL is kept for that (`durableIndex`).
  *
- *   checkpoint: backend.checkpoint (flush) → checkpoint file, with all small state → durableIndex
+ *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
 import { assert } from '../../platform/assert.ts'
 import type { Powers } from '../../platform/powers.ts'
@@ -43,9 +43,9 @@ import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backen
 export interface MachineListener {
   /** Whether somebody waits for what the entry comes to. */
   wantsResults: (index: LogIndex, term: Term) => boolean
-  /** After entries have been applied and written. */
+  /** Entries were applied, and their records handed to the backend. */
   onApplied: (outcomes: readonly EntryOutcome[], changes: readonly RevisionChanges[]) => void
-  /** A snapshot took the state's place. */
+  /** A snapshot has replaced the state. */
   onReplaced: () => void
 }
 
@@ -66,22 +66,22 @@ export interface CurrentState extends StateOnBackend {
 }
 
 export class StoreMachine implements StateMachine {
-  /** The entry that this member had applied in its last life; the state may be older until it is reached again. */
+  /** The index that this member had applied before it restarted. The state is older until the replay reaches it. */
   readonly appliedBeforeRestart: number
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
-  readonly #log: ChangeLog
+  readonly #changeLog: ChangeLog
   #listener: MachineListener | undefined
   #current: CurrentState
   /** The highest number that a database ever had here. None is used twice: an older one may still be going. */
   #lastDatabase: number
   #durableIndex: LogIndex
-  /** The one under way. */
+  /** The checkpoint under way. */
   #checkpoint:
     | {
-        /** They get the next one. */
+        /** Callers that came after it began, and get the next one. */
         readonly waiting: ((error: Error | undefined) => void)[]
-        /** Puts another state in force. */
+        /** Switches to the state of a snapshot. */
         install: (() => void) | undefined
       }
     | undefined
@@ -93,7 +93,7 @@ export class StoreMachine implements StateMachine {
     options: MachineOptions,
     opened: {
       readonly current: CurrentState
-      readonly log: ChangeLog
+      readonly changeLog: ChangeLog
       readonly appliedBeforeRestart: number
     },
   ) {
@@ -101,7 +101,7 @@ export class StoreMachine implements StateMachine {
     this.#options = options
     this.#current = opened.current
     this.#lastDatabase = Number(opened.current.database.slice('db-'.length))
-    this.#log = opened.log
+    this.#changeLog = opened.changeLog
     this.#durableIndex = opened.current.state.index
     this.appliedBeforeRestart = opened.appliedBeforeRestart
   }
@@ -141,6 +141,7 @@ export class StoreMachine implements StateMachine {
     return this.#durableIndex
   }
 
+  /** Raft calls this with committed entries. The listener hears of them when all are applied. */
   apply(entries: readonly AppliedEntry[]): void {
     if (this.#isClosed) return
     const outcomes: EntryOutcome[] = []
@@ -152,7 +153,7 @@ export class StoreMachine implements StateMachine {
       assert(index === this.state.index + 1, () => `entry ${index} is applied after ${this.state.index}`)
       const wantsResults = this.#listener?.wantsResults(index, term) ?? false
       const outcome = this.state.apply(applied, wantsResults, (changes) => {
-        bytes += this.#record(changes, batch)
+        bytes += this.#addToBatch(changes, batch)
         revisions.push(changes)
       })
       outcomes.push(outcome)
@@ -166,25 +167,27 @@ export class StoreMachine implements StateMachine {
     this.#listener?.onApplied(outcomes, revisions)
   }
 
-  #record(revision: RevisionChanges, batch: RecordWithId[]): number {
+  /** Gives the bytes added. Until the batch is written, later commands read its records from the change log. */
+  #addToBatch(revision: RevisionChanges, batch: RecordWithId[]): number {
     let bytes = 0
     for (const change of revision.changes) {
       batch.push(change)
       bytes += change.record.length
     }
-    this.#log.push(revision)
+    this.#changeLog.push(revision)
     return bytes
   }
 
+  /** Each block tells the applied index; without records, a key of its own does. */
   #write(batch: readonly RecordWithId[]): void {
     const { state, records, backend } = this.#current
-    backend.write(batch.length > 0 ? records.additions(batch, state.index) : [appliedWrite(state)])
-    this.#log.stored()
+    backend.write(batch.length > 0 ? records.append(batch, state.index) : [appliedWrite(state)])
+    this.#changeLog.stored()
   }
 
   /** The changes of a revision that has not been compacted, from memory or the backend; of the compact one, what is left. */
   changesAt(revision: number): RevisionChanges {
-    const held = this.#log.get(revision)
+    const held = this.#changeLog.get(revision)
     if (held) return held
     const { mvcc } = this.state
     const changes: RevisionChanges['changes'][number][] = []
@@ -269,7 +272,8 @@ export class StoreMachine implements StateMachine {
         await host.remove(database)
         return host.open(database, { onFailure: this.#powers.fatal })
       },
-      newState: (backend) => newStateOn(backend, { path, log: this.#log, fatal: this.#powers.fatal }),
+      newState: (backend) =>
+        newStateOn(backend, { path, changeLog: this.#changeLog, fatal: this.#powers.fatal }),
       discard: (backend) => remove(backend, database),
       afterCheckpoint: (install) => {
         if (this.#checkpoint) this.#checkpoint.install = install
@@ -282,7 +286,7 @@ export class StoreMachine implements StateMachine {
         const old = this.#current
         this.#current = { database, ...next }
         this.#durableIndex = index
-        this.#log.clear()
+        this.#changeLog.clear()
         remove(old.backend, old.database)
         this.#listener?.onReplaced()
       },

@@ -21,7 +21,7 @@ export interface StateOnBackend {
 /** An empty state that reads its records from `backend`. */
 export function newStateOn(
   backend: Backend,
-  options: { readonly path: string; readonly log: ChangeLog; readonly fatal: (error: Error) => void },
+  options: { readonly path: string; readonly changeLog: ChangeLog; readonly fatal: (error: Error) => void },
 ): StateOnBackend {
   const records = new StoredRecords({ backend, path: options.path })
   return { backend, records, state: new StoreState(recordSource({ ...options, records })) }
@@ -32,7 +32,7 @@ export function appliedWrite(state: StoreState): BackendWrite {
   return { key: appliedKey, value: encodeMetadata(state, { withTables: false }) }
 }
 
-/** The backend's key of the log index that an earlier life had reached: f64, and its CRC32C. */
+/** The backend's key of the log index that an earlier run had reached: f64, and its CRC32C. */
 const furthestKey = new TextEncoder().encode('furthest')
 
 /** Notes how far this member had come before it went back to its checkpoint. */
@@ -50,5 +50,5 @@ export function furthestIndex(backend: Pick<Backend, 'get'>, path: string): numb
   if (value === undefined) return 0
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   if (value.length === 12 && view.getUint32(8) === crc32c(value.subarray(0, 8))) return view.getFloat64(0)
-  throw new BackendError('corrupt', `what ${path} tells of its last life is damaged. ${corruptRemedy}`)
+  throw new BackendError('corrupt', `what ${path} tells of its last run is damaged. ${corruptRemedy}`)
 }

@@ -43,7 +43,7 @@ export function encodeIntroduction({ clusterId, members, voters }: Introduction)
 }
 
 /** @throws Refusal */
-export function decodeIntroduction(bytes: Uint8Array): Introduction {
+function decodeIntroduction(bytes: Uint8Array): Introduction {
   const cells = unpackCells(bytes, 'introduction')
   return {
     clusterId: parseText(cells[1], 'cluster id'),

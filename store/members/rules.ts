@@ -11,7 +11,7 @@ import { parseMemberUrl } from './urls.ts'
 /** As in etcd: a learner costs the leader's link, and nobody's safety needs more than one. */
 export const defaultLearnersMax = 1
 /** A voter counts as connected when it has been for so long. */
-export const healthyMs = 5_000
+const healthyMs = 5_000
 /** A learner may be promoted once it has so much of the leader's log, … */
 const readyShare = 0.9
 /** … and was heard so recently. */

@@ -42,7 +42,7 @@ interface KeyRecord extends RecordWithId {
   readonly key: string
 }
 
-/** One change of one key, as the watch ring keeps it: the record is a put, or a tombstone. */
+/** One change of one key, as the change log keeps it: the record is a put, or a tombstone. */
 export interface Change extends KeyRecord {
   /** Where the key's record before this change lies; undefined when the key did not exist. */
   readonly previous: RecordId | undefined

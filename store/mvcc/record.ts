@@ -1,6 +1,6 @@
 /**
  * A record: one key at one revision, as stored and as sent. The bytes that the apply loop makes are the
- * bytes in LevelDB, in the watch ring, in a snapshot and on the native wire.
+ * bytes in LevelDB, in the change log, in a snapshot and on the native wire.
  *
  *   offset 0   u32  CRC32C of everything after this field, continued from the sub-revision as if it were one
  *          4   u8   format (high nibble, 1) and flags (low nibble)

@@ -25,14 +25,14 @@ export interface RecordSourceOptions {
   /** Where the backend lies, for messages. */
   readonly path: string
   readonly records: RecordReader
-  readonly log: ChangeLog
+  readonly changeLog: ChangeLog
   /** Damaged data ends the member. */
   readonly fatal: (error: Error) => void
 }
 
 export function recordSource(options: RecordSourceOptions): RecordSource {
   return (recordId) => {
-    const young = options.log.recordAt(recordId)
+    const young = options.changeLog.recordAt(recordId)
     if (young) return young
     try {
       return readRecord(options.records, recordId, options.path)

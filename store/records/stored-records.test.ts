@@ -60,7 +60,7 @@ class Model {
   async add(transactions: readonly (readonly number[])[]): Promise<void> {
     const { backend, records } = await this.open()
     const added = transactions.flatMap((sizes) => recordsOf((this.#revision += 1), sizes))
-    backend.write(records.additions(added, this.#revision))
+    backend.write(records.append(added, this.#revision))
     for (const each of added) this.#held.set(textOf(each), each)
   }
 
@@ -183,13 +183,13 @@ void t.test(
     const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
     const open = () => new StoredRecords({ backend, path: 'db-1' })
     const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
-    backend.write(open().additions(added.slice(0, 10), 9))
+    backend.write(open().append(added.slice(0, 10), 9))
     await new Promise((resolve) => backend.checkpoint(resolve))
 
     const records = open()
     const { later } = await records.load(backend.scan(allRecordKeys), 1, () => {})
     backend.write(later)
-    backend.write(records.additions(added, 9))
+    backend.write(records.append(added, 9))
     backend.write(removal(records, added.slice(0, 20)).flat())
     for (const recordId of added.slice(20)) t.same(records.read(recordId), recordId.record)
     const found: RecordWithId[] = []
@@ -202,7 +202,7 @@ void t.test('a block that loses all of its records is removed unread, and once',
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 3200 }, (_, i) => recordsOf(i + 2, [100])).flat()
-  backend.write(records.additions(added, 9))
+  backend.write(records.append(added, 9))
   backend.get = () => {
     throw new Error('a block is read')
   }
@@ -215,7 +215,7 @@ void t.test('the other blocks are found when the directory has closed its gaps',
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 600 * 32 }, (_, i) => recordsOf(i + 2, [0])).flat()
-  backend.write(records.additions(added, 9))
+  backend.write(records.append(added, 9))
   const isKept = (_: unknown, i: number) => Math.floor(i / 32) % 3 === 0 && i % 32 >= 20
   backend.write(
     removal(
@@ -252,7 +252,7 @@ void t.test(
     const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
     const records = new StoredRecords({ backend, path: 'db-1' })
     const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
-    const writes = records.additions(added, 9)
+    const writes = records.append(added, 9)
     t.equal(writes.length, 1)
     backend.write(writes)
     const whole = writes[0]?.value?.length ?? 0
@@ -306,7 +306,7 @@ void t.test(
     const backend = await host.open('db-1', events)
     const records = new StoredRecords({ backend, path: 'db-1' })
     const all = [2, 3, 4, 5, 6].flatMap((main) => recordsOf(main, [1]))
-    backend.write(records.additions(all, 1))
+    backend.write(records.append(all, 1))
     backend.write(removal(records, all.slice(0, 1)).flat())
     // Written again without its mark; that batch is lost, the one that removes the block is not.
     t.equal(removal(records, all.slice(1, 3)).length, 1)

@@ -44,8 +44,8 @@ export class StoredRecords implements RecordReader {
     return this.#reader.read(recordId)
   }
 
-  /** What to write for records that follow all others; `logIndex`: of the last entry applied. */
-  additions(records: readonly RecordWithId[], logIndex: number): readonly BackendWrite[] {
+  /** Takes records that follow all others, and gives their blocks to write. `logIndex` is the applied index. */
+  append(records: readonly RecordWithId[], logIndex: number): readonly BackendWrite[] {
     return packBlocks(records, logIndex).map((block) => {
       this.#blocks.add(block, maskOf(block))
       return { key: backendKeyOf(block.first), value: encodeBlock(block) }

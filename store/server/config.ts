@@ -21,14 +21,14 @@ export interface StoreMemberConfig {
   readonly listenClient: Address
   /** Told to clients instead of `listenClient`. */
   readonly advertiseClient?: Address
-  /** Told to who asks for the list of members. Default: made of `advertiseClient`, and of the initial cluster. */
+  /** Shown in the list of members. Default: made of `advertiseClient`, and of the initial cluster. */
   readonly advertiseClientUrls?: readonly string[]
   readonly advertisePeerUrls?: readonly string[]
   /** What is shown to clients, and what is wanted of them (`Endpoint.tls`). `undefined`: no TLS. */
   readonly tls: Endpoint['tls']
-  /** More places where clients connect. */
+  /** More endpoints where clients connect. */
   readonly alsoListen?: readonly Endpoint[]
-  /** Places where health and metrics are served to who is no client. */
+  /** Endpoints that serve only health and metrics. */
   readonly listenMetrics?: readonly Endpoint[]
   /** Shown and demanded among members. `undefined`: no TLS. */
   readonly peerTls: TlsIdentity | undefined

@@ -33,7 +33,7 @@ export function newClusterOptions(parts: NewClusterParts): NewClusterOptions {
 }
 
 /** The plan in sentences, for people. */
-export function describePlan(plan: NewClusterPlan, parts: NewClusterParts): readonly string[] {
+function describePlan(plan: NewClusterPlan, parts: NewClusterParts): readonly string[] {
   const { name, machine, initial } = parts
   const { state } = machine
   if (plan.entries.length === 0)

@@ -11,7 +11,7 @@ export type PeerCells = readonly unknown[]
 /** Answers a question, now or later, once. Cells may be wrong in shape: they come from another process. */
 export type PeerHandler = (cells: PeerCells, answer: (cells: PeerCells) => void) => void
 
-/** Errors while a question is parsed or answered, as told to who asked. */
+/** The answer to a question that is not understood. */
 const failed: PeerCells = ['failed']
 
 export class PeerQuestions {

@@ -42,9 +42,9 @@ export interface SnapshotFilesOptions {
   readonly disk: Disk
   readonly clock: Clock
   readonly crypto: Crypto
-  /** A directory of its own. What lies there from an earlier life is removed. */
+  /** A directory of its own. What lies there from an earlier run is removed. */
   readonly directory: string
-  /** The state and the backend in force. */
+  /** The current state and backend. */
   readonly source: () => SnapshotReaderOptions
 }
 

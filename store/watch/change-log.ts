@@ -2,15 +2,15 @@
  * The newest changes in memory, by revision, shared by all watchers: no copy per watcher. A watcher that
  * falls behind its start reads the backend instead. Revisions are dense: the oldest held and the newest say all.
  *
- * What the backend has not been given yet stays here, however much it is: who applies the next command may read it.
+ * What the backend has not been given yet stays here, however much it is: the next command may read it.
  */
 import { AssertionFailed } from '../../platform/assert.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 
 /**
- * Bytes of records held at most, of those that the backend has. The newest revision is always held. Few enough for them to die young under load: with
- * 8 MiB a put cost a tenth more processor time, for watchers that could as well read the backend.
+ * Bytes held at most of records that the backend has; the newest revision is always held. Under load so few die
+ * young, which is cheap for V8's collector.
  */
 export const logBytesMax = 512 * 1024
 /** A power of two, as is all that the ring grows through. */

@@ -133,7 +133,7 @@ export class EtcdWatch implements Watch {
     this.#push({ revision: last.kv.modRevision, events }, sizeBytes)
   }
 
-  /** Nothing up to `revision` is still to come. Older news than what was told is dropped. */
+  /** Nothing up to `revision` is still to come. A revision that was reported already is dropped. */
   progress(revision: number): void {
     if (!this.#isCreated || this.#next === undefined || revision < this.#next - 1) return
     if (!this.#wantsProgress && !this.#request.progressNotify) return

@@ -98,7 +98,7 @@ export function withCaller(
       call.finish(statusOfThrown(error))
     }
   }
-  // Who authenticates shows a password; the token that may come along is the one that is over.
+  // Authenticate carries a password. A token that comes with it may have expired, and is ignored.
   if (!service.auth.isEnabled || call.path === '/etcdserverpb.Auth/Authenticate') {
     guarded(undefined)
     return
@@ -133,7 +133,7 @@ const rights: Readonly<Record<string, MethodRight>> = {
 }
 
 /** What a method needs of its caller. */
-export function rightOf(path: string): MethodRight {
+function rightOf(path: string): MethodRight {
   return rights[path] ?? (selfChecked.test(path) ? 'open' : 'root')
 }
 

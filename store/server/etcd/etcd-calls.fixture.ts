@@ -96,7 +96,7 @@ export class EtcdCalls {
   }
 }
 
-export class CallFailed extends Error {
+class CallFailed extends Error {
   readonly code: number
   constructor(status: GrpcStatus) {
     super(status.message)

@@ -30,12 +30,12 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
     Range: unary(context, (message, reply) => range(context, message, reply)),
     RangeStream: unary(context, (message, reply) => rangeStream(context, message, reply)),
     Put: unary(context, (message, reply) => {
-      one(reply, toPut(kv.PutRequest.decode(message)), (result, revision) =>
+      writeOne(reply, toPut(kv.PutRequest.decode(message)), (result, revision) =>
         context.replies.put(revision, result.type === 'put' ? result.previous : undefined),
       )
     }),
     DeleteRange: unary(context, (message, reply) => {
-      one(reply, toDelete(kv.DeleteRangeRequest.decode(message)), (result, revision) =>
+      writeOne(reply, toDelete(kv.DeleteRangeRequest.decode(message)), (result, revision) =>
         result.type === 'delete'
           ? context.replies.deleteRange(revision, result.deleted, result.previous)
           : context.replies.deleteRange(revision, 0, []),
@@ -61,8 +61,8 @@ function isSerializable({ success, failure }: TxnRequest): boolean {
   return success.length + failure.length > 0 && success.every(mayBeStale) && failure.every(mayBeStale)
 }
 
-/** A transaction of one operation. */
-function one(
+/** Runs a put or a delete as a transaction of one operation, and replies with its result. */
+function writeOne(
   reply: Reply,
   operation: Operation,
   encode: (result: OperationOutcome, revision: number) => Uint8Array,

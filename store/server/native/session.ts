@@ -64,7 +64,7 @@ export class Session {
   constructor(connection: FrameConnection, options: SessionOptions) {
     this.#connection = connection
     this.#options = options
-    connection.onFrame = (frame) => this.#frame(frame)
+    connection.onFrame = (frame) => this.#readFrame(frame)
     connection.onClose = () => this.#end()
   }
 
@@ -99,6 +99,7 @@ export class Session {
     if (this.#connection.bufferedBytes() > unreadBytesMax) this.#end()
   }
 
+  /** Buffers a message. The first one of a turn schedules the flush. */
   #send(message: Message, sizeBytes: number): void {
     if (this.#isEnded) return
     if (this.#outgoing.length === 0) this.#options.clock.setTimer(0, () => this.#flush())
@@ -106,9 +107,9 @@ export class Session {
     this.#outgoingBytes += sizeBytes
   }
 
-  #frame(frame: Uint8Array): void {
+  #readFrame(frame: Uint8Array): void {
     try {
-      for (const message of decodeMessages(frame)) this.#message(message)
+      for (const message of decodeMessages(frame)) this.#readMessage(message)
     } catch (error) {
       // No id to answer to: say why and hang up.
       if (!(error instanceof StoreError)) throw error
@@ -117,7 +118,7 @@ export class Session {
     }
   }
 
-  #message(message: Message): void {
+  #readMessage(message: Message): void {
     if (!this.#hasGreeted) {
       checkVersion(message)
       this.#hasGreeted = true
@@ -128,15 +129,15 @@ export class Session {
     const id = parseCount(message[1], 'request id')
     try {
       if (message[0] === 'pass-on') this.#carryOut(id, requestWithin(message))
-      else this.#request(id, message)
+      else this.#redirectOrCarryOut(id, message)
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       this.#fail(id, error)
     }
   }
 
-  /** A client of this protocol goes to the leader itself, if it can: one hop less for all that it writes from then on. */
-  #request(id: number, message: Message): void {
+  /** A follower sends a writing client to the leader, which saves a hop. With `pass-on` it forwards the write. */
+  #redirectOrCarryOut(id: number, message: Message): void {
     const { service } = this.#options
     if (service.replica.isLeader || !isWrite(message)) this.#carryOut(id, message)
     else this.#fail(id, new NotLeader(service.replica.leaderHint()))
