@@ -18,7 +18,7 @@ import { schedules } from './schedule/arbitraries.ts'
 import type { FaultKind, Schedule } from './schedule/fault.ts'
 import { parseScenario, runScenario, scenarioOf } from './sim/index.ts'
 import { memberNames } from './sim/scenario.ts'
-import { storeKinds, storeTriggers } from './sim/swarm.ts'
+import { storeKinds, storeTriggers } from './sim/profiles.ts'
 
 export { type StoreClient, StoreError } from '../store/client/store-client.ts'
 export type { RegisterOperation } from './history/register-history.ts'

@@ -18,6 +18,8 @@ export interface ScheduleOptions {
   /** Faults begin in [startMs, endMs), and timed ones are over by `endMs`. */
   readonly startMs: number
   readonly endMs: number
+  /** Of generated schedules; shrunk ones may be shorter. Default 1. */
+  readonly countMin?: number
   /** Default 12. */
   readonly countMax?: number
   /** The durations to choose from. */
@@ -40,9 +42,9 @@ const generalKinds: readonly FaultKind[] = [
   'reset',
 ]
 
-/** Schedules of one to `countMax` faults. They shrink to fewer faults first, then to shorter ones. */
+/** Schedules of `countMin` to `countMax` faults. They shrink to fewer faults first, then to shorter ones. */
 export function schedules(options: ScheduleOptions): fc.Arbitrary<Schedule> {
-  const { kinds, triggers = [], countMax = 12, startMs, endMs } = options
+  const { kinds, triggers = [], countMin = 1, countMax = 12, startMs, endMs } = options
   if (kinds.length === 0) throw new RangeError('cannot generate schedules: name at least one kind of fault')
   if (!(startMs < endMs))
     throw new RangeError(`cannot generate schedules: startMs ${startMs} must be less than endMs ${endMs}`)
@@ -51,7 +53,7 @@ export function schedules(options: ScheduleOptions): fc.Arbitrary<Schedule> {
     triggers: fc.subarray([...triggers]),
   })
   const lists = mixes.chain((mix) =>
-    fc.array(singleFaults({ ...options, ...mix }), { minLength: 1, maxLength: countMax, size: 'max' }),
+    fc.array(singleFaults({ ...options, ...mix }), { minLength: countMin, maxLength: countMax, size: 'max' }),
   )
   return new ScheduleArbitrary(lists.map((faults) => faults.toSorted((a, b) => a.atMs - b.atMs)))
 }

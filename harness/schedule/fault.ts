@@ -15,6 +15,7 @@ export const triggers = {
   'became-leader': 'a member has become leader',
   voted: 'a member has granted its vote',
   'before-sync': 'a member has written to its disk and not synced yet',
+  appending: 'a leader is about to send entries',
   acknowledged: 'a follower has acknowledged entries',
   committed: 'a leader has committed entries',
   'sending-snapshot': 'a member is sending a snapshot',

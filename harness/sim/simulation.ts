@@ -51,10 +51,11 @@ export class Simulation {
     this.#waiting.set(trigger, [...(this.#waiting.get(trigger) ?? []), listener])
   }
 
-  /** Each firing serves one listener, so several faults on one trigger strike at successive moments. */
-  fire(trigger: Trigger, name: string): void {
+  /** Each firing serves one listener, so faults on one trigger strike at successive moments. False when none waited. */
+  fire(trigger: Trigger, name: string): boolean {
     const listener = this.#waiting.get(trigger)?.shift()
     if (listener) this.outside.clock.setTimer(0, () => listener(name))
+    return listener !== undefined
   }
 
   /** A task that fails is a violation. */

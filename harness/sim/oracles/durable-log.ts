@@ -20,6 +20,9 @@ interface Place {
 export class DurableLog {
   readonly #disk: SimDisk
   readonly #directory: string
+  /** By path, for the segments that still have their names: the index written there last. */
+  readonly #lastIndexes = new Map<string, number>()
+  #releasedIndex = 0
   #version = 0
   #segment = { sequence: 0, salt: 0, path: '', position: 0 }
   #nextPath: string
@@ -37,6 +40,11 @@ export class DurableLog {
     return this.#beforeLast?.path === this.#last?.path ? this.#beforeLast : undefined
   }
 
+  /** The highest index in a segment that is gone. */
+  get releasedIndex(): number {
+    return this.#releasedIndex
+  }
+
   /** The records that have become durable since the last call. */
   read(): readonly WalRecord[] {
     const records: WalRecord[] = []
@@ -44,6 +52,11 @@ export class DurableLog {
     this.#version = this.#disk.durableVersion
     do this.#readSegment(records)
     while (this.#enterNextSegment())
+    for (const [path, lastIndex] of this.#lastIndexes) {
+      if (this.#disk.durableBytes(path)) break
+      this.#lastIndexes.delete(path)
+      this.#releasedIndex = Math.max(this.#releasedIndex, lastIndex)
+    }
     return records
   }
 
@@ -56,7 +69,11 @@ export class DurableLog {
       frame;
       frame = frameAt(bytes, frame.end, segment.salt)
     ) {
-      records.push(...decodeRecords(frame.payload))
+      for (const record of decodeRecords(frame.payload)) {
+        records.push(record)
+        if (record.type === 'entries')
+          this.#lastIndexes.set(segment.path, record.prev.index + record.entries.length)
+      }
       this.#beforeLast = this.#last
       this.#last = { path: segment.path, position: segment.position + frameHeaderBytes }
       segment.position = frame.end

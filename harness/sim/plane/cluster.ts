@@ -79,7 +79,7 @@ export class PlaneCluster {
       name === planeNames.apiservers[0]
         ? this.#store.nativeClient(powers)
         : this.#store.etcdClient(powers, this.#store.names)
-    gateWatches(store, gate, powers.clock)
+    gateWatches(store, gate, powers)
     return startSimApiserver(powers, { name, store })
   }
 }

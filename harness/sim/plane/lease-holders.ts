@@ -68,7 +68,7 @@ export class LeaseHolders {
         isKnown = response.status < 500
         return response
       } finally {
-        this.#hasLostTrack ||= !isKnown && method === 'POST'
+        this.#hasLostTrack ||= !isKnown && method === 'POST' && new URL(url).pathname.endsWith('/pods')
       }
     }
     return { ...client, request }

@@ -28,11 +28,16 @@ export async function replaceOwners(
     if (before && !after && isOwned(before, objects))
       simulation.violate('garbage collection', `${key} was deleted while its owner lives`)
   })
+  const createDependent = (name: string, uid: string): Promise<void> =>
+    insist(outside, 'create a dependent', () =>
+      client.create({ ...type, metadata: { name, ownerReferences: [{ ...type, name: 'owner', uid }] } }),
+    )
   for (let number = 1; ; number += 1) {
     await insist(outside, 'create an owner', () => client.create({ ...type, metadata: { name: 'owner' } }))
     const uid = ownerUid(objects)
-    const metadata = { name: `dependent-${number}`, ownerReferences: [{ ...type, name: 'owner', uid }] }
-    await insist(outside, 'create a dependent', () => client.create({ ...type, metadata }))
+    await createDependent(`dependent-${number}`, uid)
+    // As a restored backup has them: no event ever tells of this owner's end.
+    if (number === 1) await createDependent('dependent-restored', 'an-earlier-uid')
     if (world.nowMs + everyMs > untilMs) return
     await simulation.sleep(everyMs)
     await insist(outside, 'delete an owner', () =>

@@ -122,6 +122,11 @@ export class SimMember {
     this.#running.status = after
     this.#sent = []
     this.#options.safety.observe(step)
+    if (this.#wal.releasedIndex > checkpointIndex)
+      this.#simulation.violate(
+        'durability',
+        `${name} removed its WAL up to entry ${this.#wal.releasedIndex}, and its state is durable only up to ${checkpointIndex}`,
+      )
     if (!this.slot.isAlive) return step
     if (after.appliedIndex !== before?.appliedIndex) this.#options.replicas.observe(name, member.inspect)
     if (after.role === 'leader' && step.sent[0]?.type === 'heartbeat') this.#checkProgress(after)
@@ -138,6 +143,8 @@ export class SimMember {
       onMessages: (messages) => {
         if (process.isAlive) this.#sent.push(...messages)
       },
+      // A new leader's empty entry waits too, for a fault that its election sets off.
+      holdsBack: ({ kind }) => kind === 'empty' || this.#simulation.fire('appending', this.name),
       onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
     })
     const member = await startStoreMember(

@@ -5,6 +5,7 @@
 import type { FrameConnection, Network } from '../../../platform/network.ts'
 import type { Powers } from '../../../platform/powers.ts'
 import { pick } from '../../../platform/random.ts'
+import type { Entry } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
 import { decodeMessages } from '../../../raft/transport/codec.ts'
 import { decodeHello, type Hello } from '../../../raft/transport/handshake.ts'
@@ -20,22 +21,33 @@ export interface FrameFaults {
 interface TapOptions {
   readonly faultsTo: (host: string) => FrameFaults
   readonly onMessages: (messages: readonly WireMessage[]) => void
+  /** Whether the frames of this instant, from the one that carries `entry` on, wait so that a fault can still hit them. */
+  readonly holdsBack: (entry: Entry) => boolean
   readonly onSnapshotFrame: () => void
 }
 
 /** From "after the next frame" to "after the next election". */
 const latenessesMs = [1, 5, 30, 150, 600]
+const holdMs = 0.001
 
 /** The network of `powers`, with every connection that it dials tapped. */
 export function tapPeers({ network, clock, random: parent }: Powers, options: TapOptions): Network {
   const random = parent.fork('frame faults')
   const strikes = (percent: number): boolean => percent > 0 && random.int(100) < percent
+  let heldAtMs: number | undefined
   const tap = (connection: FrameConnection): FrameConnection => {
     const send = connection.send.bind(connection)
     const faults = options.faultsTo(connection.remote.host)
     const sendMessages = (frame: Uint8Array, hello: Hello): void => {
       const messages = decodeMessages(frame, hello)
       options.onMessages(messages)
+      const entry = messages.find((message) => message.type === 'append')?.entries[0]
+      if (heldAtMs !== clock.monotonicMs() && entry && options.holdsBack(entry))
+        heldAtMs = clock.monotonicMs()
+      if (heldAtMs === clock.monotonicMs()) clock.setTimer(holdMs, () => transmit(frame, messages))
+      else transmit(frame, messages)
+    }
+    const transmit = (frame: Uint8Array, messages: readonly WireMessage[]): void => {
       if (strikes(faults.drop)) return
       const isLate = strikes(faults.reorder)
       if (!isLate) send(frame)
