@@ -16,7 +16,7 @@ import { parseTime } from '../platform/clock.ts'
 import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 import type { CycleState } from './framework/cycle-state.ts'
-import type { FilterRunner } from './framework/handle.ts'
+import type { FilterRunner } from './framework/framework.ts'
 import { type Rejection, unresolvable, unschedulable } from './framework/rejection.ts'
 
 /** A node and who would have to go, most important first. */

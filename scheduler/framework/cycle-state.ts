@@ -3,12 +3,9 @@
  * made when it was built; a slot can only be read with the type it was made for, and no plugin can see
  * another's. Preemption tries things out on a clone.
  */
-import type { Plugin } from './extension-points.ts'
 
 /** One pod's cycle. Holds which slots were written, not their values. */
 export class CycleState {
-  /** The filter plugins that have something to check for this pod; undefined until preFilter has passed. */
-  filters: readonly Plugin[] | undefined
   /** The binding waits for others (a provisioner, say), perhaps for minutes: it holds up no other pod's. */
   waitsForOthers = false
   readonly #slots = new Set<{ copy(from: CycleState, to: CycleState): void }>()
@@ -21,7 +18,6 @@ export class CycleState {
   /** An independent copy: changes of one are not seen by the other. */
   clone(): CycleState {
     const copy = new CycleState()
-    copy.filters = this.filters
     for (const slot of this.#slots) slot.copy(this, copy)
     return copy
   }

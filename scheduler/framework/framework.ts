@@ -13,7 +13,7 @@ import { type NodeInfo, withPod } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Nominator } from '../queue/nominator.ts'
 import type { QueueingHint } from './cluster-change.ts'
-import type { CycleState } from './cycle-state.ts'
+import { type CycleState, StateSlot } from './cycle-state.ts'
 import type { Diagnosis } from './diagnosis.ts'
 import {
   type ExtensionPoint,
@@ -24,7 +24,6 @@ import {
   type Plugin,
   type PostFilterResult,
 } from './extension-points.ts'
-import type { FilterRunner } from './handle.ts'
 import { type Rejection, unresolvable } from './rejection.ts'
 
 export interface WeightedPlugin {
@@ -55,11 +54,16 @@ export function totalAt(all: readonly PluginScores[], index: number): number {
   return total
 }
 
-export class Framework implements FilterRunner {
+/** Filters, as preemption needs them: on nodes that exist only on paper. */
+export type FilterRunner = Pick<Framework, 'filter' | 'filterWithNominated' | 'adjust'>
+
+export class Framework {
   /** What wakes the pods that each plugin rejected, by its name. */
   readonly hints: ReadonlyMap<string, readonly QueueingHint[]>
   readonly #plugins: ReadonlyMap<ExtensionPoint, readonly WeightedPlugin[]>
   readonly #filters: readonly Plugin[]
+  /** Those of them that have something to check for a cycle's pod; unset until preFilter has passed. */
+  readonly #needed = new StateSlot<readonly Plugin[]>()
   readonly #clock: Clock
   readonly #nominator: Nominator
 
@@ -110,7 +114,7 @@ export class Framework implements FilterRunner {
         return { kind: 'rejected', rejection: noNodeLeft(narrowing) }
       }
     }
-    state.filters = filters
+    this.#needed.write(state, filters)
     const [first] = narrowing
     if (first === undefined) return { kind: 'go', nodeNames: undefined, absent: undefined }
     const reason = `node(s) didn't satisfy plugin(s) [${narrowing.sort().join(' ')}]`
@@ -122,12 +126,12 @@ export class Framework implements FilterRunner {
     pod: PodInfo,
     change: { readonly kind: 'added' | 'removed'; readonly other: PodInfo; readonly node: NodeInfo },
   ): void {
-    for (const plugin of state.filters ?? this.#filters) plugin.adjust?.(state, pod, change)
+    for (const plugin of this.#needed.read(state) ?? this.#filters) plugin.adjust?.(state, pod, change)
   }
 
   /** The first rejection, by the profile's order. */
   filter(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined {
-    for (const plugin of state.filters ?? this.#filters) {
+    for (const plugin of this.#needed.read(state) ?? this.#filters) {
       const rejection = plugin.filter?.(state, pod, node)
       if (rejection) return rejection
     }

@@ -5,7 +5,6 @@ import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Random } from '../../platform/random.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
-import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
 import type { PluginArguments } from '../configuration/settings.ts'
@@ -13,9 +12,8 @@ import type { Extenders } from '../extenders/extenders.ts'
 import type { Nominator } from '../queue/nominator.ts'
 import type { SchedulerApi } from '../scheduler-api.ts'
 import type { StorageView } from '../storage-view.ts'
-import type { CycleState } from './cycle-state.ts'
 import type { ExtensionPoint, Plugin } from './extension-points.ts'
-import type { Rejection } from './rejection.ts'
+import type { FilterRunner } from './framework.ts'
 
 /** The API objects, besides pods and nodes, that plugins look at. Read from informers. */
 export interface Listers {
@@ -24,18 +22,6 @@ export interface Listers {
   defaultSelector(pod: PodInfo): Selector
   namespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined
   readonly storage: StorageView
-}
-
-/** Filters, as preemption needs them: on nodes that exist only on paper. */
-export interface FilterRunner {
-  filter(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined
-  /** Counts pods nominated to the node that are at least as important. */
-  filterWithNominated(state: CycleState, pod: PodInfo, node: NodeInfo): Rejection | undefined
-  adjust(
-    state: CycleState,
-    pod: PodInfo,
-    change: { readonly kind: 'added' | 'removed'; readonly other: PodInfo; readonly node: NodeInfo },
-  ): void
 }
 
 export interface Handle {

@@ -2,8 +2,8 @@
 import { assert } from '../../platform/assert.ts'
 import type { Profile } from '../configuration/settings.ts'
 import { catalog } from '../plugins/catalog.ts'
-import { Framework } from './framework.ts'
-import type { FilterRunner, Handle } from './handle.ts'
+import { type FilterRunner, Framework } from './framework.ts'
+import type { Handle } from './handle.ts'
 
 /** `shared` is the part of the plugins' handle that all profiles have in common. */
 export function frameworkOf(profile: Profile, shared: Omit<Handle, 'args' | 'filters'>): Framework {

@@ -1,16 +1,18 @@
 /**
  * Pods bound a second by a scheduler process, through a real API server and store. Nodes are objects without kubelets.
  * All pods wait before the scheduler starts, and the time runs from the first binding that a watch sees to the last.
+ * Processor time includes the start, because a scheduler decides about many pods before the first binding is seen.
  */
 import { writeFileSync } from 'node:fs'
 import { nodes } from '../../../api/core/node.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { serviceAccounts } from '../../../api/core/service-account.ts'
-import type { Pod } from '../../../api/types.ts'
-import type { ApiClient, WatchStream } from '../../../client/index.ts'
+import { type ApiClient, createInformers } from '../../../client/index.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import { TaskGroup } from '../../../platform/tasks.ts'
 import { E2eCluster } from '../../e2e/cluster.ts'
 import { User } from '../../e2e/user.ts'
-import { type Command, cpuMicroseconds, end, pidOf, start } from '../../processes/children.ts'
+import { type Command, cpuMicroseconds, end, pidOf, start, until } from '../../processes/children.ts'
 import { benchNode, benchPod } from './workloads.ts'
 
 export interface BindingOptions {
@@ -28,7 +30,7 @@ interface Rate {
 }
 
 const writers = 32
-const timeoutSeconds = 300
+const timeoutMs = 300_000
 /** Without a kubelet, a node keeps the taint that it is created with. */
 const tolerations = [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }]
 
@@ -51,7 +53,11 @@ export async function* measureBindings(
       await forEachIndex(size - present, (index) => client.resource(nodes).create(benchNode(present + index)))
       present = size
       for (const command of schedulerCommands(cluster, options))
-        yield { nodes: size, scheduler: command.name, ...(await measure(client, command, options.pods)) }
+        yield {
+          nodes: size,
+          scheduler: command.name,
+          ...(await measure(cluster.powers, client, command, options.pods)),
+        }
     }
   } finally {
     user.close()
@@ -90,38 +96,48 @@ function schedulerCommands(
   ]
 }
 
-async function measure(client: ApiClient, command: Command, count: number): Promise<Rate> {
+async function measure(powers: Powers, client: ApiClient, command: Command, count: number): Promise<Rate> {
   const resource = client.resource(pods, 'default')
   await forEachIndex(count, (index) => resource.create(benchPod(index, {}, { tolerations })))
-  const bound = await resource.watch({ fieldSelector: 'spec.nodeName!=', timeoutSeconds })
-  const child = start(command)
-  const rate = await timeBindings(bound, { pid: pidOf(child), count }).finally(() => {
-    bound.cancel()
-    return end(child)
-  })
+  const rate = await timeBindings(powers, client, command, count)
   await forEachIndex(count, (index) => resource.delete(`pod-${index}`, { gracePeriodSeconds: 0 }))
   return rate
 }
 
+/** Counts by an informer, because a bare watch is given up when the flood of bindings stalls the API server. */
 async function timeBindings(
-  bound: WatchStream<Pod>,
-  { pid, count }: { pid: number; count: number },
+  powers: Powers,
+  client: ApiClient,
+  command: Command,
+  count: number,
 ): Promise<Rate> {
-  let seen = 0
+  const tasks = new TaskGroup((error) => powers.fatal(error))
+  const informers = createInformers(powers, client, tasks)
+  let bound = 0
+  informers.for(pods, { namespace: 'default', fieldSelector: 'spec.nodeName!=' }).onChange({
+    add: () => {
+      bound += 1
+    },
+  })
+  informers.start()
+  const child = start(command)
   const reach = async (wanted: number) => {
-    while (seen < wanted) {
-      const event = await bound.read()
-      if (event === undefined)
-        throw new Error(`only ${seen} of ${count} pods were bound when the watch ended`)
-      if (event.type === 'ADDED') seen += 1
-    }
-    return { wallMs: performance.now(), cpuMs: cpuMicroseconds(pid) / 1000 }
+    await until(`${command.name} binds ${wanted} pods`, async () => bound >= wanted, {
+      timeoutMs,
+      everyMs: 5,
+    })
+    return performance.now()
   }
-  const first = await reach(1)
-  const last = await reach(count)
-  return {
-    podsPerSecond: (1000 * (count - 1)) / (last.wallMs - first.wallMs),
-    cpuMsPerPod: (last.cpuMs - first.cpuMs) / (count - 1),
+  try {
+    const firstMs = await reach(1)
+    const lastMs = await reach(count)
+    return {
+      podsPerSecond: (1000 * count) / (lastMs - firstMs),
+      cpuMsPerPod: cpuMicroseconds(pidOf(child)) / 1000 / count,
+    }
+  } finally {
+    await end(child)
+    await tasks.close()
   }
 }
 
