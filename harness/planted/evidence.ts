@@ -53,6 +53,8 @@ ${tableOf('plane', results)}
 
 ## Survivors
 
+Each had only the seeds that its row shows. The reasons come from reading the code.
+
 ${explained.map(([name, why]) => `- **${sentenceOf(name)}**: ${why}`).join('\n') || 'There are none.'}
 `
 }

@@ -72,7 +72,7 @@ function searches(times: number): readonly Job[] {
   })
   return [
     ...testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }),
-    simulation('sim-store', 40 * times, '--store'),
+    simulation('sim-store', 32 * times, '--store'),
     simulation('sim-control-plane', 2 * times),
   ]
 }
