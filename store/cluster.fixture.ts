@@ -72,7 +72,8 @@ export class ClusterFixture {
   }
 
   async startMember(at: FixtureMember): Promise<void> {
-    const { powers } = at.process
+    const { process } = at
+    const { powers } = process
     const starting = startStoreMember(this.#options.powers?.(powers, at.name) ?? powers, {
       name: at.name,
       dataDir: '/data',
@@ -86,7 +87,8 @@ export class ClusterFixture {
       ...this.#options.config,
       ...at.config,
     })
-    at.member = await this.settle(starting)
+    // The start of a process that is killed meanwhile never settles.
+    at.member = await this.settle(starting, 60_000, () => !process.isAlive)
   }
 
   /** kill -9. */
@@ -136,15 +138,15 @@ export class ClusterFixture {
     if (!inTime) throw new Error('the cluster never formed')
   }
 
-  /** Runs the world until a promise has settled. */
-  async settle<T>(promise: Promise<T>, timeoutMs = 60_000): Promise<T> {
+  /** Runs the world until a promise has settled, or fails as soon as that `isHopeless`. */
+  async settle<T>(promise: Promise<T>, timeoutMs = 60_000, isHopeless = (): boolean => false): Promise<T> {
     let isSettled = false
     const watched = promise.finally(() => {
       isSettled = true
     })
     watched.catch(() => {}) // the caller awaits `promise` and hears of it there
-    const inTime = await this.world.runUntil(() => isSettled, timeoutMs, 1)
-    if (!inTime) throw new Error(`never settled; violations: ${JSON.stringify(this.world.violations)}`)
+    await this.world.runUntil(() => isSettled || isHopeless(), timeoutMs, 1)
+    if (!isSettled) throw new Error(`never settled; violations: ${JSON.stringify(this.world.violations)}`)
     return promise
   }
 }
