@@ -6,7 +6,7 @@
 import { podIn } from './core/pod-warnings.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
 import type { KubeObject } from './kind.ts'
-import { fieldOf } from './meta/json.ts'
+import { fieldOf, isArray } from './meta/json.ts'
 
 export interface Gap {
   /** The field or the feature, as a reader looks it up. */
@@ -17,16 +17,38 @@ export interface Gap {
   readonly fieldIn: (object: KubeObject) => string | undefined
 }
 
-/** A field of pods and of everything that holds a template of one. */
-function ofPods(name: string, instead: string): Gap {
+/** A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at the start for any container. */
+function ofPods(path: string, instead: string): Gap {
+  const steps = path.split('.')
   return {
-    what: `pods: ${name}`,
+    what: `pods: ${steps.at(-1)}`,
     instead,
     fieldIn: (object) => {
       const pod = podIn(object)
-      return fieldOf(pod?.spec, name) === undefined ? undefined : `${pod?.path ?? ''}spec.${name}`
+      return pod && findField(pod.spec, steps, `${pod.path}spec`)
     },
   }
+}
+
+function ofSpecs(kinds: readonly string[], name: string, instead: string): Gap {
+  return {
+    what: `${kinds.map((kind) => `${kind.toLowerCase()}s`).join(', ')}: ${name}`,
+    instead,
+    fieldIn: ({ kind, spec }) => (kinds.includes(kind) && fieldOf(spec, name) ? `spec.${name}` : undefined),
+  }
+}
+
+function findField(value: unknown, steps: readonly string[], at: string): string | undefined {
+  const [step] = steps
+  if (value === undefined) return undefined
+  if (step === undefined) return at
+  const rest = steps.slice(1)
+  if (step !== '*') return findField(fieldOf(value, step), rest, `${at}.${step}`)
+  if (isArray(value))
+    return value.map((item, index) => findField(item, rest, `${at}[${index}]`)).find(Boolean)
+  return ['containers', 'initContainers']
+    .map((list) => findField(fieldOf(value, list), steps, `${at}.${list}`))
+    .find(Boolean)
 }
 
 export const gaps: readonly Gap[] = [
@@ -34,6 +56,30 @@ export const gaps: readonly Gap[] = [
     'resourceClaims',
     'devices are not allocated, because resource.k8s.io is not served; ask for an extended resource of a device plugin',
   ),
+  ofPods(
+    'hostnameOverride',
+    'it is newer than Kubernetes 1.33 and has no effect; use hostname and subdomain',
+  ),
+  ofPods('workloadRef', 'pods are scheduled one by one; use schedulingGates to hold a group back'),
+  ofPods(
+    '*.restartPolicyRules',
+    "only the pod's restartPolicy decides; a Job's podFailurePolicy tells exit codes apart",
+  ),
+  ofPods(
+    '*.env.*.valueFrom.fileKeyRef',
+    'no variable is read from a file; use configMapKeyRef or secretKeyRef',
+  ),
+  ofPods(
+    'volumes.*.projected.sources.*.clusterTrustBundle',
+    'ClusterTrustBundles are not served; project a ConfigMap',
+  ),
+  ofPods('volumes.*.projected.sources.*.podCertificate', 'no certificate is issued; project a Secret'),
+  ofSpecs(
+    ['PersistentVolume', 'PersistentVolumeClaim'],
+    'volumeAttributesClassName',
+    'VolumeAttributesClasses are not served; use the parameters of a StorageClass',
+  ),
+  ofSpecs(['Lease'], 'preferredHolder', 'elections are not coordinated; have the holder give the Lease up'),
   ...volumeGaps,
 ]
 

@@ -123,6 +123,12 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly prepareForUpdate: (next: T, previous: T) => T
   /** Problems of a new object; metadata is validated by the registry. */
   readonly validate: (object: T) => readonly FieldError[]
+  /** Further problems, of what an object may come to have but not begin with. */
+  readonly validateCreate?: (object: T) => readonly FieldError[]
+  /** What the author of a valid object should hear; each text begins with its field. */
+  readonly warnings?: (object: T) => readonly string[]
+  /** Finalizers need a domain, as in `example.com/hold`. */
+  readonly hasStrictFinalizers?: boolean
   /** Problems of a change (immutable fields…); `validate(next)` is run as well. */
   readonly validateUpdate: (next: T, previous: T) => readonly FieldError[]
   /** `validateUpdate` tells all problems of a change by itself: `validate` is for new objects only. */

@@ -54,11 +54,19 @@ const plainScalars = new Set(
   JSONSchemaProps.x-kubernetes-embedded-resource JSONSchemaProps.x-kubernetes-int-or-string
   HTTPGetAction.port FlowSchemaSpec.matchingPrecedence LimitedPriorityLevelConfiguration.borrowingLimit
   APIServiceSpec.insecureSkipTLSVerify VolumeError.errorCode DeleteOptions.ignoreStoreRead
+  QueuingConfiguration.queues QueuingConfiguration.handSize QueuingConfiguration.queueLengthLimit *.sslEnabled
   ISCSIVolumeSource.chapAuthDiscovery ISCSIVolumeSource.chapAuthSession
   ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession`.split(/\s+/),
 )
 /** Statuses whose zeros do mean something. */
 const pointerScalars = new Set([
+  'ContainerStatus.started',
+  'DaemonSetStatus.collisionCount',
+  'DeploymentStatus.collisionCount',
+  'HorizontalPodAutoscalerStatus.currentCPUUtilizationPercentage',
+  'MetricValueStatus.averageUtilization',
+  'StatefulSetStatus.availableReplicas',
+  'StatefulSetStatus.collisionCount',
   'JobStatus.ready',
   'JobStatus.terminating',
   'ReplicaSetStatus.terminatingReplicas',

@@ -5,11 +5,12 @@
  * (`schema-validation.ts`).
  * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/defaults.go, pkg/registry/customresourcedefinition.
  */
+import { setClientDefaults } from '../admissionregistration/webhook-configuration.ts'
 import { allMetadata } from '../kind.ts'
 import { createdAtColumn, nameColumn } from '../meta/columns.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { CustomResourceDefinition, CustomResourceDefinitionSpec } from '../types.ts'
+import type { CustomResourceConversion, CustomResourceDefinition } from '../types.ts'
 import { definitionProblems, definitionUpdateProblems } from './definition-validation.ts'
 
 function setDefaults(definition: CustomResourceDefinition): CustomResourceDefinition {
@@ -20,10 +21,20 @@ function setDefaults(definition: CustomResourceDefinition): CustomResourceDefini
     singular: kind === '' ? undefined : kind.toLowerCase(),
     listKind: kind === '' ? undefined : `${kind}List`,
   })
+  const versions =
+    mapList(spec.versions, (version) => withDefaults(version, { served: false, storage: false })) ?? []
   return withFields(definition, {
-    spec: withFields(withDefaults<CustomResourceDefinitionSpec>(spec, { conversion: { strategy: 'None' } }), {
-      names,
-    }),
+    spec: withFields(spec, { names, versions, conversion: setConversionDefaults(spec.conversion) }),
+  })
+}
+
+function setConversionDefaults(
+  conversion: CustomResourceConversion = { strategy: 'None' },
+): CustomResourceConversion {
+  const { webhook } = conversion
+  if (!webhook?.clientConfig) return conversion
+  return withFields(conversion, {
+    webhook: withFields(webhook, { clientConfig: setClientDefaults(webhook.clientConfig) }),
   })
 }
 

@@ -6,8 +6,15 @@
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
 import { isConditionTrue } from '../meta/conditions.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import { checkText } from '../meta/field-checks.ts'
+import {
+  duplicate,
+  type FieldError,
+  invalidValue,
+  notSupported,
+  required,
+  tooMany,
+} from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { dns1035LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 import type {
@@ -97,11 +104,15 @@ function nameProblems(
     ...labelProblem(`${path}.singular`, singular, false),
     ...labelProblem(`${path}.kind`, kind, true),
     ...labelProblem(`${path}.listKind`, listKind, true),
-    ...shortNames.flatMap((name, index) => labelProblem(`${path}.shortNames[${index}]`, name, false)),
+    ...shortNames.flatMap((name, index) =>
+      checkText(`${path}.shortNames[${index}]`, name, dns1035LabelProblems),
+    ),
     ...(kind !== '' && kind === listKind
       ? [invalidValue(`${path}.listKind`, listKind, 'kind and listKind may not be the same')]
       : []),
-    ...categories.flatMap((name, index) => labelProblem(`${path}.categories[${index}]`, name, false)),
+    ...categories.flatMap((name, index) =>
+      checkText(`${path}.categories[${index}]`, name, dns1035LabelProblems),
+    ),
   ]
 }
 

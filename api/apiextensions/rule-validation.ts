@@ -33,7 +33,7 @@ function hasLineBreak(text: string): boolean {
 function textProblems(rule: ValidationRule, schema: Schema, path: string): readonly FieldError[] {
   const { message = '', messageExpression, reason, fieldPath } = rule
   const problems: FieldError[] = []
-  if (rule.rule.trim() === '') problems.push(required(`${path}.rule`, 'rule is not specified'))
+  if (!rule.rule?.trim()) problems.push(required(`${path}.rule`, 'rule is not specified'))
   else if (message !== '' && message.trim() === '')
     problems.push(invalidValue(`${path}.message`, message, 'message must be non-empty if specified'))
   else if (hasLineBreak(message.trim()))

@@ -77,8 +77,9 @@ export function* schemaProblems(
   for (const [part, place] of ruled) {
     yield
     const isBroken = problems.some(({ field }) => field.startsWith(place.path))
-    problems.push(...ruleDefinitionProblems(part, place, isBroken))
-    if (!isBroken) costs.push(...ruleCosts(part, place))
+    const ofRules = ruleDefinitionProblems(part, place, isBroken)
+    problems.push(...ofRules)
+    if (!isBroken && ofRules.length === 0) costs.push(...ruleCosts(part, place))
   }
   problems.push(...costProblems(costs, path), ...incompleteness(schema, schema, path, path))
   if (problems.length === 0) problems.push(...defaultProblems(schema, path))

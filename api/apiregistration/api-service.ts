@@ -1,13 +1,14 @@
 /** APIService (apiregistration.k8s.io/v1): a group and version that this server, or another, answers for. */
-import { allMetadata } from '../kind.ts'
-import type { Column } from '../kind.ts'
+import { validateServiceReference } from '../admissionregistration/client-validation.ts'
+import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required } from '../meta/field-error.ts'
+import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { APIService } from '../types.ts'
+import { dns1035LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
+import type { APIService, APIServiceSpec } from '../types.ts'
 
 const groupPriorityMax = 20_000
 const versionPriorityMax = 1000
@@ -37,9 +38,11 @@ function validate({ metadata, spec }: APIService): readonly FieldError[] {
       ),
     )
   }
-  if ((spec?.version ?? '') === '') problems.push(required('spec.version'))
   return [
     ...problems,
+    ...requireText('spec.version', spec?.version, dns1035LabelProblems),
+    ...checkText('spec.group', spec?.group, dns1123SubdomainProblems),
+    ...(spec ? serverProblems(spec) : []),
     ...rangeProblems(spec?.groupPriorityMinimum, groupPriorityMax, 'spec.groupPriorityMinimum'),
     ...rangeProblems(spec?.versionPriority, versionPriorityMax, 'spec.versionPriority'),
   ]
@@ -59,6 +62,29 @@ const columns: readonly Column<APIService>[] = [
   column('Available', 'Whether it does.', availableText),
   ageColumn(),
 ]
+
+function serverProblems({
+  service,
+  caBundle,
+  insecureSkipTLSVerify: isUnverified,
+}: APIServiceSpec): Problems {
+  if (!service)
+    return collect(
+      caBundle !== undefined && forbiddenField('spec.caBundle', 'local APIServices may not have a caBundle'),
+      isUnverified &&
+        invalidValue(
+          'spec.insecureSkipTLSVerify',
+          true,
+          'local APIServices may not have insecureSkipTLSVerify',
+        ),
+    )
+  return collect(
+    validateServiceReference('spec.service', service),
+    isUnverified &&
+      caBundle !== undefined &&
+      invalidValue('spec.insecureSkipTLSVerify', true, 'may not be true if caBundle is present'),
+  )
+}
 
 /** The resource `apiservices`. */
 export const apiServices = defineKind<APIService>({

@@ -3,9 +3,9 @@
  *
  * Source: kubernetes pkg/apis/apps/validation/validation.go (ValidateControllerRevision).
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { required } from '../meta/field-error.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
+import { type FieldError, required } from '../meta/field-error.ts'
+import { withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { controllerOf, parseApiVersion } from '../meta/owner.ts'
 import type { ControllerRevision } from '../types.ts'
@@ -32,6 +32,7 @@ export const controllerRevisions = defineKind<ControllerRevision>({
   resource: 'controllerrevisions',
   namespaced: true,
   definition: 'io.k8s.api.apps.v1.ControllerRevision',
+  setDefaults: (object) => withDefaults(object, { revision: 0 }),
   validate,
   validateUpdate: (next, previous) => immutableProblems(next.data, previous.data, 'data'),
   columns: [

@@ -3,19 +3,18 @@
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/daemonset/strategy.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
+import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { DaemonSet, DaemonSetSpec, DaemonSetUpdateStrategy } from '../types.ts'
 import {
-  countOrPercentProblems,
   countProblems,
   immutableProblems,
   isZeroCount,
+  shareProblems,
   validateSelectorAndTemplate,
 } from './workload-validation.ts'
 
@@ -46,8 +45,8 @@ function validateStrategy(strategy: DaemonSetUpdateStrategy | undefined): FieldE
   const { maxUnavailable, maxSurge } = strategy?.rollingUpdate ?? {}
   const field = 'spec.updateStrategy.rollingUpdate'
   const problems = [
-    ...countOrPercentProblems(maxUnavailable, `${field}.maxUnavailable`),
-    ...countOrPercentProblems(maxSurge, `${field}.maxSurge`),
+    ...shareProblems(maxUnavailable, `${field}.maxUnavailable`),
+    ...shareProblems(maxSurge, `${field}.maxSurge`),
   ]
   if (isZeroCount(maxUnavailable) && isZeroCount(maxSurge)) {
     problems.push(required(`${field}.maxUnavailable`, 'cannot be 0 when maxSurge is 0'))
@@ -83,6 +82,7 @@ export const daemonSets = defineKind<DaemonSet>({
   shortNames: ['ds'],
   categories: ['all'],
   hasStatus: true,
+  zeroStatus: { currentNumberScheduled: 0, desiredNumberScheduled: 0, numberMisscheduled: 0, numberReady: 0 },
   validateStatusUpdate: validateCounts({
     counts: [
       'observedGeneration',

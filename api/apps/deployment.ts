@@ -3,10 +3,10 @@
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/deployment/strategy.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
+import { hostnameWarnings } from '../core/pod-warnings.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
@@ -16,6 +16,7 @@ import {
   countProblems,
   immutableProblems,
   isZeroCount,
+  shareProblems,
   validateSelectorAndTemplate,
 } from './workload-validation.ts'
 
@@ -61,7 +62,7 @@ function validateStrategy(strategy: DeploymentStrategy | undefined): FieldError[
   }
   const field = 'spec.strategy.rollingUpdate'
   const problems = [
-    ...countOrPercentProblems(rolling.maxUnavailable, `${field}.maxUnavailable`),
+    ...shareProblems(rolling.maxUnavailable, `${field}.maxUnavailable`),
     ...countOrPercentProblems(rolling.maxSurge, `${field}.maxSurge`),
   ]
   if (isZeroCount(rolling.maxUnavailable) && isZeroCount(rolling.maxSurge)) {
@@ -126,6 +127,7 @@ export const deployments = defineKind<Deployment>({
   },
   setDefaults,
   validate,
+  warnings: hostnameWarnings,
   validateUpdate: (next, previous) =>
     immutableProblems(next.spec?.selector, previous.spec?.selector, 'spec.selector'),
   columns: [

@@ -3,10 +3,10 @@
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/replicaset/strategy.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { required } from '../meta/field-error.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
+import { hostnameWarnings } from '../core/pod-warnings.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
+import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
@@ -42,6 +42,8 @@ export const replicaSets = defineKind<ReplicaSet>({
   shortNames: ['rs'],
   categories: ['all'],
   hasStatus: true,
+  zeroStatus: { replicas: 0 },
+  warnings: hostnameWarnings,
   validateStatusUpdate: validateCounts({
     counts: [
       'observedGeneration',

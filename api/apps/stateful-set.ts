@@ -3,13 +3,15 @@
  *
  * Source: kubernetes pkg/apis/apps/v1/defaults.go, validation, pkg/registry/apps/statefulset/strategy.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { setClaimDefaults } from '../core/claim-defaults.ts'
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
+import { fractionWarnings } from '../core/resource-validation.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
+import { checkText } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { dns1123LabelProblems } from '../meta/names.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { StatefulSet, StatefulSetSpec, StatefulSetUpdateStrategy } from '../types.ts'
 import { countProblems, validateSelectorAndTemplate } from './workload-validation.ts'
@@ -77,6 +79,7 @@ function validate({ spec }: StatefulSet): readonly FieldError[] {
       ? []
       : [notSupported('spec.podManagementPolicy', policy, managementPolicies)]),
     ...validateStrategy(spec.updateStrategy),
+    ...checkText('spec.serviceName', spec.serviceName || undefined, dns1123LabelProblems),
     ...(retentionPolicies.includes(whenDeleted)
       ? []
       : [notSupported(`${retention}.whenDeleted`, whenDeleted, retentionPolicies)]),
@@ -109,6 +112,20 @@ function validateUpdate(next: StatefulSet, previous: StatefulSet): readonly Fiel
   return isSame ? [] : [forbiddenField('spec', updateText)]
 }
 
+function warnings({ spec }: StatefulSet): readonly string[] {
+  const texts = (spec?.volumeClaimTemplates ?? []).flatMap((claim, index) =>
+    fractionWarnings(
+      claim.spec?.resources?.requests,
+      `spec.volumeClaimTemplates[${index}].resources.requests`,
+    ),
+  )
+  if ((spec?.revisionHistoryLimit ?? 0) < 0)
+    texts.push(
+      'spec.revisionHistoryLimit: a negative value retains all historical revisions; a value >= 0 is recommended',
+    )
+  return texts
+}
+
 /** The resource `statefulsets`. */
 export const statefulSets = defineKind<StatefulSet>({
   group: 'apps',
@@ -119,7 +136,9 @@ export const statefulSets = defineKind<StatefulSet>({
   definition: 'io.k8s.api.apps.v1.StatefulSet',
   shortNames: ['sts'],
   categories: ['all'],
+  nameFormat: 'label',
   hasStatus: true,
+  zeroStatus: { replicas: 0, availableReplicas: 0 },
   validateStatusUpdate: validateCounts({
     counts: [
       'observedGeneration',
@@ -144,6 +163,7 @@ export const statefulSets = defineKind<StatefulSet>({
   setDefaults,
   validate,
   validateUpdate,
+  warnings,
   columns: [
     nameColumn(),
     column(

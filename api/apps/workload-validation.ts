@@ -69,6 +69,14 @@ export function countOrPercentProblems(value: number | string | undefined, field
   ]
 }
 
+/** A count, or a percentage of at most 100. */
+export function shareProblems(value: number | string | undefined, field: string): FieldError[] {
+  const isAboveAll = typeof value === 'string' && (parsePercent(value) ?? 0) > 100
+  return isAboveAll
+    ? [invalidValue(field, value, 'must not be greater than 100%')]
+    : countOrPercentProblems(value, field)
+}
+
 /** True for 0 and 0%. */
 export function isZeroCount(value: number | string | undefined): boolean {
   return value === 0 || (typeof value === 'string' && parsePercent(value) === 0)

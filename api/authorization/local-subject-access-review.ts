@@ -2,6 +2,7 @@
 import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { LocalSubjectAccessReview } from '../types.ts'
+import { validateLocalReview } from './review-validation.ts'
 
 /** The resource `localsubjectaccessreviews`. */
 export const localSubjectAccessReviews = defineKind<LocalSubjectAccessReview>({
@@ -13,5 +14,6 @@ export const localSubjectAccessReviews = defineKind<LocalSubjectAccessReview>({
   definition: 'io.k8s.api.authorization.v1.LocalSubjectAccessReview',
   isAction: true,
   verbs: ['create'],
+  validateCreate: validateLocalReview,
   columns: nameAndAge(),
 })

@@ -2,6 +2,7 @@
 import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { SelfSubjectAccessReview } from '../types.ts'
+import { validateSelfReview } from './review-validation.ts'
 
 /** The resource `selfsubjectaccessreviews`. */
 export const selfSubjectAccessReviews = defineKind<SelfSubjectAccessReview>({
@@ -13,5 +14,6 @@ export const selfSubjectAccessReviews = defineKind<SelfSubjectAccessReview>({
   definition: 'io.k8s.api.authorization.v1.SelfSubjectAccessReview',
   isAction: true,
   verbs: ['create'],
+  validateCreate: validateSelfReview,
   columns: nameAndAge(),
 })

@@ -2,6 +2,7 @@
 import { nameAndAge } from '../meta/columns.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { SubjectAccessReview } from '../types.ts'
+import { validateSubjectReview } from './review-validation.ts'
 
 /** The resource `subjectaccessreviews`. */
 export const subjectAccessReviews = defineKind<SubjectAccessReview>({
@@ -13,5 +14,6 @@ export const subjectAccessReviews = defineKind<SubjectAccessReview>({
   definition: 'io.k8s.api.authorization.v1.SubjectAccessReview',
   isAction: true,
   verbs: ['create'],
+  validateCreate: validateSubjectReview,
   columns: nameAndAge(),
 })

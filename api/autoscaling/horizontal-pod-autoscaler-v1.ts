@@ -1,19 +1,26 @@
 /** HorizontalPodAutoscaler (autoscaling/v1): the older shape, CPU only; stored as v2. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unknownText, unset } from '../meta/columns.ts'
+import { checkRange, collect } from '../meta/field-checks.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { validateCounts } from '../meta/status-validation.ts'
 import type {
   AutoscalingV1HorizontalPodAutoscaler,
   AutoscalingV1HorizontalPodAutoscalerSpec,
 } from '../types.ts'
-import { scaleTargetText, validateAutoscalerBounds } from './horizontal-pod-autoscaler.ts'
+import { defaultUtilization, scaleTargetText, validateAutoscalerBounds } from './horizontal-pod-autoscaler.ts'
 
 type Autoscaler = AutoscalingV1HorizontalPodAutoscaler
 
 function setDefaults(autoscaler: Autoscaler): Autoscaler {
   if (autoscaler.spec === undefined) return autoscaler
-  const spec = withDefaults<AutoscalingV1HorizontalPodAutoscalerSpec>(autoscaler.spec, { minReplicas: 1 })
+  // Metrics that this version has no field for stand in an annotation.
+  const hasOthers = autoscaler.metadata.annotations?.['autoscaling.alpha.kubernetes.io/metrics'] !== undefined
+  const spec = withDefaults<AutoscalingV1HorizontalPodAutoscalerSpec>(autoscaler.spec, {
+    minReplicas: 1,
+    targetCPUUtilizationPercentage: hasOthers ? undefined : defaultUtilization,
+  })
   return withFields(autoscaler, { spec })
 }
 
@@ -45,7 +52,13 @@ export const autoscalingV1HorizontalPodAutoscalers = defineKind<Autoscaler>({
   shortNames: ['hpa'],
   categories: ['all'],
   hasStatus: true,
+  zeroStatus: { currentReplicas: 0, desiredReplicas: 0 },
+  validateStatusUpdate: validateCounts({ counts: ['currentReplicas', 'desiredReplicas'] }),
   setDefaults,
-  validate: ({ spec }) => validateAutoscalerBounds(spec),
+  validate: ({ spec }) =>
+    collect(
+      validateAutoscalerBounds(spec),
+      checkRange('spec.targetCPUUtilizationPercentage', spec?.targetCPUUtilizationPercentage, 1),
+    ),
   columns,
 })

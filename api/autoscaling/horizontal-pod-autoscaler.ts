@@ -5,25 +5,26 @@
  */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required } from '../meta/field-error.ts'
+import { checkEach, collect } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { pathSegmentProblems } from '../meta/names.ts'
 import { canonicalQuantity } from '../meta/quantity.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type {
-  HPAScalingRules,
   HorizontalPodAutoscaler,
   HorizontalPodAutoscalerBehavior,
   HorizontalPodAutoscalerSpec,
+  HPAScalingRules,
   MetricSpec,
   MetricStatus,
   MetricTarget,
   MetricValueStatus,
 } from '../types.ts'
+import { validateMetric, validateScalingRules } from './metric-validation.ts'
 
-const defaultUtilization = 80
+export const defaultUtilization = 80
 const defaultMetrics: readonly MetricSpec[] = [
   {
     type: 'Resource',
@@ -151,8 +152,15 @@ export const horizontalPodAutoscalers = defineKind<HorizontalPodAutoscaler>({
   shortNames: ['hpa'],
   categories: ['all'],
   hasStatus: true,
+  zeroStatus: { desiredReplicas: 0 },
   validateStatusUpdate: validateCounts({ counts: ['currentReplicas', 'desiredReplicas'] }),
   setDefaults,
-  validate: ({ spec }) => validateAutoscalerBounds(spec),
+  validate: ({ spec }) =>
+    collect(
+      validateAutoscalerBounds(spec),
+      checkEach('spec.metrics', spec?.metrics, validateMetric),
+      validateScalingRules('spec.behavior.scaleUp', spec?.behavior?.scaleUp),
+      validateScalingRules('spec.behavior.scaleDown', spec?.behavior?.scaleDown),
+    ),
   columns,
 })

@@ -4,15 +4,16 @@
  * Source: kubernetes pkg/apis/batch/v1/defaults.go, pkg/apis/batch/validation/validation.go.
  */
 import { countProblems } from '../apps/workload-validation.ts'
+import { hostnameWarnings } from '../core/pod-warnings.ts'
 import { ageColumn, column, nameColumn, none, workloadColumns } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { forbidFields } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { age } from '../meta/time.ts'
 import type { CronJob, CronJobSpec } from '../types.ts'
 import { CronError, parseCron } from './cron-schedule.ts'
-import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
+import { setJobTemplateDefaults, validateJobSpec } from './job-spec.ts'
 import { findTimeZone } from './time-zone.ts'
 
 /** Longer names leave no room for the job's suffix. */
@@ -30,7 +31,7 @@ function setDefaults(cronJob: CronJob): CronJob {
   const template = withDefaults(spec.jobTemplate ?? {}, { metadata: {} })
   return withFields(cronJob, {
     spec: withFields(spec, {
-      jobTemplate: withFields(template, { spec: setJobSpecDefaults(template.spec) }),
+      jobTemplate: withFields(template, { spec: setJobTemplateDefaults(template.spec) }),
     }),
   })
 }
@@ -81,6 +82,12 @@ function validate({ spec, metadata }: CronJob): readonly FieldError[] {
     ...(jobSpec === undefined
       ? [required('spec.jobTemplate.spec')]
       : validateJobSpec(jobSpec, 'spec.jobTemplate.spec')),
+    ...forbidFields(
+      'spec.jobTemplate.spec',
+      jobSpec,
+      jobSpec?.manualSelector ? ['selector', 'manualSelector'] : ['selector'],
+      '`selector` will be auto-generated',
+    ),
     ...(name.length > nameMax
       ? [invalidValue('metadata.name', name, `must be no more than ${nameMax} characters`)]
       : []),
@@ -101,6 +108,7 @@ export const cronJobs = defineKind<CronJob>({
   hasGeneration: true,
   setDefaults,
   validate,
+  warnings: hostnameWarnings,
   columns: [
     nameColumn(),
     column('Schedule', 'When it runs, in cron form.', ({ spec }) => spec?.schedule ?? ''),

@@ -3,10 +3,10 @@
  * Source: kubernetes pkg/apis/batch/validation/validation.go.
  */
 import { countProblems } from '../apps/workload-validation.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { JobSpec, PodFailurePolicyRule, SuccessPolicyRule } from '../types.ts'
+import { parseIndexRanges } from './index-ranges.ts'
 
 const rulesMax = 20
 const valuesMax = 255
@@ -160,15 +160,5 @@ function successRuleProblems(
 
 /** How many indexes `1,3-5` names; undefined where it is no such text, or reaches beyond the completions. */
 function countIndexes(text: string, completions: number): number | undefined {
-  let total = 0
-  let previous = -1
-  for (const part of text.split(',')) {
-    const match = /^(\d+)(?:-(\d+))?$/.exec(part)
-    const first = Number(match?.[1] ?? Number.NaN)
-    const last = Number(match?.[2] ?? first)
-    if (!(first > previous && last >= first && last < completions)) return undefined
-    total += last - first + 1
-    previous = last
-  }
-  return total
+  return parseIndexRanges(text, completions)?.reduce((total, [first, last]) => total + last - first + 1, 0)
 }

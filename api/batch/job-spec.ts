@@ -30,6 +30,11 @@ export function setJobSpecDefaults(spec: JobSpec | undefined): JobSpec {
     manualSelector: false,
     podReplacementPolicy: given.podFailurePolicy === undefined ? 'TerminatingOrFailed' : 'Failed',
   })
+  return setJobTemplateDefaults(base)
+}
+
+/** A CronJob's template gets only these; the rest is filled in for each Job that is made of it. */
+export function setJobTemplateDefaults(base: JobSpec = { template: {} }): JobSpec {
   return withFields(base, {
     template: setPodTemplateDefaults(base.template),
     podFailurePolicy: base.podFailurePolicy && setPolicyDefaults(base.podFailurePolicy),
@@ -59,8 +64,8 @@ function managerProblems(name: string, field: string): FieldError[] {
 /** Problems of a job's spec that stands at `field`. */
 export function validateJobSpec(spec: JobSpec, field: string): FieldError[] {
   const policy = spec.template?.spec?.restartPolicy
-  const mode = spec.completionMode ?? ''
-  const replacement = spec.podReplacementPolicy ?? 'TerminatingOrFailed'
+  const mode = spec.completionMode ?? 'NonIndexed'
+  const replacement = spec.podReplacementPolicy ?? 'Failed'
   const problems = [
     ...countProblems(spec.parallelism, `${field}.parallelism`),
     ...countProblems(spec.completions, `${field}.completions`),

@@ -4,18 +4,20 @@
  * Source: kubernetes pkg/registry/batch/job/strategy.go (selector generation), printers.go (printJob).
  */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { hostnameWarnings } from '../core/pod-warnings.ts'
 import { ageColumn, column, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { isConditionTrue } from '../meta/conditions.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required } from '../meta/field-error.ts'
+import { collect, type Problems } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
-import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { validateLabelSelector } from '../meta/label-selector-validation.ts'
+import { dns1123LabelProblems } from '../meta/names.ts'
 import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
-import { validateCounts } from '../meta/status-validation.ts'
 import { humanDuration, parseTime } from '../meta/time.ts'
 import type { Job, JobSpec, PodTemplateSpec } from '../types.ts'
 import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
+import { validateJobStatus } from './job-status.ts'
 
 /** Label with the owning job's uid; the generated selector asks for it. */
 export const controllerUidLabel = 'batch.kubernetes.io/controller-uid'
@@ -29,7 +31,7 @@ function setDefaults(job: Job): Job {
 }
 
 /** The selector and labels that tie a job to its pods, unless the user made them. */
-function withGeneratedSelector(job: Job, spec: JobSpec): JobSpec {
+function withGeneratedSelector(job: Pick<Job, 'metadata'>, spec: JobSpec): JobSpec {
   if (spec.manualSelector === true) return spec
   const uid = job.metadata.uid ?? ''
   const name = job.metadata.name ?? ''
@@ -128,6 +130,25 @@ function durationText({ status }: Job, nowMs: number): string {
   return start === undefined ? '' : humanDuration((parseTime(status?.completionTime) ?? nowMs) - start)
 }
 
+function validateCreate({ metadata, spec }: Job): Problems {
+  const lastHostname = `${metadata.name}-${(spec?.completions ?? 0) - 1}`
+  const generated = withGeneratedSelector({ metadata }, { template: {} }).template.metadata?.labels
+  const selector = tryLabelSelectorFrom(spec?.selector)
+  return collect(
+    spec?.completionMode === 'Indexed' &&
+      dns1123LabelProblems(lastHostname).length > 0 &&
+      invalidValue(
+        'metadata.name',
+        metadata.name,
+        `will not able to create pod with invalid DNS label: ${lastHostname}`,
+      ),
+    !spec?.manualSelector &&
+      selector &&
+      !matchesLabels(selector, generated) &&
+      invalidValue('spec.selector', spec?.selector, '`selector` not auto-generated'),
+  )
+}
+
 /** The resource `jobs`. */
 export const jobs = defineKind<Job>({
   group: 'batch',
@@ -138,11 +159,13 @@ export const jobs = defineKind<Job>({
   definition: 'io.k8s.api.batch.v1.Job',
   categories: ['all'],
   hasStatus: true,
-  validateStatusUpdate: validateCounts({ counts: ['active', 'ready', 'succeeded', 'failed', 'terminating'] }),
+  validateStatusUpdate: validateJobStatus,
   hasGeneration: true,
   setDefaults,
   prepareForCreate,
   validate,
+  validateCreate,
+  warnings: hostnameWarnings,
   validateUpdate,
   columns: [
     nameColumn(),

@@ -101,6 +101,7 @@ export const certificateSigningRequests = defineKind<CertificateSigningRequest>(
   namespaced: false,
   definition: 'io.k8s.api.certificates.v1.CertificateSigningRequest',
   shortNames: ['csr'],
+  nameFormat: 'path-segment',
   hasStatus: true,
   subresources: [
     {

@@ -3,12 +3,12 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaimSpec).
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
 import { tryParseQuantity } from '../meta/quantity.ts'
-import type { PersistentVolumeClaimSpec } from '../types.ts'
+import type { PersistentVolumeClaimSpec, TypedLocalObjectReference } from '../types.ts'
 import { validateAccessModes } from './access-modes.ts'
 
 const volumeModes = ['Block', 'Filesystem']
@@ -35,6 +35,8 @@ export function validateClaimSpec(
   const problems = [
     ...validateAccessModes(spec.accessModes, `${field}.accessModes`),
     ...validateLabelSelector(spec.selector, `${field}.selector`),
+    ...dataSourceProblems(`${field}.dataSource`, spec.dataSource),
+    ...dataSourceProblems(`${field}.dataSourceRef`, spec.dataSourceRef),
     ...classNameProblems(spec.storageClassName, `${field}.storageClassName`),
     ...volumeModeProblems(spec.volumeMode, `${field}.volumeMode`),
   ]
@@ -42,4 +44,20 @@ export function validateClaimSpec(
   else if (quantity === undefined || quantity.nano <= 0n)
     problems.push(invalidValue(`${field}.resources[storage]`, String(storage), 'must be greater than zero'))
   return problems
+}
+
+function dataSourceProblems(at: string, source: TypedLocalObjectReference | undefined): Problems {
+  if (source === undefined) return []
+  return collect(
+    requireText(`${at}.name`, source.name),
+    requireText(`${at}.kind`, source.kind),
+    source.apiGroup
+      ? checkText(`${at}.apiGroup`, source.apiGroup, dns1123SubdomainProblems)
+      : source.kind !== 'PersistentVolumeClaim' &&
+          invalidValue(
+            at,
+            source.kind,
+            "must be 'PersistentVolumeClaim' when referencing the default apiGroup",
+          ),
+  )
 }

@@ -1,13 +1,22 @@
 /** Endpoints (v1): the addresses behind a Service, in the form that EndpointSlice replaced. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required } from '../meta/field-error.ts'
+import {
+  checkEach,
+  checkPort,
+  checkText,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { required } from '../meta/field-error.ts'
 import { ordinaryAddressProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import { portNumberProblems } from '../meta/names.ts'
-import type { Endpoints, EndpointSubset } from '../types.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
+import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../types.ts'
+import { protocols } from './container-validation.ts'
 
 const shownMax = 3
 
@@ -19,27 +28,23 @@ function setDefaults(endpointsObject: Endpoints): Endpoints {
   })
 }
 
-function validateSubset(subset: EndpointSubset, at: string): FieldError[] {
-  const problems: FieldError[] = []
-  const addresses = subset.addresses ?? []
-  const notReady = subset.notReadyAddresses ?? []
-  if (addresses.length + notReady.length === 0) {
-    problems.push(required(at, 'must specify `addresses` or `notReadyAddresses`'))
-  }
-  for (const [field, list] of [
-    ['addresses', addresses],
-    ['notReadyAddresses', notReady],
-  ] as const) {
-    list.forEach(({ ip }, index) => {
-      problems.push(...ordinaryAddressProblems(`${at}.${field}[${index}].ip`, ip ?? ''))
-    })
-  }
-  ;(subset.ports ?? []).forEach(({ port, name }, index) => {
-    const field = `${at}.ports[${index}]`
-    for (const text of portNumberProblems(port)) problems.push(invalidValue(`${field}.port`, port, text))
-    if ((subset.ports ?? []).length > 1 && (name ?? '') === '') problems.push(required(`${field}.name`))
-  })
-  return problems
+function validateSubset({ addresses, notReadyAddresses, ports = [] }: EndpointSubset, at: string): Problems {
+  const addressProblems = (field: string, address: EndpointAddress): Problems =>
+    collect(ordinaryAddressProblems(`${field}.ip`, address.ip ?? ''), endpointNameProblems(field, address))
+  return collect(
+    !addresses?.length &&
+      !notReadyAddresses?.length &&
+      required(at, 'must specify `addresses` or `notReadyAddresses`'),
+    checkEach(`${at}.addresses`, addresses, addressProblems),
+    checkEach(`${at}.notReadyAddresses`, notReadyAddresses, addressProblems),
+    checkEach(`${at}.ports`, ports, (field, port) =>
+      collect(
+        ports.length > 1 && requireText(`${field}.name`, port.name),
+        checkPort(`${field}.port`, port.port ?? 0),
+        endpointPortProblems(field, port),
+      ),
+    ),
+  )
 }
 
 function subsetTexts({ addresses, ports }: EndpointSubset): string[] {
@@ -60,6 +65,29 @@ const columns: readonly Column<Endpoints>[] = [
   column('Endpoints', 'Addresses and ports that are ready.', addressesText),
   ageColumn(),
 ]
+
+/** Also of the endpoints of a slice. */
+export function endpointNameProblems(
+  at: string,
+  { hostname, nodeName }: Pick<EndpointAddress, 'hostname' | 'nodeName'>,
+): Problems {
+  return collect(
+    checkText(`${at}.hostname`, hostname, dns1123LabelProblems),
+    checkText(`${at}.nodeName`, nodeName, dns1123SubdomainProblems),
+  )
+}
+
+/** Also of the ports of a slice. */
+export function endpointPortProblems(
+  at: string,
+  { name, protocol, appProtocol }: Omit<EndpointPort, 'port'>,
+): Problems {
+  return collect(
+    name !== '' && checkText(`${at}.name`, name, dns1123LabelProblems),
+    requireEnum(`${at}.protocol`, protocol, protocols),
+    checkText(`${at}.appProtocol`, appProtocol, qualifiedNameProblems),
+  )
+}
 
 /** The resource `endpoints`. */
 export const endpoints = defineKind<Endpoints>({

@@ -5,20 +5,27 @@
  */
 import type { Column } from '../kind.ts'
 import { column } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue } from '../meta/field-error.ts'
+import { checkLength, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
 import { age } from '../meta/time.ts'
 import type { Event, EventSource, ObjectReference } from '../types.ts'
 
 /** How long an event is kept after its last write. */
 export const eventTtlSeconds = 3600
 
-function validate(event: Event): readonly FieldError[] {
-  const involved = event.involvedObject?.namespace ?? ''
-  const namespace = event.metadata.namespace ?? ''
-  const isMatch = involved === namespace || (involved === '' && namespace === 'default')
-  return isMatch ? [] : [invalidValue('involvedObject.namespace', involved, 'does not match event.namespace')]
+export const noteBytesMax = 1024
+
+function validate(event: Event): Problems {
+  const involved = event.involvedObject?.namespace
+  if (event.eventTime !== undefined)
+    return collect(
+      reportProblems(event, involved),
+      requireText('reportingComponent', event.reportingComponent, qualifiedNameProblems),
+      checkLength('message', event.message, noteBytesMax),
+    )
+  return (involved || 'default') === event.metadata.namespace ? [] : [misplaced(involved)]
 }
 
 /** `pod/web-1`, as tables show what an event is about. */
@@ -67,6 +74,23 @@ const columns: readonly Column<Event>[] = [
   }),
 ]
 
+/** What an event with an `eventTime` must say, in either API. `involved` is the namespace of its object. */
+export function reportProblems(
+  event: Pick<Event, 'metadata' | 'reportingInstance' | 'action' | 'reason'>,
+  involved: string | undefined,
+): Problems {
+  return collect(
+    !involved && !['default', 'kube-system'].includes(event.metadata.namespace ?? '') && misplaced(involved),
+    (['reportingInstance', 'action', 'reason'] as const).flatMap((field) =>
+      collect(requireText(field, event[field]), checkLength(field, event[field], 128)),
+    ),
+  )
+}
+
+function misplaced(involved = ''): FieldError {
+  return invalidValue('involvedObject.namespace', involved, 'does not match event.namespace')
+}
+
 /** The resource `events` of the core group. */
 export const events = defineKind<Event>({
   group: '',
@@ -76,6 +100,8 @@ export const events = defineKind<Event>({
   namespaced: true,
   definition: 'io.k8s.api.core.v1.Event',
   createsOnUpdate: true,
+  // An event is named after its object, whose name may be any path segment.
+  nameFormat: 'path-segment',
   shortNames: ['ev'],
   ttlSeconds: eventTtlSeconds,
   validate,

@@ -3,16 +3,21 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_LimitRangeItem), validation.go.
  */
-import { nameColumn, createdAtColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
+import { createdAtColumn, nameColumn } from '../meta/columns.ts'
+import { checkText } from '../meta/field-checks.ts'
+import { duplicate, type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
-import type { Quantity } from '../meta/quantity.ts'
-import { compareQuantities, formatQuantity, quantityOf, tryParseQuantity } from '../meta/quantity.ts'
+import {
+  compareQuantities,
+  formatQuantity,
+  type Quantity,
+  quantityOf,
+  tryParseQuantity,
+} from '../meta/quantity.ts'
 import type { LimitRange, LimitRangeItem } from '../types.ts'
-import { resourceNameProblems } from './container-validation.ts'
+import { isOvercommitAllowed, resourceNameProblems } from './resource-validation.ts'
 
 const limitTypes = ['Pod', 'Container', 'PersistentVolumeClaim']
 
@@ -55,11 +60,6 @@ const orders = [
   ['default', 'max', 'default', 'max', 'default value', 'max value'],
 ] as const
 
-/** Huge pages and extended resources cannot be promised twice. */
-function isOvercommitAllowed(name: string): boolean {
-  return (!name.includes('/') || name.includes('kubernetes.io/')) && !name.startsWith('hugepages-')
-}
-
 function boundProblems(name: string, bounds: Bounds, at: string): FieldError[] {
   const problems = orders.flatMap(([low, high, blamed, shown, lowWords, highWords]) => {
     const [a, b] = [bounds[low], bounds[high]]
@@ -73,7 +73,7 @@ function boundProblems(name: string, bounds: Bounds, at: string): FieldError[] {
     problems.push(invalidValue(`${at}.maxLimitRequestRatio[${name}]`, text, `ratio ${text} is ${words}`))
   }
   if (ratio && compareQuantities(ratio, quantityOf(1)) < 0) blameRatio('less than 1')
-  if (ratio && min && max && min.nano > 0n && ratio.nano * min.nano > max.nano * 1_000_000_000n) {
+  if (ratio && min && max && min.nano !== 0n && ratio.nano > (max.nano * 1_000_000_000n) / min.nano) {
     blameRatio(`greater than max/min = ${(Number(max.nano) / Number(min.nano)).toFixed(6)}`)
   }
   if (limit && request && !isOvercommitAllowed(name) && compareQuantities(limit, request) !== 0) {
@@ -108,7 +108,7 @@ function validateItem(item: LimitRangeItem, at: string): FieldError[] {
   for (const name of names) {
     for (const field of fields) {
       if (item[field]?.[name] !== undefined)
-        problems.push(...resourceNameProblems(name, `${at}.${field}[${name}]`))
+        problems.push(...checkText(`${at}.${field}[${name}]`, name, resourceNameProblems))
     }
     const quantity = (field: (typeof fieldsOfItem)[number]) =>
       fields.includes(field) ? tryParseQuantity(item[field]?.[name]) : undefined

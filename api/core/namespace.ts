@@ -4,8 +4,11 @@
  * Source: kubernetes pkg/registry/core/namespace/strategy.go, pkg/apis/core/v1/defaults.go.
  */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
+import { checkEach, checkText, type Problems } from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
 import { withFields } from '../meta/json.ts'
 import { defineKind, fullVerbs } from '../meta/kind-definition.ts'
+import { finalizerProblems } from '../meta/metadata-validation.ts'
 import type { Namespace } from '../types.ts'
 
 /** Label by which selectors find a namespace by its name. */
@@ -26,6 +29,19 @@ function prepareForCreate(namespace: Namespace): Namespace {
   return { ...namespace, spec: { ...namespace.spec, finalizers: all }, status: { phase: 'Active' } }
 }
 
+function validateStatusUpdate({ metadata, status }: Namespace): Problems {
+  const [phase, when] = metadata.deletionTimestamp ? ['Terminating', 'not empty'] : ['Active', 'empty']
+  return status?.phase === phase
+    ? []
+    : [
+        invalidValue(
+          'status.phase',
+          status?.phase,
+          `may only be '${phase}' if \`deletionTimestamp\` is ${when}`,
+        ),
+      ]
+}
+
 /** The resource `namespaces`. */
 export const namespaces = defineKind<Namespace>({
   group: '',
@@ -43,6 +59,10 @@ export const namespaces = defineKind<Namespace>({
   prepareForCreate,
   // Finalizers change only through /finalize.
   prepareForUpdate: (next, previous) => withFields(next, { spec: previous.spec }),
+  zeroStatus: { phase: 'Active' },
+  validate: ({ spec }) =>
+    checkEach('spec.finalizers', spec?.finalizers, (at, name) => checkText(at, name, finalizerProblems)),
+  validateStatusUpdate,
   columns: [
     nameColumn(),
     column('Status', 'The status of the namespace', ({ status }) => status?.phase ?? ''),

@@ -6,20 +6,36 @@
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none, unknownText } from '../meta/columns.ts'
 import { findCondition } from '../meta/conditions.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import {
+  duplicate,
+  type FieldError,
+  forbiddenField,
+  invalidValue,
+  notSupported,
+  required,
+} from '../meta/field-error.ts'
+import { dualStackProblems, ipBlockProblems, ipBlockWarnings } from '../meta/ip-validation.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { labelValueProblems, qualifiedNameProblems } from '../meta/names.ts'
 import type { Node, Taint } from '../types.ts'
+import { validateAmounts } from './resource-validation.ts'
 
 const effects = ['NoExecute', 'NoSchedule', 'PreferNoSchedule']
 const rolePrefix = 'node-role.kubernetes.io/'
 
-/** Capacity that nobody restricts is allocatable whole. */
+/** Capacity that nobody restricts is allocatable whole. `podCIDR` is the first of `podCIDRs`, and wins where they disagree. */
 function setDefaults(node: Node): Node {
-  if (node.status?.capacity === undefined) return node
-  return withFields(node, { status: withDefaults(node.status, { allocatable: node.status.capacity }) })
+  const { spec, status } = node
+  const first = spec?.podCIDRs?.[0]
+  const podCIDR = spec?.podCIDR ?? first
+  return withFields(node, {
+    spec:
+      spec &&
+      withFields(spec, { podCIDR, podCIDRs: podCIDR && podCIDR !== first ? [podCIDR] : spec.podCIDRs }),
+    status: status && withDefaults(status, { allocatable: status.capacity }),
+  })
 }
 
 function validateTaints(taints: readonly Taint[] | undefined): FieldError[] {
@@ -49,6 +65,8 @@ function validateUpdate(next: Node, previous: Node): readonly FieldError[] {
       forbiddenField('spec.podCIDRs', 'node updates may not change podCIDR except from "" to valid'),
     )
   }
+  if (next.spec?.externalID !== previous.spec?.externalID)
+    problems.push(forbiddenField('spec.externalID', 'may not be updated'))
   const providerId = previous.spec?.providerID ?? ''
   if (providerId !== '' && providerId !== (next.spec?.providerID ?? '')) {
     problems.push(
@@ -110,6 +128,33 @@ const columns: readonly Column<Node>[] = [
   ),
 ]
 
+function validate(node: Node): Problems {
+  const { taints, podCIDRs = [] } = node.spec ?? {}
+  return collect(
+    validateTaints(taints),
+    checkEach('spec.podCIDRs', podCIDRs, ipBlockProblems),
+    dualStackProblems('spec.podCIDRs', podCIDRs, 'CIDR'),
+    validateStatus(node),
+  )
+}
+
+function validateStatus({ status }: Node): Problems {
+  return collect(
+    validateAmounts('status.capacity', status?.capacity),
+    validateAmounts('status.allocatable', status?.allocatable),
+    checkUnique('status.addresses', status?.addresses),
+  )
+}
+
+function warnings({ spec }: Node): readonly string[] {
+  const ranges = (spec?.podCIDRs ?? []).flatMap((cidr, index) =>
+    ipBlockWarnings(`spec.podCIDRs[${index}]`, cidr),
+  )
+  return spec?.externalID
+    ? [...ranges, 'spec.externalID: this field is deprecated, and is unused by Kubernetes']
+    : ranges
+}
+
 /** The resource `nodes`. */
 export const nodes = defineKind<Node>({
   group: '',
@@ -133,7 +178,9 @@ export const nodes = defineKind<Node>({
   setDefaults,
   // A kubelet registers its node together with the status.
   prepareForCreate: (node) => node,
-  validate: ({ spec }) => validateTaints(spec?.taints),
+  validate,
+  validateStatusUpdate: validateStatus,
+  warnings,
   validateUpdate,
   columns,
   selectableFields: { 'spec.unschedulable': ({ spec }) => String(spec?.unschedulable ?? false) },

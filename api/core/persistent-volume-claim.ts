@@ -3,10 +3,11 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePersistentVolumeClaim*), printers.go.
  */
+import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField } from '../meta/field-error.ts'
+import { checkEnum, collect, type Problems } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField } from '../meta/field-error.ts'
 import { deepEqual, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { compareQuantities } from '../meta/quantity.ts'
@@ -14,7 +15,18 @@ import type { PersistentVolumeClaim, PersistentVolumeClaimSpec } from '../types.
 import { accessModesText } from './access-modes.ts'
 import { setClaimDefaults } from './claim-defaults.ts'
 import { validateClaimSpec } from './claim-validation.ts'
+import { fractionWarnings, validateAmounts } from './resource-validation.ts'
 import { storageOf } from './volume-binding.ts'
+
+const classAnnotation = 'volume.beta.kubernetes.io/storage-class'
+
+const resizeStates = [
+  'ControllerResizeInProgress',
+  'ControllerResizeInfeasible',
+  'NodeResizePending',
+  'NodeResizeInProgress',
+  'NodeResizeInfeasible',
+]
 
 function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   const base = setClaimDefaults(claim)
@@ -40,20 +52,21 @@ function withMutableFieldsOf(
 function validateUpdate(next: PersistentVolumeClaim, previous: PersistentVolumeClaim): readonly FieldError[] {
   if (next.spec === undefined || previous.spec === undefined) return []
   const isBound = previous.status?.phase === 'Bound'
-  if (!deepEqual(withMutableFieldsOf(next.spec, previous.spec, isBound), previous.spec)) {
-    return [
-      forbiddenField(
-        'spec',
-        'spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims',
-      ),
-    ]
-  }
+  const isChanged = !deepEqual(withMutableFieldsOf(next.spec, previous.spec, isBound), previous.spec)
   const before = storageOf(previous.spec.resources?.requests)
   const after = storageOf(next.spec.resources?.requests)
   // A wish to grow may be taken back as far as the volume has not grown yet.
   const isTooSmall = compareQuantities(after, storageOf(previous.status?.capacity)) <= 0
-  if (compareQuantities(after, before) >= 0 || !isTooSmall) return []
-  return [forbiddenField('spec.resources.requests.storage', 'field can not be less than status.capacity')]
+  return collect(
+    isChanged &&
+      forbiddenField(
+        'spec',
+        'spec is immutable after creation except resources.requests and volumeAttributesClassName for bound claims',
+      ),
+    compareQuantities(after, before) < 0 &&
+      isTooSmall &&
+      forbiddenField('spec.resources.requests.storage', 'field can not be less than status.capacity'),
+  )
 }
 
 function phaseText({ metadata, status }: PersistentVolumeClaim): string {
@@ -84,6 +97,24 @@ const columns: readonly Column<PersistentVolumeClaim>[] = [
   column('VolumeMode', 'Filesystem or Block.', ({ spec }) => spec?.volumeMode || unset, { wide: true }),
 ]
 
+function validateStatusUpdate({ status = {} }: PersistentVolumeClaim): Problems {
+  return collect(
+    validateAmounts('status.capacity', status.capacity),
+    validateAmounts('status.allocatedResources', status.allocatedResources),
+    Object.entries(status.allocatedResourceStatuses ?? {}).flatMap(([name, state]) =>
+      checkEnum(`status.allocatedResourceStatuses[${name}]`, state, resizeStates),
+    ),
+  )
+}
+
+function warnings({ metadata, spec }: PersistentVolumeClaim): readonly string[] {
+  const deprecated = `metadata.annotations[${classAnnotation}]: deprecated since v1.8; use "storageClassName" attribute instead`
+  return [
+    ...fractionWarnings(spec?.resources?.requests, 'spec.resources.requests'),
+    ...(metadata.annotations?.[classAnnotation] === undefined ? [] : [deprecated]),
+  ]
+}
+
 /** The resource `persistentvolumeclaims`. */
 export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   group: '',
@@ -98,6 +129,16 @@ export const persistentVolumeClaims = defineKind<PersistentVolumeClaim>({
   setDefaults,
   prepareForCreate: (claim) => ({ ...claim, status: { phase: 'Pending' } }),
   validate: ({ spec }) => validateClaimSpec(spec, 'spec'),
-  validateUpdate,
+  validateUpdate: (next, previous) =>
+    collect(
+      validateUpdate(next, previous),
+      immutableProblems(
+        next.metadata.annotations?.[classAnnotation],
+        previous.metadata.annotations?.[classAnnotation],
+        `metadata.annotations[${classAnnotation}]`,
+      ),
+    ),
+  validateStatusUpdate,
+  warnings,
   columns,
 })

@@ -6,15 +6,20 @@
 import { immutableProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 import { formatQuantity, tryParseQuantity } from '../meta/quantity.ts'
 import type { PersistentVolume, PersistentVolumeSpec } from '../types.ts'
-import { validateAccessModes, accessModesText } from './access-modes.ts'
+import { accessModesText, validateAccessModes } from './access-modes.ts'
 import { classNameProblems, volumeModeProblems } from './claim-validation.ts'
-import { hostPathProblems } from './volume-validation.ts'
+import { backstepProblems } from './path-validation.ts'
+import { validateNodeSelector } from './scheduling-validation.ts'
+import { validateStorageSource } from './storage-source-validation.ts'
+import { setStorageSourceDefaults } from './volume-defaults.ts'
+import { deprecatedSourceWarnings } from './volume-warnings.ts'
 
 const reclaimPolicies = ['Delete', 'Recycle', 'Retain']
 const plainFields = new Set([
@@ -34,9 +39,7 @@ function setDefaults(volume: PersistentVolume): PersistentVolume {
     persistentVolumeReclaimPolicy: 'Retain',
     volumeMode: 'Filesystem',
   })
-  const spec = withFields(filled, {
-    hostPath: filled.hostPath && withDefaults(filled.hostPath, { type: '' }),
-  })
+  const spec = setStorageSourceDefaults(filled)
   return withFields(volume, { spec, status: withDefaults(volume.status ?? {}, { phase: 'Pending' }) })
 }
 
@@ -47,25 +50,24 @@ export function sourcesOf(spec: PersistentVolumeSpec): { readonly [field: string
   )
 }
 
-function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): readonly FieldError[] {
-  if (local === undefined) return []
-  const path = hostPathProblems({ path: local.path }, 'spec.local')
-  const isPlaced = nodeAffinity?.required !== undefined
-  return isPlaced ? path : [...path, required('spec.nodeAffinity', 'Local volume requires node affinity')]
+function localProblems({ local, nodeAffinity }: PersistentVolumeSpec): Problems {
+  const field = 'spec.nodeAffinity.required'
+  return collect(
+    local && requireText('spec.local.path', local.path, backstepProblems),
+    local && !nodeAffinity && required('spec.nodeAffinity', 'Local volume requires node affinity'),
+    nodeAffinity &&
+      (nodeAffinity.required
+        ? validateNodeSelector(field, nodeAffinity.required)
+        : required(field, 'must specify required node constraints')),
+  )
 }
 
-function csiProblems({ csi }: PersistentVolumeSpec): readonly FieldError[] {
-  if (csi === undefined) return []
-  const fields = ['driver', 'volumeHandle'] as const
-  return fields.filter((field) => (csi[field] ?? '') === '').map((field) => required(`spec.csi.${field}`))
-}
-
-function validate({ spec }: PersistentVolume): readonly FieldError[] {
+function validate({ metadata, spec }: PersistentVolume): readonly FieldError[] {
   if (spec === undefined) return [required('spec')]
   const problems = validateAccessModes(spec.accessModes, 'spec.accessModes')
   const capacity = tryParseQuantity(spec.capacity?.['storage'])
   if (spec.capacity === undefined) problems.push(required('spec.capacity'))
-  else if (capacity === undefined)
+  else if (capacity === undefined || Object.keys(spec.capacity).length > 1)
     problems.push(notSupported('spec.capacity', Object.keys(spec.capacity), ['storage']))
   else if (capacity.nano <= 0n)
     problems.push(
@@ -89,14 +91,17 @@ function validate({ spec }: PersistentVolume): readonly FieldError[] {
     ...problems,
     ...classNameProblems(spec.storageClassName, 'spec.storageClassName'),
     ...volumeModeProblems(spec.volumeMode, 'spec.volumeMode'),
-    ...hostPathProblems(spec.hostPath, 'spec.hostPath'),
+    ...validateStorageSource('spec', metadata.name ?? '', spec),
     ...localProblems(spec),
-    ...csiProblems(spec),
+    ...referenceProblems(spec),
   ]
 }
 
 function validateUpdate(next: PersistentVolume, previous: PersistentVolume): readonly FieldError[] {
-  const isSame = deepEqual(sourcesOf(next.spec ?? {}), sourcesOf(previous.spec ?? {}))
+  const isSame = deepEqual(
+    sourcesOf(next.spec ?? {}),
+    sourcesOf(setStorageSourceDefaults(previous.spec ?? {})),
+  )
   const source = isSame
     ? []
     : [
@@ -145,6 +150,36 @@ const columns: readonly Column<PersistentVolume>[] = [
   column('VolumeMode', 'Filesystem or Block.', ({ spec }) => spec?.volumeMode || unset, { wide: true }),
 ]
 
+function referenceProblems({ csi, iscsi }: PersistentVolumeSpec): Problems {
+  const secrets = [
+    'controllerPublishSecretRef',
+    'controllerExpandSecretRef',
+    'nodePublishSecretRef',
+    'nodeExpandSecretRef',
+  ] as const
+  return collect(
+    csi && requireText('spec.csi.volumeHandle', csi.volumeHandle),
+    secrets
+      .filter((name) => csi?.[name])
+      .flatMap((name) =>
+        collect(
+          requireText(`spec.csi.${name}.name`, csi?.[name]?.name, dns1123SubdomainProblems),
+          requireText(`spec.csi.${name}.namespace`, csi?.[name]?.namespace, dns1123LabelProblems),
+        ),
+      ),
+    iscsi?.secretRef && requireText('spec.iscsi.secretRef.name', iscsi.secretRef.name),
+  )
+}
+
+function warnings({ spec = {} }: PersistentVolume): readonly string[] {
+  const recycling =
+    'spec.persistentVolumeReclaimPolicy: The Recycle reclaim policy is deprecated. Instead, the recommended approach is to use dynamic provisioning.'
+  return [
+    ...deprecatedSourceWarnings(spec, 'spec'),
+    ...(spec.persistentVolumeReclaimPolicy === 'Recycle' ? [recycling] : []),
+  ]
+}
+
 /** The resource `persistentvolumes`. */
 export const persistentVolumes = defineKind<PersistentVolume>({
   group: '',
@@ -160,5 +195,6 @@ export const persistentVolumes = defineKind<PersistentVolume>({
   prepareForCreate: (volume) => ({ ...volume, status: { phase: 'Pending' } }),
   validate,
   validateUpdate,
+  warnings,
   columns,
 })

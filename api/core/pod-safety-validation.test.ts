@@ -28,7 +28,7 @@ const refused: readonly (readonly [field: string, spec: object])[] = [
   ['spec.containers[0].securityContext', context({ allowPrivilegeEscalation: false, privileged: true })],
   [
     'spec.containers[0].securityContext',
-    context({ allowPrivilegeEscalation: false, capabilities: { add: ['SYS_ADMIN'] } }),
+    context({ allowPrivilegeEscalation: false, capabilities: { add: ['CAP_SYS_ADMIN'] } }),
   ],
   ['spec.containers[0].securityContext.runAsUser', context({ runAsUser: -1 })],
   ['spec.containers[0].securityContext.procMount', context({ procMount: 'None' })],
@@ -39,7 +39,7 @@ const refused: readonly (readonly [field: string, spec: object])[] = [
   ['spec.securityContext.fsGroupChangePolicy', { securityContext: { fsGroupChangePolicy: 'Never' } }],
   ['spec.hostNetwork', { hostUsers: false, hostNetwork: true }],
   ['spec.os.name', { os: { name: 'plan9' } }],
-  ['spec.dnsConfig.nameservers', { dnsPolicy: 'None' }],
+  ['spec.dnsConfig.nameservers', { dnsPolicy: 'None', dnsConfig: {} }],
   [
     'spec.dnsConfig.nameservers',
     { dnsConfig: { nameservers: ['1.1.1.1', '1.1.1.2', '1.1.1.3', '1.1.1.4'] } },

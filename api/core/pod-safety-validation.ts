@@ -3,17 +3,23 @@
  * profiles, privileges, mount propagation, host namespaces, DNS settings, host aliases. After defaulting. Pure.
  * Source: Kubernetes pkg/apis/core/validation/validation.go, whose texts are kept.
  */
-import type { Container, EphemeralContainer, PodSpec, SeccompProfile, SecurityContext } from '../types.ts'
 import {
-  duplicate,
-  type FieldError,
-  forbiddenField,
-  invalidValue,
-  notSupported,
-  required,
-} from '../meta/field-error.ts'
-import { parseIpAddress } from '../meta/ip-address.ts'
+  checkEach,
+  checkEnum,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+  type TextRule,
+} from '../meta/field-checks.ts'
+import { duplicate, type FieldError, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
+import { ipAddressProblems } from '../meta/ip-validation.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
+import type { Container, EphemeralContainer, PodSpec, SeccompProfile, SecurityContext } from '../types.ts'
+import { localPathProblems } from './path-validation.ts'
+import { containersByField } from './pod-containers.ts'
+import { operatingSystemProblems } from './pod-os-validation.ts'
 
 const nameserversMax = 3
 const searchesMax = 32
@@ -21,7 +27,8 @@ const userIdMax = 2_147_483_647
 const profileTypes = ['Localhost', 'RuntimeDefault', 'Unconfined'] as const
 const procMounts = ['Default', 'Unmasked'] as const
 const groupChangePolicies = ['Always', 'OnRootMismatch'] as const
-const operatingSystems = ['linux', 'windows'] as const
+
+const sysctlName = /^([a-z0-9]([-_a-z0-9]*[a-z0-9])?[./])*[a-z0-9]([-_a-z0-9]*[a-z0-9])?$/
 
 /** Problems of a pod's spec besides those of `pod-spec-validation`. */
 export function podSafetyProblems(spec: PodSpec, field: string): readonly FieldError[] {
@@ -30,26 +37,19 @@ export function podSafetyProblems(spec: PodSpec, field: string): readonly FieldE
   return [
     ...profileProblems(context.seccompProfile, `${at}.seccompProfile`, 'seccomp'),
     ...profileProblems(context.appArmorProfile, `${at}.appArmorProfile`, 'AppArmor'),
-    ...oneOf(`${at}.fsGroupChangePolicy`, context.fsGroupChangePolicy, groupChangePolicies),
-    ...oneOf(`${field}.os.name`, spec.os?.name, operatingSystems),
-    ...userNamespaceProblems(spec, field),
+    ...checkEnum(`${at}.fsGroupChangePolicy`, context.fsGroupChangePolicy, groupChangePolicies),
+    ...checkEnum(`${at}.supplementalGroupsPolicy`, context.supplementalGroupsPolicy, ['Merge', 'Strict']),
+    ...checkEnum(`${at}.seLinuxChangePolicy`, context.seLinuxChangePolicy, ['Recursive']),
+    ...sysctlProblems(spec, `${at}.sysctls`),
+    ...operatingSystemProblems(spec, field),
+    ...namespaceProblems(spec, field),
     ...dnsProblems(spec, field),
     ...aliasProblems(spec, `${field}.hostAliases`),
     ...spreadProblems(spec, `${field}.topologySpreadConstraints`),
-    ...(['initContainers', 'containers', 'ephemeralContainers'] as const).flatMap((name) =>
-      (spec[name] ?? []).flatMap((container, index) =>
-        containerProblems(container, `${field}.${name}[${index}]`),
-      ),
+    ...containersByField(spec).flatMap(([place, container]) =>
+      containerProblems(container, `${field}.${place}`),
     ),
   ]
-}
-
-function oneOf(
-  field: string,
-  value: string | undefined,
-  supported: readonly string[],
-): readonly FieldError[] {
-  return value === undefined || supported.includes(value) ? [] : [notSupported(field, value, supported)]
 }
 
 /** Seccomp and AppArmor profiles are told alike. */
@@ -64,59 +64,67 @@ function profileProblems(
   if (type === '') return [required(`${at}.type`)]
   if (type !== 'Localhost') {
     return [
-      ...oneOf(`${at}.type`, type, profileTypes),
+      ...checkEnum(`${at}.type`, type, profileTypes),
       ...(localhostProfile === undefined
         ? []
         : [invalidValue(place, localhostProfile, `can only be set when ${sort} type is Localhost`)]),
     ]
   }
   if ((localhostProfile ?? '') === '') return [required(place, `must be set when ${sort} type is Localhost`)]
-  return sort === 'seccomp' ? localPathProblems(localhostProfile ?? '', place) : []
+  return sort === 'seccomp' ? checkText(place, localhostProfile, localPathProblems) : []
 }
 
-function localPathProblems(path: string, at: string): readonly FieldError[] {
-  if (path.startsWith('/')) return [invalidValue(at, path, 'must be a relative path')]
-  return path.split('/').includes('..') ? [invalidValue(at, path, "must not contain '..'")] : []
-}
-
-function userNamespaceProblems(spec: PodSpec, field: string): readonly FieldError[] {
-  if (spec.hostUsers !== false) return []
-  return (['hostNetwork', 'hostPID', 'hostIPC'] as const)
-    .filter((name) => spec[name] === true)
-    .map((name) => forbiddenField(`${field}.${name}`, 'when `hostUsers` is false'))
-}
-
-function dnsProblems(spec: PodSpec, field: string): readonly FieldError[] {
-  const { nameservers = [], searches = [] } = spec.dnsConfig ?? {}
-  const at = `${field}.dnsConfig`
-  return [
-    ...(spec.dnsPolicy === 'None' && nameservers.length === 0
-      ? [required(`${at}.nameservers`, 'must provide at least one DNS nameserver when `dnsPolicy` is None')]
-      : []),
-    ...(nameservers.length > nameserversMax
-      ? [
+function namespaceProblems(spec: PodSpec, field: string): Problems {
+  const unmasked = containersByField(spec).filter(
+    ([, { securityContext }]) => securityContext?.procMount === 'Unmasked',
+  )
+  return collect(
+    spec.shareProcessNamespace &&
+      spec.hostPID &&
+      invalidValue(
+        `${field}.shareProcessNamespace`,
+        true,
+        'ShareProcessNamespace and HostPID cannot both be enabled',
+      ),
+    spec.hostUsers === false
+      ? (['hostNetwork', 'hostPID', 'hostIPC'] as const)
+          .filter((name) => spec[name])
+          .map((name) => forbiddenField(`${field}.${name}`, 'when `hostUsers` is false'))
+      : unmasked.map(([at]) =>
           invalidValue(
-            `${at}.nameservers`,
-            nameservers,
-            `must not have more than ${nameserversMax} nameservers`,
+            `${field}.${at}.securityContext.procMount`,
+            'Unmasked',
+            '`hostUsers` must be false to use `Unmasked`',
           ),
-        ]
-      : []),
-    ...(searches.length > searchesMax
-      ? [invalidValue(`${at}.searches`, searches, `must not have more than ${searchesMax} search paths`)]
-      : []),
-    ...nameservers.flatMap((address, index) => addressProblems(`${at}.nameservers[${index}]`, address)),
-  ]
+        ),
+  )
 }
 
-function addressProblems(field: string, address: string): readonly FieldError[] {
-  if (parseIpAddress(address) !== undefined) return []
-  return [invalidValue(field, address, 'must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)')]
+function dnsProblems({ dnsConfig, dnsPolicy }: PodSpec, field: string): Problems {
+  const { nameservers = [], searches = [], options } = dnsConfig ?? {}
+  const at = `${field}.dnsConfig`
+  const searchProblems: TextRule = (name) =>
+    name === '.' ? [] : dns1123SubdomainProblems(name.replace(/\.$/, '').replaceAll('_', 'a'))
+  return collect(
+    dnsPolicy === 'None' &&
+      nameservers.length === 0 &&
+      required(
+        dnsConfig ? `${at}.nameservers` : at,
+        'must provide at least one DNS nameserver when `dnsPolicy` is None',
+      ),
+    nameservers.length > nameserversMax &&
+      invalidValue(`${at}.nameservers`, nameservers, `must not have more than ${nameserversMax} nameservers`),
+    searches.length > searchesMax &&
+      invalidValue(`${at}.searches`, searches, `must not have more than ${searchesMax} search paths`),
+    checkEach(`${at}.nameservers`, nameservers, ipAddressProblems),
+    checkEach(`${at}.searches`, searches, (place, name) => checkText(place, name, searchProblems)),
+    checkEach(`${at}.options`, options, (place, { name }) => requireText(place, name)),
+  )
 }
 
 function aliasProblems(spec: PodSpec, at: string): readonly FieldError[] {
   return (spec.hostAliases ?? []).flatMap(({ ip, hostnames = [] }, index) => [
-    ...addressProblems(`${at}[${index}].ip`, ip),
+    ...ipAddressProblems(`${at}[${index}].ip`, ip),
     ...hostnames.flatMap((name, place) =>
       dns1123SubdomainProblems(name).map((text) =>
         invalidValue(`${at}[${index}].hostnames[${place}]`, name, text),
@@ -163,7 +171,7 @@ function containerProblems(container: Container | EphemeralContainer, at: string
 
 function contextProblems(context: SecurityContext, at: string): readonly FieldError[] {
   const isHeld = context.allowPrivilegeEscalation === false
-  const hasAdmin = (context.capabilities?.add ?? []).some((name) => name.replace(/^CAP_/, '') === 'SYS_ADMIN')
+  const hasAdmin = context.capabilities?.add?.includes('CAP_SYS_ADMIN')
   const ids = (['runAsUser', 'runAsGroup'] as const).flatMap((name) => {
     const id = context[name]
     return id === undefined || (id >= 0 && id <= userIdMax)
@@ -172,7 +180,7 @@ function contextProblems(context: SecurityContext, at: string): readonly FieldEr
   })
   return [
     ...ids,
-    ...oneOf(`${at}.procMount`, context.procMount, procMounts),
+    ...checkEnum(`${at}.procMount`, context.procMount, procMounts),
     ...profileProblems(context.seccompProfile, `${at}.seccompProfile`, 'seccomp'),
     ...profileProblems(context.appArmorProfile, `${at}.appArmorProfile`, 'AppArmor'),
     ...(isHeld && context.privileged === true
@@ -188,4 +196,21 @@ function contextProblems(context: SecurityContext, at: string): readonly FieldEr
         ]
       : []),
   ]
+}
+
+/** In a namespace that the pod shares with its node, a sysctl would be the node's. */
+function sysctlProblems({ securityContext, hostNetwork, hostIPC }: PodSpec, field: string): Problems {
+  const rule: TextRule = (name) => {
+    if (name.length > 253 || !sysctlName.test(name))
+      return [`must have at most 253 characters and match regex ${sysctlName.source}`]
+    if (hostNetwork && /^net[./]/.test(name)) return ["may not be specified when 'hostNetwork' is true"]
+    return hostIPC && /^(kernel[./](sem|shm|msg)|fs[./]mqueue[./])/.test(name)
+      ? ["may not be specified when 'hostIPC' is true"]
+      : []
+  }
+  const sysctls = securityContext?.sysctls
+  return collect(
+    checkUnique(field, sysctls, 'name'),
+    checkEach(field, sysctls, (at, { name }) => requireText(`${at}.name`, name, rule)),
+  )
 }

@@ -77,7 +77,9 @@ function setContainerDefaults<C extends Container | EphemeralContainer>(
   container: C,
   isHostNetwork: boolean,
 ): C {
-  const imagePullPolicy = imageTag(container.image ?? '') === 'latest' ? 'Always' : 'IfNotPresent'
+  const { image = '' } = container
+  const isReference = /^\w[\w.:/@[\]-]{0,254}$/.test(image)
+  const imagePullPolicy = isReference && imageTag(image) === 'latest' ? 'Always' : 'IfNotPresent'
   const base = withDefaults<Container | EphemeralContainer>(container, {
     resources: {},
     terminationMessagePath: '/dev/termination-log',

@@ -3,14 +3,16 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpec, ValidatePodTemplateSpec).
  */
-import { podSafetyProblems } from './pod-safety-validation.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEnum, forbidFields } from '../meta/field-checks.ts'
+import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { annotationProblems, labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems, dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
 import { matchesLabels, tryLabelSelectorFrom } from '../meta/selector.ts'
 import type { Container, LabelSelector, PodSpec, PodTemplateSpec } from '../types.ts'
-import { validateContainer, validateHostPorts, validateResources } from './container-validation.ts'
+import { validateContainer, validateHostPorts } from './container-validation.ts'
+import { podAnnotationProblems } from './pod-annotations.ts'
+import { podSafetyProblems } from './pod-safety-validation.ts'
+import { resourceNameProblems, validateAmounts, validateResources } from './resource-validation.ts'
 import { validateAffinity, validateTolerations, validateTopologySpread } from './scheduling-validation.ts'
 import { validateVolumes } from './volume-validation.ts'
 
@@ -37,7 +39,8 @@ function validateContainers(spec: PodSpec, field: string): FieldError[] {
   containers.forEach((container, index) => {
     const at = `${field}.containers[${index}]`
     checkName(container.name, at)
-    problems.push(...validateContainer(container, at, { volumes: spec.volumes, probesForbidden: undefined }))
+    problems.push(...forbidFields(at, container, ['restartPolicy'], 'may not be set for non-init containers'))
+    problems.push(...validateContainer(container, at, { pod: spec, probesForbidden: undefined }))
   })
   problems.push(...validateHostPorts(containers, `${field}.containers`))
   ;(spec.initContainers ?? []).forEach((container, index) => {
@@ -45,14 +48,14 @@ function validateContainers(spec: PodSpec, field: string): FieldError[] {
     checkName(container.name, at)
     problems.push(...initPolicyProblems(container, at))
     const probesForbidden = container.restartPolicy === 'Always' ? undefined : initProbesText
-    problems.push(...validateContainer(container, at, { volumes: spec.volumes, probesForbidden }))
+    problems.push(...validateContainer(container, at, { pod: spec, probesForbidden }))
   })
   ;(spec.ephemeralContainers ?? []).forEach((container, index) => {
     const at = `${field}.ephemeralContainers[${index}]`
     checkName(container.name, at)
     problems.push(
       ...validateContainer(container, at, {
-        volumes: spec.volumes,
+        pod: spec,
         probesForbidden: 'cannot be set for an Ephemeral Container',
       }),
     )
@@ -79,10 +82,6 @@ function validateNumbers(spec: PodSpec, field: string): FieldError[] {
   }
   const grace = spec.terminationGracePeriodSeconds
   if (grace === undefined) problems.push(required(`${field}.terminationGracePeriodSeconds`))
-  else if (grace < 0)
-    problems.push(
-      invalidValue(`${field}.terminationGracePeriodSeconds`, grace, 'must be greater than or equal to 0'),
-    )
   return problems
 }
 
@@ -157,7 +156,8 @@ export function validatePodSpec(spec: PodSpec | undefined, field: string): Field
     ...nameIn(spec.subdomain, `${field}.subdomain`, dns1123LabelProblems),
     ...nameIn(spec.priorityClassName, `${field}.priorityClassName`, dns1123SubdomainProblems),
     ...nameIn(spec.runtimeClassName, `${field}.runtimeClassName`, dns1123SubdomainProblems),
-    ...nameIn(spec.schedulerName, `${field}.schedulerName`, qualifiedNameProblems),
+    ...checkEnum(`${field}.preemptionPolicy`, spec.preemptionPolicy, ['Never', 'PreemptLowerPriority']),
+    ...validateAmounts(`${field}.overhead`, spec.overhead, resourceNameProblems),
     ...validateAffinity(spec.affinity, `${field}.affinity`),
     ...validateTolerations(spec.tolerations, `${field}.tolerations`),
     ...validateTopologySpread(spec.topologySpreadConstraints, `${field}.topologySpreadConstraints`),
@@ -171,7 +171,14 @@ export function validatePodTemplate(template: PodTemplateSpec | undefined, field
   return [
     ...labelProblems(template?.metadata?.labels, `${field}.labels`),
     ...annotationProblems(template?.metadata?.annotations, `${field}.annotations`),
+    ...podAnnotationProblems(`${field}.annotations`, template ?? {}),
     ...validatePodSpec(template?.spec, `${field}.spec`),
+    ...forbidFields(
+      `${field}.spec`,
+      template?.spec,
+      ['ephemeralContainers'],
+      'ephemeral containers not allowed in pod template',
+    ),
   ]
 }
 

@@ -4,12 +4,14 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodUpdate).
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue } from '../meta/field-error.ts'
-import { parseIpAddress } from '../meta/ip-address.ts'
+import { checkEach, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue } from '../meta/field-error.ts'
+import { dualStackProblems, ipAddressProblems } from '../meta/ip-validation.ts'
 import { deepEqual, mapList, withFields } from '../meta/json.ts'
-import type { Container, Pod, PodSpec } from '../types.ts'
+import { dns1123SubdomainProblems, qualifiedNameProblems } from '../meta/names.ts'
+import type { Affinity, Container, NodeSelectorTerm, Pod, PodSpec } from '../types.ts'
 import { mirrorAnnotation } from './pod-conditions.ts'
+import { qosClass } from './pod-resources.ts'
 
 const immutableText =
   'pod updates may not change fields other than `spec.containers[*].image`,`spec.initContainers[*].image`,`spec.activeDeadlineSeconds`,`spec.tolerations` (only additions to existing tolerations),`spec.terminationGracePeriodSeconds` (allow it to be set to 1 if it was previously negative)'
@@ -35,7 +37,7 @@ function withoutAllowedChanges(next: PodSpec, previous: PodSpec): PodSpec {
       ? { terminationGracePeriodSeconds: previous.terminationGracePeriodSeconds }
       : {}),
     // While gated, a pod may still be steered to fewer nodes.
-    ...(isGated ? { nodeSelector: previous.nodeSelector, affinity: previous.affinity } : {}),
+    ...(isGated ? { nodeSelector: previous.nodeSelector, affinity: withNodeAffinityOf(next, previous) } : {}),
   })
 }
 
@@ -64,17 +66,13 @@ function tolerationProblems(next: PodSpec, previous: PodSpec): FieldError[] {
     : []
 }
 
-function gateProblems(next: PodSpec, previous: PodSpec): FieldError[] {
-  const known = new Set((previous.schedulingGates ?? []).map((gate) => gate.name))
-  const extra = (next.schedulingGates ?? []).find((gate) => !known.has(gate.name))
-  return extra === undefined
-    ? []
-    : [
-        forbiddenField(
-          'spec.schedulingGates',
-          `only deletion is allowed, but found new scheduling gate '${extra.name}'`,
-        ),
-      ]
+function gateProblems(next: PodSpec, previous: PodSpec): Problems {
+  const known = new Set(previous.schedulingGates?.map((gate) => gate.name))
+  return checkEach('spec.schedulingGates', next.schedulingGates, (at, { name }) =>
+    known.has(name)
+      ? []
+      : [forbiddenField(`${at}.name`, `only deletion is allowed, but found new scheduling gate '${name}'`)],
+  )
 }
 
 function changedFields(a: PodSpec, b: PodSpec): string {
@@ -98,15 +96,29 @@ export function validateMirrorMark(next: Pod, previous: Pod): readonly FieldErro
 }
 
 /** Problems of a change of a pod's status. */
-export function validatePodStatusUpdate(next: Pod, previous: Pod): readonly FieldError[] {
-  return [
-    ...validateMirrorMark(next, previous),
-    ...(next.status?.podIPs ?? []).flatMap(({ ip }, index) =>
-      parseIpAddress(ip) === undefined
-        ? [invalidValue(`status.podIPs[${index}]`, ip, 'must be a valid IP address')]
-        : [],
+export function validatePodStatusUpdate(next: Pod, previous: Pod): Problems {
+  const { status = {} } = next
+  const [host] = status.hostIPs ?? []
+  return collect(
+    validateMirrorMark(next, previous),
+    checkEach('status.conditions', status.conditions, (at, { type }) =>
+      requireText(`${at}.type`, type, qualifiedNameProblems),
     ),
-  ]
+    checkText('status.nominatedNodeName', status.nominatedNodeName, dns1123SubdomainProblems),
+    status.qosClass !== undefined &&
+      status.qosClass !== qosClass(previous) &&
+      invalidValue('status.qosClass', status.qosClass, 'field is immutable'),
+    host &&
+      host.ip !== status.hostIP &&
+      invalidValue('status.hostIPs[0].ip', host.ip, 'must be equal to `hostIP`'),
+    (['podIPs', 'hostIPs'] as const).flatMap((list) => {
+      const addresses = status[list]?.map(({ ip }) => ip ?? '') ?? []
+      return collect(
+        checkEach(`status.${list}`, addresses, ipAddressProblems),
+        dualStackProblems(`status.${list}`, addresses, 'IP'),
+      )
+    }),
+  )
 }
 
 /** Problems of a change of a pod through the main endpoint. */
@@ -114,23 +126,49 @@ export function validatePodUpdate(next: Pod, previous: Pod): readonly FieldError
   const before = previous.spec
   const after = next.spec
   if (before === undefined || after === undefined) return []
+  const resized = (['containers', 'initContainers'] as const).find(
+    (list) => after[list]?.length !== before[list]?.length,
+  )
+  if (resized) return [forbiddenField(`spec.${resized}`, 'pod updates may not add or remove containers')]
   const problems = [
     ...deadlineProblems(after, before),
     ...tolerationProblems(after, before),
     ...gateProblems(after, before),
+    ...(before.schedulingGates?.length ? steeringProblems(after, before) : []),
   ]
-  ;(after.containers ?? []).forEach((container, index) => {
-    const image = container.image ?? ''
-    if (image === '')
-      problems.push({
-        type: 'FieldValueRequired',
-        field: `spec.containers[${index}].image`,
-        message: 'Required value',
-      })
-  })
   const rest = withoutAllowedChanges(after, before)
   if (!deepEqual(rest, before)) {
     problems.push(forbiddenField('spec', `${immutableText}\nchanged: ${changedFields(rest, before)}\n`))
   }
   return problems
+}
+
+function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefined {
+  const affinity = { ...next.affinity, nodeAffinity: previous.affinity?.nodeAffinity }
+  return deepEqual(affinity, previous.affinity ?? {}) ? previous.affinity : affinity
+}
+
+/** A gated pod may be held to fewer nodes, never let onto more: admission has seen what it asked for first. */
+function steeringProblems(next: PodSpec, previous: PodSpec): Problems {
+  const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
+  const [after = [], before = []] = [next, previous].map(
+    ({ affinity }) =>
+      affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms,
+  )
+  const isKept = (term: NodeSelectorTerm, index: number): boolean =>
+    (['matchExpressions', 'matchFields'] as const).every((list) =>
+      (term[list] ?? []).every((old, at) => deepEqual(old, after[index]?.[list]?.[at])),
+    )
+  return collect(
+    Object.entries(previous.nodeSelector ?? {}).some(([key, value]) => next.nodeSelector?.[key] !== value) &&
+      invalidValue(
+        'spec.nodeSelector',
+        next.nodeSelector,
+        'only additions to spec.nodeSelector are allowed (no mutations or deletions)',
+      ),
+    before.length > 0 && after.length !== before.length
+      ? invalidValue(field, after, 'no additions/deletions to non-empty NodeSelectorTerms list are allowed')
+      : !before.every(isKept) &&
+          invalidValue(field, after, 'only additions are allowed (no mutations or deletions)'),
+  )
 }

@@ -4,8 +4,12 @@
  */
 import type { KubeObject } from '../kind.ts'
 import { fieldOf, trusted, valueAt } from '../meta/json.ts'
-import { parseQuantity } from '../meta/quantity.ts'
-import type { Affinity, Container, NodeSelectorTerm, ObjectMeta, PodSpec, Volume } from '../types.ts'
+import { dns1123LabelProblems, labelValueProblems } from '../meta/names.ts'
+import type { Affinity, Container, NodeSelectorTerm, ObjectMeta, PodSpec } from '../types.ts'
+import { appArmorPrefix, seccompContainer, seccompPod } from './pod-annotations.ts'
+import { containersByField } from './pod-containers.ts'
+import { fractionWarnings } from './resource-validation.ts'
+import { volumeWarnings } from './volume-warnings.ts'
 
 /** A pod, or the template of one, and where in its object it stands. */
 export interface PodInObject {
@@ -53,20 +57,6 @@ const annotations: Readonly<Record<string, string>> = {
   'security.alpha.kubernetes.io/unsafe-sysctls': 'non-functional in v1.11+; use the "sysctls" field instead',
 }
 
-const volumeTypes = {
-  photonPersistentDisk: 'deprecated in v1.11, non-functional in v1.16+',
-  gitRepo: 'deprecated in v1.11',
-  scaleIO: 'deprecated in v1.16, non-functional in v1.22+',
-  flocker: 'deprecated in v1.22, non-functional in v1.25+',
-  storageos: 'deprecated in v1.22, non-functional in v1.25+',
-  quobyte: 'deprecated in v1.22, non-functional in v1.25+',
-  glusterfs: 'deprecated in v1.25, non-functional in v1.26+',
-  cephfs: 'deprecated in v1.28, non-functional in v1.31+',
-  rbd: 'deprecated in v1.28, non-functional in v1.31+',
-} as const satisfies Partial<Record<keyof Volume, string>>
-
-const seccompPod = 'seccomp.security.alpha.kubernetes.io/pod'
-const seccompContainer = 'container.seccomp.security.alpha.kubernetes.io/'
 const noSeccomp = 'non-functional in v1.27+; use the "seccompProfile" field instead'
 const nullSelector = 'a null labelSelector results in matching no pod'
 
@@ -87,8 +77,14 @@ export function podWarnings({ path, metadata, spec }: PodInObject): readonly str
     ...repeated(spec.imagePullSecrets ?? [], ({ name = '' }) => name).map(
       ([index, name]) => `${at}.imagePullSecrets[${index}].name: duplicate name ${JSON.stringify(name)}`,
     ),
+    ...(spec.imagePullSecrets ?? []).flatMap(({ name }, index) =>
+      name ? [] : [`${at}.imagePullSecrets[${index}].name: invalid empty name ""`],
+    ),
+    ...portWarnings(spec, at),
     ...fractionWarnings(spec.overhead, `${at}.overhead`),
-    ...containersOf(spec).flatMap(([field, container]) => containerWarnings(container, `${at}.${field}`)),
+    ...containersByField(spec).flatMap(([field, container]) =>
+      containerWarnings(container, `${at}.${field}`),
+    ),
     ...((spec.terminationGracePeriodSeconds ?? 0) < 0
       ? [
           `${at}.terminationGracePeriodSeconds: must be >= 0; negative values are invalid and will be treated as 1`,
@@ -97,22 +93,18 @@ export function podWarnings({ path, metadata, spec }: PodInObject): readonly str
   ]
 }
 
-function containersOf(spec: PodSpec): readonly (readonly [field: string, container: Container])[] {
-  const fields = ['initContainers', 'containers', 'ephemeralContainers'] as const
-  return fields.flatMap((field) =>
-    (spec[field] ?? []).map((container, index) => [`${field}[${index}]`, container] as const),
-  )
-}
-
 function labelWarning(field: string, label: string): readonly string[] {
   const text = nodeLabels[label]
   return text === undefined ? [] : [`${field}: ${text}`]
 }
 
 function termWarnings(term: NodeSelectorTerm | undefined, field: string): readonly string[] {
-  return (term?.matchExpressions ?? []).flatMap(({ key }, index) => {
-    const text = nodeLabels[key]
-    return text === undefined ? [] : [`${field}.matchExpressions[${index}].key: ${key} is ${text}`]
+  return (term?.matchExpressions ?? []).flatMap(({ key, values = [] }, index) => {
+    const at = `${field}.matchExpressions[${index}]`
+    const invalid = values.flatMap((value, place) =>
+      labelValueProblems(value).map((text) => `${at}.values[${place}]: ${value} is invalid, ${text}`),
+    )
+    return Object.hasOwn(nodeLabels, key) ? [`${at}.key: ${key} is ${nodeLabels[key]}`, ...invalid] : invalid
   })
 }
 
@@ -155,18 +147,17 @@ function spreadWarnings(spec: PodSpec, at: string): readonly string[] {
 function annotationWarnings(metadata: ObjectMeta, spec: PodSpec, at: string): readonly string[] {
   const given = metadata.annotations ?? {}
   const warned = (key: string, text: string) => (key in given ? [`${at}[${key}]: ${text}`] : [])
-  const unprofiled = containersOf(spec).filter(([, { securityContext }]) => !securityContext?.seccompProfile)
+  const unprofiled = containersByField(spec).filter(
+    ([, { securityContext }]) => !securityContext?.seccompProfile,
+  )
   return [
     ...Object.entries(annotations).flatMap(([key, text]) => warned(key, text)),
     ...(spec.securityContext?.seccompProfile ? [] : warned(seccompPod, noSeccomp)),
+    ...containersByField(spec).flatMap(([, { name }]) =>
+      warned(appArmorPrefix + name, 'deprecated since v1.30; use the "appArmorProfile" field instead'),
+    ),
     ...unprofiled.flatMap(([, { name }]) => warned(`${seccompContainer}${name}`, noSeccomp)),
   ]
-}
-
-function volumeWarnings(volume: Volume, at: string): readonly string[] {
-  return Object.entries(volumeTypes).flatMap(([type, text]) =>
-    fieldOf(volume, type) === undefined ? [] : [`${at}.${type}: ${text}`],
-  )
 }
 
 function containerWarnings({ resources, env = [] }: Container, at: string): readonly string[] {
@@ -177,22 +168,11 @@ function containerWarnings({ resources, env = [] }: Container, at: string): read
     ...repeated(env, ({ name }) => name).flatMap(([index, name]) =>
       env[index]?.value?.includes(`$(${name})`) === true && env[index]?.value !== `$(${name})`
         ? []
-        : [`${at}.env[${index}]: hides previous definition of ${JSON.stringify(name)}`],
+        : [
+            `${at}.env[${index}]: hides previous definition of ${JSON.stringify(name)}, which may be dropped when using apply`,
+          ],
     ),
   ]
-}
-
-function fractionWarnings(
-  resources: Readonly<Record<string, string | number>> | undefined,
-  at: string,
-): readonly string[] {
-  return ['memory', 'ephemeral-storage'].flatMap((name) => {
-    const text = resources?.[name]
-    if (text === undefined || !isFraction(text)) return []
-    return [
-      `${at}[${name}]: fractional byte value ${JSON.stringify(String(text))} is invalid, must be an integer`,
-    ]
-  })
 }
 
 /** Items whose key an earlier one has, with their places. */
@@ -209,6 +189,35 @@ function repeated<T>(
   })
 }
 
-function isFraction(text: string | number): boolean {
-  return parseQuantity(text).nano % 1_000_000_000n !== 0n
+/** Patches tell ports apart by number and protocol alone. */
+function portWarnings(spec: PodSpec, at: string): readonly string[] {
+  const seen = new Map<string, { readonly field: string; readonly host: string }>()
+  return containersByField(spec).flatMap(([place, { ports = [] }]) =>
+    ports.flatMap(({ name = '', containerPort, protocol, hostIP = '', hostPort = 0 }, index) => {
+      const own = { field: `${at}.${place}.ports[${index}]`, host: `${hostIP}:${hostPort}` }
+      const key = `${containerPort}/${protocol}`
+      const other = seen.get(key)
+      seen.set(key, own)
+      if (hostIP !== '' && hostPort === 0)
+        return [
+          `${own.field}: hostIP set without hostPort: {Name:${name} HostPort:0 ContainerPort:${containerPort} Protocol:${protocol} HostIP:${hostIP}}`,
+        ]
+      if (other?.host === own.host) return [`${own.field}: duplicate port definition with ${other.field}`]
+      return other && (hostPort === 0 || other.host.endsWith(':0'))
+        ? [`${own.field}: overlapping port definition with ${other.field}`]
+        : []
+    }),
+  )
+}
+
+/** For pods and for the workloads whose name becomes a part of their pods'. */
+export function hostnameWarnings(
+  { metadata }: { readonly metadata: ObjectMeta },
+  use = 'Pod names and hostnames',
+): readonly string[] {
+  const problems = dns1123LabelProblems(metadata.name ?? '')
+  if (problems.length === 0) return []
+  return [
+    `metadata.name: this is used in ${use}, which can result in surprising behavior; a DNS label is recommended: [${problems.join(' ')}]`,
+  ]
 }

@@ -3,15 +3,18 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go (SetDefaults_Pod), pkg/registry/core/pod/strategy.go.
  */
+import { collect, forbidFields, type Problems } from '../meta/field-checks.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { Container, Pod, PodCondition, PodSpec } from '../types.ts'
+import type { Container, Pod, PodCondition, PodSpec, PodStatus } from '../types.ts'
+import { appArmorChangeProblems, podAnnotationProblems, withAnnotatedProfiles } from './pod-annotations.ts'
 import { podColumns } from './pod-columns.ts'
 import { qosClass } from './pod-resources.ts'
 import { setPodSpecDefaults } from './pod-spec-defaults.ts'
 import { validatePodSpec } from './pod-spec-validation.ts'
 import { validateMirrorMark, validatePodStatusUpdate, validatePodUpdate } from './pod-update-validation.ts'
+import { hostnameWarnings } from './pod-warnings.ts'
 
 /** A limit without a request requests as much. */
 function requestsFromLimits(container: Container): Container {
@@ -22,10 +25,24 @@ function requestsFromLimits(container: Container): Container {
   return isSame ? container : withFields(container, { resources: { ...container.resources, requests } })
 }
 
+/** `podIP` is the first of `podIPs`, and wins where they disagree: older clients know only it. */
+function setStatusDefaults(pod: Pod, status: PodStatus): PodStatus {
+  const first = status.podIPs?.[0]?.ip
+  const podIP = status.podIP ?? first
+  return withFields(status, {
+    podIP,
+    podIPs: podIP && podIP !== first ? [{ ip: podIP }] : status.podIPs,
+    qosClass: status.qosClass ?? qosClass(pod),
+  })
+}
+
 function setDefaults(pod: Pod): Pod {
   const spec: PodSpec = setPodSpecDefaults(pod.spec ?? { containers: [] })
   return withFields(pod, {
+    status: pod.status && setStatusDefaults(pod, pod.status),
     spec: withFields(withDefaults(spec, { enableServiceLinks: true }), {
+      terminationGracePeriodSeconds:
+        (spec.terminationGracePeriodSeconds ?? 0) < 0 ? 1 : spec.terminationGracePeriodSeconds,
       containers: mapList(spec.containers, requestsFromLimits) ?? [],
       initContainers: mapList(spec.initContainers, requestsFromLimits),
     }),
@@ -42,11 +59,20 @@ const gatedCondition: PodCondition = {
 
 function prepareForCreate(pod: Pod): Pod {
   const gated = pod.spec?.schedulingGates?.length ? { conditions: [gatedCondition] } : {}
-  return { ...pod, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } }
+  const spec = pod.spec && withAnnotatedProfiles(pod.metadata, pod.spec)
+  return { ...pod, spec, status: { phase: 'Pending', qosClass: qosClass(pod), ...gated } }
 }
 
 function validate(pod: Pod): readonly FieldError[] {
-  return validatePodSpec(pod.spec, 'spec')
+  return collect(podAnnotationProblems('metadata.annotations', pod), validatePodSpec(pod.spec, 'spec'))
+}
+
+function validateCreate({ spec }: Pod): Problems {
+  return collect(
+    forbidFields('spec', spec, ['ephemeralContainers'], 'cannot be set on create'),
+    spec?.schedulingGates &&
+      forbidFields('spec', spec, ['nodeName'], 'cannot be set until all schedulingGates have been cleared'),
+  )
 }
 
 function boolText(value: boolean | undefined): string {
@@ -93,7 +119,10 @@ export const pods = defineKind<Pod>({
   setDefaults,
   prepareForCreate,
   validate,
+  validateCreate,
+  warnings: (pod) => hostnameWarnings(pod, "the Pod's hostname"),
   validateUpdate: (next, previous) => [
+    ...appArmorChangeProblems(next, previous),
     ...validatePodUpdate(next, previous),
     ...validateMirrorMark(next, previous),
   ],

@@ -5,15 +5,15 @@
  */
 import { countProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { required } from '../meta/field-error.ts'
+import { type FieldError, required } from '../meta/field-error.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
-import { labelProblems } from '../meta/labels.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { labelProblems } from '../meta/labels.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { ReplicationController, ReplicationControllerSpec } from '../types.ts'
 import { setPodTemplateDefaults } from './pod-spec-defaults.ts'
 import { validateWorkloadTemplate } from './pod-spec-validation.ts'
+import { hostnameWarnings } from './pod-warnings.ts'
 
 function setDefaults(controller: ReplicationController): ReplicationController {
   const given: ReplicationControllerSpec = controller.spec ?? {}
@@ -52,6 +52,8 @@ export const replicationControllers = defineKind<ReplicationController>({
   categories: ['all'],
   storagePath: 'controllers',
   hasStatus: true,
+  zeroStatus: { replicas: 0 },
+  warnings: hostnameWarnings,
   validateStatusUpdate: validateCounts({
     counts: ['observedGeneration', 'replicas', 'fullyLabeledReplicas', 'readyReplicas', 'availableReplicas'],
     parts: {

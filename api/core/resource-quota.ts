@@ -1,15 +1,16 @@
 /** ResourceQuota (v1): how much a namespace may use. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { collect } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
-import { canonicalQuantity, tryParseQuantity } from '../meta/quantity.ts'
+import { canonicalQuantity } from '../meta/quantity.ts'
 import type { ResourceQuota, ResourceQuotaSpec } from '../types.ts'
 import { scopesOf } from './quota/scopes.ts'
 import { subjectOf } from './quota/usage.ts'
+import { validateAmounts } from './resource-validation.ts'
 
 const scopeNames = [
   'BestEffort',
@@ -27,18 +28,11 @@ const opposites = [
   ['Terminating', 'NotTerminating'],
 ] as const
 
-function validateHard(hard: { readonly [name: string]: string | number } | undefined): FieldError[] {
-  return Object.entries(hard ?? {}).flatMap(([name, text]) => {
-    const field = `spec.hard[${name}]`
-    const quantity = tryParseQuantity(text)
-    const problems = qualifiedNameProblems(name).map((problem) => invalidValue(field, name, problem))
-    if (problems.length === 0 && !name.includes('/') && subjectOf(name) === undefined) {
-      problems.push(invalidValue(field, name, 'must be a standard resource for quota'))
-    }
-    if (quantity === undefined || quantity.nano < 0n)
-      problems.push(invalidValue(field, String(text), 'must be greater than or equal to 0'))
-    return problems
-  })
+function quotaNameProblems(name: string): readonly string[] {
+  const problems = qualifiedNameProblems(name)
+  return problems.length > 0 || name.includes('/') || subjectOf(name)
+    ? problems
+    : ['must be a standard resource for quota']
 }
 
 /** What a scope cannot be about: pods alone have scopes, and those without requests use none. */
@@ -60,6 +54,14 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
     if (!scopeNames.includes(scopeName)) problems.push(notSupported(`${at}.scopeName`, scopeName, scopeNames))
     if (!operators.includes(operator)) problems.push(notSupported(`${at}.operator`, operator, operators))
     const needsValues = operator === 'In' || operator === 'NotIn'
+    if (!needsValues && values.length > 0)
+      problems.push(
+        invalidValue(
+          `${at}.values`,
+          values,
+          "must be no value when `operator` is 'Exist' or 'DoesNotExist' for scope selector",
+        ),
+      )
     if (needsValues && values.length === 0) {
       problems.push(
         required(
@@ -80,7 +82,7 @@ function validateScopes(spec: ResourceQuotaSpec | undefined): FieldError[] {
 }
 
 function validate({ spec }: ResourceQuota): readonly FieldError[] {
-  return [...validateHard(spec?.hard), ...validateScopes(spec)]
+  return [...validateAmounts('spec.hard', spec?.hard, quotaNameProblems), ...validateScopes(spec)]
 }
 
 function validateUpdate(next: ResourceQuota, previous: ResourceQuota): readonly FieldError[] {
@@ -120,5 +122,10 @@ export const resourceQuotas = defineKind<ResourceQuota>({
   hasStatus: true,
   validate,
   validateUpdate,
+  validateStatusUpdate: ({ status }) =>
+    collect(
+      validateAmounts('status.hard', status?.hard, quotaNameProblems),
+      validateAmounts('status.used', status?.used, quotaNameProblems),
+    ),
   columns,
 })

@@ -3,13 +3,21 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { checkEach, checkEnum, checkText, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
-import { labelValueProblems, qualifiedNameProblems } from '../meta/names.ts'
+import {
+  dns1123LabelProblems,
+  dns1123SubdomainProblems,
+  labelValueProblems,
+  qualifiedNameProblems,
+} from '../meta/names.ts'
+import { tryLabelSelectorFrom } from '../meta/selector.ts'
 import type {
   Affinity,
+  LabelSelector,
   NodeAffinity,
+  NodeSelector,
   NodeSelectorRequirement,
   NodeSelectorTerm,
   PodAffinityTerm,
@@ -20,6 +28,7 @@ import type {
 
 const effects = ['NoExecute', 'NoSchedule', 'PreferNoSchedule']
 const nodeOperators = ['DoesNotExist', 'Exists', 'Gt', 'In', 'Lt', 'NotIn']
+const inclusionPolicies = ['Honor', 'Ignore']
 const spreadActions = ['DoNotSchedule', 'ScheduleAnyway']
 
 /** Problems of tolerations. */
@@ -95,28 +104,36 @@ function validateRequirement(requirement: NodeSelectorRequirement, at: string): 
 }
 
 /** Problems of one term of a node selector. */
-function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): FieldError[] {
-  const fields = (term.matchFields ?? []).flatMap((requirement, index) =>
-    requirement.key === 'metadata.name'
-      ? validateRequirement(requirement, `${at}.matchFields[${index}]`)
-      : [notSupported(`${at}.matchFields[${index}].key`, requirement.key, ['metadata.name'])],
+function validateNodeSelectorTerm(term: NodeSelectorTerm, at: string): Problems {
+  return collect(
+    checkEach(`${at}.matchExpressions`, term.matchExpressions, (field, requirement) =>
+      validateRequirement(requirement, field),
+    ),
+    checkEach(`${at}.matchFields`, term.matchFields, (field, { key, operator, values }) =>
+      collect(
+        requireEnum(`${field}.key`, key, ['metadata.name']),
+        requireEnum(`${field}.operator`, operator, ['In', 'NotIn']),
+        values?.length !== 1 &&
+          required(
+            `${field}.values`,
+            "must be only one value when `operator` is 'In' or 'NotIn' for node field selector",
+          ),
+        checkEach(`${field}.values`, values, (place, name) =>
+          checkText(place, name, dns1123SubdomainProblems),
+        ),
+      ),
+    ),
   )
-  const expressions = (term.matchExpressions ?? []).flatMap((requirement, index) =>
-    validateRequirement(requirement, `${at}.matchExpressions[${index}]`),
-  )
-  return [...expressions, ...fields]
 }
 
 /** Problems of a node affinity. */
 export function validateNodeAffinity(affinity: NodeAffinity, at: string): FieldError[] {
   const problems: FieldError[] = []
   const requiredTerms = affinity.requiredDuringSchedulingIgnoredDuringExecution
-  if (requiredTerms !== undefined) {
-    const terms = `${at}.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms`
-    const list = requiredTerms.nodeSelectorTerms ?? []
-    if (list.length === 0) problems.push(required(terms, 'must have at least one node selector term'))
-    list.forEach((term, index) => problems.push(...validateNodeSelectorTerm(term, `${terms}[${index}]`)))
-  }
+  if (requiredTerms)
+    problems.push(
+      ...validateNodeSelector(`${at}.requiredDuringSchedulingIgnoredDuringExecution`, requiredTerms),
+    )
   ;(affinity.preferredDuringSchedulingIgnoredDuringExecution ?? []).forEach((term, index) => {
     const item = `${at}.preferredDuringSchedulingIgnoredDuringExecution[${index}]`
     problems.push(
@@ -140,6 +157,12 @@ function validatePodAffinityTerm(term: PodAffinityTerm | undefined, at: string):
       : qualifiedNameProblems(key).map((text) => invalidValue(`${at}.topologyKey`, key, text))
   return [
     ...own,
+    ...checkEach(`${at}.namespaces`, term?.namespaces, (field, name) =>
+      checkText(field, name, dns1123LabelProblems),
+    ),
+    ...labelKeyProblems(`${at}.matchLabelKeys`, term?.matchLabelKeys, term?.labelSelector),
+    ...labelKeyProblems(`${at}.mismatchLabelKeys`, term?.mismatchLabelKeys, term?.labelSelector),
+    ...overlapProblems(at, term?.matchLabelKeys, 'mismatchLabelKeys', term?.mismatchLabelKeys ?? []),
     ...validateLabelSelector(term?.labelSelector, `${at}.labelSelector`),
     ...validateLabelSelector(term?.namespaceSelector, `${at}.namespaceSelector`),
   ]
@@ -195,6 +218,51 @@ export function validateTopologySpread(
     if (constraint.minDomains !== undefined && constraint.minDomains <= 0) {
       problems.push(invalidValue(`${at}.minDomains`, constraint.minDomains, 'must be greater than zero'))
     }
-    return [...problems, ...validateLabelSelector(constraint.labelSelector, `${at}.labelSelector`)]
+    const { labelSelector, matchLabelKeys } = constraint
+    const selected = tryLabelSelectorFrom(labelSelector)?.requirements.map(({ key }) => key) ?? []
+    return collect(
+      problems,
+      checkEnum(`${at}.nodeAffinityPolicy`, constraint.nodeAffinityPolicy, inclusionPolicies),
+      checkEnum(`${at}.nodeTaintsPolicy`, constraint.nodeTaintsPolicy, inclusionPolicies),
+      labelKeyProblems(`${at}.matchLabelKeys`, matchLabelKeys, labelSelector),
+      overlapProblems(at, matchLabelKeys, 'labelSelector', selected),
+      validateLabelSelector(labelSelector, `${at}.labelSelector`),
+    )
   })
+}
+
+/** Problems of the nodes that a pod or a volume requires. */
+export function validateNodeSelector(at: string, { nodeSelectorTerms: terms }: NodeSelector): Problems {
+  const field = `${at}.nodeSelectorTerms`
+  if (!terms?.length) return [required(field, 'must have at least one node selector term')]
+  return checkEach(field, terms, (place, term) =>
+    collect(
+      validateNodeSelectorTerm(term, place),
+      checkEach(`${place}.matchExpressions`, term.matchExpressions, valueProblems),
+    ),
+  )
+}
+
+function valueProblems(at: string, { values }: NodeSelectorRequirement): Problems {
+  return checkEach(`${at}.values`, values, (field, value) => checkText(field, value, labelValueProblems))
+}
+
+function labelKeyProblems(
+  field: string,
+  keys: readonly string[] | undefined,
+  selector: LabelSelector | undefined,
+): Problems {
+  if (keys && !selector) return [forbiddenField(field, 'must not be specified when labelSelector is not set')]
+  return checkEach(field, keys, (at, key) => checkText(at, key, qualifiedNameProblems))
+}
+
+function overlapProblems(
+  at: string,
+  keys: readonly string[] | undefined,
+  other: string,
+  otherKeys: readonly string[],
+): Problems {
+  return checkEach(`${at}.matchLabelKeys`, keys, (field, key) =>
+    otherKeys.includes(key) ? [invalidValue(field, key, `exists in both matchLabelKeys and ${other}`)] : [],
+  )
 }

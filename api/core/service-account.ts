@@ -1,7 +1,15 @@
 /** ServiceAccount (v1): an identity for pods. */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
+import { withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ServiceAccount } from '../types.ts'
+
+const enforcing = 'kubernetes.io/enforce-mountable-secrets'
+
+/** Of a reference to a secret only the name counts: it is always one of the account's own namespace. */
+function withLocalSecrets(account: ServiceAccount): ServiceAccount {
+  return withFields(account, { secrets: account.secrets?.map(({ name }) => ({ name })) })
+}
 
 /** The resource `serviceaccounts`. */
 export const serviceAccounts = defineKind<ServiceAccount>({
@@ -16,6 +24,14 @@ export const serviceAccounts = defineKind<ServiceAccount>({
   subresources: [
     { name: 'token', verbs: ['create'], group: 'authentication.k8s.io', version: 'v1', kind: 'TokenRequest' },
   ],
+  prepareForCreate: withLocalSecrets,
+  prepareForUpdate: withLocalSecrets,
+  warnings: ({ metadata }) =>
+    metadata.annotations?.[enforcing] === undefined
+      ? []
+      : [
+          `metadata.annotations[${enforcing}]: deprecated in v1.32+; prefer separate namespaces to isolate access to mounted secrets`,
+        ],
   columns: [
     nameColumn(),
     column('Secrets', 'Number of secrets.', ({ secrets }) => (secrets ?? []).length),

@@ -3,10 +3,16 @@
  *
  * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateService, ValidateServiceUpdate).
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { labelProblems } from '../meta/labels.ts'
+import {
+  duplicate,
+  type FieldError,
+  forbiddenField,
+  invalidValue,
+  notSupported,
+  required,
+} from '../meta/field-error.ts'
 import { ipBlockProblems } from '../meta/ip-validation.ts'
+import { labelProblems } from '../meta/labels.ts'
 import {
   dns1123LabelProblems,
   portNameProblems,
@@ -14,10 +20,11 @@ import {
   qualifiedNameProblems,
 } from '../meta/names.ts'
 import type { Service, ServicePort, ServiceSpec } from '../types.ts'
+import { protocols } from './container-validation.ts'
 import { addressChangeProblems, addressProblems } from './service-address-validation.ts'
 
 const types = ['ClusterIP', 'ExternalName', 'LoadBalancer', 'NodePort']
-const protocols = ['SCTP', 'TCP', 'UDP']
+
 const affinities = ['ClientIP', 'None']
 const trafficPolicies = ['Cluster', 'Local']
 const distributions = ['PreferClose']

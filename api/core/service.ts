@@ -7,9 +7,10 @@
  */
 import type { Column } from '../kind.ts'
 import { ageColumn, column, formatLabels, nameColumn, none } from '../meta/columns.ts'
+import { forbiddenField } from '../meta/field-error.ts'
+import { ipBlockWarnings } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import { forbiddenField } from '../meta/field-error.ts'
 import { validateBalancerStatus } from '../meta/status-validation.ts'
 import type { Service, ServicePort, ServiceSpec } from '../types.ts'
 import { validateService, validateServiceUpdate } from './service-validation.ts'
@@ -34,12 +35,12 @@ function setDefaults(service: Service): Service {
     externalTrafficPolicy: !isExternalName && isExternallyReachable(base) ? 'Cluster' : undefined,
     allocateLoadBalancerNodePorts: base.type === 'LoadBalancer' ? true : undefined,
   })
-  return withFields(service, {
+  return withFields(withIpModes(service), {
     spec: withFields(spec, {
       ports: mapList(spec.ports, setPortDefaults),
       sessionAffinityConfig:
         base.sessionAffinity === 'ClientIP'
-          ? withDefaults(config ?? {}, {
+          ? withFields(config ?? {}, {
               clientIP: withDefaults(config?.clientIP ?? {}, { timeoutSeconds: affinitySeconds }),
             })
           : base.sessionAffinity === 'None'
@@ -53,14 +54,13 @@ function hasClusterAddress(spec: ServiceSpec): boolean {
   return spec.type !== 'ExternalName'
 }
 
-function hasNodePorts(spec: ServiceSpec): boolean {
-  return (
-    spec.type === 'NodePort' || (spec.type === 'LoadBalancer' && spec.allocateLoadBalancerNodePorts !== false)
-  )
+function hasNodePorts({ type }: ServiceSpec): boolean {
+  return type === 'NodePort' || type === 'LoadBalancer'
 }
 
 function keepNodePorts(next: ServiceSpec, previous: ServiceSpec): ServiceSpec {
-  if (!hasNodePorts(next) || !hasNodePorts(previous)) return next
+  if (next.allocateLoadBalancerNodePorts === false || !hasNodePorts(next) || !hasNodePorts(previous))
+    return next
   const known = new Map(
     (previous.ports ?? []).map((port) => [`${port.protocol}/${port.port}`, port.nodePort]),
   )
@@ -81,6 +81,7 @@ function prepareForUpdate(next: Service, previous: Service): Service {
   const spec = isUnset
     ? withFields(next.spec, { clusterIP: previous.spec.clusterIP, clusterIPs: previous.spec.clusterIPs })
     : withDefaults(next.spec, {
+        clusterIP: previous.spec.clusterIP,
         clusterIPs: next.spec.clusterIP === previous.spec.clusterIP ? previous.spec.clusterIPs : undefined,
       })
   const families = withDefaults(spec, {
@@ -128,6 +129,25 @@ const columns: readonly Column<Service>[] = [
   }),
 ]
 
+function withIpModes(service: Service): Service {
+  const given = service.status?.loadBalancer?.ingress
+  const ingress = mapList(given, (entry) => (entry.ip ? withDefaults(entry, { ipMode: 'VIP' }) : entry))
+  return ingress === given
+    ? service
+    : { ...service, status: { ...service.status, loadBalancer: { ingress } } }
+}
+
+function warnings({ spec = {} }: Service): readonly string[] {
+  const texts = (spec.loadBalancerSourceRanges ?? []).flatMap((range, index) =>
+    ipBlockWarnings(`spec.loadBalancerSourceRanges[${index}]`, range),
+  )
+  if (spec.type === 'ExternalName' && spec.externalIPs)
+    texts.push('spec.externalIPs is ignored when spec.type is "ExternalName"')
+  if (spec.type !== 'ExternalName' && spec.externalName)
+    texts.push('spec.externalName is ignored when spec.type is not "ExternalName"')
+  return texts
+}
+
 /** The resource `services`. */
 export const services = defineKind<Service>({
   group: '',
@@ -166,6 +186,7 @@ export const services = defineKind<Service>({
   prepareForUpdate,
   validate: validateService,
   validateUpdate: validateServiceUpdate,
+  warnings,
   columns,
   selectableFields: {
     'spec.clusterIP': ({ spec }) => spec?.clusterIP ?? '',

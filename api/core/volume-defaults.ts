@@ -3,7 +3,7 @@
  *
  * Source: kubernetes pkg/apis/core/v1/defaults.go, zz_generated.defaults.go.
  */
-import { mapList, withDefaults, withFields } from '../meta/json.ts'
+import { mapList, trusted, withDefaults, withFields } from '../meta/json.ts'
 import type { DownwardAPIVolumeFile, ProjectedVolumeSource, Volume, VolumeProjection } from '../types.ts'
 
 const readableByAll = 0o644
@@ -37,10 +37,9 @@ function hasSource(volume: Volume): boolean {
 /** Defaults of one volume; without a source it is an emptyDir. */
 export function setVolumeDefaults(volume: Volume): Volume {
   if (!hasSource(volume)) return { ...volume, emptyDir: {} }
-  const { configMap, secret, downwardAPI, projected, hostPath, iscsi, rbd, azureDisk, scaleIO, image } =
-    volume
+  const { configMap, secret, downwardAPI, projected, image } = volume
   const template = volume.ephemeral?.volumeClaimTemplate
-  return withFields(volume, {
+  return withFields(setStorageSourceDefaults(volume), {
     configMap: configMap && withDefaults(configMap, { defaultMode: readableByAll }),
     secret: secret && withDefaults(secret, { defaultMode: readableByAll }),
     downwardAPI:
@@ -49,13 +48,6 @@ export function setVolumeDefaults(volume: Volume): Volume {
         items: mapList(downwardAPI.items, setDownwardFileDefaults),
       }),
     projected: projected && setProjectedDefaults(projected),
-    hostPath: hostPath && withDefaults(hostPath, { type: '' }),
-    iscsi: iscsi && withDefaults(iscsi, { iscsiInterface: 'default' }),
-    rbd: rbd && withDefaults(rbd, { pool: 'rbd', user: 'admin', keyring: '/etc/ceph/keyring' }),
-    azureDisk:
-      azureDisk &&
-      withDefaults(azureDisk, { cachingMode: 'ReadWrite', fsType: 'ext4', readOnly: false, kind: 'Shared' }),
-    scaleIO: scaleIO && withDefaults(scaleIO, { storageMode: 'ThinProvisioned', fsType: 'xfs' }),
     image:
       image &&
       withDefaults(image, {
@@ -63,11 +55,35 @@ export function setVolumeDefaults(volume: Volume): Volume {
       }),
     ephemeral:
       volume.ephemeral &&
-      template &&
       withFields(volume.ephemeral, {
-        volumeClaimTemplate: withFields(template, {
-          spec: template.spec && withDefaults(template.spec, { volumeMode: 'Filesystem' }),
-        }),
+        volumeClaimTemplate:
+          template &&
+          withFields(template, {
+            spec: template.spec && withDefaults(template.spec, { volumeMode: 'Filesystem' }),
+          }),
       }),
   })
+}
+
+type StorageSources = Pick<Volume, 'hostPath' | 'iscsi' | 'rbd' | 'azureDisk' | 'scaleIO'>
+
+/** Defaults of the sources that a pod's volume and a PersistentVolume have in common. */
+export function setStorageSourceDefaults<S extends StorageSources>(sources: S): S {
+  const { hostPath, iscsi, rbd, azureDisk, scaleIO } = sources
+  return trusted<S>(
+    withFields<StorageSources>(sources, {
+      hostPath: hostPath && withDefaults(hostPath, { type: '' }),
+      iscsi: iscsi && withDefaults(iscsi, { iscsiInterface: 'default' }),
+      rbd: rbd && withDefaults(rbd, { pool: 'rbd', user: 'admin', keyring: '/etc/ceph/keyring' }),
+      azureDisk:
+        azureDisk &&
+        withDefaults(azureDisk, {
+          cachingMode: 'ReadWrite',
+          fsType: 'ext4',
+          readOnly: false,
+          kind: 'Shared',
+        }),
+      scaleIO: scaleIO && withDefaults(scaleIO, { storageMode: 'ThinProvisioned', fsType: 'xfs' }),
+    }),
+  )
 }

@@ -1,195 +1,155 @@
-/**
- * Problems of volumes and of where containers mount them.
- *
- * Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes, ValidateVolumeMounts).
- */
-import type { FieldError } from '../meta/field-error.ts'
+/** Problems of a pod's volumes. Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes). */
 import {
-  duplicate,
-  fieldNotFound,
-  forbiddenField,
-  invalidValue,
-  notSupported,
-  required,
-} from '../meta/field-error.ts'
-import { dns1123LabelProblems } from '../meta/names.ts'
+  checkEach,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
+import { annotationProblems, labelProblems } from '../meta/labels.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
 import { tryParseQuantity } from '../meta/quantity.ts'
 import type {
-  Container,
-  EphemeralContainer,
-  HostPathVolumeSource,
+  ConfigMapProjection,
+  DownwardAPIVolumeFile,
   KeyToPath,
+  PersistentVolumeClaimTemplate,
   ProjectedVolumeSource,
   Volume,
-  VolumeMount,
 } from '../types.ts'
 import { validateClaimSpec } from './claim-validation.ts'
+import { fieldReferenceProblems, resourceReferenceProblems } from './environment-validation.ts'
+import { filePathProblems, localPathProblems } from './path-validation.ts'
+import { validateStorageSource } from './storage-source-validation.ts'
 
-const modeMax = 0o777
-const hostPathTypes = [
-  '',
-  'DirectoryOrCreate',
-  'Directory',
-  'FileOrCreate',
-  'File',
-  'Socket',
-  'CharDevice',
-  'BlockDevice',
-]
-const propagations = ['None', 'HostToContainer', 'Bidirectional']
-
-function modeProblems(mode: number | undefined, field: string): FieldError[] {
-  if (mode === undefined || (mode >= 0 && mode <= modeMax)) return []
-  return [invalidValue(field, mode, 'must be a number between 0 and 0777 (octal), both inclusive')]
-}
-
-function localPathProblems(path: string, field: string): FieldError[] {
-  if (path.startsWith('/')) return [invalidValue(field, path, 'must be a relative path')]
-  return path.split('/').includes('..') ? [invalidValue(field, path, "must not contain '..'")] : []
-}
-
-function itemProblems(items: readonly KeyToPath[] | undefined, field: string): FieldError[] {
-  return (items ?? []).flatMap((item, index) => {
-    const at = `${field}[${index}]`
-    const problems: FieldError[] = []
-    if ((item.key ?? '') === '') problems.push(required(`${at}.key`))
-    if ((item.path ?? '') === '') problems.push(required(`${at}.path`))
-    else problems.push(...localPathProblems(item.path, `${at}.path`))
-    return [...problems, ...modeProblems(item.mode, `${at}.mode`)]
-  })
-}
-
-function projectedProblems(projected: ProjectedVolumeSource, field: string): FieldError[] {
-  const problems = modeProblems(projected.defaultMode, `${field}.defaultMode`)
-  ;(projected.sources ?? []).forEach((source, index) => {
-    const at = `${field}.sources[${index}]`
-    const { secret, configMap, serviceAccountToken: token } = source
-    if (Object.keys(source).length > 1)
-      problems.push(forbiddenField(at, 'may not specify more than 1 volume type per source'))
-    if (secret !== undefined && (secret.name ?? '') === '') problems.push(required(`${at}.secret.name`))
-    if (secret !== undefined) problems.push(...itemProblems(secret.items, `${at}.secret.items`))
-    if (configMap !== undefined && (configMap.name ?? '') === '')
-      problems.push(required(`${at}.configMap.name`))
-    if (configMap !== undefined) problems.push(...itemProblems(configMap.items, `${at}.configMap.items`))
-    if (token === undefined) return
-    if ((token.expirationSeconds ?? 0) < 600) {
-      problems.push(
-        invalidValue(
-          `${at}.serviceAccountToken.expirationSeconds`,
-          token.expirationSeconds,
-          'may not specify a duration less than 10 minutes',
-        ),
+export function validateVolumes(volumes: readonly Volume[] | undefined, field: string): Problems {
+  return collect(
+    checkUnique(field, volumes, 'name'),
+    checkEach(field, volumes, (at, volume) => {
+      const sources = Object.keys(volume).filter((key) => key !== 'name')
+      return collect(
+        requireText(`${at}.name`, volume.name, dns1123LabelProblems),
+        sources.length === 0 && required(at, 'must specify a volume type'),
+        sources
+          .slice(1)
+          .map((extra) => forbiddenField(`${at}.${extra}`, 'may not specify more than 1 volume type')),
+        validateStorageSource(at, volume.name, volume),
+        sourceProblems(at, volume),
       )
-    }
-    if ((token.path ?? '') === '') problems.push(required(`${at}.serviceAccountToken.path`))
-    else problems.push(...localPathProblems(token.path, `${at}.serviceAccountToken.path`))
-  })
-  return problems
+    }),
+  )
 }
 
-/** Problems of a host path, of a pod or a PersistentVolume. */
-export function hostPathProblems(hostPath: HostPathVolumeSource | undefined, at: string): FieldError[] {
-  if (hostPath === undefined) return []
-  const problems: FieldError[] = []
-  if ((hostPath.path ?? '') === '') problems.push(required(`${at}.path`))
-  else if (hostPath.path.split('/').includes('..'))
-    problems.push(invalidValue(`${at}.path`, hostPath.path, "must not contain '..'"))
-  if (!hostPathTypes.includes(hostPath.type ?? ''))
-    problems.push(notSupported(`${at}.type`, hostPath.type, hostPathTypes))
-  return problems
+/** How long a ServiceAccount token may be asked to live. */
+export function tokenLifeProblems(field: string, seconds: number | undefined): Problems {
+  if (seconds === undefined) return []
+  return collect(
+    seconds < 600 && invalidValue(field, seconds, 'may not specify a duration less than 10 minutes'),
+    seconds > 2 ** 32 && invalidValue(field, seconds, 'may not specify a duration larger than 2^32 seconds'),
+  )
 }
 
-function ephemeralProblems(volume: Volume, at: string): readonly FieldError[] {
-  if (volume.ephemeral === undefined) return []
-  const template = volume.ephemeral.volumeClaimTemplate
-  const field = `${at}.ephemeral.volumeClaimTemplate`
-  return template === undefined ? [required(field)] : validateClaimSpec(template.spec, `${field}.spec`)
-}
-
-function sourceProblems(volume: Volume, at: string): FieldError[] {
-  const { configMap, secret, hostPath, emptyDir, projected, persistentVolumeClaim, nfs, downwardAPI } = volume
-  const problems: FieldError[] = []
-  if (configMap !== undefined) {
-    if ((configMap.name ?? '') === '') problems.push(required(`${at}.configMap.name`))
-    problems.push(...modeProblems(configMap.defaultMode, `${at}.configMap.defaultMode`))
-    problems.push(...itemProblems(configMap.items, `${at}.configMap.items`))
-  }
-  if (secret !== undefined) {
-    if ((secret.secretName ?? '') === '') problems.push(required(`${at}.secret.secretName`))
-    problems.push(...modeProblems(secret.defaultMode, `${at}.secret.defaultMode`))
-    problems.push(...itemProblems(secret.items, `${at}.secret.items`))
-  }
-  if (downwardAPI !== undefined)
-    problems.push(...modeProblems(downwardAPI.defaultMode, `${at}.downwardAPI.defaultMode`))
-  problems.push(...hostPathProblems(hostPath, `${at}.hostPath`), ...ephemeralProblems(volume, at))
-  const limit = tryParseQuantity(emptyDir?.sizeLimit)
-  if (limit !== undefined && limit.nano < 0n) {
-    problems.push(
+function sourceProblems(at: string, volume: Volume): Problems {
+  const {
+    configMap,
+    csi,
+    downwardAPI,
+    emptyDir,
+    ephemeral,
+    gitRepo,
+    persistentVolumeClaim: claim,
+    projected,
+    secret,
+  } = volume
+  return collect(
+    configMap && keysProblems(`${at}.configMap`, configMap),
+    secret && requireText(`${at}.secret.secretName`, secret.secretName),
+    checkEach(`${at}.secret.items`, secret?.items, itemProblems),
+    checkEach(`${at}.downwardAPI.items`, downwardAPI?.items, downwardFileProblems),
+    projected && projectedProblems(`${at}.projected`, projected),
+    (['configMap', 'secret', 'downwardAPI', 'projected'] as const).flatMap((type) =>
+      modeProblems(`${at}.${type}.defaultMode`, volume[type]?.defaultMode),
+    ),
+    (tryParseQuantity(emptyDir?.sizeLimit)?.nano ?? 0n) < 0n &&
       forbiddenField(`${at}.emptyDir.sizeLimit`, 'SizeLimit field must be a valid resource quantity'),
-    )
-  }
-  if (projected !== undefined) problems.push(...projectedProblems(projected, `${at}.projected`))
-  if (persistentVolumeClaim !== undefined && (persistentVolumeClaim.claimName ?? '') === '') {
-    problems.push(required(`${at}.persistentVolumeClaim.claimName`))
-  }
-  if (nfs !== undefined && (nfs.server ?? '') === '') problems.push(required(`${at}.nfs.server`))
-  if (nfs !== undefined && !(nfs.path ?? '').startsWith('/'))
-    problems.push(invalidValue(`${at}.nfs.path`, nfs.path, 'must be an absolute path'))
-  return problems
+    claim && requireText(`${at}.persistentVolumeClaim.claimName`, claim.claimName),
+    ephemeral && claimTemplateProblems(`${at}.ephemeral.volumeClaimTemplate`, ephemeral.volumeClaimTemplate),
+    csi?.nodePublishSecretRef &&
+      requireText(
+        `${at}.csi.nodePublishSecretRef.name`,
+        csi.nodePublishSecretRef.name,
+        dns1123SubdomainProblems,
+      ),
+    gitRepo && requireText(`${at}.gitRepo.repository`, gitRepo.repository),
+    checkText(`${at}.gitRepo.directory`, gitRepo?.directory, localPathProblems),
+  )
 }
 
-/** Problems of a pod's volumes. */
-export function validateVolumes(volumes: readonly Volume[] | undefined, field: string): FieldError[] {
-  const seen = new Set<string>()
-  return (volumes ?? []).flatMap((volume, index) => {
-    const at = `${field}[${index}]`
-    const problems: FieldError[] = []
-    const name = volume.name ?? ''
-    if (name === '') problems.push(required(`${at}.name`))
-    else problems.push(...dns1123LabelProblems(name).map((text) => invalidValue(`${at}.name`, name, text)))
-    if (seen.has(name)) problems.push(duplicate(`${at}.name`, name))
-    seen.add(name)
-    const sources = Object.keys(volume).filter((key) => key !== 'name')
-    if (sources.length === 0) problems.push(required(at, 'must specify a volume type'))
-    for (const extra of sources.slice(1)) {
-      problems.push(forbiddenField(`${at}.${extra}`, 'may not specify more than 1 volume type'))
-    }
-    return [...problems, ...sourceProblems(volume, at)]
-  })
+function modeProblems(field: string, mode = 0): Problems {
+  return mode >= 0 && mode <= 0o777
+    ? []
+    : [invalidValue(field, mode, 'must be a number between 0 and 0777 (octal), both inclusive')]
 }
 
-function mountProblems(mount: VolumeMount, volumes: readonly Volume[], at: string): FieldError[] {
-  const problems: FieldError[] = []
-  if ((mount.name ?? '') === '') problems.push(required(`${at}.name`))
-  else if (!volumes.some((volume) => volume.name === mount.name))
-    problems.push(fieldNotFound(`${at}.name`, mount.name))
-  if ((mount.mountPath ?? '') === '') problems.push(required(`${at}.mountPath`))
-  const subPath = mount.subPath ?? ''
-  if (subPath !== '') problems.push(...localPathProblems(subPath, `${at}.subPath`))
-  if (subPath !== '' && (mount.subPathExpr ?? '') !== '') {
-    problems.push(
-      invalidValue(`${at}.subPathExpr`, mount.subPathExpr, 'subPathExpr and subPath are mutually exclusive'),
-    )
-  }
-  if (mount.mountPropagation !== undefined && !propagations.includes(mount.mountPropagation)) {
-    problems.push(notSupported(`${at}.mountPropagation`, mount.mountPropagation, propagations))
-  }
-  return problems
+function keysProblems(at: string, { name, items }: ConfigMapProjection): Problems {
+  return collect(requireText(`${at}.name`, name), checkEach(`${at}.items`, items, itemProblems))
 }
 
-/** Problems of a container's mounts. */
-export function validateVolumeMounts(
-  container: Container | EphemeralContainer,
-  volumes: readonly Volume[] | undefined,
-  field: string,
-): FieldError[] {
-  const paths = new Set<string>()
-  return (container.volumeMounts ?? []).flatMap((mount, index) => {
-    const at = `${field}[${index}]`
-    const problems = mountProblems(mount, volumes ?? [], at)
-    if (paths.has(mount.mountPath))
-      problems.push(invalidValue(`${at}.mountPath`, mount.mountPath, 'must be unique'))
-    paths.add(mount.mountPath)
-    return problems
-  })
+function itemProblems(at: string, { key, path, mode }: KeyToPath): Problems {
+  return collect(
+    requireText(`${at}.key`, key),
+    requireText(`${at}.path`, path, filePathProblems),
+    modeProblems(`${at}.mode`, mode),
+  )
+}
+
+function downwardFileProblems(
+  at: string,
+  { path, mode, fieldRef, resourceFieldRef }: DownwardAPIVolumeFile,
+): Problems {
+  return collect(
+    requireText(`${at}.path`, path, filePathProblems),
+    modeProblems(`${at}.mode`, mode),
+    !fieldRef === !resourceFieldRef && required(at, 'one of fieldRef and resourceFieldRef is required'),
+    fieldRef && fieldReferenceProblems(`${at}.fieldRef`, fieldRef, 'file'),
+    resourceFieldRef && requireText(`${at}.resourceFieldRef.containerName`, resourceFieldRef.containerName),
+    resourceFieldRef && resourceReferenceProblems(`${at}.resourceFieldRef`, resourceFieldRef),
+  )
+}
+
+function projectedProblems(field: string, { sources = [] }: ProjectedVolumeSource): Problems {
+  const paths = sources.flatMap(
+    (source) =>
+      (source.secret ?? source.configMap ?? source.downwardAPI)?.items?.map(({ path }) => path) ?? [],
+  )
+  return collect(
+    new Set(paths).size < paths.length && invalidValue(field, paths, 'conflicting duplicate paths'),
+    checkEach(`${field}.sources`, sources, (at, source) => {
+      const { secret, configMap, downwardAPI, serviceAccountToken: token } = source
+      return collect(
+        Object.keys(source).length > 1 &&
+          forbiddenField(at, 'may not specify more than 1 volume type per source'),
+        secret && keysProblems(`${at}.secret`, secret),
+        configMap && keysProblems(`${at}.configMap`, configMap),
+        checkEach(`${at}.downwardAPI.items`, downwardAPI?.items, downwardFileProblems),
+        tokenLifeProblems(`${at}.serviceAccountToken.expirationSeconds`, token?.expirationSeconds),
+        token && requireText(`${at}.serviceAccountToken.path`, token.path, filePathProblems),
+      )
+    }),
+  )
+}
+
+function claimTemplateProblems(at: string, template: PersistentVolumeClaimTemplate | undefined): Problems {
+  if (template === undefined) return [required(at)]
+  const { labels, annotations, ...rest } = template.metadata ?? {}
+  return collect(
+    labelProblems(labels, `${at}.metadata.labels`),
+    annotationProblems(annotations, `${at}.metadata.annotations`),
+    Object.keys(rest).map((name) =>
+      forbiddenField(`${at}.metadata.${name}`, 'cannot be set for an ephemeral volume'),
+    ),
+    validateClaimSpec(template.spec, `${at}.spec`),
+  )
 }

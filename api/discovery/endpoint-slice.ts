@@ -3,18 +3,20 @@
  *
  * Source: kubernetes pkg/apis/discovery/{v1/defaults,validation/validation}.go.
  */
+import { endpointNameProblems, endpointPortProblems } from '../core/endpoints.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
+import { checkEach, checkText, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, notSupported, required, tooMany } from '../meta/field-error.ts'
 import { parseIpAddress } from '../meta/ip-address.ts'
 import { ordinaryAddressProblems } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { EndpointSlice } from '../types.ts'
+import { labelValueProblems } from '../meta/names.ts'
+import type { Endpoint, EndpointSlice } from '../types.ts'
 
 const addressTypes = ['FQDN', 'IPv4', 'IPv6']
-const protocols = ['SCTP', 'TCP', 'UDP']
+
 const endpointsMax = 1000
 const portsMax = 20_000
 const addressesMax = 100
@@ -22,7 +24,9 @@ const shownMax = 3
 
 function setDefaults(slice: EndpointSlice): EndpointSlice {
   return withFields(slice, {
-    endpoints: slice.endpoints ?? [],
+    // Only v1beta1, which is gone, could write the topology.
+    endpoints:
+      mapList(slice.endpoints, (endpoint) => withFields(endpoint, { deprecatedTopology: undefined })) ?? [],
     ports: mapList(slice.ports, (port) => withDefaults(port, { name: '', protocol: 'TCP' })),
   })
 }
@@ -48,11 +52,13 @@ function validate(slice: EndpointSlice): readonly FieldError[] {
   })
   const ports = slice.ports ?? []
   if (ports.length > portsMax) problems.push(tooMany('ports', ports.length, portsMax))
-  ports.forEach((port, index) => {
-    if (protocols.includes(port.protocol ?? '')) return
-    problems.push(notSupported(`ports[${index}].protocol`, port.protocol, protocols))
-  })
-  return problems
+  return collect(
+    problems,
+    checkUnique('ports', ports, 'name'),
+    checkEach('ports', ports, endpointPortProblems),
+    checkEach('endpoints', endpoints, endpointNameProblems),
+    checkEach('endpoints', endpoints, hintProblems),
+  )
 }
 
 function listText(texts: readonly string[]): string {
@@ -73,6 +79,16 @@ const columns: readonly Column<EndpointSlice>[] = [
   ageColumn(),
 ]
 
+function hintProblems(at: string, { hints }: Endpoint): Problems {
+  const field = `${at}.hints.forZones`
+  return collect(
+    checkUnique(field, hints?.forZones, 'name'),
+    checkEach(field, hints?.forZones, (place, { name }) =>
+      checkText(`${place}.name`, name, labelValueProblems),
+    ),
+  )
+}
+
 /** The resource `endpointslices`. */
 export const endpointSlices = defineKind<EndpointSlice>({
   group: 'discovery.k8s.io',
@@ -84,6 +100,8 @@ export const endpointSlices = defineKind<EndpointSlice>({
   hasGeneration: true,
   setDefaults,
   validate,
+  warnings: ({ addressType }) =>
+    addressType === 'FQDN' ? ['spec.addressType: FQDN endpoints are deprecated'] : [],
   validateUpdate: (next, previous) =>
     next.addressType === previous.addressType
       ? []

@@ -3,29 +3,59 @@
  *
  * Source: kubernetes pkg/apis/core/validation/events.go.
  */
+import { immutableProblems } from '../apps/workload-validation.ts'
+import { eventTtlSeconds, noteBytesMax, referenceText, reportProblems, sourceText } from '../core/event.ts'
 import type { Column } from '../kind.ts'
-import { eventTtlSeconds, referenceText, sourceText } from '../core/event.ts'
 import { column } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import {
+  checkLength,
+  checkRange,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
+import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
 import { age } from '../meta/time.ts'
 import type { EventsV1Event } from '../types.ts'
 
 const types = ['Normal', 'Warning']
-const noteMaxBytes = 1024
 
-function validate(event: EventsV1Event): readonly FieldError[] {
-  const problems: FieldError[] = []
-  if ((event.eventTime ?? '') === '') problems.push(required('eventTime'))
-  for (const field of ['reportingController', 'reportingInstance', 'action', 'reason'] as const) {
-    if ((event[field] ?? '') === '') problems.push(required(field))
-  }
-  if (!types.includes(event.type ?? '')) problems.push(notSupported('type', event.type ?? '', types))
-  if (new TextEncoder().encode(event.note ?? '').length > noteMaxBytes) {
-    problems.push(invalidValue('message', '', `can have at most ${noteMaxBytes} characters`))
-  }
-  return problems
+const deprecatedFields = [
+  'deprecatedCount',
+  'deprecatedSource',
+  'deprecatedFirstTimestamp',
+  'deprecatedLastTimestamp',
+] as const
+
+/** All but the series. */
+const fixedFields = [
+  ...deprecatedFields,
+  'regarding',
+  'related',
+  'eventTime',
+  'type',
+  'reason',
+  'action',
+  'note',
+  'reportingController',
+  'reportingInstance',
+] as const
+
+function validate(event: EventsV1Event): Problems {
+  const { series } = event
+  return collect(
+    requireText('eventTime', event.eventTime),
+    requireText('reportingController', event.reportingController, qualifiedNameProblems),
+    reportProblems(event, event.regarding?.namespace),
+    requireEnum('type', event.type, types),
+    checkLength('note', event.note, noteBytesMax),
+    series && checkRange('series.count', series.count ?? 0, 2),
+    series && requireText('series.lastObservedTime', series.lastObservedTime),
+  )
 }
 
 function lastSeen(event: EventsV1Event, nowMs: number): string {
@@ -76,6 +106,12 @@ export const eventsV1Events = defineKind<EventsV1Event>({
   shortNames: ['ev'],
   ttlSeconds: eventTtlSeconds,
   validate,
+  validateCreate: (event) =>
+    deprecatedFields
+      .filter((field) => !deepEqual(event[field] ?? {}, {}))
+      .map((field) => invalidValue(field, event[field], 'needs to be unset')),
+  validateUpdate: (next, previous) =>
+    fixedFields.flatMap((field) => immutableProblems(next[field], previous[field], field)),
   columns,
   selectableFields: {
     'regarding.kind': ({ regarding }) => regarding?.kind ?? '',

@@ -46,11 +46,11 @@ function subjectProblems(subject: Subject, field: string): readonly FieldError[]
       required(`${field}.${own}`, `${own} is required when subject kind is '${subject.kind}'`),
     ]
   const problems: FieldError[] = [...foreign]
-  if (named.name === '') problems.push(required(`${field}.${own}.name`))
+  if (!named.name) problems.push(required(`${field}.${own}.name`))
   if (subject.serviceAccount === undefined || own !== 'serviceAccount') return problems
   const { name, namespace } = subject.serviceAccount
-  if (name !== '' && name !== any) problems.push(...nameProblems(name, `${field}.${own}.name`, 'subdomain'))
-  if (namespace === '')
+  if (name && name !== any) problems.push(...nameProblems(name, `${field}.${own}.name`, 'subdomain'))
+  if (!namespace)
     problems.push(required(`${field}.${own}.namespace`, 'must specify namespace for service account'))
   else problems.push(...nameProblems(namespace, `${field}.${own}.namespace`, 'label'))
   return problems

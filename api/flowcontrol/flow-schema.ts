@@ -1,12 +1,12 @@
 /** FlowSchema (flowcontrol.apiserver.k8s.io/v1): which requests belong to which priority level. */
-import { allMetadata } from '../kind.ts'
-import type { Column } from '../kind.ts'
+import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { requireEnum } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { dns1123SubdomainProblems } from '../meta/names.ts'
+import { validateConditionTypes } from '../meta/status-validation.ts'
 import type { FlowSchema } from '../types.ts'
 import { flowSchemaObjects, mandatoryNames } from './bootstrap-objects.ts'
 import { ruleProblems } from './flow-rule-validation.ts'
@@ -32,9 +32,8 @@ function validate({ metadata, spec }: FlowSchema): readonly FieldError[] {
     problems.push(
       invalidValue(field, precedence, "only the schema named 'exempt' may have matchingPrecedence 1"),
     )
-  const method = spec?.distinguisherMethod?.type
-  if (method !== undefined && !methods.includes(method))
-    problems.push(notSupported('spec.distinguisherMethod.type', method, methods))
+  if (spec?.distinguisherMethod)
+    problems.push(...requireEnum('spec.distinguisherMethod.type', spec.distinguisherMethod.type, methods))
   const level = spec?.priorityLevelConfiguration?.name ?? ''
   const levelField = 'spec.priorityLevelConfiguration.name'
   if (level === '') problems.push(required(levelField, 'must reference a priority level'))
@@ -85,5 +84,6 @@ export const flowSchemas = defineKind<FlowSchema>({
   hasGeneration: true,
   setDefaults,
   validate,
+  validateStatusUpdate: ({ status }) => validateConditionTypes(status?.conditions),
   columns,
 })

@@ -1,11 +1,10 @@
 /** PriorityLevelConfiguration (flowcontrol.apiserver.k8s.io/v1): a share of the server's concurrency. */
-import { allMetadata } from '../kind.ts'
-import type { Column } from '../kind.ts'
+import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, none } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { validateConditionTypes } from '../meta/status-validation.ts'
 import type {
   LimitedPriorityLevelConfiguration,
   PriorityLevelConfiguration,
@@ -162,5 +161,6 @@ export const priorityLevelConfigurations = defineKind<PriorityLevelConfiguration
   setDefaults: (level) =>
     level.spec === undefined ? level : withFields(level, { spec: setSpecDefaults(level.spec) }),
   validate,
+  validateStatusUpdate: ({ status }) => validateConditionTypes(status?.conditions),
   columns,
 })

@@ -63,6 +63,10 @@ export function checkRange(field: string, value: number | undefined, min: number
   ]
 }
 
+export function checkPort(field: string, port: number | undefined): Problems {
+  return checkRange(field, port, 1, 65_535)
+}
+
 /** The problems of every item; `at` is `field[index]`. */
 export function checkEach<T>(
   field: string,

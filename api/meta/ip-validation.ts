@@ -3,9 +3,9 @@
  * Source: k8s.io/apimachinery pkg/util/validation/ip.go; pkg/apis/core/validation (ValidateNonSpecialIP).
  */
 import { type FieldError, invalidValue } from './field-error.ts'
-import { type IpBlock, isInBlock, parseIpAddress, parseIpBlock } from './ip-address.ts'
+import { formatIpAddress, type IpBlock, isInBlock, parseIpAddress, parseIpBlock } from './ip-address.ts'
 
-export function ipAddressProblems(field: string, text: string): readonly FieldError[] {
+export function ipAddressProblems(field: string, text = ''): readonly FieldError[] {
   return parseIpAddress(text)
     ? []
     : [invalidValue(field, text, 'must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)')]
@@ -34,4 +34,27 @@ export function ordinaryAddressProblems(field: string, text: string): readonly F
   return specialBlocks
     .filter(({ blocks }) => blocks.some((block) => isInBlock(block, address)))
     .map((found) => invalidValue(field, text, found.text))
+}
+
+/** A list of addresses or ranges holds at most one of each family. */
+export function dualStackProblems(
+  field: string,
+  texts: readonly string[],
+  what: 'IP' | 'CIDR',
+): readonly FieldError[] {
+  const families = new Set(texts.map((text) => text.includes(':')))
+  return families.size < texts.length
+    ? [invalidValue(field, texts, `may specify no more than one ${what} for each IP family`)]
+    : []
+}
+
+/** `10.1.0.1/20` may mean a range or one address in it. */
+export function ipBlockWarnings(field: string, text: string): readonly string[] {
+  const block = parseIpBlock(text)
+  if (!block?.hasHostBits) return []
+  const range = `${formatIpAddress({ family: block.family, value: block.first })}/${block.prefixLength}`
+  const single = text.replace(/\d+$/, block.family === 'IPv4' ? '32' : '128')
+  return [
+    `${field}: CIDR value "${text}" is ambiguous in this context (should be "${range}" or "${single}"?)`,
+  ]
 }

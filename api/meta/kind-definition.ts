@@ -4,7 +4,7 @@
  * Loads no schema tables, so that clients pay nothing for importing a kind.
  */
 import type { Kind, KubeObject, Subresource, Verb } from '../kind.ts'
-import { trusted } from './json.ts'
+import { fieldOf, type JsonObject, trusted, withDefaults, withFields } from './json.ts'
 
 /** What most resources can do. */
 export const fullVerbs: readonly Verb[] = [
@@ -36,8 +36,15 @@ function noProblems(): readonly never[] {
   return []
 }
 
-/** A kind with the usual answers for everything that is not given. */
-export function defineKind<T>(given: Given<T> & Partial<Kind<T>>): Kind<T> {
+/**
+ * A kind with the usual answers for everything that is not given. `zeroStatus` names the fields that its status has even
+ * before anybody wrote one: generated clients refuse an object that lacks them.
+ */
+export function defineKind<T>({
+  zeroStatus,
+  ...given
+}: Given<T> & Partial<Kind<T>> & { readonly zeroStatus?: JsonObject }): Kind<T> {
+  const { setDefaults = same } = given
   return {
     singular: given.kind.toLowerCase(),
     shortNames: [],
@@ -49,14 +56,20 @@ export function defineKind<T>(given: Given<T> & Partial<Kind<T>>): Kind<T> {
     hasGeneration: false,
     subresources: [],
     updatesUnconditionally: true,
-    setDefaults: same,
+    hasStrictFinalizers: ['', 'apps', 'batch'].includes(given.group),
     prepareForCreate: given.hasStatus === true ? withoutStatus : same,
     prepareForUpdate: same,
     validate: noProblems,
     validateUpdate: noProblems,
     selectableFields: {},
     ...given,
+    setDefaults: zeroStatus ? (object) => withStatusDefaults(setDefaults(object), zeroStatus) : setDefaults,
   }
+}
+
+function withStatusDefaults<T>(object: T, defaults: JsonObject): T {
+  const status = withDefaults(trusted<JsonObject>(fieldOf(object, 'status') ?? {}), defaults)
+  return trusted<T>(withFields(trusted<JsonObject>(object), { status }))
 }
 
 /** A kind as the catalogue holds it, its object's type forgotten: callers decode before they call. */

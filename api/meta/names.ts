@@ -17,7 +17,7 @@ function tooLongText(max: number): string {
 
 function regexText(message: string, pattern: string, ...examples: string[]): string {
   if (examples.length === 0) return `${message} (regex used for validation is '${pattern}')`
-  const listed = examples.map((example) => `'${example}'`).join(', or ')
+  const listed = examples.map((example) => `'${example}'`).join(',  or ')
   return `${message} (e.g. ${listed}, regex used for validation is '${pattern}')`
 }
 
@@ -62,7 +62,8 @@ function check(text: string, { max, pattern, message }: { max: number; pattern: 
 
 /** DNS-1123 label: most short names, namespaces. */
 export function dns1123LabelProblems(text: string): string[] {
-  return check(text, { max: 63, pattern: label1123, message: label1123Text })
+  const message = text.includes('.') && subdomain1123.test(text) ? 'must not contain dots' : label1123Text
+  return check(text, { max: 63, pattern: label1123, message })
 }
 
 /** DNS-1035 label: services. */

@@ -4,11 +4,24 @@
  *
  * Source: kubernetes pkg/apis/{apps,batch,policy,core,networking}/validation (the …StatusUpdate functions).
  */
-import type { LoadBalancerIngress } from '../types.ts'
-import { type FieldError, invalidValue } from './field-error.ts'
+import type { Condition, LoadBalancerIngress } from '../types.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkRange,
+  checkText,
+  checkUnique,
+  collect,
+  type Problems,
+  requireEnum,
+  requireText,
+  type TextRule,
+} from './field-checks.ts'
+import { type FieldError, forbiddenField, invalidValue } from './field-error.ts'
 import { parseIpAddress } from './ip-address.ts'
+import { ipAddressProblems } from './ip-validation.ts'
 import { fieldOf } from './json.ts'
-import { dns1123SubdomainProblems } from './names.ts'
+import { dns1123SubdomainProblems, qualifiedNameProblems } from './names.ts'
 
 interface CountRules {
   readonly counts: readonly string[]
@@ -39,20 +52,47 @@ export function validateCounts({
 }
 
 /** Problems of where a load balancer is reached. */
-export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] = []): readonly FieldError[] {
-  return ingress.flatMap(({ ip, hostname }, index) => {
-    const at = `status.loadBalancer.ingress[${index}]`
-    const isAddress = parseIpAddress(hostname ?? '') !== undefined
-    return [
-      ...(ip && parseIpAddress(ip) === undefined
-        ? [invalidValue(`${at}.ip`, ip, 'must be a valid IP address, (e.g. 10.9.8.7 or 2001:db8::ffff)')]
-        : []),
-      ...(isAddress
-        ? [invalidValue(`${at}.hostname`, hostname, 'must be a DNS name, not an IP address')]
-        : []),
-      ...(hostname && !isAddress
-        ? dns1123SubdomainProblems(hostname).map((text) => invalidValue(`${at}.hostname`, hostname, text))
-        : []),
-    ]
-  })
+export function validateBalancerStatus(ingress: readonly LoadBalancerIngress[] | undefined): Problems {
+  return checkEach('status.loadBalancer.ingress', ingress, (at, { ip, ipMode, hostname }) =>
+    collect(
+      ip !== undefined && ipAddressProblems(`${at}.ip`, ip),
+      ipMode !== undefined &&
+        !ip &&
+        forbiddenField(`${at}.ipMode`, 'may not be specified when `ip` is not set'),
+      checkEnum(`${at}.ipMode`, ipMode, ['Proxy', 'VIP']),
+      checkText(`${at}.hostname`, hostname, (name) =>
+        parseIpAddress(name) ? ['must be a DNS name, not an IP address'] : dns1123SubdomainProblems(name),
+      ),
+    ),
+  )
+}
+
+/** Every condition has a type of its own. */
+export function validateConditionTypes(
+  conditions: readonly { readonly type?: string | undefined }[] | undefined,
+): Problems {
+  return collect(
+    checkUnique('status.conditions', conditions, 'type'),
+    checkEach('status.conditions', conditions, (at, { type }) => requireText(`${at}.type`, type)),
+  )
+}
+
+/** Problems of conditions of the common type, `metav1.Condition`. */
+export function validateConditions(conditions: readonly Condition[] | undefined): Problems {
+  const reasonProblems: TextRule = (reason) =>
+    /^[A-Za-z]([\w,:]*\w)?$/.test(reason)
+      ? []
+      : ["a condition reason must start with a letter and consist of alphanumeric characters or '_,:'"]
+  return collect(
+    validateConditionTypes(conditions),
+    checkEach('status.conditions', conditions, (at, condition) =>
+      collect(
+        checkText(`${at}.type`, condition.type, qualifiedNameProblems),
+        requireEnum(`${at}.status`, condition.status, ['False', 'True', 'Unknown']),
+        checkRange(`${at}.observedGeneration`, condition.observedGeneration, 0),
+        requireText(`${at}.lastTransitionTime`, condition.lastTransitionTime),
+        requireText(`${at}.reason`, condition.reason, reasonProblems),
+      ),
+    ),
+  )
 }

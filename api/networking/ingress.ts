@@ -123,9 +123,9 @@ function validate({ spec }: Ingress): readonly FieldError[] {
 function validateCreate(ingress: Ingress): readonly FieldError[] {
   const annotation = ingress.metadata.annotations?.['kubernetes.io/ingress.class']
   const name = ingress.spec?.ingressClassName
-  if (annotation === undefined || name === undefined || annotation === name) return validate(ingress)
+  if (annotation === undefined || name === undefined || annotation === name) return []
   const text = 'must match `ingressClassName` when both are specified'
-  return [...validate(ingress), invalidValue('annotations.kubernetes.io/ingress.class', annotation, text)]
+  return [invalidValue('annotations.kubernetes.io/ingress.class', annotation, text)]
 }
 
 function addressText({ status }: Ingress): string {
@@ -168,6 +168,7 @@ export const ingresses = defineKind<Ingress>({
   hasStatus: true,
   validateStatusUpdate: ({ status }) => validateBalancerStatus(status?.loadBalancer?.ingress),
   hasGeneration: true,
-  validate: validateCreate,
+  validate,
+  validateCreate,
   columns,
 })

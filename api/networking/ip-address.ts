@@ -1,10 +1,11 @@
 /** IPAddress (networking.k8s.io/v1): one address that a Service holds. */
 import { immutableProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required } from '../meta/field-error.ts'
+import { checkText, collect, requireText } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { formatIpAddress, parseIpAddress } from '../meta/ip-address.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import type { IPAddress } from '../types.ts'
 
 const managedByLabel = 'ipaddress.kubernetes.io/managed-by'
@@ -24,10 +25,14 @@ function validate({ metadata, spec }: IPAddress): readonly FieldError[] {
       ? []
       : [invalidValue('metadata.name', name, 'must be a valid IP address in canonical format')]
   if (spec?.parentRef === undefined) return [...problems, required('spec.parentRef')]
-  for (const field of ['resource', 'name'] as const) {
-    if ((spec.parentRef[field] ?? '') === '') problems.push(required(`spec.parentRef.${field}`))
-  }
-  return problems
+  const parent = spec.parentRef
+  return collect(
+    problems,
+    checkText('spec.parentRef.group', parent.group || undefined, dns1123SubdomainProblems),
+    requireText('spec.parentRef.resource', parent.resource, pathSegmentProblems),
+    requireText('spec.parentRef.name', parent.name, pathSegmentProblems),
+    checkText('spec.parentRef.namespace', parent.namespace, pathSegmentProblems),
+  )
 }
 
 function parentText({ spec }: IPAddress): string {

@@ -1,9 +1,9 @@
 /** NetworkPolicy (networking.k8s.io/v1): who may talk to which pods. Source: pkg/apis/networking. */
+import { protocols } from '../core/container-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { isStrictlyInside, parseIpBlock } from '../meta/ip-address.ts'
-import { ipBlockProblems } from '../meta/ip-validation.ts'
+import { ipBlockProblems, ipBlockWarnings } from '../meta/ip-validation.ts'
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
@@ -18,7 +18,6 @@ import type {
 } from '../types.ts'
 
 const policyTypes = ['Egress', 'Ingress']
-const protocols = ['SCTP', 'TCP', 'UDP']
 
 function withPortDefaults<R extends { readonly ports?: readonly NetworkPolicyPort[] | undefined }>(
   rule: R,
@@ -82,7 +81,7 @@ function validatePeers(peers: readonly NetworkPolicyPeer[] | undefined, at: stri
 }
 
 function blockProblems({ cidr, except }: IPBlock, field: string): readonly FieldError[] {
-  if (cidr === '') return [required(`${field}.cidr`)]
+  if (!cidr) return [required(`${field}.cidr`)]
   const outer = parseIpBlock(cidr)
   if (outer === undefined) return ipBlockProblems(`${field}.cidr`, cidr)
   return (except ?? []).flatMap((text, index) => {
@@ -104,10 +103,22 @@ function validate({ spec }: NetworkPolicy): readonly FieldError[] {
       ...validatePorts(ports, `spec.egress[${index}]`),
       ...validatePeers(to, `spec.egress[${index}].to`),
     ]),
+    ...((spec?.policyTypes?.length ?? 0) > 2
+      ? [invalidValue('spec.policyTypes', spec?.policyTypes, 'may not specify more than two policyTypes')]
+      : []),
     ...(spec?.policyTypes ?? []).flatMap((type, index) =>
       policyTypes.includes(type) ? [] : [notSupported(`spec.policyTypes[${index}]`, type, policyTypes)],
     ),
   ]
+}
+
+function peerWarnings(field: string, peers: readonly NetworkPolicyPeer[] = []): readonly string[] {
+  return peers.flatMap(({ ipBlock }, index) => [
+    ...ipBlockWarnings(`${field}[${index}].ipBlock.cidr`, ipBlock?.cidr ?? ''),
+    ...(ipBlock?.except ?? []).flatMap((cidr, at) =>
+      ipBlockWarnings(`${field}[${index}].ipBlock.except[${at}]`, cidr),
+    ),
+  ])
 }
 
 /** The resource `networkpolicies`. */
@@ -122,6 +133,10 @@ export const networkPolicies = defineKind<NetworkPolicy>({
   hasGeneration: true,
   setDefaults,
   validate,
+  warnings: ({ spec }) => [
+    ...(spec?.ingress ?? []).flatMap(({ from }, index) => peerWarnings(`spec.ingress[${index}].from`, from)),
+    ...(spec?.egress ?? []).flatMap(({ to }, index) => peerWarnings(`spec.egress[${index}].to`, to)),
+  ],
   columns: [
     nameColumn(),
     column('Pod-Selector', 'Pods that it protects.', ({ spec }) => formatLabelSelector(spec?.podSelector)),

@@ -1,11 +1,11 @@
 /** ServiceCIDR (networking.k8s.io/v1): a range that Services get their addresses from. */
 import { immutableProblems } from '../apps/workload-validation.ts'
-import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, required, tooMany } from '../meta/field-error.ts'
 import { allMetadata } from '../kind.ts'
+import { ageColumn, column, nameColumn } from '../meta/columns.ts'
+import { checkEach, collect } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, required } from '../meta/field-error.ts'
 import { parseIpBlock } from '../meta/ip-address.ts'
-import { ipBlockProblems } from '../meta/ip-validation.ts'
+import { dualStackProblems, ipBlockProblems } from '../meta/ip-validation.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ServiceCIDR } from '../types.ts'
 
@@ -15,20 +15,14 @@ export const defaultServiceCidrName = 'kubernetes'
 function validate({ spec }: ServiceCIDR): readonly FieldError[] {
   const cidrs = spec?.cidrs ?? []
   if (cidrs.length === 0) return [required('spec.cidrs', 'at least one CIDR required')]
-  const problems: FieldError[] = cidrs.length > 2 ? [tooMany('spec.cidrs', cidrs.length, 2)] : []
-  cidrs.forEach((cidr, index) => {
-    problems.push(...ipBlockProblems(`spec.cidrs[${index}]`, cidr))
-  })
-  const families = cidrs.map((cidr) => parseIpBlock(cidr)?.family)
-  if (cidrs.length === 2 && families[0] === families[1])
-    problems.push(
-      invalidValue(
-        'spec.cidrs',
-        cidrs,
-        'may specify no more than one IP for each IP family, i.e 192.168.0.0/24 and 2001:db8::/96',
-      ),
-    )
-  return problems
+  return collect(
+    dualStackProblems('spec.cidrs', cidrs, 'CIDR'),
+    checkEach('spec.cidrs', cidrs, (at, cidr) =>
+      parseIpBlock(cidr)?.hasHostBits
+        ? [invalidValue(at, cidr, 'must not have bits set beyond the prefix length')]
+        : ipBlockProblems(at, cidr),
+    ),
+  )
 }
 
 /** The resource `servicecidrs`. */
@@ -41,9 +35,14 @@ export const serviceCIDRs = defineKind<ServiceCIDR>({
   definition: 'io.k8s.api.networking.v1.ServiceCIDR',
   statusKeeps: allMetadata,
   hasStatus: true,
-  hasGeneration: true,
   validate,
-  validateUpdate: (next, previous) => immutableProblems(next.spec?.cidrs, previous.spec?.cidrs, 'spec.cidrs'),
+  // A range of the other family may be added.
+  validateUpdate: (next, previous) =>
+    immutableProblems(
+      next.spec?.cidrs?.slice(0, previous.spec?.cidrs?.length),
+      previous.spec?.cidrs,
+      'spec.cidrs',
+    ),
   columns: [
     nameColumn(),
     column('CIDRs', 'The ranges.', ({ spec }) => (spec?.cidrs ?? []).join(',')),

@@ -1,8 +1,11 @@
 /** RuntimeClass (node.k8s.io/v1): which runtime runs a pod. Source: pkg/apis/node/validation. */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { resourceNameProblems, validateAmounts } from '../core/resource-validation.ts'
+import { validateTolerations } from '../core/scheduling-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import { invalidValue } from '../meta/field-error.ts'
+import { checkText, checkUnique, collect } from '../meta/field-checks.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { labelProblems } from '../meta/labels.ts'
 import { dns1123LabelProblems } from '../meta/names.ts'
 import type { RuntimeClass } from '../types.ts'
 
@@ -15,8 +18,14 @@ export const runtimeClasses = defineKind<RuntimeClass>({
   namespaced: false,
   definition: 'io.k8s.api.node.v1.RuntimeClass',
   updatesUnconditionally: false,
-  validate: ({ handler }) =>
-    dns1123LabelProblems(handler ?? '').map((text) => invalidValue('handler', handler ?? '', text)),
+  validate: ({ handler, overhead, scheduling }) =>
+    collect(
+      checkText('handler', handler ?? '', dns1123LabelProblems),
+      validateAmounts('overhead.podFixed', overhead?.podFixed, resourceNameProblems),
+      labelProblems(scheduling?.nodeSelector, 'scheduling.nodeSelector'),
+      validateTolerations(scheduling?.tolerations, 'scheduling.tolerations'),
+      checkUnique('scheduling.tolerations', scheduling?.tolerations),
+    ),
   validateUpdate: (next, previous) => immutableProblems(next.handler, previous.handler, 'handler'),
   columns: [
     nameColumn(),

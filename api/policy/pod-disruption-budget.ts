@@ -1,15 +1,17 @@
 /** PodDisruptionBudget (policy/v1): how many pods may be evicted at once. Source: pkg/apis/policy/validation. */
+import { shareProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
-import { countOrPercentProblems } from '../apps/workload-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported } from '../meta/field-error.ts'
+import { collect } from '../meta/field-checks.ts'
+import { type FieldError, invalidValue, notSupported } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
-import { validateCounts } from '../meta/status-validation.ts'
+import { validateConditions, validateCounts } from '../meta/status-validation.ts'
 import type { PodDisruptionBudget } from '../types.ts'
 
 const evictionPolicies = ['AlwaysAllow', 'IfHealthyBudget']
+
+const zeroStatus = { disruptionsAllowed: 0, currentHealthy: 0, desiredHealthy: 0, expectedPods: 0 }
 
 function validate({ spec }: PodDisruptionBudget): readonly FieldError[] {
   const problems: FieldError[] = []
@@ -22,8 +24,8 @@ function validate({ spec }: PodDisruptionBudget): readonly FieldError[] {
   }
   return [
     ...problems,
-    ...countOrPercentProblems(spec?.minAvailable, 'spec.minAvailable'),
-    ...countOrPercentProblems(spec?.maxUnavailable, 'spec.maxUnavailable'),
+    ...shareProblems(spec?.minAvailable, 'spec.minAvailable'),
+    ...shareProblems(spec?.maxUnavailable, 'spec.maxUnavailable'),
     ...validateLabelSelector(spec?.selector, 'spec.selector'),
   ]
 }
@@ -48,9 +50,13 @@ export const podDisruptionBudgets = defineKind<PodDisruptionBudget>({
   definition: 'io.k8s.api.policy.v1.PodDisruptionBudget',
   shortNames: ['pdb'],
   hasStatus: true,
-  validateStatusUpdate: validateCounts({
-    counts: ['disruptionsAllowed', 'currentHealthy', 'desiredHealthy', 'expectedPods'],
-  }),
+  nameFormat: 'path-segment',
+  zeroStatus,
+  validateStatusUpdate: (budget) =>
+    collect(
+      validateCounts({ counts: Object.keys(zeroStatus) })(budget),
+      validateConditions(budget.status?.conditions),
+    ),
   hasGeneration: true,
   updatesUnconditionally: false,
   validate,

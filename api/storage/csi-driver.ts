@@ -1,7 +1,9 @@
 /** CSIDriver (storage.k8s.io/v1): what a storage driver can do. Source: pkg/apis/storage/v1/defaults.go. */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { tokenLifeProblems } from '../core/volume-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn, unset } from '../meta/columns.ts'
+import { checkEach, checkEnum, checkUnique, collect, type Problems } from '../meta/field-checks.ts'
 import { withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { CSIDriver, CSIDriverSpec } from '../types.ts'
@@ -49,6 +51,19 @@ const columns: readonly Column<CSIDriver>[] = [
   ageColumn(),
 ]
 
+function validate({ spec }: CSIDriver): Problems {
+  return collect(
+    checkEnum('spec.fsGroupPolicy', spec.fsGroupPolicy, ['File', 'None', 'ReadWriteOnceWithFSType']),
+    checkEach('spec.volumeLifecycleModes', spec.volumeLifecycleModes, (at, mode) =>
+      checkEnum(at, mode, ['Ephemeral', 'Persistent']),
+    ),
+    checkUnique('spec.tokenRequests', spec.tokenRequests, 'audience'),
+    checkEach('spec.tokenRequests', spec.tokenRequests, (at, { expirationSeconds }) =>
+      tokenLifeProblems(`${at}.expirationSeconds`, expirationSeconds),
+    ),
+  )
+}
+
 /** The resource `csidrivers`. */
 export const csiDrivers = defineKind<CSIDriver>({
   group: 'storage.k8s.io',
@@ -59,6 +74,7 @@ export const csiDrivers = defineKind<CSIDriver>({
   definition: 'io.k8s.api.storage.v1.CSIDriver',
   hasGeneration: true,
   updatesUnconditionally: false,
+  validate,
   validateUpdate: ({ spec: next }, { spec: previous }) => [
     ...immutableProblems(next?.attachRequired, previous?.attachRequired, 'spec.attachedRequired'),
     ...immutableProblems(

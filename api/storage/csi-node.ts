@@ -1,21 +1,35 @@
 /** CSINode (storage.k8s.io/v1): the storage drivers of one node. */
+import { driverNameProblems } from '../core/storage-source-validation.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { duplicate, required } from '../meta/field-error.ts'
+import {
+  checkEach,
+  checkLength,
+  checkRange,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
 import type { CSINode } from '../types.ts'
 
-function validate({ spec }: CSINode): readonly FieldError[] {
-  const seen = new Set<string>()
-  return (spec?.drivers ?? []).flatMap((driver, index) => {
-    const at = `spec.drivers[${index}]`
-    const problems: FieldError[] = []
-    for (const field of ['name', 'nodeID'] as const)
-      if ((driver[field] ?? '') === '') problems.push(required(`${at}.${field}`))
-    if (seen.has(driver.name)) problems.push(duplicate(`${at}.name`, driver.name))
-    seen.add(driver.name)
-    return problems
-  })
+function validate({ spec }: CSINode): Problems {
+  return collect(
+    checkUnique('spec.drivers', spec?.drivers, 'name'),
+    checkEach('spec.drivers', spec?.drivers, (at, { name, nodeID, topologyKeys, allocatable }) =>
+      collect(
+        driverNameProblems(`${at}.name`, name),
+        requireText(`${at}.nodeID`, nodeID),
+        checkLength(`${at}.nodeID`, nodeID, 256),
+        checkRange(`${at}.allocatable.count`, allocatable?.count, 0),
+        checkUnique(`${at}.topologyKeys`, topologyKeys),
+        checkEach(`${at}.topologyKeys`, topologyKeys, (field, key) =>
+          requireText(field, key, qualifiedNameProblems),
+        ),
+      ),
+    ),
+  )
 }
 
 /** The resource `csinodes`. */

@@ -1,15 +1,19 @@
 /** CSIStorageCapacity (storage.k8s.io/v1): how much a driver can still give, where. */
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { amountProblems } from '../core/resource-validation.ts'
 import { column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { required } from '../meta/field-error.ts'
+import { collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
+import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { CSIStorageCapacity } from '../types.ts'
 
-function validate(capacity: CSIStorageCapacity): readonly FieldError[] {
-  const name = (capacity.storageClassName ?? '') === '' ? [required('storageClassName')] : []
-  return [...name, ...validateLabelSelector(capacity.nodeTopology, 'nodeTopology')]
+function validate({ storageClassName, nodeTopology, capacity = 0 }: CSIStorageCapacity): Problems {
+  return collect(
+    requireText('storageClassName', storageClassName, dns1123SubdomainProblems),
+    validateLabelSelector(nodeTopology, 'nodeTopology'),
+    amountProblems('capacity', 'storage', capacity),
+  )
 }
 
 /** The resource `csistoragecapacities`. */

@@ -1,11 +1,19 @@
 /** StorageClass (storage.k8s.io/v1): how volumes are made on demand. Source: pkg/apis/storage. */
 import type { Column } from '../kind.ts'
 import { ageColumn, column } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
-import { forbiddenField, notSupported, required } from '../meta/field-error.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkUnique,
+  collect,
+  type Problems,
+  requireText,
+} from '../meta/field-checks.ts'
+import { type FieldError, forbiddenField, required } from '../meta/field-error.ts'
 import { deepEqual, withDefaults } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
-import type { StorageClass } from '../types.ts'
+import { qualifiedNameProblems } from '../meta/names.ts'
+import type { StorageClass, TopologySelectorTerm } from '../types.ts'
 
 const defaultAnnotations = [
   'storageclass.kubernetes.io/is-default-class',
@@ -28,16 +36,19 @@ export function defaultStorageClassOf(classes: readonly StorageClass[]): Storage
     .toSorted((a, b) => (age(a) !== age(b) ? (age(a) > age(b) ? -1 : 1) : name(a) < name(b) ? -1 : 1))[0]
 }
 
-function validate(storageClass: StorageClass): readonly FieldError[] {
-  const problems: FieldError[] = []
-  const { reclaimPolicy = '', volumeBindingMode = '' } = storageClass
-  const provisioner = storageClass.provisioner ?? ''
-  if (provisioner === '') problems.push(required('provisioner'))
-  if (!reclaimPolicies.includes(reclaimPolicy))
-    problems.push(notSupported('reclaimPolicy', reclaimPolicy, reclaimPolicies))
-  if (!bindingModes.includes(volumeBindingMode))
-    problems.push(notSupported('volumeBindingMode', volumeBindingMode, bindingModes))
-  return problems
+function validate({
+  provisioner,
+  reclaimPolicy,
+  volumeBindingMode,
+  allowedTopologies,
+}: StorageClass): Problems {
+  return collect(
+    requireText('provisioner', provisioner, (name) => qualifiedNameProblems(name.toLowerCase())),
+    checkEnum('reclaimPolicy', reclaimPolicy, reclaimPolicies),
+    checkEnum('volumeBindingMode', volumeBindingMode, bindingModes),
+    checkUnique('allowedTopologies', allowedTopologies),
+    checkEach('allowedTopologies', allowedTopologies, topologyProblems),
+  )
 }
 
 function validateUpdate(next: StorageClass, previous: StorageClass): readonly FieldError[] {
@@ -68,6 +79,23 @@ const columns: readonly Column<StorageClass>[] = [
   ageColumn(),
 ]
 
+function topologyProblems(
+  at: string,
+  { matchLabelExpressions: expressions }: TopologySelectorTerm,
+): Problems {
+  const field = `${at}.matchLabelExpressions`
+  if (!expressions) return [required(field)]
+  return collect(
+    checkUnique(field, expressions, 'key'),
+    checkEach(field, expressions, (place, { key, values }) =>
+      collect(
+        requireText(`${place}.key`, key, qualifiedNameProblems),
+        values?.length ? checkUnique(`${place}.values`, values) : required(`${place}.values`),
+      ),
+    ),
+  )
+}
+
 /** The resource `storageclasses`. */
 export const storageClasses = defineKind<StorageClass>({
   group: 'storage.k8s.io',
@@ -77,7 +105,6 @@ export const storageClasses = defineKind<StorageClass>({
   namespaced: false,
   definition: 'io.k8s.api.storage.v1.StorageClass',
   shortNames: ['sc'],
-  hasGeneration: true,
   setDefaults: (object) => withDefaults(object, { reclaimPolicy: 'Delete', volumeBindingMode: 'Immediate' }),
   validate,
   validateUpdate,

@@ -1,23 +1,23 @@
 /** VolumeAttachment (storage.k8s.io/v1): the wish that a volume be attached to a node. */
-import { allMetadata } from '../kind.ts'
-import type { Column } from '../kind.ts'
 import { immutableProblems } from '../apps/workload-validation.ts'
+import { driverNameProblems } from '../core/storage-source-validation.ts'
+import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
-import type { FieldError } from '../meta/field-error.ts'
+import { checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
 import { required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
+import { dns1123SubdomainProblems } from '../meta/names.ts'
 import type { VolumeAttachment } from '../types.ts'
 
-function validate({ spec }: VolumeAttachment): readonly FieldError[] {
-  const problems: FieldError[] = []
-  if ((spec?.attacher ?? '') === '') problems.push(required('spec.attacher'))
-  if ((spec?.nodeName ?? '') === '') problems.push(required('spec.nodeName'))
-  if (spec?.source?.persistentVolumeName === undefined && spec?.source?.inlineVolumeSpec === undefined) {
-    problems.push(
+function validate({ spec }: VolumeAttachment): Problems {
+  const { persistentVolumeName, inlineVolumeSpec } = spec?.source ?? {}
+  return collect(
+    driverNameProblems('spec.attacher', spec?.attacher),
+    requireText('spec.nodeName', spec?.nodeName, dns1123SubdomainProblems),
+    !persistentVolumeName === !inlineVolumeSpec &&
       required('spec.source', 'must specify exactly one of inlineVolumeSpec and persistentVolumeName'),
-    )
-  }
-  return problems
+    checkText('spec.source.persistentVolumeName', persistentVolumeName, dns1123SubdomainProblems),
+  )
 }
 
 const columns: readonly Column<VolumeAttachment>[] = [
@@ -39,7 +39,7 @@ export const volumeAttachments = defineKind<VolumeAttachment>({
   definition: 'io.k8s.api.storage.v1.VolumeAttachment',
   statusKeeps: allMetadata,
   hasStatus: true,
-  hasGeneration: true,
+  zeroStatus: { attached: false },
   updatesUnconditionally: false,
   validate,
   validateUpdate: (next, previous) => immutableProblems(next.spec, previous.spec, 'spec'),

@@ -18,7 +18,14 @@ export function runtimeClass(lookup: Lookup): AdmissionPlugin {
       const isPod = isCore(attributes, 'pods') && attributes.subresource === ''
       const pod = trusted<Pod>(object)
       const name = pod.spec?.runtimeClassName
-      if (!isPod || attributes.operation !== 'CREATE' || !pod.spec || !name) return object
+      if (!isPod || attributes.operation !== 'CREATE' || !pod.spec) return object
+      if (!name && pod.spec.overhead)
+        throw forbidden(
+          attributes.kind,
+          attributes.name,
+          'pod rejected: Pod Overhead set without corresponding RuntimeClass defined Overhead',
+        )
+      if (!name) return object
       const found = await findObject(lookup, anyKind(runtimeClasses), '', name)
       if (!found)
         throw forbidden(

@@ -4,18 +4,19 @@
  *
  * A generated name that is taken is drawn again, at most eight times.
  */
+import type { KubeObject } from '../../api/kind.ts'
+import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { generateName } from '../../api/meta/names.ts'
 import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
+import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
-import { StoreError } from '../../store/client/store-client.ts'
 import { readStored, toStorage } from './conversion.ts'
-import { hookKey, unprepared, type Prepared } from './hooks.ts'
 import { recordManager } from './field-managers.ts'
-import { fillSystemFields, metadataProblems, placeInNamespace, withMetadata } from './metadata.ts'
+import { hookKey, type Prepared, unprepared } from './hooks.ts'
+import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts, WriteOutcome, WriteScope } from './scope.ts'
 
 /** Upstream's number of draws for a generated name. */
@@ -75,7 +76,11 @@ async function prepareCreate(
   const admitted = (await parts.admission.mutate(createAttributes(scope, asked))) ?? asked
   const filled = fillSystemFields(parts, kind, admitted)
   const object = kind.setDefaults(kind.prepareForCreate(filled))
-  const problems = [...metadataProblems(kind, object), ...kind.validate(object)]
+  const problems = [
+    ...metadataProblems(kind, object),
+    ...kind.validate(object),
+    ...(kind.validateCreate?.(object) ?? []),
+  ]
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
   await parts.admission.validate(createAttributes(scope, object))

@@ -3,12 +3,10 @@
  * change. Source: k8s.io/apiserver pkg/registry/rest/{meta,create,update}.go, apimachinery
  * pkg/api/validation/objectmeta.go.
  */
-import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
-import { deepEqual } from '../../api/meta/json.ts'
-import { annotationProblems, labelProblems } from '../../api/meta/labels.ts'
-import { nameProblems } from '../../api/meta/names.ts'
-import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
+import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
+import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
 import type { ObjectMeta } from '../../api/types.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { uuid } from '../../platform/random.ts'
@@ -29,10 +27,8 @@ export function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): K
 export function placeInNamespace(scope: WriteScope, object: KubeObject): KubeObject {
   const { kind, namespace } = scope
   const own = object.metadata.namespace ?? ''
-  if (!kind.namespaced) {
-    if (own !== '') throw badRequest('namespace is not allowed on this type')
-    return own === object.metadata.namespace ? withMetadata(object, { namespace: undefined }) : object
-  }
+  // Charts often name a namespace for everything, also for what is in none.
+  if (!kind.namespaced) return withMetadata(object, { namespace: undefined })
   if (namespace === '') throw badRequest('an empty namespace may not be set during creation')
   if (own !== '' && own !== namespace)
     throw badRequest(`the namespace of the provided object does not match the namespace sent on the request`)
@@ -47,6 +43,7 @@ export function fillSystemFields(
 ): KubeObject {
   return withMetadata(object, {
     uid: uuid(parts.random),
+    ownerReferences: distinctOwners(object.metadata),
     creationTimestamp: formatTime(parts.clock.wallMs()),
     generation: kind.hasGeneration ? 1 : undefined,
     deletionTimestamp: undefined,
@@ -56,54 +53,10 @@ export function fillSystemFields(
   })
 }
 
-/** Problems of a new object's metadata. */
-export function metadataProblems(kind: Kind, object: KubeObject): readonly FieldError[] {
-  const meta = object.metadata
-  const problems: FieldError[] = []
-  const name = meta.name ?? ''
-  if (name === '')
-    problems.push({
-      type: 'FieldValueRequired',
-      field: 'metadata.name',
-      message: 'Required value: name or generateName is required',
-    })
-  else
-    for (const text of nameProblems(kind.nameFormat, name))
-      problems.push({
-        type: 'FieldValueInvalid',
-        field: 'metadata.name',
-        message: `Invalid value: ${JSON.stringify(name)}: ${text}`,
-      })
-  if (kind.namespaced && (meta.namespace ?? '') === '')
-    problems.push({ type: 'FieldValueRequired', field: 'metadata.namespace', message: 'Required value' })
-  problems.push(...labelProblems(meta.labels, 'metadata.labels'))
-  problems.push(...annotationProblems(meta.annotations, 'metadata.annotations'))
-  problems.push(...ownerProblems(meta))
-  return problems
-}
-
-function ownerProblems(meta: ObjectMeta): readonly FieldError[] {
-  const owners = meta.ownerReferences ?? []
-  const problems: FieldError[] = []
-  const required = (at: number, field: string): FieldError => ({
-    type: 'FieldValueInvalid',
-    field: `metadata.ownerReferences[${at}].${field}`,
-    message: `Invalid value: "": ${field} must not be empty`,
-  })
-  owners.forEach((owner, at) => {
-    if (!owner.apiVersion) problems.push(required(at, 'apiVersion'))
-    if (!owner.kind) problems.push(required(at, 'kind'))
-    if (!owner.name) problems.push(required(at, 'name'))
-    if (!owner.uid) problems.push(required(at, 'uid'))
-  })
-  const controllers = owners.filter((owner) => owner.controller === true)
-  if (controllers.length > 1)
-    problems.push({
-      type: 'FieldValueInvalid',
-      field: 'metadata.ownerReferences',
-      message: `Invalid value: Only one reference can have Controller set to true. Found "true" in references for ${controllers.map((owner) => `${owner.kind}/${owner.name}`).join(' and ')}`,
-    })
-  return problems
+/** An owner that is named twice in the same words is named once. */
+function distinctOwners({ ownerReferences: owners }: ObjectMeta): ObjectMeta['ownerReferences'] {
+  if (owners === undefined || owners.length < 2) return owners
+  return [...new Map(owners.map((owner) => [canonicalJson(owner), owner])).values()]
 }
 
 /** Problems of a change to metadata: what may never change once set, and finalizers while deleting. */
@@ -151,9 +104,9 @@ export function keepSystemFields(
   return withMetadata(next, {
     name,
     namespace: kind.namespaced ? scope.namespace : undefined,
+    ownerReferences: distinctOwners(given),
     uid: previous.metadata.uid,
     creationTimestamp: previous.metadata.creationTimestamp,
-    generateName: given.generateName ?? previous.metadata.generateName,
     generation: previous.metadata.generation,
     deletionTimestamp: previous.metadata.deletionTimestamp,
     deletionGracePeriodSeconds: previous.metadata.deletionGracePeriodSeconds,

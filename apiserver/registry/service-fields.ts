@@ -8,8 +8,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import type { Service, ServiceSpec } from '../../api/types.ts'
 
 const needsAddress = (spec: ServiceSpec) => spec.type !== 'ExternalName'
-const needsNodePorts = (spec: ServiceSpec) =>
-  spec.type === 'NodePort' || (spec.type === 'LoadBalancer' && spec.allocateLoadBalancerNodePorts !== false)
+const needsNodePorts = (spec: ServiceSpec) => spec.type === 'NodePort' || spec.type === 'LoadBalancer'
 const needsTrafficPolicy = (spec: ServiceSpec) =>
   spec.type === 'NodePort' || spec.type === 'LoadBalancer' || (spec.externalIPs ?? []).length > 0
 const needsHealthPort = (spec: ServiceSpec) =>

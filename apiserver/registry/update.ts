@@ -6,8 +6,10 @@
  * is being deleted goes away with its last finalizer. What was wrong with an object before an update is no reason
  * to refuse it (`ratchet.ts`).
  */
-import { conflict, invalid, notFound } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { metadataProblems } from '../../api/meta/metadata-validation.ts'
+import { inFormOf } from '../../api/meta/same-form.ts'
+import { conflict, invalid, notFound } from '../../api/meta/status.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import { objectKey } from '../storage/keys.ts'
 import { OutcomeUnknown } from '../storage/object-storage.ts'
@@ -15,17 +17,16 @@ import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
 import { createObject, leaseOf } from './create.ts'
+import { isDeletable } from './deletion.ts'
 import { recordManager } from './field-managers.ts'
-import { hookKey, unprepared, type Prepared } from './hooks.ts'
+import { hookKey, type Prepared, unprepared } from './hooks.ts'
 import {
   bumpGeneration,
   isSameState,
   keepSystemFields,
-  metadataProblems,
   metadataUpdateProblems,
   withMetadata,
 } from './metadata.ts'
-import { isDeletable } from './deletion.ts'
 import { addedProblems } from './ratchet.ts'
 import type { RegistryParts, WriteOutcome, WriteScope } from './scope.ts'
 
@@ -104,7 +105,7 @@ async function prepareUpdate(
   const given = await attempt.change.apply(current)
   checkVersion(scope, attempt.name, given, current)
   const kept = keepSystemFields(scope, attempt.name, given, current)
-  const split = splitStatus(scope, kept, current)
+  const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
   const asked = recordManager(parts, scope, current, kind.setDefaults(split))
   const attributes = updateAttributes(scope, attempt.name, asked, current)
   const admitted = scope.isAdmitted ? asked : ((await parts.admission.mutate(attributes)) ?? asked)

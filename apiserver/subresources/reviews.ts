@@ -5,7 +5,7 @@
 import type { KubeObject } from '../../api/kind.ts'
 import type { FieldSelector } from '../../api/meta/field-selector.ts'
 import { fieldOf, trusted } from '../../api/meta/json.ts'
-import { badRequest } from '../../api/meta/status.ts'
+import { badRequest, invalid } from '../../api/meta/status.ts'
 import type {
   FieldSelectorAttributes,
   NonResourceAttributes,
@@ -18,15 +18,19 @@ import { type AccessAttributes, selectorOf } from '../authz/authorizer.ts'
 import { nodeNameOf } from '../authz/node.ts'
 import type { Parts } from '../parts.ts'
 import { negotiate } from '../pipeline/negotiation.ts'
+import { placeInNamespace } from '../registry/metadata.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { readObject, writeCall } from '../verbs/write-scope.ts'
 
-/** The answered review. Review kinds have no Table: 406. @throws ApiError 400, 406 */
+/** The answered review. Review kinds have no Table: 406. @throws ApiError 400, 406, 422 */
 export async function createReview(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const representation = negotiate(request.http.headers['accept'], { transforms: false })
-  const { options } = writeCall(request, '')
-  const review = await readObject(request, options)
+  const { options, scope } = writeCall(request, '')
+  const { kind } = request
+  const review = placeInNamespace(scope, await readObject(request, options))
+  const problems = kind.validateCreate?.(review) ?? []
+  if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, '', problems)
   const status = await statusOf(parts, request, review)
   const metadata = { creationTimestamp: null, ...review.metadata }
   return encodedResponse(representation, 201, { ...review, metadata, status })
@@ -48,7 +52,7 @@ async function statusOf(
       return await reviewRules(parts, request.user, review)
     case 'SubjectAccessReview':
     case 'LocalSubjectAccessReview':
-      return await reviewSubject(parts, request, review)
+      return await reviewSubject(parts, review)
     default:
       throw badRequest(`${request.kind.kind} is no review that this server answers`)
   }
@@ -74,15 +78,8 @@ function userInfo(user: User) {
   }
 }
 
-async function reviewSubject(parts: Parts, request: ResourceExchange, review: KubeObject) {
-  const spec = trusted<SubjectAccessReviewSpec | undefined>(review['spec'])
-  if (!spec || (!spec.user && (spec.groups ?? []).length === 0))
-    throw badRequest('spec.user: at least one of user or group must be specified')
-  const { namespace } = spec.resourceAttributes ?? {}
-  if (request.kind.kind === 'LocalSubjectAccessReview' && namespace !== request.info.namespace)
-    throw badRequest(
-      `spec.resourceAttributes.namespace must match namespace: ${String(namespace)} is not ${request.info.namespace}`,
-    )
+async function reviewSubject(parts: Parts, review: KubeObject) {
+  const spec = trusted<SubjectAccessReviewSpec>(review['spec'])
   const user: User = {
     name: spec.user ?? '',
     uid: spec.uid ?? '',
@@ -103,8 +100,6 @@ async function reviewAccess(parts: Parts, user: User, review: KubeObject) {
 function attributesOf(user: User, review: KubeObject): AccessAttributes {
   const resource = trusted<ResourceAttributes | undefined>(fieldOf(review['spec'], 'resourceAttributes'))
   const other = trusted<NonResourceAttributes | undefined>(fieldOf(review['spec'], 'nonResourceAttributes'))
-  if ((resource === undefined) === (other === undefined))
-    throw badRequest('spec: exactly one of nonResourceAttributes or resourceAttributes must be specified')
   return {
     user,
     verb: resource?.verb ?? other?.verb ?? '',
@@ -120,13 +115,9 @@ function attributesOf(user: User, review: KubeObject): AccessAttributes {
   }
 }
 
-/** Only what narrows to one value helps whoever asks; the rest is left out, as upstream does. @throws ApiError 400 */
+/** Only what narrows to one value helps whoever asks; the rest is left out, as upstream does. */
 function selectorFrom(given: FieldSelectorAttributes | undefined): FieldSelector {
   const { rawSelector, requirements = [] } = given ?? {}
-  if (rawSelector && requirements.length > 0)
-    throw badRequest(
-      'spec.resourceAttributes.fieldSelector: rawSelector and requirements are mutually exclusive',
-    )
   if (rawSelector) return selectorOf('list', new URLSearchParams({ fieldSelector: rawSelector }))
   return requirements.flatMap(({ key, operator, values = [] }) => {
     const [value, ...more] = values

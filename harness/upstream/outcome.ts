@@ -10,8 +10,8 @@ export const atField = ' here'
 
 /** What differs from one run, or one cluster, to the next. */
 const volatile =
-  /^metadata\.(uid|resourceVersion|managedFields)|creationTimestamp$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete)\b/
-const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid|last\w+Time)$/
+  /^metadata\.(uid|resourceVersion|managedFields)|(creationTimestamp|last\w+Time)$|^spec\.(username|groups|extra)|^status\.(\w*[rR]ules|reason|error|incomplete|allowed)\b/
+const drawn = /(clusterIP|clusterIPs\.0|[nN]odePort|controller-uid)$/
 
 export function outcomeOf({ variation, expected, reply: { status, body, warnings } }: Trial): string {
   if (status >= 300 || status === 0) {

@@ -1,0 +1,85 @@
+/** Problems of an autoscaler's metrics and behaviour. Source: kubernetes pkg/apis/autoscaling/validation/validation.go. */
+import { resourceNameProblems } from '../core/resource-validation.ts'
+import {
+  checkEach,
+  checkEnum,
+  checkRange,
+  collect,
+  forbidFields,
+  type Problems,
+  requireEnum,
+  requireText,
+} from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../meta/field-error.ts'
+import { dns1123LabelProblems, pathSegmentProblems } from '../meta/names.ts'
+import { tryParseQuantity } from '../meta/quantity.ts'
+import { referenceProblems } from '../networking/reference-validation.ts'
+import type { HPAScalingRules, MetricSpec, MetricTarget } from '../types.ts'
+
+const sources = ['containerResource', 'external', 'object', 'pods', 'resource'] as const
+type Source = (typeof sources)[number]
+type Amount = Exclude<keyof MetricTarget, 'type'>
+
+/** The ways in which each source can state its target. */
+const amounts: Readonly<Record<Source, readonly Amount[]>> = {
+  containerResource: ['averageUtilization', 'averageValue'],
+  external: ['averageValue', 'value'],
+  object: ['averageValue', 'value'],
+  pods: ['averageValue'],
+  resource: ['averageUtilization', 'averageValue'],
+}
+
+const typeOf = (source: Source): string => source.charAt(0).toUpperCase() + source.slice(1)
+
+export function validateMetric(at: string, metric: MetricSpec): Problems {
+  const source = sources.find((name) => typeOf(name) === metric.type)
+  if (!source) return requireEnum(`${at}.type`, metric.type, sources.map(typeOf))
+  const field = `${at}.${source}`
+  if (!metric[source]) return [required(field, 'must populate information for the given metric source')]
+  const others = forbidFields(
+    at,
+    metric,
+    sources.filter((name) => name !== source),
+    'must populate the given metric source only',
+  )
+  if (others.length > 0) return others
+  const { resource, containerResource, object } = metric
+  const custom = metric.pods ?? metric.external ?? object
+  return collect(
+    resource && requireText(`${field}.name`, resource.name),
+    containerResource && requireText(`${field}.name`, containerResource.name, resourceNameProblems),
+    containerResource && requireText(`${field}.container`, containerResource.container, dns1123LabelProblems),
+    object && referenceProblems({ ...object.describedObject }, `${field}.describedObject`),
+    custom && requireText(`${field}.metric.name`, custom.metric?.name, pathSegmentProblems),
+    targetProblems(`${field}.target`, source, metric[source].target),
+  )
+}
+
+export function validateScalingRules(at: string, rules: HPAScalingRules | undefined): Problems {
+  return collect(
+    checkRange(`${at}.stabilizationWindowSeconds`, rules?.stabilizationWindowSeconds, 0, 3600),
+    checkEnum(`${at}.selectPolicy`, rules?.selectPolicy, ['Disabled', 'Max', 'Min']),
+    checkEach(`${at}.policies`, rules?.policies, (field, { type, value, periodSeconds }) =>
+      collect(
+        requireEnum(`${field}.type`, type, ['Percent', 'Pods']),
+        checkRange(`${field}.value`, value ?? 0, 1),
+        checkRange(`${field}.periodSeconds`, periodSeconds ?? 0, 1, 1800),
+      ),
+    ),
+  )
+}
+
+function targetProblems(at: string, source: Source, target: Partial<MetricTarget> = {}): Problems {
+  const ways = amounts[source]
+  const given = ways.filter((name) => target[name] !== undefined)
+  return collect(
+    requireEnum(`${at}.type`, target.type, ['AverageValue', 'Utilization', 'Value']),
+    given.length === 0 && required(`${at}.${ways[0]}`, `must set ${ways.join(' or ')}`),
+    given.length > 1 &&
+      source !== 'object' &&
+      forbiddenField(`${at}.${ways[1]}`, `may not set both ${ways.join(' and ')}`),
+    given
+      .filter((name) => (tryParseQuantity(target[name])?.nano ?? 0n) <= 0n)
+      .map((name) => invalidValue(`${at}.${name}`, target[name], 'must be positive')),
+  )
+}

@@ -1,0 +1,114 @@
+/**
+ * What the status of a Job may say. Other controllers than ours can run a Job (`managedBy`), and its readers rely on
+ * these rules whoever does. Source: kubernetes pkg/apis/batch/validation/validation.go; KEP-4368.
+ */
+import { isConditionTrue } from '../meta/conditions.ts'
+import { checkEach, checkText, collect, type Problems, requireText } from '../meta/field-checks.ts'
+import { duplicate, type FieldError, invalidValue, required } from '../meta/field-error.ts'
+import { validateCounts } from '../meta/status-validation.ts'
+import type { Job, JobSpec, JobStatus } from '../types.ts'
+import { parseIndexRanges } from './index-ranges.ts'
+
+const countProblems = validateCounts({
+  counts: ['active', 'ready', 'succeeded', 'failed', 'terminating'],
+  parts: { active: ['ready'] },
+})
+
+export function validateJobStatus(job: Job, previous: Job): Problems {
+  const { spec, status = {} } = job
+  const { succeeded = [], failed = [] } = status.uncountedTerminatedPods ?? {}
+  const seen = new Set<string>()
+  const uidProblems = (at: string, uid: string): Problems => {
+    const problems = seen.has(uid) ? [duplicate(at, uid)] : requireText(at, uid)
+    seen.add(uid)
+    return problems
+  }
+  const lost = ['Complete', 'Failed', 'FailureTarget', 'SuccessCriteriaMet'].filter(
+    (type) => isConditionTrue(previous.status?.conditions, type) && !isConditionTrue(status.conditions, type),
+  )
+  return collect(
+    countProblems(job),
+    checkEach('status.uncountedTerminatedPods.succeeded', succeeded, uidProblems),
+    checkEach('status.uncountedTerminatedPods.failed', failed, uidProblems),
+    spec && indexProblems(spec, status),
+    endProblems(job),
+    lost.map((type) =>
+      invalidValue('status.conditions', type, `cannot disable the terminal ${type}=True condition`),
+    ),
+  )
+}
+
+function endProblems({ spec, status = {} }: Job): Problems {
+  const { startTime, completionTime, active = 0 } = status
+  const has = (type: string): boolean => isConditionTrue(status.conditions, type)
+  const isFinished = has('Complete') || has('Failed')
+  const without = (type: string, needed: string): FieldError | false =>
+    has(type) &&
+    !has(needed) &&
+    invalidValue(
+      'status.conditions',
+      type,
+      `cannot set ${type}=True condition without the ${needed}=true condition`,
+    )
+  return collect(
+    without('Failed', 'FailureTarget'),
+    without('Complete', 'SuccessCriteriaMet'),
+    has('Complete') &&
+      has('FailureTarget') &&
+      invalidValue(
+        'status.conditions',
+        'Complete',
+        'cannot set Complete=True and FailureTarget=true conditions',
+      ),
+    isFinished &&
+      !startTime &&
+      !spec?.suspend &&
+      required('status.startTime', 'startTime is required for finished job'),
+    isFinished && active > 0 && invalidValue('status.active', active, 'active>0 is invalid for finished job'),
+    has('Complete') &&
+      !completionTime &&
+      required('status.completionTime', 'completionTime is required for Complete jobs'),
+    checkText('status.completionTime', completionTime, (time) => {
+      if (!has('Complete')) return ['cannot set completionTime when there is no Complete=True condition']
+      return time < (startTime ?? '') ? ['completionTime cannot be set before startTime'] : []
+    }),
+  )
+}
+
+function indexProblems(
+  { completionMode, completions = 0, backoffLimitPerIndex }: JobSpec,
+  { completedIndexes = '', failedIndexes = '' }: JobStatus,
+): Problems {
+  if (completedIndexes && completionMode !== 'Indexed')
+    return [
+      invalidValue(
+        'status.completedIndexes',
+        completedIndexes,
+        'cannot set non-empty completedIndexes when non-indexed completion mode',
+      ),
+    ]
+  if (failedIndexes && backoffLimitPerIndex === undefined)
+    return [
+      invalidValue(
+        'status.failedIndexes',
+        failedIndexes,
+        'cannot set non-null failedIndexes when backoffLimitPerIndex is null',
+      ),
+    ]
+  const [completed, failed] = [completedIndexes, failedIndexes].map((text) =>
+    parseIndexRanges(text, completions),
+  )
+  const form = 'must be ascending indexes or ranges below completions'
+  if (!completed) return [invalidValue('status.completedIndexes', completedIndexes, form)]
+  if (!failed) return [invalidValue('status.failedIndexes', failedIndexes, form)]
+  const all = [...completed, ...failed].sort(([a], [b]) => a - b)
+  const overlap = all.find(([first], index) => first <= (all[index - 1]?.[1] ?? -1))
+  return collect(
+    overlap &&
+      invalidValue(
+        'status.failedIndexes',
+        failedIndexes,
+        `failedIndexes and completedIndexes overlap at index: ${overlap[0]}`,
+      ),
+  )
+}

@@ -1,0 +1,69 @@
+/**
+ * Annotations of a pod that mean something: their problems, and the AppArmor ones, which become fields.
+ * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations), pkg/registry/core/pod/strategy.go.
+ */
+import type { Problems } from '../meta/field-checks.ts'
+import { forbiddenField, invalidValue } from '../meta/field-error.ts'
+import { deepEqual, withFields } from '../meta/json.ts'
+import type { AppArmorProfile, Container, ObjectMeta, Pod, PodSpec, PodTemplateSpec } from '../types.ts'
+import { containersByField } from './pod-containers.ts'
+
+export const appArmorPrefix = 'container.apparmor.security.beta.kubernetes.io/'
+export const seccompPod = 'seccomp.security.alpha.kubernetes.io/pod'
+export const seccompContainer = 'container.seccomp.security.alpha.kubernetes.io/'
+
+export function podAnnotationProblems(field: string, { metadata, spec }: PodTemplateSpec): Problems {
+  return Object.entries(metadata?.annotations ?? {}).flatMap(([key, value]) => {
+    const problem = spec && problemOf(key, value, spec)
+    return problem ? [invalidValue(`${field}[${key}]`, value, problem)] : []
+  })
+}
+
+/** The profile of a container is fixed, however it was named. */
+export function appArmorChangeProblems(next: Pod, previous: Pod): Problems {
+  const [after = {}, before = {}] = [next.metadata.annotations, previous.metadata.annotations]
+  return Object.keys({ ...after, ...before })
+    .filter((key) => key.startsWith(appArmorPrefix) && after[key] !== before[key])
+    .map((key) =>
+      forbiddenField(
+        `metadata.annotations[${key}]`,
+        `may not ${key in before ? 'remove or update' : 'add'} AppArmor annotations`,
+      ),
+    )
+}
+
+/** The spec with the AppArmor profiles that annotations name, for containers that name none themselves. */
+export function withAnnotatedProfiles({ annotations }: ObjectMeta, spec: PodSpec): PodSpec {
+  if (annotations === undefined || spec.os?.name === 'windows') return spec
+  const profiled = (container: Container): Container => {
+    const appArmorProfile = profileOf(annotations[appArmorPrefix + container.name] ?? '')
+    if (!appArmorProfile || deepEqual(appArmorProfile, spec.securityContext?.appArmorProfile))
+      return container
+    return { ...container, securityContext: { appArmorProfile, ...container.securityContext } }
+  }
+  return withFields(spec, {
+    containers: spec.containers.map(profiled),
+    initContainers: spec.initContainers?.map(profiled),
+  })
+}
+
+function profileOf(text: string): AppArmorProfile | undefined {
+  if (text === 'runtime/default') return { type: 'RuntimeDefault' }
+  if (text === 'unconfined') return { type: 'Unconfined' }
+  return text.startsWith('localhost/')
+    ? { type: 'Localhost', localhostProfile: text.slice('localhost/'.length) }
+    : undefined
+}
+
+function problemOf(key: string, value: string, spec: PodSpec): string | undefined {
+  if (key === 'controller.kubernetes.io/pod-deletion-cost')
+    return String(Number(value) | 0) === value ? undefined : 'must be a 32bit integer'
+  if (key === seccompPod || key.startsWith(seccompContainer))
+    return value === 'docker/default' || profileOf(value) ? undefined : 'must be a valid seccomp profile'
+  if (!key.startsWith(appArmorPrefix)) return undefined
+  if (!containersByField(spec).some(([, { name }]) => appArmorPrefix + name === key))
+    return 'container not found'
+  return value === '' || profileOf(value)
+    ? undefined
+    : `invalid AppArmor profile name: ${JSON.stringify(value)}`
+}

@@ -1,0 +1,157 @@
+/**
+ * Problems of the sources that a pod's volume and a PersistentVolume have in common.
+ * Source: kubernetes pkg/apis/core/validation/validation.go.
+ */
+import {
+  checkEnum,
+  checkLength,
+  checkRange,
+  checkText,
+  collect,
+  type Problems,
+  requireText,
+  type TextRule,
+} from '../meta/field-checks.ts'
+import { invalidValue, required } from '../meta/field-error.ts'
+import { fieldOf } from '../meta/json.ts'
+import { dns1123LabelProblems, dns1123SubdomainProblems } from '../meta/names.ts'
+import type {
+  AzureDiskVolumeSource,
+  FCVolumeSource,
+  ISCSIVolumeSource,
+  PersistentVolumeSpec,
+  Volume,
+} from '../types.ts'
+import { backstepProblems } from './path-validation.ts'
+
+type Sources = Volume | PersistentVolumeSpec
+
+const hostPathTypes = [
+  '',
+  'DirectoryOrCreate',
+  'Directory',
+  'FileOrCreate',
+  'File',
+  'Socket',
+  'CharDevice',
+  'BlockDevice',
+]
+const requiredFields: Readonly<Record<string, readonly string[]>> = {
+  awsElasticBlockStore: ['volumeID'],
+  azureDisk: ['diskName', 'diskURI'],
+  azureFile: ['secretName', 'shareName'],
+  cephfs: ['monitors'],
+  cinder: ['volumeID'],
+  flexVolume: ['driver'],
+  gcePersistentDisk: ['pdName'],
+  glusterfs: ['endpoints', 'path'],
+  hostPath: ['path'],
+  iscsi: ['targetPortal', 'iqn'],
+  nfs: ['server', 'path'],
+  photonPersistentDisk: ['pdID'],
+  portworxVolume: ['volumeID'],
+  quobyte: ['registry', 'volume'],
+  rbd: ['monitors', 'image'],
+  scaleIO: ['gateway', 'system', 'volumeName'],
+  storageos: ['volumeName'],
+  vsphereVolume: ['volumePath'],
+}
+const unitMax = 255
+
+export function validateStorageSource(at: string, volumeName: string, sources: Sources): Problems {
+  const {
+    awsElasticBlockStore,
+    azureDisk,
+    csi,
+    fc,
+    flocker,
+    gcePersistentDisk,
+    hostPath,
+    iscsi,
+    nfs,
+    quobyte,
+    storageos,
+  } = sources
+  return collect(
+    Object.entries(sources).flatMap(([type, source]) =>
+      (requiredFields[type] ?? []).flatMap((name) =>
+        requireText(`${at}.${type}.${name}`, String(fieldOf(source, name) ?? '')),
+      ),
+    ),
+    checkText(`${at}.hostPath.path`, hostPath?.path, backstepProblems),
+    checkEnum(`${at}.hostPath.type`, hostPath?.type, hostPathTypes),
+    csi && driverNameProblems(`${at}.csi.driver`, csi.driver),
+    checkText(`${at}.nfs.path`, nfs?.path, (path) =>
+      path.startsWith('/') ? [] : ['must be an absolute path'],
+    ),
+    checkRange(`${at}.awsElasticBlockStore.partition`, awsElasticBlockStore?.partition, 0, unitMax),
+    checkRange(`${at}.gcePersistentDisk.partition`, gcePersistentDisk?.partition, 0, unitMax),
+    iscsi && iscsiProblems(`${at}.iscsi`, volumeName, iscsi),
+    fc && fibreChannelProblems(`${at}.fc`, fc),
+    azureDisk && azureDiskProblems(`${at}.azureDisk`, azureDisk),
+    flocker &&
+      !flocker.datasetName === !flocker.datasetUUID &&
+      required(`${at}.flocker`, 'one of datasetName and datasetUUID is required'),
+    checkText(`${at}.flocker.datasetName`, flocker?.datasetName, (name) =>
+      name.includes('/') ? ["must not contain '/'"] : [],
+    ),
+    checkText(`${at}.quobyte.registry`, quobyte?.registry, (text) =>
+      text.split(',').every((pair) => pair.includes(':'))
+        ? []
+        : ['must be a host:port pair or multiple pairs separated by commas'],
+    ),
+    checkLength(`${at}.quobyte.tenant`, quobyte?.tenant, 64),
+    checkText(`${at}.storageos.volumeName`, storageos?.volumeName, dns1123LabelProblems),
+    checkText(`${at}.storageos.volumeNamespace`, storageos?.volumeNamespace, dns1123LabelProblems),
+  )
+}
+
+/** The name of a CSI driver: a short domain, in any case. */
+export function driverNameProblems(field: string, name: string | undefined): Problems {
+  return collect(
+    checkLength(field, name, 63),
+    requireText(field, name, (text) => dns1123SubdomainProblems(text.toLowerCase())),
+  )
+}
+
+function iscsiProblems(at: string, volumeName: string, source: ISCSIVolumeSource): Problems {
+  const rule: TextRule = (name) =>
+    /^(iqn\.\d{4}-\d\d\.[-.a-z\d]+:[^,;*&$|\s]+|eui\.[a-z\d]{16}|naa\.[a-z\d]{32})$/i.test(name)
+      ? []
+      : ['must be valid format starting with iqn, eui, or naa']
+  return collect(
+    checkText(`${at}.iqn`, source.iqn, rule),
+    checkText(`${at}.initiatorName`, source.initiatorName, rule),
+    checkRange(`${at}.lun`, source.lun, 0, unitMax),
+    (source.chapAuthDiscovery || source.chapAuthSession) && !source.secretRef && required(`${at}.secretRef`),
+    source.initiatorName !== undefined &&
+      `${volumeName}:${source.targetPortal}`.length > 64 &&
+      invalidValue(
+        `${at}.targetPortal`,
+        source.targetPortal,
+        'Total length of <volume name>:<iscsi.targetPortal> must be under 64 characters if iscsi.initiatorName is specified.',
+      ),
+  )
+}
+
+function fibreChannelProblems(at: string, { targetWWNs, wwids, lun }: FCVolumeSource): Problems {
+  return collect(
+    !targetWWNs === !wwids &&
+      required(`${at}.targetWWNs`, 'must specify either targetWWNs or wwids, but not both'),
+    targetWWNs &&
+      (lun === undefined
+        ? required(`${at}.lun`, 'lun is required if targetWWNs is specified')
+        : checkRange(`${at}.lun`, lun, 0, unitMax)),
+  )
+}
+
+function azureDiskProblems(at: string, { cachingMode, kind, diskURI }: AzureDiskVolumeSource): Problems {
+  const start = kind === 'Managed' ? '/subscriptions/' : 'https://'
+  return collect(
+    checkEnum(`${at}.cachingMode`, cachingMode, ['None', 'ReadOnly', 'ReadWrite']),
+    checkEnum(`${at}.kind`, kind, ['Dedicated', 'Managed', 'Shared']),
+    checkText(`${at}.diskURI`, diskURI, (uri) =>
+      uri.startsWith(start) ? [] : [`must start with ${start} for a disk of this kind`],
+    ),
+  )
+}

@@ -1,0 +1,47 @@
+/**
+ * Go cannot tell an absent field from its zero unless the field is a pointer, so a Go client sends back `value: ""`,
+ * `divisor: "0"` or `metadata: {}` where it read nothing, and the other way round. That is no change: it must not count
+ * a generation, roll out a workload, or break the rule that a pod's spec is fixed. Pure.
+ */
+import type { KubeObject } from '../kind.ts'
+import { deepEqual, isArray, isObject, type JsonObject, mapList, trusted, withFields } from './json.ts'
+import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
+
+/** Fields that are no pointers, though the schema does not say so. */
+const plainZeros: ReadonlyMap<string, string> = new Map([
+  ['io.k8s.api.core.v1.EnvVar.value', ''],
+  ['io.k8s.api.core.v1.EndpointPort.name', ''],
+  ['io.k8s.api.core.v1.ResourceFieldSelector.divisor', '0'],
+])
+
+/** `next`, but written as `previous` is wherever both mean the same. Custom resources have no such forms. */
+export function inFormOf(definition: string, next: KubeObject, previous: KubeObject): KubeObject {
+  const { metadata, status } = next
+  return trusted<KubeObject>(structInFormOf(definition, next, { ...previous, metadata, status }))
+}
+
+function structInFormOf(definition: string, next: JsonObject, previous: JsonObject): JsonObject {
+  const changes: Record<string, unknown> = {}
+  for (const field of findDefinition(definition)?.fields.values() ?? []) {
+    const [after, before] = [next[field.name], previous[field.name]]
+    if (after === before) continue
+    if (after !== undefined && before !== undefined)
+      changes[field.name] = valueInFormOf(field.type, after, before)
+    else if (isZero(definition, field, after ?? before)) changes[field.name] = before
+  }
+  return withFields(next, changes)
+}
+
+function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unknown {
+  if (type.kind === 'struct' && isObject(next) && isObject(previous))
+    return structInFormOf(type.name, next, previous)
+  if (type.kind !== 'list' || !isArray(next) || !isArray(previous)) return next
+  return mapList(next, (item, index) => valueInFormOf(type.item, item, previous[index]))
+}
+
+function isZero(definition: string, field: FieldSchema, value: unknown): boolean {
+  if (isArray(value)) return value.length === 0
+  if (field.type.kind === 'struct')
+    return isObject(field.default) && deepEqual(valueInFormOf(field.type, value, {}), {})
+  return (!value && value === field.default) || value === plainZeros.get(`${definition}.${field.name}`)
+}
