@@ -5,17 +5,9 @@
  */
 import { podIn } from './core/pod-warnings.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
+import type { Gap } from './gap.ts'
 import type { KubeObject } from './kind.ts'
 import { fieldOf, isArray } from './meta/json.ts'
-
-export interface Gap {
-  /** The field or the feature, as a reader looks it up. */
-  readonly what: string
-  /** What does not happen, and what to do instead. */
-  readonly instead: string
-  /** The field in the object, `spec.template.spec.resourceClaims`; undefined: the object does not use it. */
-  readonly fieldIn: (object: KubeObject) => string | undefined
-}
 
 /** A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at the start for any container. */
 function ofPods(path: string, instead: string): Gap {

@@ -7,10 +7,11 @@
  * Source: client-go's SAControllerClientBuilder; Kubernetes API, TokenRequest.
  */
 import { serviceAccounts } from '../api/core/service-account.ts'
-import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import { fieldOf } from '../api/meta/json.ts'
+import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
-import { type ApiClient, type ClientPowers, createApiClient } from './api-client.ts'
+import type { ApiClient, ClientPowers } from './api-client.ts'
+import { createApiClient } from './create-client.ts'
 
 const tokenSeconds = 3_600
 const renewAfterShare = 0.8

@@ -13,8 +13,6 @@ import type { Resource } from '../api/kind.ts'
 import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Powers } from '../platform/powers.ts'
-import { resourceClient } from './resource-client.ts'
-import { Transport } from './transport.ts'
 
 /** What all objects share. */
 export interface ApiObject {
@@ -162,15 +160,4 @@ export interface ApiClientConfig {
   readonly userAgent: string
   /** Requests per second and burst (watches are free); absent: unlimited. */
   readonly rateLimit?: { readonly perSecond: number; readonly burst: number } | undefined
-}
-
-/** Builds a client. Opens no connection yet. */
-export function createApiClient(powers: ClientPowers, config: ApiClientConfig): ApiClient {
-  const transport = new Transport(powers, config)
-  return {
-    resource: (resource, namespace) => resourceClient(transport, resource, namespace),
-    read: (path, options) => transport.json({ method: 'GET', path, ...options }),
-    raw: (request) => transport.raw(request),
-    close: () => transport.close(),
-  }
 }

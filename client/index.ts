@@ -10,7 +10,6 @@ export {
   type ApiObject,
   type CallOptions,
   type ClientPowers,
-  createApiClient,
   type DeleteCallOptions,
   type GetOptions,
   type ListOptions,
@@ -25,6 +24,7 @@ export {
   type WatchStream,
   type WriteOptions,
 } from './api-client.ts'
+export { createApiClient } from './create-client.ts'
 export { Backoff, type BackoffOptions } from './backoff.ts'
 export {
   createEventRecorder,

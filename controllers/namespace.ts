@@ -17,6 +17,7 @@ import type { Namespace, NamespaceCondition } from '../api/types.ts'
 import { type ApiClient, type ApiObject, keyOf, listAll } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
+import { inBatches } from './framework/slow-start.ts'
 import { discoverResources } from './framework/discovered-resources.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -177,16 +178,18 @@ async function deleteContent(client: ApiClient, namespace: string, signal: Abort
   }
   await deleteCollection(client, podResource, { namespace, remains, signal })
   if (isLeft(remains)) return remains
-  for (const kind of namespacedContent(catalog)) {
-    if (kind.group === '' && kind.resource === 'pods') continue
-    await deleteCollection(client, kind, { namespace, remains, signal })
-  }
   const { resources, unknown } = await discoverResources(client, signal)
-  for (const resource of resources) {
-    const isContent = resource.namespaced && resource.verbs.includes('deletecollection')
-    if (isContent) await deleteCollection(client, resource, { namespace, remains, signal })
-  }
-  return { ...remains, unknown }
+  const rest = [
+    ...namespacedContent(catalog).filter(({ resource }) => resource !== 'pods'),
+    ...resources.filter(({ namespaced, verbs }) => namespaced && verbs.includes('deletecollection')),
+  ]
+  // A cluster with operators has hundreds of kinds, and nearly all are empty here.
+  const errors = await inBatches(rest.length, async (index) => {
+    const resource = rest[index]
+    if (resource) await deleteCollection(client, resource, { namespace, remains, signal })
+  })
+  if (errors.length > 0) throw errors[0]
+  return { ...remains, failures: remains.failures.toSorted(), unknown }
 }
 
 interface MutableRemains {
@@ -203,7 +206,7 @@ async function deleteCollection<T extends ApiObject>(
   const objects = client.resource(resource, namespace)
   const label = `${resource.resource}.${resource.group}`
   try {
-    const before = await listAll(objects, { signal })
+    const before = await objects.list({ limit: 1, signal })
     if (before.items.length === 0) return
     await objects.deleteCollection({ propagationPolicy: 'Background', signal })
     const { items } = await listAll(objects, { signal })

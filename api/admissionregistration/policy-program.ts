@@ -8,7 +8,11 @@ import { compile, type Program } from '../cel/program.ts'
 import { bool, type CelType, dyn, nullType, objectOf, string } from '../cel/types.ts'
 import type { ValidatingAdmissionPolicySpec, Validation, Variable } from '../types.ts'
 import { compileCondition, namespaceType, requestVariableTypes } from './expressions.ts'
-import type { PolicySpec } from './policy-validation.ts'
+
+export type PolicySpec = Pick<
+  ValidatingAdmissionPolicySpec,
+  'failurePolicy' | 'matchConditions' | 'matchConstraints' | 'paramKind' | 'variables'
+>
 
 export type VariableTypes = ReadonlyMap<string, CelType>
 

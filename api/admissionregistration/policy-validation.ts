@@ -17,22 +17,17 @@ import { trusted, withDefaults, withFields } from '../meta/json.ts'
 import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import { dns1035LabelProblems, dns1123SubdomainProblems, pathSegmentProblems } from '../meta/names.ts'
 import { parseApiVersion } from '../meta/owner.ts'
-import type {
-  ObjectMeta,
-  ParamRef,
-  ValidatingAdmissionPolicyBindingSpec,
-  ValidatingAdmissionPolicySpec,
-  Variable,
-} from '../types.ts'
+import type { ObjectMeta, ParamRef, ValidatingAdmissionPolicyBindingSpec, Variable } from '../types.ts'
 import { expressionProblems, validateMatchConditions } from './expressions.ts'
 import { failurePolicies, validateMatchResources } from './match-validation.ts'
-import { compileVariables, policyVariableTypes, type VariableTypes } from './policy-program.ts'
+import {
+  compileVariables,
+  type PolicySpec,
+  policyVariableTypes,
+  type VariableTypes,
+} from './policy-program.ts'
 import { setMatchDefaults } from './webhook-configuration.ts'
 
-export type PolicySpec = Pick<
-  ValidatingAdmissionPolicySpec,
-  'failurePolicy' | 'matchConditions' | 'matchConstraints' | 'paramKind' | 'variables'
->
 export type BindingSpec = Omit<ValidatingAdmissionPolicyBindingSpec, 'validationActions'>
 
 export interface AdmissionPolicy<Spec extends PolicySpec = PolicySpec> {

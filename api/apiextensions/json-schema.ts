@@ -27,6 +27,20 @@ export interface Schema extends Simple {
 
 export type { ValidationRule }
 
+/** Where a schema stands. */
+export interface SchemaPlace {
+  readonly path: string
+  readonly level: 'root' | 'item' | 'field'
+  /** Inside of apiVersion, kind or metadata of a resource. */
+  readonly isInsideMeta: boolean
+  /** Why a default may not stand here. */
+  readonly noDefaults: string | undefined
+  /** The nearest list or map above whose parts cannot be told apart from one state to the next. */
+  readonly uncorrelatable: string | undefined
+  /** How many values one object can have here; not finite below a list or map without a bound. */
+  readonly occurrences: number
+}
+
 /** A published schema as one whose parts have types. The decoder has checked it. */
 export function asSchema(schema: JSONSchemaProps): Schema {
   return trusted<Schema>(schema)

@@ -5,9 +5,8 @@
 import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
-import type { Schema } from './json-schema.ts'
+import type { Schema, SchemaPlace } from './json-schema.ts'
 import { compiledRules } from './rules.ts'
-import type { SchemaPlace } from './schema-validation.ts'
 
 const expressionCostMax = 10_000_000
 const schemaCostMax = 100_000_000

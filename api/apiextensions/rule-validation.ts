@@ -2,12 +2,11 @@
  * That the rules of a schema can be run, and say what they mean in a way that errors can show.
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
  */
-import type { FieldError } from '../meta/field-error.ts'
-import { invalidValue, notSupported, required } from '../meta/field-error.ts'
+import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
+import type { ValidationRule } from '../types.ts'
 import { fieldPathSchema } from './field-path.ts'
-import type { Schema, ValidationRule } from './json-schema.ts'
+import type { Schema, SchemaPlace } from './json-schema.ts'
 import { type CompiledRule, compiledRules } from './rules.ts'
-import type { SchemaPlace } from './schema-validation.ts'
 
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired']
 

@@ -12,24 +12,18 @@ import { compilePattern } from '../cel/library/regex.ts'
 import { type FieldError, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import { defaultProblems } from './default-validation.ts'
-import { isIntOrString, metaFields, ownProperty, preserves, type Schema, valueSchema } from './json-schema.ts'
+import {
+  isIntOrString,
+  metaFields,
+  ownProperty,
+  preserves,
+  type Schema,
+  type SchemaPlace,
+  valueSchema,
+} from './json-schema.ts'
 import { listTypeProblems } from './list-type-validation.ts'
 import { costProblems, type ExpressionCost, ruleCosts } from './rule-cost.ts'
 import { ruleDefinitionProblems } from './rule-validation.ts'
-
-/** Where a schema stands. */
-export interface SchemaPlace {
-  readonly path: string
-  readonly level: 'root' | 'item' | 'field'
-  /** Inside of apiVersion, kind or metadata of a resource. */
-  readonly isInsideMeta: boolean
-  /** Why a default may not stand here. */
-  readonly noDefaults: string | undefined
-  /** The nearest list or map above whose parts cannot be told apart from one state to the next. */
-  readonly uncorrelatable: string | undefined
-  /** How many values one object can have here; not finite below a list or map without a bound. */
-  readonly occurrences: number
-}
 
 /** The fields at the root that stay meaningful when the status is checked by itself. */
 const rootFields: ReadonlySet<string> = new Set([

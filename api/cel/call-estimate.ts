@@ -22,8 +22,9 @@ export interface Operand extends Estimate {
   readonly literal: LiteralValue | undefined
 }
 
-export function extentOf(size: number, item?: Extent): Extent {
-  return { size, part: () => item ?? scalar }
+/** Of a value that an expression makes. Its items count as empty: upstream does not follow their sizes either. */
+export function extentOf(size: number): Extent {
+  return { size, part: () => extentOf(0) }
 }
 
 /** Also stands for a value whose size cannot be told: the evaluation's own limit catches those. */
@@ -49,7 +50,7 @@ const comparison = (a: Operand, b: Operand): Partial<Estimate> => ({
 const sum: Rule = (a, b) => {
   const size = sizeOf(a) + sizeOf(b)
   if (isText(a.type)) return { cost: traversal(size), extent: extentOf(size) }
-  return a.type.kind === 'list' ? { extent: { ...larger(a.extent, b.extent), size } } : {}
+  return a.type.kind === 'list' ? { extent: extentOf(size) } : {}
 }
 
 const scan: Rule = ({ type, extent }) => {

@@ -117,8 +117,7 @@ class Estimator {
 
   #literal(baseCost: number, items: readonly Item[]): Estimate {
     const values = items.map(({ value }) => this.of(value))
-    const [largest] = values.map(({ extent }) => extent).sort((a, b) => b.size - a.size)
-    return { cost: baseCost + totalOf(values), extent: extentOf(items.length, largest) }
+    return { cost: baseCost + totalOf(values), extent: extentOf(items.length) }
   }
 
   #loop({ loop, range, variables: [first = '', second], filter, body }: Loop): Estimate {
@@ -131,10 +130,7 @@ class Estimator {
     const [once, round] = loopCosts[loop]
     return {
       cost: cost + once + extent.size * (round + step.cost + (filter ? inner.of(filter).cost : 0)),
-      extent:
-        loop === 'all' || loop.startsWith('exists')
-          ? scalar
-          : extentOf(extent.size, loop === 'filter' ? item : step.extent),
+      extent: loop === 'all' || loop.startsWith('exists') ? scalar : extentOf(extent.size),
     }
   }
 }

@@ -79,6 +79,8 @@ function objectType(schema: JsonObject, isResource: boolean): CelType | undefine
     const type = childType(property)
     const escaped = escapeField(name)
     if (type !== undefined && escaped !== undefined) fields.set(escaped, { name, type })
+    // Since Kubernetes 1.31 a reserved word also names its field as it is: `self.namespace`.
+    if (type !== undefined && reserved.has(name)) fields.set(name, { name, type })
   }
   if (isResource) {
     const type: CelType = { kind: 'object', name: 'object.metadata', fields: metadataFields }

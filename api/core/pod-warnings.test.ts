@@ -30,7 +30,7 @@ const cases: readonly (readonly [spec: object, warning: string])[] = [
   ],
   [
     { volumes: [{ name: 'v', gitRepo: { repository: 'r' } }] },
-    'spec.volumes[0].gitRepo: deprecated in v1.11',
+    'spec.volumes[0].gitRepo: deprecated in v1.11, and disabled by default in v1.33+',
   ],
   [{ imagePullSecrets: [{ name: 'a' }, { name: 'a' }] }, 'spec.imagePullSecrets[1].name: duplicate name "a"'],
   [
@@ -49,7 +49,7 @@ const cases: readonly (readonly [spec: object, warning: string])[] = [
         },
       ],
     },
-    'spec.containers[0].env[1]: hides previous definition of "A"',
+    'spec.containers[0].env[1]: hides previous definition of "A", which may be dropped when using apply',
   ],
   [
     { terminationGracePeriodSeconds: -1 },

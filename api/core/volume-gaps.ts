@@ -1,5 +1,5 @@
 /** What of volumes and claims is accepted and not carried out: lines of `api/gaps.ts`. */
-import type { Gap } from '../gaps.ts'
+import type { Gap } from '../gap.ts'
 import type { KubeObject } from '../kind.ts'
 import { isArray, isObject, trusted, valueAt } from '../meta/json.ts'
 import type { PersistentVolumeSpec } from '../types.ts'

@@ -143,7 +143,7 @@ void t.test('with DenyServiceExternalIPs a Service keeps external addresses, and
 void t.test('an administrator can name every plugin that upstream has', async (t) => {
   const parts = trusted<AdmissionParts>({
     kinds: new KindRegistry(),
-    options: { enabled: admissionPluginNames },
+    options: { hasMutatingPolicies: true, enabled: admissionPluginNames },
   })
   const names = admissionPlugins(parts).map(({ name }) => name)
   const own = ['ObjectWarnings', 'ParameterAccess', 'RbacEscalation']

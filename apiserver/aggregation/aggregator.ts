@@ -15,6 +15,7 @@ import { formatTime } from '../../api/meta/time.ts'
 import type { APIResourceList, APIService } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
+import { joinConnections } from '../../platform/join-connections.ts'
 import {
   type Address,
   formatAddress,
@@ -28,11 +29,11 @@ import type { User } from '../authn/user.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import type { RegistryParts } from '../registry/scope.ts'
+import type { RegistryParts } from '../registry/registry-parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
-import { joinConnections } from '../../platform/join-connections.ts'
 import { type ResolveService, ServiceUnreachable } from '../webhooks/service-address.ts'
+import { headersBack, headersOn } from './forwarded-headers.ts'
 import {
   availability,
   type Finding,
@@ -41,7 +42,6 @@ import {
   remoteApiOf,
   serverNameOf,
 } from './remote-api.ts'
-import { headersBack, headersOn } from './forwarded-headers.ts'
 
 export interface AggregatorParts {
   readonly powers: Pick<Powers, 'clock' | 'log' | 'network'>

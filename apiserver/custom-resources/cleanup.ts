@@ -5,16 +5,17 @@
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
-import { isNotFound } from '../../api/meta/status.ts'
 import { trusted } from '../../api/meta/json.ts'
+import { isNotFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { CustomResourceDefinition, CustomResourceDefinitionCondition } from '../../api/types.ts'
 import { deleteObject } from '../registry/deletion.ts'
-import type { RegistryParts, WriteScope } from '../registry/scope.ts'
+import type { RegistryParts } from '../registry/registry-parts.ts'
+import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import type { CustomResourceParts } from './custom-resources.ts'
+import type { CustomResourceParts } from './custom-resource-parts.ts'
 
 export const cleanupFinalizer = 'customresourcecleanup.apiextensions.k8s.io'
 const batchMax = 500

@@ -6,40 +6,29 @@
  * hears "Established" from one replica finds the resource at each. A definition costs one reading of its names until
  * an object of it is asked for.
  */
-import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { customKind, customKinds } from '../../api/apiextensions/custom-kind.ts'
+import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted, withFields } from '../../api/meta/json.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
+import { trusted, withFields } from '../../api/meta/json.ts'
+import { anyKind } from '../../api/meta/kind-definition.ts'
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { CustomResourceDefinition, CustomResourceDefinitionNames } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
 import type { Random } from '../../platform/random.ts'
-import type { TaskGroup } from '../../platform/tasks.ts'
 import type { User } from '../authn/user.ts'
-import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
-import type { KindRegistry } from '../kind-registry.ts'
-import type { RegistryParts, WriteScope } from '../registry/scope.ts'
+import { freshObjects } from '../cacher/fresh-objects.ts'
+import type { WriteScope } from '../registry/scope.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import type { WebhookClient } from '../webhooks/webhook-client.ts'
 import { cleanupFinalizer, release, removeInstances } from './cleanup.ts'
 import { webhookConverter } from './conversion.ts'
+import type { CustomResourceParts } from './custom-resource-parts.ts'
 import { GroupQueue } from './group-queue.ts'
 import { isServed, plannedStatus } from './names.ts'
-
-export interface CustomResourceParts extends ReadSources {
-  readonly powers: Pick<Powers, 'clock' | 'log' | 'random'>
-  readonly tasks: TaskGroup
-  readonly kinds: KindRegistry
-  readonly registry: RegistryParts
-  readonly webhooks: Pick<WebhookClient, 'ask'>
-}
 
 const definitions = anyKind(customResourceDefinitions)
 const prefix = kindPrefix(definitions)

@@ -7,7 +7,6 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { withDeadline } from '../../platform/clock.ts'
-import type { Metrics } from '../../platform/metrics.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
@@ -81,37 +80,6 @@ const checksByPath: Readonly<Record<string, readonly Check[]>> = {
   livez: [ping],
   healthz: needed,
   readyz: [...needed, shutdown],
-}
-
-/** What came of each check, for `/metrics/slis`. */
-export class HealthRecord {
-  readonly #metrics: Metrics
-  readonly #last
-  readonly #total
-
-  /** `metrics`: for these alone. */
-  constructor(metrics: Metrics) {
-    this.#metrics = metrics
-    this.#last = metrics.gauge({
-      name: 'kubernetes_healthcheck',
-      help: 'What came of a health check the last time: 1 is well.',
-      labels: ['name', 'type'],
-    })
-    this.#total = metrics.counter({
-      name: 'kubernetes_healthchecks_total',
-      help: 'Health checks by what came of them.',
-      labels: ['name', 'type', 'status'],
-    })
-  }
-
-  note(check: { readonly name: string; readonly type: string }, isWell: boolean): void {
-    this.#last.set(isWell ? 1 : 0, check)
-    this.#total.add(1, { ...check, status: isWell ? 'success' : 'error' })
-  }
-
-  expose(): Promise<string> {
-    return this.#metrics.expose()
-  }
 }
 
 /** The response to a health path; undefined when the path is none. */

@@ -17,7 +17,8 @@ import { readStored, toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared } from './hooks.ts'
 import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
-import type { RegistryParts, WriteOutcome, WriteScope } from './scope.ts'
+import type { RegistryParts } from './registry-parts.ts'
+import type { WriteOutcome, WriteScope } from './scope.ts'
 
 /** Upstream's number of draws for a generated name. */
 const nameDrawsMax = 8

@@ -10,17 +10,18 @@
  * collector works off. Source: k8s.io/apiserver pkg/registry/generic/registry/store.go,
  * pkg/registry/rest/delete.go.
  */
+import type { Kind, KubeObject } from '../../api/kind.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
-import type { Kind, KubeObject } from '../../api/kind.ts'
 import { formatTime } from '../../platform/clock.ts'
-import { asObject } from '../storage/parse.ts'
 import { objectKey } from '../storage/keys.ts'
+import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
 import { hookKey } from './hooks.ts'
 import { withMetadata } from './metadata.ts'
-import type { RegistryParts, WriteScope } from './scope.ts'
+import type { RegistryParts } from './registry-parts.ts'
+import type { WriteScope } from './scope.ts'
 
 export type Propagation = 'Orphan' | 'Background' | 'Foreground'
 

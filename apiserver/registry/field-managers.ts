@@ -1,9 +1,10 @@
 /** Who manages which fields (`metadata.managedFields`) after a write. */
-import { updateManagedFields } from '../../api/meta/managed-fields.ts'
-import { withFields } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
+import { withFields } from '../../api/meta/json.ts'
+import { updateManagedFields } from '../../api/meta/managed-fields.ts'
 import { apiVersionOf } from '../storage/keys.ts'
-import type { RegistryParts, WriteScope } from './scope.ts'
+import type { RegistryParts } from './registry-parts.ts'
+import type { WriteScope } from './scope.ts'
 
 /** The manager as managed fields name it. */
 export function writerOf(parts: Pick<RegistryParts, 'clock'>, scope: WriteScope) {

@@ -11,7 +11,8 @@ import type { ObjectMeta } from '../../api/types.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { uuid } from '../../platform/random.ts'
 import { asObject } from '../storage/parse.ts'
-import type { RegistryParts, WriteScope } from './scope.ts'
+import type { RegistryParts } from './registry-parts.ts'
+import type { WriteScope } from './scope.ts'
 
 /** `object` with some metadata fields replaced; undefined removes a field. */
 export function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObject {

@@ -1,23 +1,7 @@
 /** What every write knows about its request. */
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Random } from '../../platform/random.ts'
-import type { Admission } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
 import type { Weigh } from '../pipeline/weigh.ts'
-import type { EventLeases } from '../storage/event-leases.ts'
-import type { ObjectStorage } from '../storage/object-storage.ts'
-import type { ResourceHooks } from './hooks.ts'
-
-/** What the registry works with. */
-export interface RegistryParts {
-  readonly clock: Clock
-  readonly random: Random
-  readonly storage: ObjectStorage
-  readonly leases: EventLeases
-  readonly admission: Admission
-  readonly hooks: ResourceHooks
-}
 
 /** One write request. */
 export interface WriteScope {

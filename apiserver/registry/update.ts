@@ -28,7 +28,8 @@ import {
   withMetadata,
 } from './metadata.ts'
 import { addedProblems } from './ratchet.ts'
-import type { RegistryParts, WriteOutcome, WriteScope } from './scope.ts'
+import type { RegistryParts } from './registry-parts.ts'
+import type { WriteOutcome, WriteScope } from './scope.ts'
 
 /** Lost races before an update gives up; far above what a fair store lets one writer lose. */
 const racesMax = 30

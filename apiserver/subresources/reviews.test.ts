@@ -20,6 +20,6 @@ void t.test('a review knows what a request is narrowed to', async (t) => {
   t.equal(await mayList({ rawSelector: 'spec.nodeName=n1' }), true)
   t.equal(await mayList({ requirements: [{ ...own, operator: 'NotIn' }] }), false)
   t.equal(await mayList({ requirements: [{ ...own, values: ['n1', 'n2'] }] }), false)
-  t.equal(await mayList({ requirements: [own], rawSelector: 'spec.nodeName=n1' }), 400)
+  t.equal(await mayList({ requirements: [own], rawSelector: 'spec.nodeName=n1' }), 422)
   await world.close()
 })

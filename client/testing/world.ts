@@ -1,6 +1,7 @@
 /** A simulated world with replicas of a fake API server and clients, for tests only. */
-import { SimWorld, type SimProcess } from '../../platform/sim/index.ts'
-import { type ApiClient, createApiClient } from '../api-client.ts'
+import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
+import type { ApiClient } from '../api-client.ts'
+import { createApiClient } from '../create-client.ts'
 import { FakeCluster, startFakeApiserver } from './fake-apiserver.ts'
 
 export interface TestWorld {

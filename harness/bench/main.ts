@@ -3,10 +3,11 @@
  * measured, also where they fall short of the goals.
  */
 import { Command, InvalidArgumentError, Option } from 'commander'
+import { withPorts } from '../processes/children.ts'
+import { type ApiserverBenchOptions, benchApiserver } from './apiserver/apiserver.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { runBareMember } from './store/bare-limit.ts'
-import { withPorts } from '../processes/children.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
 
@@ -117,6 +118,19 @@ program
   .option('--kube-scheduler <file>', "Kubernetes' own scheduler, measured in turns with ours")
   .option('--port <p>', 'first of 120 ports', parseNumber, 13_800)
   .action((flags: Omit<SchedulerBenchOptions, 'bin'>) => benchScheduler({ ...flags, bin }))
+
+program
+  .command('apiserver')
+  .description('creates, gets, patches, lists and watches of pods through one API server')
+  .option('--kube-apiserver <file>', "Kubernetes' own, on three members of etcd, measured in turns with ours")
+  .option('--seconds <s>', 'of each measurement', parseNumber, 3)
+  .option('--clients <list>', 'requests under way at once', parseNumbers, [1, 10, 100])
+  .option('--pods <n>', 'that are read and listed', parseNumber, 10_000)
+  .option('--watches <n>', 'that one event goes to', parseNumber, 300)
+  .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
+  .action((flags: Omit<ApiserverBenchOptions, 'bin'>) =>
+    withPorts(flags.port, 20, () => benchApiserver({ ...flags, bin })),
+  )
 
 interface ProfileFlags {
   readonly scenario: (typeof profileScenarios)[number]

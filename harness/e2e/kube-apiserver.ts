@@ -5,6 +5,7 @@
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import type { IncomingMessage } from 'node:http'
+import { type ClientHttp2Session, connect } from 'node:http2'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { sleep } from '../../platform/clock.ts'
@@ -25,6 +26,9 @@ export function findKubeApiserver(): string | undefined {
 
 export interface KubeApiserverOptions {
   readonly binary: string
+  /** Before the flags, for a twin that takes the same ones: `apiserver` after `skedia`. */
+  readonly leadingArgs?: readonly string[]
+
   readonly dir: string
   readonly port: number
   readonly etcdUrls: readonly string[]
@@ -55,6 +59,15 @@ export class KubeApiserver {
     return `https://127.0.0.1:${this.#options.port}`
   }
 
+  get pid(): number {
+    return this.#child?.pid ?? 0
+  }
+
+  /** An HTTP/2 connection as the administrator; the caller closes it. */
+  connect(): ClientHttp2Session {
+    return connect(this.#url, { ...this.#tls, settings: { initialWindowSize: 4 * 1024 * 1024 } })
+  }
+
   /** Everything that it has said so far. */
   get log(): string {
     return readFileSync(`${this.#options.dir}/log`, 'utf8')
@@ -62,12 +75,13 @@ export class KubeApiserver {
 
   /** Makes its keys and starts it; resolves when `/readyz` is content. @throws with its log's end when that never is */
   async start(): Promise<void> {
-    const { binary, dir, port, etcdUrls, flags = [] } = this.#options
+    const { binary, dir, port, etcdUrls, flags = [], leadingArgs = [] } = this.#options
     rmSync(dir, { recursive: true, force: true })
     mkdirSync(dir, { recursive: true })
     await this.#makeKeys()
     const output = openSync(`${dir}/log`, 'a')
     const args = [
+      ...leadingArgs,
       `--etcd-servers=${etcdUrls.join(',')}`,
       '--bind-address=127.0.0.1',
       `--secure-port=${port}`,

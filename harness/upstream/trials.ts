@@ -81,6 +81,7 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
 }
 
 function accepted({ status, body }: Reply): unknown {
-  if (status >= 300) throw new Error(`a valid object was answered with ${status}: ${JSON.stringify(body)}`)
+  if (status !== 200 && status !== 201)
+    throw new Error(`a valid object was answered with ${status}: ${JSON.stringify(body)}`)
   return body
 }

@@ -16,7 +16,7 @@ import type { User } from '../../authn/user.ts'
 import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'
 import { distinguisherOf, matchFlow } from './flow-match.ts'
-import type { FlowObserver, RejectReason } from './flow-metrics.ts'
+import type { FlowObserver, LevelState, RejectReason } from './flow-metrics.ts'
 import { QueueSet, type Waiting } from './queue-set.ts'
 import { RetryAdvice } from './retry-advice.ts'
 import { seatsOf } from './work-estimate.ts'
@@ -250,14 +250,6 @@ export class FlowControl {
       if (level.seatsInUse === 0 && !level.queues?.length) this.#levels.delete(name)
     }
   }
-}
-
-export interface LevelState {
-  readonly config: LevelConfig
-  readonly seatsInUse: number
-  /** What it could use now, with what it can borrow. */
-  readonly seatsNow: number
-  readonly waiting: number
 }
 
 function newLevel(config: LevelConfig): Level {

@@ -1,7 +1,7 @@
 /** What flow control counts, under upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 import type { Clock } from '../../../platform/clock.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
-import type { FlowControl } from './flow-control.ts'
+import type { LevelConfig } from './flow-config.ts'
 
 export type RejectReason = 'queue-full' | 'concurrency-limit' | 'time-out' | 'cancelled'
 
@@ -22,6 +22,14 @@ export interface FlowObserver {
     request: ObservedRequest,
     rejection: { readonly reason: RejectReason; readonly waitedMs: number },
   ): void
+}
+
+export interface LevelState {
+  readonly config: LevelConfig
+  readonly seatsInUse: number
+  /** What it could use now, with what it can borrow. */
+  readonly seatsNow: number
+  readonly waiting: number
 }
 
 const durationBuckets = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30]
@@ -89,7 +97,7 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
 }
 
 /** Exposes the seats of each level. */
-export function exposeLevels(metrics: Metrics, flow: Pick<FlowControl, 'describe'>): void {
+export function exposeLevels(metrics: Metrics, flow: { describe(): readonly LevelState[] }): void {
   const gauge = (name: string, help: string) =>
     metrics.gauge({ name: `apiserver_flowcontrol_${name}`, help, labels: ['priority_level'] })
   const nominal = gauge('nominal_limit_seats', 'Seats of its own.')

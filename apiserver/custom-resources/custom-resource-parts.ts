@@ -1,0 +1,15 @@
+/** What following definitions and emptying them work with. */
+import type { Powers } from '../../platform/powers.ts'
+import type { TaskGroup } from '../../platform/tasks.ts'
+import type { ReadSources } from '../cacher/fresh-objects.ts'
+import type { KindRegistry } from '../kind-registry.ts'
+import type { RegistryParts } from '../registry/registry-parts.ts'
+import type { WebhookClient } from '../webhooks/webhook-client.ts'
+
+export interface CustomResourceParts extends ReadSources {
+  readonly powers: Pick<Powers, 'clock' | 'log' | 'random'>
+  readonly tasks: TaskGroup
+  readonly kinds: KindRegistry
+  readonly registry: RegistryParts
+  readonly webhooks: Pick<WebhookClient, 'ask'>
+}

@@ -1,0 +1,17 @@
+/** What the registry works with. */
+import type { Clock } from '../../platform/clock.ts'
+import type { Random } from '../../platform/random.ts'
+import type { Admission } from '../admission/plugin.ts'
+import type { EventLeases } from '../storage/event-leases.ts'
+import type { ObjectStorage } from '../storage/object-storage.ts'
+import type { ResourceHooks } from './hooks.ts'
+
+/** What the registry works with. */
+export interface RegistryParts {
+  readonly clock: Clock
+  readonly random: Random
+  readonly storage: ObjectStorage
+  readonly leases: EventLeases
+  readonly admission: Admission
+  readonly hooks: ResourceHooks
+}

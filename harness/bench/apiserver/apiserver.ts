@@ -1,0 +1,176 @@
+/**
+ * `npm run bench -- apiserver`: one API server over three store members, and, where one is named, a kube-apiserver over
+ * three of etcd. Both run all the time and are measured in turns, row by row.
+ */
+import { once } from 'node:events'
+import type { ClientHttp2Session } from 'node:http2'
+import { tmpdir } from 'node:os'
+import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
+import { createNodePowers } from '../../../platform/node/powers.ts'
+import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
+import { StoreCluster } from '../../processes/store-cluster.ts'
+import type { StoreProgram } from '../../processes/store-member.ts'
+import { memoryOf } from '../memory.ts'
+import { closedLoop, quantile } from '../store/closed-loop.ts'
+import { PodClient } from './pod-client.ts'
+
+export interface ApiserverBenchOptions {
+  readonly bin: string
+  readonly kubeApiserver?: string
+  readonly seconds: number
+  readonly clients: readonly number[]
+  readonly pods: number
+  readonly watches: number
+  readonly port: number
+}
+
+interface Contender {
+  readonly name: string
+  readonly store: StoreCluster
+  readonly server: KubeApiserver
+  readonly sessions: ClientHttp2Session[]
+}
+
+/** One request; `n` counts those of all clients. */
+type Work = (client: PodClient, n: number) => Promise<void>
+
+const members = [0, 1, 2]
+const formats = [
+  ['JSON', jsonMediaType],
+  ['protobuf', protobufMediaType],
+] as const
+/** Of a measurement that is made one request after the other. */
+const samples = 10
+/** kube-apiserver allows a connection no more. */
+const streamsMax = 100
+
+export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
+  const { bin, kubeApiserver, port, pods, watches } = options
+  const all = [
+    contender('skedia', bin, port + 1),
+    ...(kubeApiserver ? [contender('etcd', kubeApiserver, port + 11)] : []),
+  ]
+  const row = async (label: string, measure: (one: Contender) => Promise<string> | string): Promise<void> => {
+    const cells = [label]
+    for (const one of all) cells.push(await measure(one))
+    process.stdout.write(`| ${cells.join(' | ')} |\n`)
+  }
+  const works: Readonly<Record<string, Work>> = {
+    get: (client, n) => client.read(`/p${n % pods}`),
+    [`list of ${Math.min(500, pods)}`]: (client) => client.read('?limit=500'),
+    patch: (client, n) => client.patch(`p${n % pods}`),
+    create: (client) => client.create('kube-public'),
+  }
+  try {
+    await Promise.all(all.map((one) => startFilled(one, pods)))
+    await row('', ({ name }) => name)
+    await row('---', () => '---')
+    await row(`memory with ${pods} pods`, memory)
+    for (const [format, mediaType] of formats) {
+      await row(`list of all ${pods}, ${format}`, (one) => wholeList(clientOf(one, mediaType)))
+      await row(`a patch reaches ${watches} watches, ${format}`, (one) => fanOut(one, mediaType, watches))
+      for (const [verb, work] of Object.entries(works))
+        for (const clients of options.clients)
+          await row(`${verb}, ${format}, ${clients} clients`, (one) =>
+            underLoad(one, work, { mediaType, clients, seconds: options.seconds }),
+          )
+    }
+    await row('memory at the end', memory)
+  } finally {
+    for (const { sessions, server, store } of all) {
+      for (const session of sessions) session.destroy()
+      await server.close()
+      await store.close()
+    }
+  }
+}
+
+function contender(program: StoreProgram, binary: string, port: number): Contender {
+  const dir = `${tmpdir()}/skedia-bench-apiserver-${port}`
+  const store = new StoreCluster({ program, dir: `${dir}-store`, basePort: port + 1 })
+  const urls = members.map((index) => store.clientUrl(index))
+  const own =
+    program === 'skedia'
+      ? { leadingArgs: ['apiserver'], etcdUrls: urls.map((url) => url.replace('http', 'skedia')) }
+      : { etcdUrls: urls }
+  const powers = createNodePowers({ component: 'bench', logLevel: 'silent' })
+  const server = new KubeApiserver(powers, {
+    binary,
+    dir,
+    port,
+    ...own,
+  })
+  return { name: program === 'skedia' ? 'Skedia' : 'kube-apiserver', store, server, sessions: [] }
+}
+
+function clientOf({ server, sessions }: Contender, mediaType: string): PodClient {
+  const session = server.connect()
+  session.once('connect', () => session.setLocalWindowSize(2 ** 30))
+  sessions.push(session)
+  return new PodClient(session, mediaType)
+}
+
+async function startFilled(one: Contender, pods: number): Promise<void> {
+  await one.store.start(members.length)
+  await one.server.start()
+  const client = clientOf(one, jsonMediaType)
+  const names = Array.from({ length: pods }, (_, n) => `p${n}`).values()
+  await Promise.all(
+    Array.from({ length: 20 }, async () => {
+      for (const name of names) await client.create('default', name)
+    }),
+  )
+  // Skedia fills its watch cache at the first list.
+  await client.read('?limit=1')
+}
+
+function memory({ server }: Contender): string {
+  return `${Math.round(memoryOf(server.pid).pssMb)} MB`
+}
+
+async function underLoad(
+  one: Contender,
+  work: Work,
+  load: { readonly mediaType: string; readonly clients: number; readonly seconds: number },
+): Promise<string> {
+  const client = clientOf(one, load.mediaType)
+  await work(client, 0)
+  const pids = new Map([['server', one.server.pid]])
+  const { perSecond, p99Ms, cpuUs, failed } = await closedLoop({
+    ...load,
+    pids,
+    request: (n) => work(client, n),
+  })
+  if (perSecond === 0) return `no answer within ${load.seconds} s`
+  return `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms, CPU ${Math.round(cpuUs['server'] ?? 0)} µs${failed > 0 ? `, ${failed} failed` : ''}`
+}
+
+function wholeList(client: PodClient): Promise<string> {
+  return timed(() => client.read(''))
+}
+
+async function fanOut(one: Contender, mediaType: string, count: number): Promise<string> {
+  const writer = clientOf(one, mediaType)
+  const readers = Array.from({ length: Math.ceil(count / streamsMax) }, () => clientOf(one, mediaType))
+  const streams = await Promise.all(
+    Array.from({ length: count }, (_, n) => (readers[n % readers.length] ?? writer).watch('p0')),
+  )
+  try {
+    return await timed(() =>
+      Promise.all([...streams.map((stream) => once(stream, 'data')), writer.patch('p0')]),
+    )
+  } finally {
+    for (const stream of streams) stream.close()
+  }
+}
+
+async function timed(run: () => Promise<unknown>): Promise<string> {
+  const times = new Float64Array(samples)
+  for (const index of times.keys()) {
+    const startMs = performance.now()
+    await run()
+    times[index] = performance.now() - startMs
+  }
+  times.sort()
+  return `median ${quantile(times, 0.5).toFixed(1)} ms, at most ${quantile(times, 1).toFixed(1)} ms`
+}

@@ -1,0 +1,88 @@
+/** The load of the API server's benchmark: requests for pods over one HTTP/2 connection, whose answers are not decoded. */
+import { once } from 'node:events'
+import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
+import { encode } from '../../../api/meta/codec.ts'
+import { fieldOf } from '../../../api/meta/json.ts'
+
+const spec = {
+  containers: [
+    {
+      name: 'web',
+      image: 'skedia.local/web:1',
+      ports: [{ containerPort: 8080 }],
+      env: [{ name: 'MODE', value: 'bench' }],
+      resources: { requests: { cpu: '100m', memory: '64Mi' } },
+      readinessProbe: { httpGet: { path: '/', port: 8080 } },
+    },
+  ],
+}
+
+export class PodClient {
+  readonly #session: ClientHttp2Session
+  readonly #mediaType: string
+
+  constructor(session: ClientHttp2Session, mediaType: string) {
+    this.#session = session
+    this.#mediaType = mediaType
+  }
+
+  /** Without a name the server makes one up. */
+  create(namespace: string, name?: string): Promise<void> {
+    const body = encode(
+      {
+        apiVersion: 'v1',
+        kind: 'Pod',
+        metadata: { name, generateName: 'web-', labels: { app: 'web' } },
+        spec,
+      },
+      this.#mediaType,
+    )
+    return finish(this.#open('POST', `${namespace}/pods`).end(body))
+  }
+
+  /** `rest` follows `pods` in the path: a name or a query. */
+  read(rest: string): Promise<void> {
+    return finish(this.#open('GET', `default/pods${rest}`))
+  }
+
+  /** Always a change. */
+  patch(name: string): Promise<void> {
+    const body = JSON.stringify({ metadata: { annotations: { round: String(performance.now()) } } })
+    return finish(
+      this.#open('PATCH', `default/pods/${name}`, 'application/strategic-merge-patch+json').end(body),
+    )
+  }
+
+  /** Resolves when the pod's present state has arrived; the caller closes the stream. */
+  async watch(name: string): Promise<ClientHttp2Stream> {
+    const stream = this.#open(
+      'GET',
+      `default/pods?watch=1&resourceVersion=0&fieldSelector=metadata.name%3D${name}`,
+    )
+    await accepted(stream)
+    await once(stream, 'data')
+    return stream
+  }
+
+  #open(method: string, path: string, contentType = this.#mediaType): ClientHttp2Stream {
+    return this.#session.request({
+      ':method': method,
+      ':path': `/api/v1/namespaces/${path}`,
+      accept: this.#mediaType,
+      'content-type': contentType,
+    })
+  }
+}
+
+async function accepted(stream: ClientHttp2Stream): Promise<void> {
+  const [headers]: unknown[] = await once(stream, 'response')
+  const status = Number(fieldOf(headers, ':status'))
+  if (status < 300) return
+  stream.resume()
+  throw new Error(`${String(stream.sentHeaders[':path'])} was answered with ${status}`)
+}
+
+async function finish(stream: ClientHttp2Stream): Promise<void> {
+  await accepted(stream)
+  await once(stream.resume(), 'end')
+}

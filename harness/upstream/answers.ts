@@ -1,0 +1,29 @@
+/** The table of kube-apiserver's outcomes: a line for each field, and on it the label and the outcome of each variation. */
+import type { Subject } from './subjects.ts'
+import type { Trial } from './trials.ts'
+
+/** `pod create spec.hostname = "other"` */
+export function keyOf(subject: Subject, { verb, variation }: Trial): string {
+  return `${subject.name} ${verb} ${variation.path.join('.')} = ${variation.label}`
+}
+
+export function formatAnswers(outcomes: ReadonlyMap<string, string>): string {
+  const lines = new Map<string, string>()
+  for (const [key, outcome] of outcomes) {
+    const [field = '', label] = key.split(' = ')
+    lines.set(field, `${lines.get(field) ?? field}\t${label} → ${outcome}`)
+  }
+  return `${[...lines.values()].join('\n')}\n`
+}
+
+export function parseAnswers(text: string): ReadonlyMap<string, string> {
+  return new Map(
+    text.split('\n').flatMap((line) => {
+      const [field, ...cells] = line.split('\t')
+      return cells.map((cell) => {
+        const [label, outcome = ''] = cell.split(' → ')
+        return [`${field} = ${label}`, outcome] as const
+      })
+    }),
+  )
+}

@@ -1,0 +1,41 @@
+/** Writes `harness/upstream/answers/` anew from a real kube-apiserver on loopback. See `harness/upstream/README.md`. */
+import { writeFileSync } from 'node:fs'
+import { tmpdir } from 'node:os'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
+import { StoreCluster } from '../processes/store-cluster.ts'
+import { hasEtcd } from '../processes/store-member.ts'
+import { formatAnswers, keyOf } from './answers.ts'
+import { outcomeOf } from './outcome.ts'
+import { answersPath, subjectsOf, topics } from './subjects.ts'
+import { type Send, trialsOf } from './trials.ts'
+
+const binary = findKubeApiserver()
+if (!binary || !hasEtcd())
+  throw new Error('recording needs etcd, and a kube-apiserver on the PATH or in SKEDIA_KUBE_APISERVER')
+const powers = createNodePowers({ component: 'record', logLevel: 'silent' })
+const dir = `${tmpdir()}/skedia-record`
+const etcd = new StoreCluster({ program: 'etcd', dir: `${dir}-etcd`, basePort: 11_010 })
+const flags = [
+  '--allow-privileged',
+  '--feature-gates=MutatingAdmissionPolicy=true',
+  '--runtime-config=admissionregistration.k8s.io/v1alpha1=true',
+]
+const server = new KubeApiserver(powers, { binary, dir, port: 11_020, etcdUrls: [etcd.clientUrl(0)], flags })
+/** On a few invalid objects kube-apiserver drops the connection; that is recorded as status 0. */
+const send: Send = (method, path, body) =>
+  server.request(method, path, body).catch(() => ({ status: 0, body: undefined, warnings: [] }))
+
+try {
+  await etcd.start(1)
+  await server.start()
+  for (const topic of topics()) {
+    const outcomes = new Map<string, string>()
+    for (const subject of subjectsOf(topic))
+      for await (const trial of trialsOf(send, subject)) outcomes.set(keyOf(subject, trial), outcomeOf(trial))
+    writeFileSync(answersPath(topic), formatAnswers(outcomes))
+  }
+} finally {
+  await server.close()
+  await etcd.close()
+}
