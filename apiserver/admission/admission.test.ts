@@ -148,6 +148,6 @@ void t.test('an administrator can name every plugin that upstream has', async (t
   const names = admissionPlugins(parts).map(({ name }) => name)
   const own = ['ObjectWarnings', 'ParameterAccess', 'RbacEscalation']
   t.same(names.filter((name) => !own.includes(name)).sort(), admissionPluginNames)
-  const without = { ...parts, options: { disabled: ['Priority'] } }
+  const without = { ...parts, options: { hasMutatingPolicies: true, disabled: ['Priority'] } }
   t.same(admissionPlugins(without).length, names.length - 3)
 })
