@@ -156,7 +156,7 @@ export class PeerLink {
         this.#noteProblem(error instanceof Error ? error.message : String(error))
         this.#turn += 1
       }
-      await sleep(clock, jitter(random, pauseMs, 0.5), signal)
+      await sleep(clock, jitter(random, pauseMs, 0.5), signal).catch(() => {}) // aborted: the loop ends
       pauseMs = Math.min(pauseMs * 2, pauseMaxMs)
     }
   }
