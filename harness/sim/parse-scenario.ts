@@ -1,8 +1,7 @@
 /** Reads a scenario that a run folder or the corpus has kept, or that somebody has edited. */
 import { defaultTuning } from '../../raft/index.ts'
 import { type FaultKind, triggers } from '../schedule/fault.ts'
-import type { Scenario, Settings } from './scenario.ts'
-import { endings } from './store/endings.ts'
+import { endings, type Scenario, type Settings } from './scenario.ts'
 
 /** @throws RangeError that names `path` */
 type Rule = (value: unknown, path: string) => void

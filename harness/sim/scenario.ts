@@ -1,7 +1,19 @@
 /** All that decides a simulated run, as plain JSON: the same scenario on the same code gives the same run, event by event. */
 import type { RaftTuning } from '../../raft/index.ts'
-import type { Schedule } from '../schedule/fault.ts'
-import type { Ending } from './store/endings.ts'
+import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
+
+/** The last fault of a run; see `store/endings.ts`. */
+export const endings = {
+  'dead leader': { kind: 'power-cut', target: 'leader' },
+  'paused leader': { kind: 'pause', target: 'leader' },
+  'deaf leader': { kind: 'isolate', direction: 'inbound', target: 'leader' },
+  'mute leader': { kind: 'isolate', direction: 'outbound', target: 'leader' },
+  bridge: { kind: 'bridge', target: 'follower' },
+  'deaf follower': { kind: 'cut', target: 'leader', to: 'follower' },
+  blackout: { kind: 'power-cut', target: 'members' },
+} as const satisfies Record<string, FaultEffect & { target: Target }>
+
+export type Ending = keyof typeof endings
 
 /** The store alone, or the whole control plane on top of it. */
 export type Scope = 'store' | 'plane'

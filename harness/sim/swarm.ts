@@ -7,8 +7,7 @@ import { pick, seededRandom } from '../../platform/random.ts'
 import { schedules } from '../schedule/arbitraries.ts'
 import type { Schedule } from '../schedule/fault.ts'
 import { profileOf } from './profiles.ts'
-import { memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
-import { type Ending, endings } from './store/endings.ts'
+import { type Ending, endings, memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
 
 /** The scenario of a seed. What is given is taken instead of drawn; a given schedule gets the time that it needs. */
 export function scenarioOf(

@@ -3,22 +3,10 @@
  * would hide a cluster that works only when it is whole (TigerBeetle's liveness mode), so one last fault stays in force
  * until the store has served through it.
  */
-import type { FaultEffect, Target } from '../../schedule/fault.ts'
 import type { Nemesis } from '../faults/nemesis.ts'
+import { type Ending, endings } from '../scenario.ts'
 import type { Simulation } from '../simulation.ts'
 import type { StoreCluster } from './cluster.ts'
-
-export const endings = {
-  'dead leader': { kind: 'power-cut', target: 'leader' },
-  'paused leader': { kind: 'pause', target: 'leader' },
-  'deaf leader': { kind: 'isolate', direction: 'inbound', target: 'leader' },
-  'mute leader': { kind: 'isolate', direction: 'outbound', target: 'leader' },
-  bridge: { kind: 'bridge', target: 'follower' },
-  'deaf follower': { kind: 'cut', target: 'leader', to: 'follower' },
-  blackout: { kind: 'power-cut', target: 'members' },
-} as const satisfies Record<string, FaultEffect & { target: Target }>
-
-export type Ending = keyof typeof endings
 
 const serveWithinMs = 10_000
 /** Longer than an election timeout. */
