@@ -6,8 +6,6 @@ import { validateReviewVersions, validateWebhookClient } from '../admissionregis
 import { type FieldError, forbiddenField, notSupported, required } from '../meta/field-error.ts'
 import type { CustomResourceConversion, WebhookConversion } from '../types.ts'
 
-/** The versions of ConversionReview that this server speaks. */
-export const conversionReviewVersions = ['v1']
 
 export function conversionProblems(conversion: CustomResourceConversion | undefined): readonly FieldError[] {
   if (conversion === undefined) return []

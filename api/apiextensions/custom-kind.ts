@@ -196,8 +196,3 @@ function storedFormOf(
     },
   }
 }
-
-/** The value at a simple path (`.spec.replicas`). */
-export function valueAtPath(object: unknown, path: string): unknown {
-  return valueAt(object, pathSteps(path))
-}

@@ -71,16 +71,6 @@ export function fieldSchema(schema: Schema | undefined, name: string): Schema | 
   return ownProperty(schema, name) ?? valueSchema(schema)
 }
 
-/** The schemas right below one, each with the path that leads there as field errors write it. */
-export function* partsOf(schema: Schema, path: string): Generator<readonly [part: Schema, path: string]> {
-  if (isObject(schema.items)) yield [schema.items, `${path}.items`]
-  const values = valueSchema(schema)
-  if (values !== undefined) yield [values, `${path}.additionalProperties`]
-  for (const [name, property] of Object.entries(schema.properties ?? {}))
-    yield [property, `${path}.properties[${name}]`]
-  yield* junctorsOf(schema, path)
-}
-
 /** The schemas under `allOf`, `anyOf`, `oneOf` and `not`. */
 export function* junctorsOf(schema: Schema, path: string): Generator<readonly [part: Schema, path: string]> {
   for (const junctor of ['allOf', 'anyOf', 'oneOf'] as const)

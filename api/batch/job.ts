@@ -20,9 +20,9 @@ import { setJobSpecDefaults, validateJobSpec } from './job-spec.ts'
 import { validateJobStatus } from './job-status.ts'
 
 /** Label with the owning job's uid; the generated selector asks for it. */
-export const controllerUidLabel = 'batch.kubernetes.io/controller-uid'
+const controllerUidLabel = 'batch.kubernetes.io/controller-uid'
 /** Label with the owning job's name. */
-export const jobNameLabel = 'batch.kubernetes.io/job-name'
+const jobNameLabel = 'batch.kubernetes.io/job-name'
 
 function setDefaults(job: Job): Job {
   const spec = setJobSpecDefaults(job.spec)

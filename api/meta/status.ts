@@ -195,11 +195,6 @@ export function expired(message: string): ApiError {
   return failure({ code: 410, reason: 'Expired', message })
 }
 
-/** 410 with reason Gone. */
-export function gone(message: string): ApiError {
-  return failure({ code: 410, reason: 'Gone', message })
-}
-
 /** 410 with a continue token from which an inconsistent list may go on. */
 export function expiredContinue(message: string, continueToken: string): ApiError {
   const error = expired(message)
@@ -330,20 +325,10 @@ export function isInvalid(error: unknown): boolean {
   return reasonOf(error) === 'Invalid'
 }
 
-/** The caller may not do this. */
-export function isForbidden(error: unknown): boolean {
-  return reasonOf(error) === 'Forbidden'
-}
-
 /** True when a namespace refuses a create because it is terminating. */
 export function isNamespaceTerminating(error: unknown): boolean {
   if (!(error instanceof ApiError) || error.reason !== 'Forbidden') return false
   return (error.status.details?.causes ?? []).some((cause) => cause.reason === 'NamespaceTerminating')
-}
-
-/** Seconds after which the server asks to try again, or undefined. */
-export function retryAfterSeconds(error: unknown): number | undefined {
-  return error instanceof ApiError ? error.status.details?.retryAfterSeconds : undefined
 }
 
 /** 403 that a create into a terminating namespace gets. */

@@ -15,7 +15,7 @@ import type { CertificateRequest } from '../../api/certificates/certificate-requ
 export const clientSigner = 'kubernetes.io/kube-apiserver-client'
 export const kubeletClientSigner = 'kubernetes.io/kube-apiserver-client-kubelet'
 export const kubeletServingSigner = 'kubernetes.io/kubelet-serving'
-export const legacySigner = 'kubernetes.io/legacy-unknown'
+const legacySigner = 'kubernetes.io/legacy-unknown'
 
 export const nodesGroup = 'system:nodes'
 export const nodeUserPrefix = 'system:node:'

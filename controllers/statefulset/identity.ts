@@ -15,8 +15,8 @@ import type {
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 
-export const podNameLabel = 'statefulset.kubernetes.io/pod-name'
-export const podIndexLabel = 'apps.kubernetes.io/pod-index'
+const podNameLabel = 'statefulset.kubernetes.io/pod-name'
+const podIndexLabel = 'apps.kubernetes.io/pod-index'
 
 /** The first ordinal. */
 export function firstOrdinal(set: StatefulSet): number {
