@@ -1,7 +1,7 @@
 /**
- * What is accepted and not carried out, in one table: it drives the `Warning` headers and `docs/compatibility.md`.
- * A feature that arrives takes its line away. What an author relies on for safety is refused elsewhere, not listed
- * here.
+ * What is accepted and not carried out, in one table: it drives the `Warning` headers and
+ * `docs/compatibility.md`. A feature that arrives takes its line away. What an author relies on for safety is
+ * refused elsewhere, not listed here.
  */
 import { podIn } from './core/pod-warnings.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
@@ -9,7 +9,10 @@ import type { Gap } from './gap.ts'
 import type { KubeObject } from './kind.ts'
 import { fieldOf, isArray } from './meta/json.ts'
 
-/** A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at the start for any container. */
+/**
+ * A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at
+ * the start for any container.
+ */
 function ofPods(path: string, instead: string): Gap {
   const steps = path.split('.')
   return {

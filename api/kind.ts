@@ -84,7 +84,10 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly shortNames: readonly string[]
   readonly categories: readonly string[]
   readonly verbs: readonly Verb[]
-  /** Key of the type in `api/meta/schema` ("io.k8s.api.core.v1.Pod") and, with the first dots changed, in the protobuf table. */
+  /**
+   * Key of the type in `api/meta/schema` ("io.k8s.api.core.v1.Pod") and, with the first dots changed, in the
+   * protobuf table.
+   */
   readonly definition: string
   /** Custom resources: the schema that their definition states, in place of one in the schema table. */
   readonly schema?: Schema
@@ -97,7 +100,10 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly nameFormat: 'subdomain' | 'label' | 'service' | 'path-segment'
   /** Has `/status`: the main endpoint keeps `.status`, `/status` keeps everything else. */
   readonly hasStatus: boolean
-  /** Metadata that a write to `/status` leaves as it is; everything else of the metadata is taken. Default: nothing. */
+  /**
+   * Metadata that a write to `/status` leaves as it is; everything else of the metadata is taken. Default:
+   * nothing.
+   */
   readonly statusKeeps?: readonly StatusKept[]
   /** `metadata.generation` counts changes of `spec`. */
   readonly hasGeneration: boolean
@@ -117,9 +123,14 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly ttlSeconds?: number
   /** Fills defaults. Idempotent. */
   readonly setDefaults: (object: T) => T
-  /** Kind-specific cleaning on create (status reset and the like); generic metadata is done by the registry. */
+  /**
+   * Kind-specific cleaning on create (status reset and the like); generic metadata is done by the registry.
+   */
   readonly prepareForCreate: (object: T) => T
-  /** Kind-specific cleaning on update of the main endpoint; `status` and `generation` are done by the registry. */
+  /**
+   * Kind-specific cleaning on update of the main endpoint; `status` and `generation` are done by the
+   * registry.
+   */
   readonly prepareForUpdate: (next: T, previous: T) => T
   /** Problems of a new object; metadata is validated by the registry. */
   readonly validate: (object: T) => readonly FieldError[]

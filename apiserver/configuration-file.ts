@@ -1,6 +1,6 @@
 /**
- * Reads files of group apiserver.config.k8s.io. A field that is not known is an error, for what it asks for would not
- * hold. Every error names its field. Pure.
+ * Reads files of group apiserver.config.k8s.io. A field that is not known is an error, for what it asks for
+ * would not hold. Every error names its field. Pure.
  */
 import { objectAt } from '../api/meta/file-fields.ts'
 import type { JsonObject } from '../api/meta/json.ts'

@@ -1,6 +1,6 @@
 /**
- * The kinds that this server serves now: those of the catalogue, and those that CustomResourceDefinitions bring
- * and take away while it runs. Whoever wants a kind by name asks here, never the catalogue.
+ * The kinds that this server serves now: those of the catalogue, and those that CustomResourceDefinitions
+ * bring and take away while it runs. Whoever wants a kind by name asks here, never the catalogue.
  *
  * What is derived from all kinds (discovery, OpenAPI) is kept under `version`, which grows with every change.
  */

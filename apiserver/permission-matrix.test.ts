@@ -7,8 +7,9 @@ import { startApiserver } from './index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 
 /**
- * `+` allowed, `.` 403, `-` 401. What has no `/` is in namespace default, where jane has edit and joe view. Bodies are
- * empty: what a kubelet may put into them is admission's to say, and a pod that is missing is no kubelet's own.
+ * `+` allowed, `.` 403, `-` 401. What has no `/` is in namespace default, where jane has edit and joe view.
+ * Bodies are empty: what a kubelet may put into them is admission's to say, and a pod that is missing is no
+ * kubelet's own.
  */
 const matrix = `
                                                      nobody eve joe jane root kubelet scheduler manager proxy deployer

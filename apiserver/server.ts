@@ -68,7 +68,8 @@ const bootstrapRetryMsMax = 1_000
 
 /**
  * Starts one replica.
- * @throws NetworkError when an address cannot be bound, RangeError on a bad service range; nothing is left running then
+ * @throws NetworkError when an address cannot be bound, RangeError on a bad service range; nothing is left
+ *   running then
  */
 export async function startApiserver(powers: Powers, config: ApiserverConfig): Promise<Apiserver> {
   const log = powers.log.child({ apiserver: config.name })

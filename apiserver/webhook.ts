@@ -1,6 +1,6 @@
 /**
- * Asks another server about tokens and permissions: TokenReview and SubjectAccessReview, posted to one address. Answers
- * are remembered for a while, a yes and a no each for its own time.
+ * Asks another server about tokens and permissions: TokenReview and SubjectAccessReview, posted to one
+ * address. Answers are remembered for a while, a yes and a no each for its own time.
  * Source: k8s.io/apiserver pkg/util/webhook, plugin/pkg/{authenticator/token,authorizer}/webhook.
  */
 import { fieldOf } from '../api/meta/json.ts'
@@ -38,7 +38,10 @@ export class Webhook {
     this.#http = powers.network.httpClient({ tls: config.tls, connectTimeoutMs })
   }
 
-  /** The `status` of an answered review. Tried again while the server is in trouble. @throws Error, NetworkError */
+  /**
+   * The `status` of an answered review. Tried again while the server is in trouble.
+   * @throws Error, NetworkError
+   */
   async ask(review: object): Promise<unknown> {
     for (let attempt = 1; ; attempt += 1) {
       try {

@@ -1,4 +1,7 @@
-/** Every verb of the `skedia` command. Each is loaded only when it is called: `skedia store` never loads an apiserver. */
+/**
+ * Every verb of the `skedia` command. Each is loaded only when it is called: `skedia store` never loads an
+ * apiserver.
+ */
 import type { VerbEntry } from './verb.ts'
 
 /** In the order of `skedia --help`. */

@@ -4,7 +4,10 @@ import { examples } from './examples.ts'
 import type { Output } from './shell.ts'
 import type { Run, VerbEntry } from './verb.ts'
 
-/** Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on success. */
+/**
+ * Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on
+ * success.
+ */
 export async function commandOf(
   entry: VerbEntry,
   stdout: Output,

@@ -1,4 +1,7 @@
-/** What a verb of the `skedia` command is: its flags, and what it does with them. One file in `verbs/` or `components/` each. */
+/**
+ * What a verb of the `skedia` command is: its flags, and what it does with them. One file in `verbs/` or
+ * `components/` each.
+ */
 import type { Command } from 'commander'
 import type { Shell } from './shell.ts'
 

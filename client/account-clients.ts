@@ -1,8 +1,8 @@
 /**
- * Clients that act as ServiceAccounts, so that each part of a process has the rights of that part alone. A token is
- * asked for when its client is first used, again when four fifths of its life are over, and when a server refuses it
- * (its account was deleted and made anew). All clients share one pool of connections, which presents no certificate:
- * a certificate would count before the token.
+ * Clients that act as ServiceAccounts, so that each part of a process has the rights of that part alone. A
+ * token is asked for when its client is first used, again when four fifths of its life are over, and when a
+ * server refuses it (its account was deleted and made anew). All clients share one pool of connections, which
+ * presents no certificate: a certificate would count before the token.
  *
  * Source: client-go's SAControllerClientBuilder; Kubernetes API, TokenRequest.
  */

@@ -71,7 +71,9 @@ export interface WatchOptions extends SelectorOptions {
   readonly resourceVersionMatch?: 'NotOlderThan' | undefined
   readonly allowWatchBookmarks?: boolean | undefined
   readonly sendInitialEvents?: boolean | undefined
-  /** The server ends the watch after this long; the stream fails when that passes without an end. Default 30. */
+  /**
+   * The server ends the watch after this long; the stream fails when that passes without an end. Default 30.
+   */
   readonly timeoutSeconds?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -99,7 +101,10 @@ export interface WatchStream<T> {
   cancel(): void
 }
 
-/** One resource in one namespace (or in all, or at cluster scope). @throws ApiError, NetworkError in every call */
+/**
+ * One resource in one namespace (or in all, or at cluster scope).
+ * @throws ApiError, NetworkError in every call
+ */
 export interface ResourceClient<T> {
   get(name: string, options?: GetOptions): Promise<T>
   list(options?: ListOptions): Promise<ListResult<T>>

@@ -75,7 +75,10 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   readonly #onSynced: () => void
   readonly #onHandlerError: (error: unknown) => void
 
-  /** `onHandlerError` hears what a handler threw, which is a bug there; the other handlers are called all the same. */
+  /**
+   * `onHandlerError` hears what a handler threw, which is a bug there; the other handlers are called all the
+   * same.
+   */
   constructor(
     options: {
       readonly onSynced?: () => void

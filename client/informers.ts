@@ -89,7 +89,10 @@ export function createInformers(
   }
 }
 
-/** Resolves when `isReady`, which is asked again whenever the waiters are called. @throws the signal's reason */
+/**
+ * Resolves when `isReady`, which is asked again whenever the waiters are called.
+ * @throws the signal's reason
+ */
 function waitUntil(isReady: () => boolean, waiters: Set<() => void>, signal?: AbortSignal): Promise<void> {
   if (isReady()) return Promise.resolve()
   return new Promise((resolve, reject) => {

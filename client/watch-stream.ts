@@ -30,7 +30,10 @@ export class LineSplitter {
     this.#lineBytesMax = lineBytesMax
   }
 
-  /** The lines that `chunk` completes, without their ends; empty lines are skipped. @throws NetworkError EMSGSIZE */
+  /**
+   * The lines that `chunk` completes, without their ends; empty lines are skipped.
+   * @throws NetworkError EMSGSIZE
+   */
   push(chunk: Uint8Array): readonly string[] {
     const lines: string[] = []
     let start = 0

@@ -3,11 +3,12 @@
  *
  *     a client on the host ──▶ 10.64.128.1 ──route──▶ one of the nodes ──▶ its rules for Services ──▶ a pod
  *
- * A load balancer is an address of the bridge's network with a route to the nodes that serve it; the kernel chooses
- * among them. Addresses in use are those in the Services' status: nothing else is remembered. With
+ * A load balancer is an address of the bridge's network with a route to the nodes that serve it; the kernel
+ * chooses among them. Addresses in use are those in the Services' status: nothing else is remembered. With
  * `externalTrafficPolicy: Local` a node counts while its health port says that it has endpoints.
  *
- * Without a bridge (pods that only pretend to run) addresses are given all the same, and nothing answers there.
+ * Without a bridge (pods that only pretend to run) addresses are given all the same, and nothing answers
+ * there.
  */
 import {
   formatIpAddress,
@@ -53,7 +54,10 @@ export function createLocalCloud(powers: LocalPowers, config: LocalCloudConfig):
   }
 }
 
-/** The lowest address that nobody has; the Service's own if it has one, or the one it asks for. Pure. @throws Error */
+/**
+ * The lowest address that nobody has; the Service's own if it has one, or the one it asks for. Pure.
+ * @throws Error
+ */
 export function chooseAddress(range: IpBlock, service: Service, all: readonly Service[]): string {
   const taken = new Set(
     all.filter((other) => other.metadata.uid !== service.metadata.uid).flatMap(addressesOf),

@@ -1,8 +1,8 @@
 /**
  * Nodes of the cloud learn from it who they are, and go when their machine has gone.
  *
- * A kubelet that starts with the taint `node.cloudprovider.kubernetes.io/uninitialized` gets no pods until that has
- * happened. Source: k8s.io/cloud-provider controllers/node and controllers/nodelifecycle.
+ * A kubelet that starts with the taint `node.cloudprovider.kubernetes.io/uninitialized` gets no pods until
+ * that has happened. Source: k8s.io/cloud-provider controllers/node and controllers/nodelifecycle.
  */
 import { nodes } from '../api/core/node.ts'
 import { isNotFound } from '../api/meta/status.ts'

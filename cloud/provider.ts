@@ -1,6 +1,6 @@
 /**
- * What a cloud is to a cluster: machines, routes and load balancers, each of which it may lack. The shape of Kubernetes'
- * `cloudprovider.Interface`, so that a provider written for one fits the other.
+ * What a cloud is to a cluster: machines, routes and load balancers, each of which it may lack. The shape of
+ * Kubernetes' `cloudprovider.Interface`, so that a provider written for one fits the other.
  * Source: k8s.io/cloud-provider cloud.go.
  */
 import type { LoadBalancerStatus, Node, NodeAddress, Service } from '../api/types.ts'
@@ -45,7 +45,10 @@ export interface Routes {
 }
 
 export interface LoadBalancers {
-  /** Called when a manager begins to lead: nothing remembered from before is true any more. Ends with the context. */
+  /**
+   * Called when a manager begins to lead: nothing remembered from before is true any more. Ends with the
+   * context.
+   */
   initialize?(context: CloudContext): void
   /** Makes it, or makes it as the Service now wants it. @throws Error whose message is told as an event */
   ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus>

@@ -1,6 +1,6 @@
 /**
- * Each node's pods can be reached from outside of the nodes: one route per pod range, by way of the node. Routes that lead
- * elsewhere than to a node that was deleted are not this controller's.
+ * Each node's pods can be reached from outside of the nodes: one route per pod range, by way of the node.
+ * Routes that lead elsewhere than to a node that was deleted are not this controller's.
  * Source: k8s.io/cloud-provider controllers/route.
  */
 import { nodes } from '../api/core/node.ts'

@@ -56,8 +56,8 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
 }
 
 /**
- * Nodes that traffic may be sent to; those that are not ready only when no other is, for the kernel of a node passes
- * traffic on without its agents. With the `Local` policy the health port tells. Pure.
+ * Nodes that traffic may be sent to; those that are not ready only when no other is, for the kernel of a node
+ * passes traffic on without its agents. With the `Local` policy the health port tells. Pure.
  */
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
   const usable = all.filter(

@@ -1,5 +1,6 @@
 /**
- * Which ServiceAccount of kube-system each controller acts as. Its rights are in the role `system:controller:<account>`.
+ * Which ServiceAccount of kube-system each controller acts as. Its rights are in the role
+ * `system:controller:<account>`.
  * Source: kubernetes cmd/kube-controller-manager/app (ClientOrDie), bootstrappolicy/controller_policy.go.
  */
 

@@ -1,6 +1,7 @@
 /**
- * The status of ValidatingAdmissionPolicies: which generation was looked at, and which expressions can never work
- * for the objects that they are about. Types come from the schema table and from CustomResourceDefinitions.
+ * The status of ValidatingAdmissionPolicies: which generation was looked at, and which expressions can never
+ * work for the objects that they are about. Types come from the schema table and from
+ * CustomResourceDefinitions.
  * Source: Kubernetes pkg/controller/validatingadmissionpolicystatus.
  */
 import { validatingAdmissionPolicies } from '../api/admissionregistration/validating-admission-policy.ts'

@@ -1,6 +1,6 @@
 /**
- * Legacy token cleaner: tokens that old releases made for every ServiceAccount are marked when nobody has used them
- * for a year, and deleted a year later. Tokens that somebody made, or that a pod mounts, stay.
+ * Legacy token cleaner: tokens that old releases made for every ServiceAccount are marked when nobody has
+ * used them for a year, and deleted a year later. Tokens that somebody made, or that a pod mounts, stay.
  * Source: Kubernetes pkg/controller/serviceaccount/legacy_serviceaccount_token_cleaner.go; KEP-2799.
  */
 import { configMaps } from '../api/core/config-map.ts'

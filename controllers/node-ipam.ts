@@ -1,6 +1,6 @@
 /**
- * Node IPAM: gives each node that brings no pod range of its own a free part of each of the cluster's ranges. Kubelets
- * of Skedia register with theirs; this is for nodes that were made by hand or by others.
+ * Node IPAM: gives each node that brings no pod range of its own a free part of each of the cluster's ranges.
+ * Kubelets of Skedia register with theirs; this is for nodes that were made by hand or by others.
  * Source: Kubernetes pkg/controller/nodeipam (RangeAllocator).
  */
 import { nodes } from '../api/core/node.ts'

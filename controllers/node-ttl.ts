@@ -1,6 +1,6 @@
 /**
- * Node TTL: tells kubelets by an annotation for how many seconds they may keep Secrets and ConfigMaps without asking
- * again; the larger the cluster, the longer.
+ * Node TTL: tells kubelets by an annotation for how many seconds they may keep Secrets and ConfigMaps without
+ * asking again; the larger the cluster, the longer.
  * Source: Kubernetes pkg/controller/ttl/ttl_controller.go.
  */
 import { nodes } from '../api/core/node.ts'

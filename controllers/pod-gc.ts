@@ -1,6 +1,7 @@
 /**
- * Pod garbage collection: pods whose node is gone, pods that were deleted before they had one or on a node that is
- * out of service, and ended pods beyond a number. Source: Kubernetes pkg/controller/podgc/gc_controller.go.
+ * Pod garbage collection: pods whose node is gone, pods that were deleted before they had one or on a node
+ * that is out of service, and ended pods beyond a number. Source: Kubernetes
+ * pkg/controller/podgc/gc_controller.go.
  */
 import { nodes } from '../api/core/node.ts'
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod-conditions.ts'

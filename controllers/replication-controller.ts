@@ -1,5 +1,6 @@
 /**
- * ReplicationController: a ReplicaSet whose selector is a map of labels. The ReplicaSets' controller keeps it.
+ * ReplicationController: a ReplicaSet whose selector is a map of labels. The ReplicaSets' controller keeps
+ * it.
  * Source: Kubernetes pkg/controller/replication (conversion.go).
  */
 import { replicationControllers } from '../api/core/replication-controller.ts'

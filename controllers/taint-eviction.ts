@@ -2,8 +2,8 @@
  * Taint eviction: pods go from nodes whose NoExecute taints they do not tolerate, or no longer.
  *
  * The moment is counted from when the taint was added (or the pod came, if later), so that a change of
- * leader neither hurries nor delays it. A taint without `timeAdded`, as `kubectl taint` writes it, counts from when this
- * leader first saw it.
+ * leader neither hurries nor delays it. A taint without `timeAdded`, as `kubectl taint` writes it, counts
+ * from when this leader first saw it.
  *
  * Source: Kubernetes pkg/controller/tainteviction.
  */
@@ -63,13 +63,11 @@ export const taintEvictionController: Controller = {
       else tainted.set(name, taints)
       for (const pod of pods.byIndex(nodeNameIndex, name)) queue.add(keyOf(pod))
     }
-    context
-      .informer(nodes)
-      .onChange({
-        add: lookAtNode,
-        update: (_, node) => lookAtNode(node),
-        delete: (node) => tainted.delete(keyOf(node)),
-      })
+    context.informer(nodes).onChange({
+      add: lookAtNode,
+      update: (_, node) => lookAtNode(node),
+      delete: (node) => tainted.delete(keyOf(node)),
+    })
     const lookAtPod = (pod: Pod) => {
       if (tainted.has(pod.spec?.nodeName ?? '')) queue.add(keyOf(pod))
     }

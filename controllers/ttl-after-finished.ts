@@ -1,5 +1,6 @@
 /**
- * Deletes Jobs `ttlSecondsAfterFinished` after they ended. Source: Kubernetes pkg/controller/ttlafterfinished.
+ * Deletes Jobs `ttlSecondsAfterFinished` after they ended. Source: Kubernetes
+ * pkg/controller/ttlafterfinished.
  */
 import { jobs } from '../api/batch/job.ts'
 import { parseTime } from '../api/meta/time.ts'

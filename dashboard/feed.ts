@@ -1,6 +1,6 @@
 /**
- * Hands one observer's events to any number of viewers. The observer exists only while somebody looks: the first
- * viewer starts it, and it is closed shortly after the last one has left.
+ * Hands one observer's events to any number of viewers. The observer exists only while somebody looks: the
+ * first viewer starts it, and it is closed shortly after the last one has left.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
 import type { ByteSource } from '../platform/network.ts'

@@ -1,4 +1,6 @@
-/** The built page in Chromium, on a made-up history. `harness/e2e/dashboard.e2e.test.ts` has a real cluster. */
+/**
+ * The built page in Chromium, on a made-up history. `harness/e2e/dashboard.e2e.test.ts` has a real cluster.
+ */
 import t from 'tap'
 import type { Command } from './protocol.ts'
 import { openPage } from './testing/browser.ts'

@@ -1,6 +1,7 @@
 /**
- * What the supervisor and its viewers (the page, `skedia top`, scripts) say to each other. `GET /events` sends one
- * `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. docs/dashboard.md is the contract.
+ * What the supervisor and its viewers (the page, `skedia top`, scripts) say to each other. `GET /events`
+ * sends one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. docs/dashboard.md is
+ * the contract.
  */
 
 export type StreamEvent = Hello | Frame | StoryLine | ObjectChanges
@@ -41,7 +42,10 @@ export interface Frame {
 export interface Member {
   readonly name: string
   readonly pid: number | null
-  /** `leader`, `follower`, `candidate`, `pre-candidate`, or why it does not answer: `down`, `paused`, `silent`, … */
+  /**
+   * `leader`, `follower`, `candidate`, `pre-candidate`, or why it does not answer: `down`, `paused`,
+   * `silent`, …
+   */
   readonly role: string
   /** Null while it does not answer. */
   readonly term: number | null

@@ -1,4 +1,6 @@
-/** What a viewer knows: the stream so far, folded into one immutable value. Runs in Node and in the browser. */
+/**
+ * What a viewer knows: the stream so far, folded into one immutable value. Runs in Node and in the browser.
+ */
 import type { Frame, Hello, ObjectRow, StoryLine, StreamEvent } from './protocol.ts'
 
 export interface Recording {
@@ -45,7 +47,10 @@ export function eventsOf({ hello, frames, story, objects }: Recording): readonly
   return [{ ...hello, backlog: past.length }, ...past]
 }
 
-/** Reads a stream to its end in batches. The first has the whole backlog, so the past is never taken for the present. */
+/**
+ * Reads a stream to its end in batches. The first has the whole backlog, so the past is never taken for the
+ * present.
+ */
 export async function* readEvents(
   read: () => Promise<Uint8Array | undefined>,
 ): AsyncGenerator<readonly StreamEvent[]> {

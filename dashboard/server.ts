@@ -1,5 +1,6 @@
 /**
- * The dashboard's routes. Whoever mounts them checks the token of every request but those for the page's own files.
+ * The dashboard's routes. Whoever mounts them checks the token of every request but those for the page's own
+ * files.
  *
  *     GET  /, /page.js, /page.css          the page
  *     GET  /events                         one StreamEvent per line, without end

@@ -10,8 +10,9 @@
  *     <d>.<c>.<b>.<a>.in-addr.arpa               PTR, where the address has a name here
  *     <service>.<namespace>                      the same as with the domain, where there is such a Service
  *
- * A name below which others are exists, even if it has no record of the wanted type: that answer is empty and no
- * error, and resolvers go on differently after the two. Source: kubernetes/dns docs/specification.md, RFC 2308.
+ * A name below which others are exists, even if it has no record of the wanted type: that answer is empty and
+ * no error, and resolvers go on differently after the two. Source: kubernetes/dns docs/specification.md, RFC
+ * 2308.
  */
 import type { Answer, Question } from 'dns-packet'
 import { formatIpAddress, parseIpAddress } from '../api/meta/ip-address.ts'
@@ -84,8 +85,8 @@ export function authorityOf({ domain }: ZoneFacts): Answer {
 }
 
 /**
- * `kubernetes.default` without the domain. Resolvers of pods try the search list first and never get here; nslookup of
- * busybox does not for a name with a dot in it, and is what people type.
+ * `kubernetes.default` without the domain. Resolvers of pods try the search list first and never get here;
+ * nslookup of busybox does not for a name with a dot in it, and is what people type.
  */
 function shortService(names: Names, name: string): ServiceNames | undefined {
   const [service = '', namespace, kind = 'svc', ...rest] = name.split('.')
@@ -198,7 +199,10 @@ function ofPorts(
   }
 }
 
-/** The address stands in the name itself: whether there is such a pod is not looked at, as with `pods insecure`. */
+/**
+ * The address stands in the name itself: whether there is such a pod is not looked at, as with
+ * `pods insecure`.
+ */
 function ofPod({ question, labels }: Asked): Reply {
   const [text = ''] = labels
   const address = parseIpAddress(text.replaceAll('-', '.')) ?? parseIpAddress(text.replaceAll('-', ':'))

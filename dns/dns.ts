@@ -1,6 +1,6 @@
 /**
- * The cluster's name server on one node. The keeper follows the API and writes down what it knows; the standby, in
- * another process of the node, answers from that file when the keeper is gone (`seat.ts`).
+ * The cluster's name server on one node. The keeper follows the API and writes down what it knows; the
+ * standby, in another process of the node, answers from that file when the keeper is gone (`seat.ts`).
  */
 import type { Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'

@@ -1,9 +1,9 @@
 /**
  * Asks the name servers of the outside world what the cluster does not know, and remembers what they said.
  *
- * Each question travels from a port and with an id of its own, so that nobody can guess an answer. Servers are
- * tried in their order; one that kept silent comes last for a while. The same question asked twice at a time is one
- * question: so a server that sends us our own questions back makes one wait, not a storm.
+ * Each question travels from a port and with an id of its own, so that nobody can guess an answer. Servers
+ * are tried in their order; one that kept silent comes last for a while. The same question asked twice at a
+ * time is one question: so a server that sends us our own questions back makes one wait, not a storm.
  *
  * Limits: `inFlightMax` questions at a time (then SERVFAIL), `rememberedMax` answers (the oldest go).
  */

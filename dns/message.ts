@@ -1,4 +1,7 @@
-/** Queries and replies between their bytes and what they mean; records are read and written by dns-packet. Pure. */
+/**
+ * Queries and replies between their bytes and what they mean; records are read and written by dns-packet.
+ * Pure.
+ */
 import { type Answer, decode, encode, type Question, type RecordType } from 'dns-packet'
 import { endOfName, endOfQuestion, fitted, headerBytes, viewOf, WireError } from './wire.ts'
 
@@ -167,7 +170,10 @@ function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** A record, with a pointer in place of its owner's name where that is the question's: an answer has many of them. */
+/**
+ * A record, with a pointer in place of its owner's name where that is the question's: an answer has many of
+ * them.
+ */
 function recordBytes(record: Answer, questionName: string): Uint8Array {
   const whole = encode({ type: 'response', answers: [record] }).subarray(headerBytes)
   if (record.name.toLowerCase() !== questionName.toLowerCase()) return whole

@@ -1,6 +1,6 @@
 /**
- * From the bytes of a question to the bytes of its answer: the cluster's own names by `answerQuestion`, all others by
- * the forwarder. A name of the cluster's domain is never asked elsewhere.
+ * From the bytes of a question to the bytes of its answer: the cluster's own names by `answerQuestion`, all
+ * others by the forwarder. A name of the cluster's domain is never asked elsewhere.
  */
 import type { Answer, RecordType } from 'dns-packet'
 import { withDeadline } from '../platform/clock.ts'

@@ -1,6 +1,6 @@
 /**
- * Where names come from. `watchNames` follows Services and EndpointSlices; `LastKnownNames` is the file in which they
- * are written down, for a start while the API is away and for the process that stands by.
+ * Where names come from. `watchNames` follows Services and EndpointSlices; `LastKnownNames` is the file in
+ * which they are written down, for a start while the API is away and for the process that stands by.
  */
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'

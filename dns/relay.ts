@@ -1,7 +1,7 @@
 /**
- * Passes questions on to name servers that only the host's loopback has: dnsmasq, unbound, the one that Docker gives to
- * its containers. It runs on the host and listens where the nodes reach it. A resolver of the host that listens on every
- * address is there already: then nothing is opened, and the nodes ask that one.
+ * Passes questions on to name servers that only the host's loopback has: dnsmasq, unbound, the one that
+ * Docker gives to its containers. It runs on the host and listens where the nodes reach it. A resolver of the
+ * host that listens on every address is there already: then nothing is opened, and the nodes ask that one.
  */
 import { sleep } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'

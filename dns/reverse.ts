@@ -4,7 +4,10 @@ import { formatIpAddress, parseIpAddress } from '../api/meta/ip-address.ts'
 const ipv4End = '.in-addr.arpa'
 const ipv6End = '.ip6.arpa'
 
-/** The address that a reverse name stands for, in the form that Kubernetes writes; undefined for any other name. */
+/**
+ * The address that a reverse name stands for, in the form that Kubernetes writes; undefined for any other
+ * name.
+ */
 export function addressOfReverseName(name: string): string | undefined {
   const address = name.endsWith(ipv4End)
     ? name.slice(0, -ipv4End.length).split('.').reverse().join('.')

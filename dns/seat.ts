@@ -1,12 +1,14 @@
 /**
- * One address that two processes serve, so that either may die. The *keeper* knows the latest names, the *standby*
- * those that were written down last.
+ * One address that two processes serve, so that either may die. The *keeper* knows the latest names, the
+ * *standby* those that were written down last.
  *
- *     UDP   both hold it; the kernel gives everything to the one that came last, and to the other once that is gone
+ *     UDP   both hold it; the kernel gives everything to the one that came last, and to the other once that
+ *           is gone
  *     TCP   only one can listen: whoever gets the datagrams
  *
- * Every second each asks the address who answers there (`id.server`, RFC 4892). The keeper takes its place back when
- * it is not itself; either does when nobody answers, for then the other holds the address and is stuck.
+ * Every second each asks the address who answers there (`id.server`, RFC 4892). The keeper takes its place
+ * back when it is not itself; either does when nobody answers, for then the other holds the address and is
+ * stuck.
  */
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -102,7 +104,9 @@ export class Seat {
     }
   }
 
-  /** Takes the datagrams from whoever had them. What the old port has not read yet is lost, and asked again. */
+  /**
+   * Takes the datagrams from whoever had them. What the old port has not read yet is lost, and asked again.
+   */
   async #sitDown(): Promise<void> {
     const before = this.#port
     this.#port = await this.#powers.network.openDatagrams({

@@ -1,8 +1,8 @@
 /**
  * From a Service and its EndpointSlices to what DNS says of it. Pure.
  *
- * An endpoint counts while it is ready; a Service that publishes endpoints before they are has them marked so by
- * the endpoints controller. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
+ * An endpoint counts while it is ready; a Service that publishes endpoints before they are has them marked so
+ * by the endpoints controller. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
  */
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { dashed, type EndpointNames, type PortName, type ServiceNames } from './names.ts'

@@ -8,7 +8,10 @@ export function framed(message: Uint8Array): Uint8Array {
   return bytes
 }
 
-/** Whole messages until the stream ends; what is left of one that was cut off is dropped. @throws NetworkError */
+/**
+ * Whole messages until the stream ends; what is left of one that was cut off is dropped.
+ * @throws NetworkError
+ */
 export async function* readFrames(source: ByteSource): AsyncGenerator<Uint8Array> {
   let held = new Uint8Array()
   for (let chunk = await source.read(); chunk !== undefined; chunk = await source.read()) {

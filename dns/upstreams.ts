@@ -1,4 +1,7 @@
-/** Who is asked for names outside of the cluster: those that a flag names, or the machine's own as they are now. */
+/**
+ * Who is asked for names outside of the cluster: those that a flag names, or the machine's own as they are
+ * now.
+ */
 import type { Clock } from '../platform/clock.ts'
 import type { Files } from '../platform/files.ts'
 import type { Log } from '../platform/log.ts'

@@ -1,6 +1,6 @@
 /**
- * DNS messages as bytes: where their records lie, so that an answer can be passed on, remembered and shortened
- * without being understood. Pure. Source: RFC 1035 4.1, RFC 2181 9, RFC 6891 6.1.
+ * DNS messages as bytes: where their records lie, so that an answer can be passed on, remembered and
+ * shortened without being understood. Pure. Source: RFC 1035 4.1, RFC 2181 9, RFC 6891 6.1.
  *
  *     header 12 │ question │ answers │ authorities │ additionals (the OPT record among them)
  */
@@ -33,7 +33,10 @@ export function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Where the name at `start` ends in the message; what a pointer refers to lies elsewhere. @throws WireError */
+/**
+ * Where the name at `start` ends in the message; what a pointer refers to lies elsewhere.
+ * @throws WireError
+ */
 export function endOfName(bytes: Uint8Array, start: number): number {
   let at = start
   for (;;) {
@@ -74,8 +77,8 @@ function recordPlaces(bytes: Uint8Array): readonly RecordPlace[] {
 }
 
 /**
- * The message, or as many of its answers as there is room for. Without all answers it is marked as truncated, and
- * who asked comes again over TCP; records that only come along may be missing without a word.
+ * The message, or as many of its answers as there is room for. Without all answers it is marked as truncated,
+ * and who asked comes again over TCP; records that only come along may be missing without a word.
  */
 export function fitted(bytes: Uint8Array, sizeMax: number): Uint8Array {
   if (bytes.length <= sizeMax) return bytes

@@ -1,5 +1,6 @@
 /**
- * `skedia/testing`: properties of your own on fast-check, against the store in virtual time. See `docs/checking.md`.
+ * `skedia/testing`: properties of your own on fast-check, against the store in virtual time. See
+ * `docs/checking.md`.
  *
  *     await fc.assert(fc.asyncProperty(faults(), async (schedule) => linearizable(await simulate(schedule))))
  */
@@ -58,7 +59,10 @@ export function faults({
   })
 }
 
-/** What a task of yours may wait for. Anything real, such as a timer or a socket, is overtaken by virtual time. */
+/**
+ * What a task of yours may wait for. Anything real, such as a timer or a socket, is overtaken by virtual
+ * time.
+ */
 export interface TaskContext {
   readonly store: StoreClient
   sleep(ms: number): Promise<void>
@@ -74,7 +78,10 @@ export interface SimulateOptions {
   readonly task?: (context: TaskContext) => Promise<void>
 }
 
-/** Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs. @throws RangeError */
+/**
+ * Runs the store under a schedule with clients, oracles and checkers. Equal arguments give equal runs.
+ * @throws RangeError
+ */
 export async function simulate(
   schedule: Schedule,
   { members = 3, seed = 1, task }: SimulateOptions = {},
@@ -97,7 +104,8 @@ export async function simulate(
 
 /**
  * Asserts that a run held, or that a history which you recorded, of any system, is linearizable.
- * @throws Error that names the conflicting operations. For an inconclusive run it is the error by which `fc.pre` discards a
+ * @throws Error that names the conflicting operations. For an inconclusive run it is the error by which
+ *   `fc.pre` discards a
  * case, so fast-check does not count it and draws another.
  */
 export function linearizable(subject: Run | readonly RegisterOperation[]): true {

@@ -33,7 +33,10 @@ export function nextBackoff(
   return { delayMs: Math.min(previous.delayMs * 2, limits.maxMs), sinceMs: nowMs }
 }
 
-/** What a container's crashes must have earned it, for a kubelet that did not see them: as if they came in a row. */
+/**
+ * What a container's crashes must have earned it, for a kubelet that did not see them: as if they came in a
+ * row.
+ */
 export function backoffAfterRestarts(
   restarts: number,
   sinceMs: number,

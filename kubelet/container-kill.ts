@@ -145,7 +145,10 @@ async function stopSignalOf(
   return signalText(image?.config.stopSignal ?? 'SIGTERM')
 }
 
-/** Real-time signals have no names of their own (`SIGRTMIN+3`, what systemd wants): runtimes take their numbers. */
+/**
+ * Real-time signals have no names of their own (`SIGRTMIN+3`, what systemd wants): runtimes take their
+ * numbers.
+ */
 export function signalText(name: string): string {
   if (/^\d+$/.test(name)) return name
   const full = name.toUpperCase().startsWith('SIG') ? name.toUpperCase() : `SIG${name.toUpperCase()}`

@@ -1,4 +1,7 @@
-/** Starting one container: everything between "its image is here" and "it runs", with the events that people read. */
+/**
+ * Starting one container: everything between "its image is here" and "it runs", with the events that people
+ * read.
+ */
 import { toHex } from '../platform/hex.ts'
 import type { Container, ObjectReference, Pod } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -40,7 +43,10 @@ export function containerIdOf(context: WorkerContext, podUid: string, name: stri
   return toHex(bytes)
 }
 
-/** Creates, starts, runs the postStart hook; what prevents the container's creation becomes the reason that it waits. */
+/**
+ * Creates, starts, runs the postStart hook; what prevents the container's creation becomes the reason that it
+ * waits.
+ */
 export async function startContainer(context: WorkerContext, request: StartRequest): Promise<StartResult> {
   const { container, reference, signal } = request
   const { events, host } = context
@@ -134,7 +140,9 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   })
 }
 
-/** The processes that a container sees beside its own: the pod's, or those of the container that it debugs. */
+/**
+ * The processes that a container sees beside its own: the pod's, or those of the container that it debugs.
+ */
 async function pidSharingOf(
   context: WorkerContext,
   request: StartRequest,
@@ -156,7 +164,9 @@ function kernelName(pod: Pod, config: WorkerContext['config']): string {
   return kernelNameOf(pod, hostnameOf(pod, config.nodeName), config.clusterDomain ?? 'cluster.local')
 }
 
-/** /etc/hosts, /etc/resolv.conf, /etc/hostname and the pod's /dev/shm, unless the pod mounts its own there. */
+/**
+ * /etc/hosts, /etc/resolv.conf, /etc/hostname and the pod's /dev/shm, unless the pod mounts its own there.
+ */
 async function systemMounts(
   context: WorkerContext,
   { pod }: StartRequest,

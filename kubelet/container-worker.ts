@@ -114,7 +114,10 @@ export class ContainerWorker implements ContainerWork {
     }
   }
 
-  /** The pod ends: nothing holds the container's end back, and where it is under way, it may have to come sooner. */
+  /**
+   * The pod ends: nothing holds the container's end back, and where it is under way, it may have to come
+   * sooner.
+   */
   endBy(deadlineMs: number): void {
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
@@ -137,7 +140,8 @@ export class ContainerWorker implements ContainerWork {
       try {
         await work(signal)
       } catch (error) {
-        // The plan asks for the same again at once, and a runtime that is down would be called without a pause.
+        // The plan asks for the same again at once, and a runtime that is down would be called without a
+        // pause.
         await sleep(this.#side.context.powers.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {

@@ -1,5 +1,6 @@
 /**
- * Huge pages as Kubernetes counts them: the resources `hugepages-<size>` and emptyDirs of medium `HugePages[-<size>]`. Pure.
+ * Huge pages as Kubernetes counts them: the resources `hugepages-<size>` and emptyDirs of medium
+ * `HugePages[-<size>]`. Pure.
  * Source: kubelet `kuberuntime_container_linux.go` (GetHugepageLimitsFromResources), `volume/emptydir`.
  */
 import { podLimits } from '../api/core/pod-resources.ts'

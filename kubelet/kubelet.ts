@@ -55,7 +55,10 @@ export interface Kubelet extends Component {
   isRegistered(): boolean
 }
 
-/** Starts a kubelet on a machine. @throws NetworkError when its port is taken; Error when the runtime does not answer */
+/**
+ * Starts a kubelet on a machine.
+ * @throws NetworkError when its port is taken; Error when the runtime does not answer
+ */
 export async function startKubelet(
   powers: KubeletPowers,
   config: KubeletConfig,

@@ -3,12 +3,14 @@
  * already under way, and called again after each of its actions it comes to rest.
  *
  * Order of a pod's life: sandbox → init containers one by one (a sidecar counts as done once started) →
- * main containers, each when the postStart hook of the one before has ended; at the end main containers first, then sidecars from last to first, then the
- * sandbox. restartPolicy decides about ended containers, back-offs about when.
+ * main containers, each when the postStart hook of the one before has ended; at the end main containers
+ * first, then sidecars from last to first, then the sandbox. restartPolicy decides about ended containers,
+ * back-offs about when.
  *
  * Ephemeral containers run once, whatever the others do.
  *
- * Source: kubelet `kuberuntime_manager.go` computePodActions; KEP-753 (sidecars), KEP-277 (ephemeral containers).
+ * Source: kubelet `kuberuntime_manager.go` computePodActions; KEP-753 (sidecars), KEP-277 (ephemeral
+ * containers).
  */
 import type { Container, Pod } from '../api/types.ts'
 import { retryAtMs } from './backoff.ts'

@@ -1,7 +1,7 @@
 /**
  * One pod's worker. It looks (runtime, probes, what runs), lets `pod-plan` decide, does it, and reports the
- * status; again whenever something changes. Passes are serial; what takes time runs beside them, one operation
- * for the sandbox and one for each container, and the plan sees them, so nothing is started twice.
+ * status; again whenever something changes. Passes are serial; what takes time runs beside them, one
+ * operation for the sandbox and one for each container, and the plan sees them, so nothing is started twice.
  *
  *     spec change ─┐                      ┌─ operations ─┐
  *     exit, probe ─┼─► pass: observe → plan              ├─► next pass

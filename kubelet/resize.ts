@@ -1,11 +1,12 @@
 /**
- * Changing what a running pod may use. The API's object says what is wanted; the node gives it when it fits, else
- * the pod keeps what it has and its condition PodResizePending says why. Pure.
+ * Changing what a running pod may use. The API's object says what is wanted; the node gives it when it fits,
+ * else the pod keeps what it has and its condition PodResizePending says why. Pure.
  *
  *     wanted (spec) ─► fits the node? ─► allocated ─► control groups ─► what the container has (record)
  *                         │ not now: Deferred; never: Infeasible
  *
- * Source: KEP-1287; kubelet `allocation/allocation_manager.go`, `kuberuntime_manager.go` (computePodResizeAction).
+ * Source: KEP-1287; kubelet `allocation/allocation_manager.go`, `kuberuntime_manager.go`
+ * (computePodResizeAction).
  */
 import { deepEqual } from '../api/meta/json.ts'
 import { compareQuantities, parseQuantity, zeroQuantity } from '../api/meta/quantity.ts'

@@ -3,7 +3,10 @@ import { runtimeClasses } from '../api/node/runtime-class.ts'
 import type { Pod } from '../api/types.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** The handler of the pod's RuntimeClass, '' without one. @throws Error when the node cannot run the pod as it asks */
+/**
+ * The handler of the pod's RuntimeClass, '' without one.
+ * @throws Error when the node cannot run the pod as it asks
+ */
 export async function runtimeHandlerOf(
   { client, host }: Pick<WorkerContext, 'client' | 'host'>,
   { spec }: Pick<Pod, 'spec'>,

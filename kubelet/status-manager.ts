@@ -63,7 +63,8 @@ export class StatusManager {
       })
     } else {
       if (isNewer(pod, entry.pod)) {
-        // The node controller marks the pods of a silent node as not ready, and only the kubelet takes that back.
+        // The node controller marks the pods of a silent node as not ready, and only the kubelet takes that
+        // back.
         if (isPodReady(pod) !== isPodReady(entry.pod)) entry.written = undefined
         entry.pod = pod
       }

@@ -53,8 +53,8 @@ function failure(error: unknown): HttpResponse {
 }
 
 /**
- * HTTP to loopback leaves the world. All other addresses stay in it: those of its pods and Services are made up.
- * `opened` collects the real clients, for whoever closes the cluster.
+ * HTTP to loopback leaves the world. All other addresses stay in it: those of its pods and Services are made
+ * up. `opened` collects the real clients, for whoever closes the cluster.
  */
 export function withLoopback(
   { inner, real }: { readonly inner: Network; readonly real: Network },

@@ -1,4 +1,6 @@
-/** The production components on simulated powers, for `inproc` and `sim`. Whoever makes it lets its time pass. */
+/**
+ * The production components on simulated powers, for `inproc` and `sim`. Whoever makes it lets its time pass.
+ */
 import type { Apiserver } from '../apiserver/index.ts'
 import type { ApiClient } from '../client/index.ts'
 import * as components from '../harness/sim/components.ts'

@@ -1,6 +1,6 @@
 /**
- * A block of ports that no other `startCluster()` on this machine takes, even while the process that listens on
- * one of them is dead. The claim is a listener on the port before the block, so it ends with its holder.
+ * A block of ports that no other `startCluster()` on this machine takes, even while the process that listens
+ * on one of them is dead. The claim is a listener on the port before the block, so it ends with its holder.
  */
 import { portBlockSize } from '../cli/cluster/cluster-plan.ts'
 import { busyPorts, holdPort } from '../cli/cluster/ports.ts'

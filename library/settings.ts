@@ -1,4 +1,7 @@
-/** The options of `startCluster()`, checked and with their defaults. Callers need not be written in TypeScript. */
+/**
+ * The options of `startCluster()`, checked and with their defaults. Callers need not be written in
+ * TypeScript.
+ */
 import { apiserversMax, nodesMax } from '../cli/cluster/cluster-plan.ts'
 import type { ClusterOptions } from './types.ts'
 

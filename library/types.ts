@@ -40,7 +40,9 @@ export interface WaitOptions {
 
 export interface ProcessState {
   readonly name: string
-  /** Of a store member its role in Raft, of others `running`; or what is wrong, such as `down` and `paused`. */
+  /**
+   * Of a store member its role in Raft, of others `running`; or what is wrong, such as `down` and `paused`.
+   */
   readonly state: string
   /** Of a store member that answers. */
   readonly term?: number | undefined
@@ -56,8 +58,8 @@ export interface Faults {
   pause(target: string): Promise<string>
   resume(name: string): Promise<void>
   /**
-   * Store members of different groups stop hearing each other, until `heal`. Apiservers still reach all of them.
-   * `rest` is every member that no group names.
+   * Store members of different groups stop hearing each other, until `heal`. Apiservers still reach all of
+   * them. `rest` is every member that no group names.
    */
   partition(groups: readonly (readonly string[] | 'rest')[]): Promise<void>
   /** Undoes every fault. */
@@ -72,7 +74,10 @@ export interface Cluster {
   /** A file with the same text, until the cluster is closed. @throws in `sim` */
   readonly kubeconfigPath: string
   readonly faults: Faults
-  /** Server-side apply: namespaces and CustomResourceDefinitions first. Resolves when the new kinds are served. */
+  /**
+   * Server-side apply: namespaces and CustomResourceDefinitions first. Resolves when the new kinds are
+   * served.
+   */
   apply(...manifests: readonly Manifest[]): Promise<void>
   status(): Promise<readonly ProcessState[]>
   /** Waits until a store member leads, another than `not` if that is given. @returns its name */

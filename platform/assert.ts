@@ -22,7 +22,10 @@ export function unreachable(value: never): never {
   throw new AssertionFailed(`unreachable case ${JSON.stringify(value)}`)
 }
 
-/** `value`, asserted to be there. `what`, and `which` of them, name it in the message, which is made only then. */
+/**
+ * `value`, asserted to be there. `what`, and `which` of them, name it in the message, which is made only
+ * then.
+ */
 export function defined<T>(value: T | undefined | null, what: string, which?: number): T {
   if (value !== undefined && value !== null) return value
   throw new AssertionFailed(`${which === undefined ? what : `${what} ${which}`} is missing`)

@@ -1,6 +1,7 @@
 /**
- * AES and NaCl's secretbox, with a key that both sides hold: the same on real machines and on simulated ones, for it draws nothing itself.
- * The whole message is one `Uint8Array`: the nonce, then the ciphertext with its tag.
+ * AES and NaCl's secretbox, with a key that both sides hold: the same on real machines and on simulated ones,
+ * for it draws nothing itself. The whole message is one `Uint8Array`: the nonce, then the ciphertext with its
+ * tag.
  */
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js'

@@ -1,10 +1,11 @@
 /**
- * CRC-32C (Castagnoli, reflected polynomial 0x82f63b78), sixteen bytes per step ("slicing", Kounavis and Berry
- * 2005). Detects torn and rotten bytes in the WAL, in stored values and in snapshot chunks; it is no defence
- * against an attacker. Source: RFC 3720 appendix B.4, whose examples are the test.
+ * CRC-32C (Castagnoli, reflected polynomial 0x82f63b78), sixteen bytes per step ("slicing", Kounavis and
+ * Berry 2005). Detects torn and rotten bytes in the WAL, in stored values and in snapshot chunks; it is no
+ * defence against an attacker. Source: RFC 3720 appendix B.4, whose examples are the test.
  *
- * It runs as WebAssembly, assembled below: every byte of every write passes here several times, and the same steps
- * in JavaScript, which checks the bounds of each look into a table, take twice as long (1 KiB, copying included).
+ * It runs as WebAssembly, assembled below: every byte of every write passes here several times, and the same
+ * steps in JavaScript, which checks the bounds of each look into a table, take twice as long (1 KiB, copying
+ * included).
  */
 const polynomial = 0x82f63b78
 const sliceBytes = 16
@@ -13,7 +14,10 @@ const tableBytes = 4 * 256
 const pageBytes = 64 * 1024
 const roomAt = sliceBytes * tableBytes
 
-/** `update(at, end, crc)` for the bytes from `at` to `end` of the memory; `crc` as in the tables, not inverted. */
+/**
+ * `update(at, end, crc)` for the bytes from `at` to `end` of the memory; `crc` as in the tables, not
+ * inverted.
+ */
 type Update = (at: number, end: number, crc: number) => number
 
 /** Of the engine's own interface, which Node's types leave out, what is used here. */
@@ -126,8 +130,9 @@ function fillTables(tables: Int32Array): void {
 }
 
 /**
- * The engine reserves 10 GiB of addresses around a memory, which costs nothing, but which a process whose address
- * space is limited (`ulimit -v`) does not get: there the same is done byte by byte, several times as slowly.
+ * The engine reserves 10 GiB of addresses around a memory, which costs nothing, but which a process whose
+ * address space is limited (`ulimit -v`) does not get: there the same is done byte by byte, several times as
+ * slowly.
  */
 function start(): Machine {
   try {
@@ -155,8 +160,8 @@ const room = new Uint8Array(memory.buffer, roomAt)
 
 /**
  * The checksum of `bytes`, as an unsigned 32-bit integer. `previous` continues from the checksum of what
- * comes before: `crc32c(b, crc32c(a))` is the checksum of `a` and `b` together. `start`: leaves out what is before,
- * for less than a view of the rest would cost.
+ * comes before: `crc32c(b, crc32c(a))` is the checksum of `a` and `b` together. `start`: leaves out what is
+ * before, for less than a view of the rest would cost.
  */
 export function crc32c(bytes: Uint8Array, previous = 0, start = 0): number {
   if (bytes.length <= room.length) {

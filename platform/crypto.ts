@@ -1,13 +1,16 @@
 /**
- * Cryptography on the request path, as a power: synchronous but for passwords, so that it adds no order of its
- * own to a simulated run. Certificates are made at set-up, by `platform/node/certificates`, not here.
+ * Cryptography on the request path, as a power: synchronous but for passwords, so that it adds no order of
+ * its own to a simulated run. Certificates are made at set-up, by `platform/node/certificates`, not here.
  */
 export interface Crypto {
   /** SHA-256. */
   digest(bytes: Uint8Array | string): Uint8Array
   /** SHA-256 of what comes piece by piece. */
   hasher(): Hasher
-  /** `privateKey` is PEM; with HMAC the secret in base64. @throws on a key that is malformed or of another kind */
+  /**
+   * `privateKey` is PEM; with HMAC the secret in base64.
+   * @throws on a key that is malformed or of another kind
+   */
   sign(by: { readonly method: SignMethod; readonly privateKey: string }, bytes: Uint8Array): Uint8Array
   /** Verifies against a PEM public key or certificate, or HMAC's secret in base64; false on any mismatch. */
   verify(
@@ -20,22 +23,31 @@ export interface Crypto {
   publicKeyOf(pem: string): string
   /** The PEM public key (SPKI) of a JSON Web Key (RFC 7517). @throws on one that is malformed or symmetric */
   publicKeyOfJwk(jwk: Readonly<Record<string, unknown>>): string
-  /** The message begins with a nonce of its own. @throws on a key of a length that the cipher does not take */
+  /**
+   * The message begins with a nonce of its own.
+   * @throws on a key of a length that the cipher does not take
+   */
   encrypt(by: CipherKey, bytes: Uint8Array): Uint8Array
-  /** What `encrypt` was given; undefined for another key or a changed message (`aes-cbc` notices most, not all). */
+  /**
+   * What `encrypt` was given; undefined for another key or a changed message (`aes-cbc` notices most, not
+   * all).
+   */
   decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefined
   /** Bytes that nobody can guess, for secrets (`Random` can be predicted by who sees enough of it). */
   randomBytes(length: number): Uint8Array
   /**
-   * bcrypt with a salt of its own, in the usual text form. With the default cost of 10 it takes some 80 ms of a
-   * processor, twice as much with each more, never of the caller's thread. `done` comes as an event of its own; with
-   * an error when too many are waiting.
+   * bcrypt with a salt of its own, in the usual text form. With the default cost of 10 it takes some 80 ms of
+   * a processor, twice as much with each more, never of the caller's thread. `done` comes as an event of its
+   * own; with an error when too many are waiting.
    */
   hashPassword(
     options: { readonly password: string; readonly cost?: number },
     done: (result: string | PasswordError) => void,
   ): void
-  /** Whether `password` is the one of a bcrypt hash (`$2a$`, `$2b$`, `$2y$`); false for what is no hash. As above. */
+  /**
+   * Whether `password` is the one of a bcrypt hash (`$2a$`, `$2b$`, `$2y$`); false for what is no hash. As
+   * above.
+   */
   verifyPassword(
     options: { readonly password: string; readonly hash: string },
     done: (result: boolean | PasswordError) => void,
@@ -60,7 +72,10 @@ export const signMethods = [
 ] as const
 export type SignMethod = (typeof signMethods)[number]
 
-/** A key (AES: 16, 24 or 32 bytes; secretbox: 32), and how it is used. `authenticated` has to be the same when the message is read. */
+/**
+ * A key (AES: 16, 24 or 32 bytes; secretbox: 32), and how it is used. `authenticated` has to be the same when
+ * the message is read.
+ */
 export type CipherKey =
   | { readonly cipher: 'aes-gcm'; readonly key: Uint8Array; readonly authenticated: Uint8Array }
   | { readonly cipher: 'aes-cbc'; readonly key: Uint8Array }

@@ -24,9 +24,9 @@ export interface DiskFile {
   /** Writes at `position` (bytes from the start); returns when the bytes are in the OS. @throws DiskError */
   write(bytes: Uint8Array, position: number): void
   /**
-   * fdatasync. `done(undefined)` means that every byte written before this call is durable. `isBrief`: the caller
-   * has seen that it takes but a moment, and has nothing else to do: it may be done on the calling thread, which
-   * spares two hand-overs between threads. `done` is an event of its own all the same.
+   * fdatasync. `done(undefined)` means that every byte written before this call is durable. `isBrief`: the
+   * caller has seen that it takes but a moment, and has nothing else to do: it may be done on the calling
+   * thread, which spares two hand-overs between threads. `done` is an event of its own all the same.
    */
   sync(done: (error: DiskError | undefined) => void, options?: { readonly isBrief: boolean }): void
   /** Reads at most `length` bytes at `position`; shorter at the end of the file. @throws DiskError */
@@ -46,7 +46,10 @@ export interface Disk {
   open(path: string, options?: { create?: boolean; preallocateBytes?: number }): DiskFile
   /** The whole file. @throws DiskError with ENOENT when there is none */
   readFile(path: string): Uint8Array
-  /** Replaces a whole small file so that a reader sees the old or the new one: temporary, fsync, rename, directory fsync. */
+  /**
+   * Replaces a whole small file so that a reader sees the old or the new one: temporary, fsync, rename,
+   * directory fsync.
+   */
   replaceFile(path: string, bytes: Uint8Array): void
   /** Names in a directory, sorted; empty when it does not exist. */
   list(directory: string): readonly string[]
@@ -56,7 +59,10 @@ export interface Disk {
   /** Removes a file or a directory with all in it; nothing happens when there is none. */
   remove(path: string): void
   syncDirectory(directory: string): void
-  /** `rename`, then `syncDirectory` where `to` lies, without holding up the caller. `done` is an event of its own. */
+  /**
+   * `rename`, then `syncDirectory` where `to` lies, without holding up the caller. `done` is an event of its
+   * own.
+   */
   renameSoon(from: string, to: string, done: (error: DiskError | undefined) => void): void
   /** Removes a file without holding up the caller. `done` is an event of its own. */
   removeSoon(path: string, done: (error: DiskError | undefined) => void): void

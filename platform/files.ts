@@ -45,7 +45,9 @@ export interface Files {
   chown(path: string, uid: number, gid: number): void
   /** Creates a FIFO, socket-like or device node where the OS can; used by container shims. */
   makeFifo(path: string): void
-  /** Calls `onChange` after the file or directory changed; coalesced, may be spurious, never lost while open. */
+  /**
+   * Calls `onChange` after the file or directory changed; coalesced, may be spurious, never lost while open.
+   */
   watch(path: string, onChange: () => void): { close(): void }
 }
 

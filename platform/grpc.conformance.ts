@@ -1,4 +1,7 @@
-/** What every `Network` body must do with gRPC and with one port for all clients; run by the tests of each body. */
+/**
+ * What every `Network` body must do with gRPC and with one port for all clients; run by the tests of each
+ * body.
+ */
 import t from 'tap'
 import { deferred } from './deferred.ts'
 import { type GrpcChannel, GrpcError, type GrpcHandler, type GrpcServerCall, grpcCodes } from './grpc.ts'

@@ -1,6 +1,6 @@
 /**
- * gRPC, as a part of the network power: calls over HTTP/2 whose messages are bytes (protobuf is the caller's).
- * Both bodies run the same protocol code (`http2/`) over their own byte streams.
+ * gRPC, as a part of the network power: calls over HTTP/2 whose messages are bytes (protobuf is the
+ * caller's). Both bodies run the same protocol code (`http2/`) over their own byte streams.
  *
  * Source: gRPC over HTTP/2 (grpc/doc/PROTOCOL-HTTP2.md), RFC 9113.
  */

@@ -1,4 +1,7 @@
-/** JSON Web Tokens (RFC 7515, 7519): writing, reading, and checking the signature. What the claims mean is the caller's. */
+/**
+ * JSON Web Tokens (RFC 7515, 7519): writing, reading, and checking the signature. What the claims mean is the
+ * caller's.
+ */
 import { type Crypto, type SignMethod, signMethods } from './crypto.ts'
 
 const encoder = new TextEncoder()
@@ -21,7 +24,10 @@ export function keyIdOf(crypto: Pick<Crypto, 'digest'>, publicKey: string): stri
   return Buffer.from(crypto.digest(der)).toString('base64url')
 }
 
-/** A signed token. Its header names the key where it has an id, as Kubernetes' do, and else the type, as etcd's do. */
+/**
+ * A signed token. Its header names the key where it has an id, as Kubernetes' do, and else the type, as
+ * etcd's do.
+ */
 export function signJwt(
   crypto: Pick<Crypto, 'sign'>,
   key: { readonly method: SignMethod; readonly privateKey: string; readonly keyId?: string },
@@ -56,7 +62,10 @@ export function parseJwt(token: string): Jwt | undefined {
   }
 }
 
-/** The claims of a token that one of the keys has signed; else undefined. The caller names the method, never the token. */
+/**
+ * The claims of a token that one of the keys has signed; else undefined. The caller names the method, never
+ * the token.
+ */
 export function verifyJwt(
   crypto: Pick<Crypto, 'verify'>,
   { method, publicKeys }: { readonly method: SignMethod; readonly publicKeys: readonly string[] },

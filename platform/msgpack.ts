@@ -1,6 +1,6 @@
 /**
- * Msgpack as all frames, commands and stored states use it: plain values, each written out. The references that msgpackr
- * also reads are refused, for a few hundred bytes of them can stand for gigabytes.
+ * Msgpack as all frames, commands and stored states use it: plain values, each written out. The references
+ * that msgpackr also reads are refused, for a few hundred bytes of them can stand for gigabytes.
  */
 import { Packr } from 'msgpackr'
 
@@ -9,8 +9,8 @@ export function createPackr(): Packr {
 }
 
 /**
- * A decoded value for a message. Of anything but short texts, numbers and flags it tells only the kind: what came from
- * outside may have a `toString` of its own, or no end.
+ * A decoded value for a message. Of anything but short texts, numbers and flags it tells only the kind: what
+ * came from outside may have a `toString` of its own, or no end.
  */
 export function showValue(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, 50)

@@ -1,7 +1,8 @@
 /**
  * The network, as a power: framed messages between Skedia's own parts (raft peers, the store's native
  * protocol), HTTP for the Kubernetes API, plain byte pipes for the front and for upgraded connections, and
- * datagrams for DNS. On real machines ws, https, net and dgram; in a simulation directed links that carry bytes.
+ * datagrams for DNS. On real machines ws, https, net and dgram; in a simulation directed links that carry
+ * bytes.
  */
 import type { GrpcChannel, GrpcHandler, GrpcObserver } from './grpc.ts'
 import type { Address, PeerIdentity } from './peer.ts'
@@ -11,7 +12,10 @@ export type { Address, PeerIdentity }
 
 export type TlsVersion = 'TLSv1.2' | 'TLSv1.3'
 
-/** What connections must fulfil besides valid certificates, on either side. Nothing of it holds in a simulation. */
+/**
+ * What connections must fulfil besides valid certificates, on either side. Nothing of it holds in a
+ * simulation.
+ */
 export interface TlsRules {
   readonly minVersion?: TlsVersion
   readonly maxVersion?: TlsVersion
@@ -27,7 +31,9 @@ export interface TlsRules {
 
 /**
  * PEM texts. The fields may be getters that follow files: each new connection takes what they say then, and
- * where that is unusable, what was taken last. In a simulation `certificate` names the identity and nothing is verified but its issuer. */
+ * where that is unusable, what was taken last. In a simulation `certificate` names the identity and nothing
+ * is verified but its issuer.
+ */
 export interface TlsIdentity {
   readonly certificateAuthority: string
   readonly certificate: string
@@ -73,7 +79,9 @@ export function formatAddress(address: Address): string {
   return address.host.includes(':') ? `[${address.host}]:${address.port}` : `${address.host}:${address.port}`
 }
 
-/** A connection could not be made, was cut, or was refused. `code` is the OS's (ECONNREFUSED, EADDRINUSE…). */
+/**
+ * A connection could not be made, was cut, or was refused. `code` is the OS's (ECONNREFUSED, EADDRINUSE…).
+ */
 export class NetworkError extends Error {
   readonly code: string
   /** False when it is certain that the other side saw no byte of the request. */
@@ -144,7 +152,9 @@ export interface HttpRequest {
   readonly repeated?: Readonly<Record<string, readonly string[]>> | undefined
   readonly body: ByteSource
   readonly peer: PeerIdentity | undefined
-  /** Why a presented client certificate was not accepted (expired, unknown issuer); `peer` is then undefined. */
+  /**
+   * Why a presented client certificate was not accepted (expired, unknown issuer); `peer` is then undefined.
+   */
   readonly peerError?: string | undefined
   readonly remote: Address
   /** Aborts when the client goes away. */
@@ -244,8 +254,8 @@ export interface Network {
     readonly signal?: AbortSignal | undefined
   }): Promise<FrameConnection>
   /**
-   * One port for all of a server's clients: framed connections (WebSocket upgrades), HTTP/1.1, HTTP/2, and gRPC
-   * (`platform/grpc.ts`). With TLS the client names its protocol by ALPN, without it by its first bytes.
+   * One port for all of a server's clients: framed connections (WebSocket upgrades), HTTP/1.1, HTTP/2, and
+   * gRPC (`platform/grpc.ts`). With TLS the client names its protocol by ALPN, without it by its first bytes.
    * `close` lets calls that are open end for a moment.
    */
   listenClients(options: ClientListenOptions): Promise<Listener>
@@ -257,12 +267,16 @@ export interface Network {
     readonly connectTimeoutMs: number
     /** Larger messages fail their call with RESOURCE_EXHAUSTED. */
     readonly messageBytesMax: number
-    /** Silence, with calls open, after which the server is asked; after as long again it is given up. Default 10,000. */
+    /**
+     * Silence, with calls open, after which the server is asked; after as long again it is given up. Default
+     * 10,000.
+     */
     readonly keepAliveMs?: number
   }): GrpcChannel
   /**
-   * `tls` undefined: plain HTTP/1.1; else HTTP/2 as well. A client certificate is asked for, verified when given, not
-   * demanded. Answers above `gzipAboveBytes` are compressed for who takes that; in a simulation none are.
+   * `tls` undefined: plain HTTP/1.1; else HTTP/2 as well. A client certificate is asked for, verified when
+   * given, not demanded. Answers above `gzipAboveBytes` are compressed for who takes that; in a simulation
+   * none are.
    */
   listenHttp(options: {
     readonly address: Address
@@ -270,7 +284,10 @@ export interface Network {
     readonly handler: HttpHandler
     readonly gzipAboveBytes?: number | undefined
   }): Promise<Listener>
-  /** A client with its own connection pool. `tls` undefined: the client presents nothing and trusts `http:` only. */
+  /**
+   * A client with its own connection pool. `tls` undefined: the client presents nothing and trusts `http:`
+   * only.
+   */
   httpClient(options: {
     readonly tls?: Partial<TlsIdentity> | undefined
     readonly connectTimeoutMs: number
@@ -291,7 +308,10 @@ export interface Network {
   /** UDP. @throws NetworkError EADDRINUSE, EACCES, … with the address in the message */
   openDatagrams(options: {
     readonly address: Address
-    /** Others that say so too may hold the address as well: whoever came last gets all that arrives, until it goes. */
+    /**
+     * Others that say so too may hold the address as well: whoever came last gets all that arrives, until it
+     * goes.
+     */
     readonly isShared?: boolean
     readonly onDatagram: (bytes: Uint8Array, from: Address) => void
   }): Promise<DatagramPort>

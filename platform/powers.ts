@@ -32,6 +32,9 @@ export interface Powers {
 
 /** What every component's front door gives back once it serves. */
 export interface Component {
-  /** Stops in order, releasing what it holds (Leases, sockets, locks). Idempotent; resolves when all tasks have ended. */
+  /**
+   * Stops in order, releasing what it holds (Leases, sockets, locks). Idempotent; resolves when all tasks
+   * have ended.
+   */
   close(): Promise<void>
 }

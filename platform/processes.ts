@@ -48,8 +48,8 @@ export interface SpawnOptions {
   /** Where its output goes; default `lines` (see `onLine`). A path appends to that file. */
   readonly output?: 'lines' | { readonly file: string } | 'inherit'
   /**
-   * Descriptors of this process that are its 3, 4, … as well. Connections of a listener are taken by either process, and
-   * while one of them lives its address does.
+   * Descriptors of this process that are its 3, 4, … as well. Connections of a listener are taken by either
+   * process, and while one of them lives its address does.
    */
   readonly descriptors?: readonly number[]
 }

@@ -11,7 +11,9 @@ export class PullSource implements ByteSource {
   readonly #onRead: (bytes: number) => void
   readonly #onCancel: () => void
 
-  /** `onRead` is called with the length of each chunk that the reader takes, `onCancel` when it wants no more. */
+  /**
+   * `onRead` is called with the length of each chunk that the reader takes, `onCancel` when it wants no more.
+   */
   constructor(options: { onRead?: (bytes: number) => void; onCancel?: () => void } = {}) {
     this.#onRead = options.onRead ?? (() => {})
     this.#onCancel = options.onCancel ?? (() => {})

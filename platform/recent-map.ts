@@ -1,7 +1,7 @@
 /**
- * Values by whole numbers that rise, most of which are done with soon: requests under way by their ids. Does what a
- * `Map` does, without making tables: a `Map` that takes and gives without end makes a new one every few
- * thousand changes, and each old one leads to the next. Once V8 has moved one of them out of its young
+ * Values by whole numbers that rise, most of which are done with soon: requests under way by their ids. Does
+ * what a `Map` does, without making tables: a `Map` that takes and gives without end makes a new one every
+ * few thousand changes, and each old one leads to the next. Once V8 has moved one of them out of its young
  * generation, all that were ever in later ones stay until the whole heap is marked.
  *
  *   slot = key mod slots; whoever is still there when another needs the slot moves to a Map, or, when half of

@@ -1,7 +1,8 @@
 /**
- * Which name servers this machine uses, as resolv.conf(5) says it. Where systemd-resolved runs, /etc/resolv.conf names
- * its stub on the loopback, which nothing in another network namespace can reach: then the list that the stub itself
- * asks is meant. Source: systemd-resolved.service(8), kubeadm's choice of the kubelet's resolvConf.
+ * Which name servers this machine uses, as resolv.conf(5) says it. Where systemd-resolved runs,
+ * /etc/resolv.conf names its stub on the loopback, which nothing in another network namespace can reach: then
+ * the list that the stub itself asks is meant. Source: systemd-resolved.service(8), kubeadm's choice of the
+ * kubelet's resolvConf.
  */
 import type { Files } from './files.ts'
 
@@ -9,8 +10,8 @@ const usualPath = '/etc/resolv.conf'
 const resolvedPath = '/run/systemd/resolve/resolv.conf'
 
 /**
- * The text of the file that holds for the whole machine; '' where there is none. Where only the loopback has a name
- * server, `relay` takes its place: an address at which somebody passes questions on to it.
+ * The text of the file that holds for the whole machine; '' where there is none. Where only the loopback has
+ * a name server, `relay` takes its place: an address at which somebody passes questions on to it.
  */
 export function resolverText(files: Files, relay?: string): string {
   const usual = textOf(files, usualPath)

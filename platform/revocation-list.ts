@@ -1,6 +1,7 @@
 /**
- * Reads certificate revocation lists (RFC 5280, 5.1). As in etcd, a list is trusted because the operator named its
- * file: neither its signature nor its dates are looked at, so a list that has run out locks nobody out.
+ * Reads certificate revocation lists (RFC 5280, 5.1). As in etcd, a list is trusted because the operator
+ * named its file: neither its signature nor its dates are looked at, so a list that has run out locks nobody
+ * out.
  */
 import { toHex } from './hex.ts'
 
@@ -35,9 +36,9 @@ export function parseRevocations(file: Uint8Array): Revocations {
 }
 
 /**
- * Whether a certificate or one of its authorities is revoked. `chain` is DER, the certificate first. That one is
- * found by its serial number alone, as in etcd. An authority must be on its own issuer's list: authorities that
- * count from 1 share serial numbers with what they issue. @throws Error when a certificate is not DER
+ * Whether a certificate or one of its authorities is revoked. `chain` is DER, the certificate first. That one
+ * is found by its serial number alone, as in etcd. An authority must be on its own issuer's list: authorities
+ * that count from 1 share serial numbers with what they issue. @throws Error when a certificate is not DER
  */
 export function isRevoked(revocations: Revocations, chain: readonly Uint8Array[]): boolean {
   return chain.some((certificate, depth) => {

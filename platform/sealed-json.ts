@@ -1,7 +1,7 @@
 /**
  * Small files that people may read and that decide much: JSON with a CRC-32C of itself as its last field. Any
- * flipped bit is met with an error instead of another number or another name. A file without the field was written by
- * release 0.1.0, which made none and ignores ours.
+ * flipped bit is met with an error instead of another number or another name. A file without the field was
+ * written by release 0.1.0, which made none and ignores ours.
  */
 import { crc32c } from './crc32c.ts'
 

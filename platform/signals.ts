@@ -1,10 +1,13 @@
 /**
- * Joins abort signals for the length of one piece of work. `AbortSignal.any` is not used anywhere: on Node 20 a
- * long-lived signal keeps a record of every signal that was ever derived from it.
+ * Joins abort signals for the length of one piece of work. `AbortSignal.any` is not used anywhere: on Node 20
+ * a long-lived signal keeps a record of every signal that was ever derived from it.
  */
 import { setMaxListeners } from 'node:events'
 
-/** Runs `work` with a signal that aborts when the first of `sources` does, and lets go of them when `work` settles. */
+/**
+ * Runs `work` with a signal that aborts when the first of `sources` does, and lets go of them when `work`
+ * settles.
+ */
 export async function withAnySignal<T>(
   sources: readonly AbortSignal[],
   work: (signal: AbortSignal) => Promise<T>,

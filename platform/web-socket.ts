@@ -1,6 +1,7 @@
 /**
- * The server's side of a WebSocket (RFC 6455) over a connection that has been upgraded already. The frames are read
- * and made by `ws`, which touches no socket and no timer here, so both bodies of the network can carry it.
+ * The server's side of a WebSocket (RFC 6455) over a connection that has been upgraded already. The frames
+ * are read and made by `ws`, which touches no socket and no timer here, so both bodies of the network can
+ * carry it.
  */
 import { createHash } from 'node:crypto'
 import type { Writable } from 'node:stream'
@@ -59,7 +60,8 @@ export class WebSocket {
   }
 
   /**
-   * The next message; undefined when the other side is done or gone. One read at a time. Pings are answered here.
+   * The next message; undefined when the other side is done or gone. One read at a time. Pings are answered
+   * here.
    * @throws RangeError on a bad frame or a message above the bound; the connection is cut then
    */
   async read(): Promise<Uint8Array | undefined> {

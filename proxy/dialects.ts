@@ -14,7 +14,10 @@ export interface Dialect {
   readonly name: 'nftables' | 'iptables' | 'ipvs'
   /** Whether this kernel can carry it out; changes nothing. @throws ProcessError with the kernel's answer */
   probe(): Promise<void>
-  /** Makes the kernel's rules be these. @throws ProcessError; the rules of before then hold, in whole or in part */
+  /**
+   * Makes the kernel's rules be these.
+   * @throws ProcessError; the rules of before then hold, in whole or in part
+   */
   apply(services: readonly VirtualService[], network: NetworkFacts): Promise<void>
   /** Looks whether someone has removed the rules; if so, the next `apply` writes all of them. */
   verify(): Promise<void>

@@ -1,6 +1,6 @@
 /**
- * The rules of one IP family: from Services to the kernel, and the flows that a change made stale. IPv6 is prepared with
- * the first Service that has such an address.
+ * The rules of one IP family: from Services to the kernel, and the flows that a change made stale. IPv6 is
+ * prepared with the first Service that has such an address.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../api/types.ts'

@@ -1,6 +1,6 @@
 /**
- * Tells load balancers which Services have endpoints on this node: one HTTP port for each Service whose external traffic
- * stays on its node. Answers 200 with endpoints and 503 without, as upstream's.
+ * Tells load balancers which Services have endpoints on this node: one HTTP port for each Service whose
+ * external traffic stays on its node. Answers 200 with endpoints and 503 without, as upstream's.
  * Source: `pkg/proxy/healthcheck/service_health.go`.
  */
 import type { EndpointSlice, Service } from '../api/types.ts'

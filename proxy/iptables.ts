@@ -1,7 +1,7 @@
 /**
- * Virtual services as input for `iptables-restore --noflush`: for kernels on which nftables' nat does not work.
- * Pure. Every chain that is named in the input is emptied and filled anew in one step; other people's chains
- * are not touched. The cost grows with the number of Services, which is why it is only the fallback.
+ * Virtual services as input for `iptables-restore --noflush`: for kernels on which nftables' nat does not
+ * work. Pure. Every chain that is named in the input is emptied and filled anew in one step; other people's
+ * chains are not touched. The cost grows with the number of Services, which is why it is only the fallback.
  *
  *   PREROUTING, OUTPUT ─▶ KUBE-SERVICES ─┬▶ KUBE-SVC-… ─▶ KUBE-SEP-… (DNAT)
  *                                        ├▶ KUBE-EXT-… ─▶ KUBE-SVC-…, KUBE-SVL-…
@@ -17,7 +17,10 @@ import type { Target, VirtualService } from './rules.ts'
 export interface IptablesInput {
   /** What to give to `iptables-restore --noflush`. */
   readonly text: string
-  /** Names of the chains in the nat table that belong to single services, to be deleted when they are no longer made. */
+  /**
+   * Names of the chains in the nat table that belong to single services, to be deleted when they are no
+   * longer made.
+   */
   readonly serviceChains: ReadonlySet<string>
 }
 

@@ -1,10 +1,12 @@
 /**
- * Virtual services for the kernel's load balancer, IPVS: for clusters that were built on kube-proxy's ipvs mode. Pure.
+ * Virtual services for the kernel's load balancer, IPVS: for clusters that were built on kube-proxy's ipvs
+ * mode. Pure.
  *
  *     an address of kube-ipvs0 ─▶ virtual server 10.96.0.1:443 ─▶ round robin ─▶ endpoint
  *
- * Every Service address is an address of the node, so that the kernel takes the packets; iptables only masquerades and
- * guards. A Service without endpoints has no virtual server: nobody listens at its address, and the kernel says so.
+ * Every Service address is an address of the node, so that the kernel takes the packets; iptables only
+ * masquerades and guards. A Service without endpoints has no virtual server: nobody listens at its address,
+ * and the kernel says so.
  * Source: `pkg/proxy/ipvs/README.md`, ipvsadm(8).
  */
 import type { NetworkFacts } from './nftables.ts'
@@ -44,7 +46,9 @@ export function ipvsTable(services: readonly VirtualService[], nodeAddresses: re
   return { addresses, servers }
 }
 
-/** Lines for `ip -batch -` and for `ipvsadm --restore`. `previous` undefined: whatever there is goes first. */
+/**
+ * Lines for `ip -batch -` and for `ipvsadm --restore`. `previous` undefined: whatever there is goes first.
+ */
 export function ipvsScripts(
   previous: IpvsTable | undefined,
   next: IpvsTable,
@@ -72,7 +76,8 @@ export function ipvsFirewall(
   nodeAddresses: readonly string[],
 ): string {
   const endpoints = new Set(services.flatMap(({ cluster }) => cluster.map(({ ip }) => ip)))
-  // With the Cluster policy the endpoint may be on another node, and its answer must come back through this one.
+  // With the Cluster policy the endpoint may be on another node, and its answer must come back through this
+  // one.
   const external = services.flatMap(({ externalPolicy, externalIps, port, nodePort, protocol }) => {
     const servers = [
       ...externalIps.map((ip) => `${ip}/32 --vport ${port}`),

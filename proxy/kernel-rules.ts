@@ -1,6 +1,6 @@
 /**
- * The kernel's rules, as a power: the few commands that a proxy runs. The node's body runs them in the network
- * namespace of this process; a fake remembers them.
+ * The kernel's rules, as a power: the few commands that a proxy runs. The node's body runs them in the
+ * network namespace of this process; a fake remembers them.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { StaleFlow } from './stale-flows.ts'
@@ -12,7 +12,10 @@ export interface KernelRules {
   iptablesRestore(input: string): Promise<void>
   /** The nat and filter tables as `iptables-save` shows them. @throws ProcessError */
   iptablesSave(): Promise<string>
-  /** Lines for `ip -batch` (those that find their work done are fine) and for `ipvsadm --restore`. @throws ProcessError */
+  /**
+   * Lines for `ip -batch` (those that find their work done are fine) and for `ipvsadm --restore`.
+   * @throws ProcessError
+   */
   ipvs(scripts: { readonly ip: readonly string[]; readonly ipvsadm: readonly string[] }): Promise<void>
   /** Makes the kernel forget connections; forgetting what it does not know is fine. @throws ProcessError */
   deleteFlow(flow: StaleFlow, family?: IpFamily): Promise<void>

@@ -1,6 +1,6 @@
 /**
- * Keeps the gates of this node's pods in step with NetworkPolicies. Pods and namespaces are followed only from the first
- * policy on: a cluster without any pays nothing.
+ * Keeps the gates of this node's pods in step with NetworkPolicies. Pods and namespaces are followed only
+ * from the first policy on: a cluster without any pays nothing.
  */
 import { namespaces } from '../api/core/namespace.ts'
 import { nodes } from '../api/core/node.ts'

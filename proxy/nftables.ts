@@ -1,6 +1,6 @@
 /**
- * Virtual services as an nftables table. Pure: services in, a table as data out; `nft-script.ts` turns two such
- * tables into the commands that lead from one to the other.
+ * Virtual services as an nftables table. Pure: services in, a table as data out; `nft-script.ts` turns two
+ * such tables into the commands that lead from one to the other.
  *
  *   nat-prerouting, nat-output ─▶ services ─▶ @service-ips ─────▶ service-… ─▶ endpoint-… (dnat)
  *                                    │                    └──▶ external-… ─┬▶ service-…
@@ -10,8 +10,8 @@
  *
  * A lookup costs the same with one Service and with ten thousand: maps, not lists of rules. Of several
  * endpoints a random number chooses one. Traffic that must come back through this node is marked and
- * masqueraded: traffic to cluster IPs from outside the cluster, external traffic (unless the policy is Local),
- * and an endpoint that speaks to itself (hairpin).
+ * masqueraded: traffic to cluster IPs from outside the cluster, external traffic (unless the policy is
+ * Local), and an endpoint that speaks to itself (hairpin).
  *
  * Source: `pkg/proxy/nftables` (README and proxier.go), KEP-3866.
  */

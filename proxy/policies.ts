@@ -1,9 +1,9 @@
 /**
- * From NetworkPolicies to gates: which pods of this node are closed, and who may come in or go out all the same. Pure,
- * and in no kernel's words.
+ * From NetworkPolicies to gates: which pods of this node are closed, and who may come in or go out all the
+ * same. Pure, and in no kernel's words.
  *
- * A pod that no policy selects is open. One that some select is open for what any of them allows. Pods on the node's own
- * network are neither closed nor found by selectors: their address is the node's.
+ * A pod that no policy selects is open. One that some select is open for what any of them allows. Pods on the
+ * node's own network are neither closed nor found by selectors: their address is the node's.
  * Source: networking.k8s.io/v1 NetworkPolicy, pkg/apis/networking/types.go.
  */
 import { matchesLabels, type Selector, tryLabelSelectorFrom } from '../api/meta/selector.ts'

@@ -5,11 +5,13 @@
  *                     egress-input
  *     a pod receives  ingress-forward  ─▶ @ingress-pods ─▶ pods-… ─▶ ingress-<policy> (accept) … else drop
  *
- * Each direction has base chains of its own, for what one accepts the other must still see. Both stand behind the
- * translation of Service addresses: they see the pods that speak. What this node itself sends passes neither, so its
- * probes always arrive. Packets of connections that were let through once are not looked at again.
+ * Each direction has base chains of its own, for what one accepts the other must still see. Both stand behind
+ * the translation of Service addresses: they see the pods that speak. What this node itself sends passes
+ * neither, so its probes always arrive. Packets of connections that were let through once are not looked at
+ * again.
  *
- * A new pod has its address before this node hears of it: until then nobody may come in, if there are gates at all.
+ * A new pod has its address before this node hears of it: until then nobody may come in, if there are gates
+ * at all.
  */
 import { parseIpAddress, parseIpBlock, type IpFamily } from '../api/meta/ip-address.ts'
 import type { NftChain, NftSet, NftTable } from './nftables.ts'

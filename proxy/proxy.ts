@@ -1,7 +1,7 @@
 /**
- * kube-proxy: watches Services, EndpointSlices and its own Node, and keeps the kernel's rules in step with them.
- * Runs in the network namespace of its node. Its end leaves the rules where they are, so that a restart is not
- * felt; `removeProxyRules` takes them away.
+ * kube-proxy: watches Services, EndpointSlices and its own Node, and keeps the kernel's rules in step with
+ * them. Runs in the network namespace of its node. Its end leaves the rules where they are, so that a restart
+ * is not felt; `removeProxyRules` takes them away.
  */
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'

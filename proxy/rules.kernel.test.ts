@@ -46,8 +46,8 @@ for (const dialect of [nftablesDialect(kernel, digest), iptablesDialect(kernel, 
   void t.test(`${dialect.name} on the real kernel`, async (t) => {
     t.teardown(() => dialect.cleanup())
     await kernel.filterBridges()
-    // A request to a deleted Service leaves an untranslated conntrack entry for two minutes. A later request that
-    // draws the same source port would match that entry and never meet the new rules.
+    // A request to a deleted Service leaves an untranslated conntrack entry for two minutes. A later request
+    // that draws the same source port would match that entry and never meet the new rules.
     await node.sh('node', 'conntrack -F')
 
     await t.test('the probe passes and leaves nothing', async (t) => {

@@ -4,8 +4,8 @@
  * ports, readiness, policies' defaults) is not.
  *
  * Which endpoints get traffic: those that are ready; if none is, those that still serve while they terminate.
- * With a `Local` policy the same, among the endpoints on this node. Hints (zone or node) narrow the choice when
- * every usable endpoint carries one and at least one is meant for us.
+ * With a `Local` policy the same, among the endpoints on this node. Hints (zone or node) narrow the choice
+ * when every usable endpoint carries one and at least one is meant for us.
  *
  * One family at a time: a Service with two has rules in both.
  *

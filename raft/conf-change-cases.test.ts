@@ -4,7 +4,8 @@
  *
  *   +4 voter   ~4 learner   -4 removed   leave          a change; `implicit` or `explicit` before it
  *   (1 2)                  voters 1 2
- *   (1 2)&(1) ~3 ^1 auto   joint: incoming 1 2, outgoing 1; learner 3; 1 becomes a learner on leaving; left by itself
+ *   (1 2)&(1) ~3 ^1 auto   joint: incoming 1 2, outgoing 1; learner 3; 1 becomes a learner on leaving; left
+ *                          by itself
  */
 import fc from 'fast-check'
 import t from 'tap'

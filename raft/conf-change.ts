@@ -22,7 +22,10 @@ export interface SingleChange {
 
 /** Without `changes`: leave the joint configuration. */
 export interface ConfChange {
-  /** `auto`: joint only when needed, then left by itself; `implicit`: joint, left by itself; `explicit`: joint until told. */
+  /**
+   * `auto`: joint only when needed, then left by itself; `implicit`: joint, left by itself; `explicit`: joint
+   * until told.
+   */
   readonly transition: 'auto' | 'implicit' | 'explicit'
   readonly changes: readonly SingleChange[]
   /** Goes to the state machine with the change, if that takes effect: names, addresses. Opaque to Raft. */

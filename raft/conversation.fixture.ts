@@ -186,7 +186,9 @@ class Conversation {
     this.cluster.sync(member, count === undefined ? undefined : Number(count))
   }
 
-  /** `1>2 append`: the messages on that link of that type, or of any; `1>2 append one`: the oldest of them. */
+  /**
+   * `1>2 append`: the messages on that link of that type, or of any; `1>2 append one`: the oldest of them.
+   */
   #take(words: Words, work: (message: Message) => void): void {
     const [link = '', type, count] = words
     const [from, to] = link.split('>')

@@ -13,7 +13,8 @@
  *
  * Invariants:
  * - at most one vote per term, durable before the answer leaves, and before the own request leaves too:
- *   else a crash could forget a campaign whose votes still arrive, with a shorter log than they were given for;
+ *   else a crash could forget a campaign whose votes still arrive, with a shorter log than they were given
+ *   for;
  * - a pre-vote changes nothing on either side, so it may be repeated every heartbeat without harm;
  * - whoever has heard a leader within the least election timeout grants nothing (recent-leader rule), unless
  *   that leader asked for the election itself.
@@ -166,7 +167,9 @@ export function newProgress(state: RaftState): Progress {
   return new Progress({ nextIndex: toLogIndex(log.lastIndex + 1), nowMs, limits })
 }
 
-/** Whether a leader was heard so recently that no election is due. A leader with a quorum always knows one. */
+/**
+ * Whether a leader was heard so recently that no election is due. A leader with a quorum always knows one.
+ */
 export function hasRecentLeader(state: RaftState): boolean {
   const { role } = state
   if (role.kind === 'leader') return true
@@ -216,7 +219,10 @@ export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | '
   return { commitIndex, commitTerm: termOf(state.log, commitIndex) }
 }
 
-/** What another knows to be committed, and this log has, is committed: a fact, whatever terms and roles are now. */
+/**
+ * What another knows to be committed, and this log has, is committed: a fact, whatever terms and roles are
+ * now.
+ */
 export function learnCommit(state: RaftState, message: VoteResponse): void {
   const { commitIndex: index, commitTerm: term } = message
   if (state.role.kind !== 'leader' && !state.installing && state.log.matches({ index, term }))
@@ -232,8 +238,8 @@ export function ownVoteWritten(state: RaftState, role: CandidateRole): void {
 
 /**
  * Two pre-candidates with equal logs would grant each other, campaign both and split the votes. The lower id
- * goes first; a pre-vote promises nothing, so this is a matter of manners, not of safety. Who has asked twice in vain
- * insists no more: it may be that only the other one is heard by a quorum.
+ * goes first; a pre-vote promises nothing, so this is a matter of manners, not of safety. Who has asked twice
+ * in vain insists no more: it may be that only the other one is heard by a quorum.
  */
 function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
   const { log, role, id } = state

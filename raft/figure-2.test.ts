@@ -1,7 +1,7 @@
 /**
  * One test per claim of Figure 2 of the Raft paper, on a single core whose peers are played by the test.
- * Where Skedia does more than the paper says (pre-vote, hints), the claim still holds and is shown. The claims of
- * the sections beside the figure are in `paper-sections.test.ts`.
+ * Where Skedia does more than the paper says (pre-vote, hints), the claim still holds and is shown. The
+ * claims of the sections beside the figure are in `paper-sections.test.ts`.
  */
 import t from 'tap'
 import { seededRandom } from '../platform/random.ts'

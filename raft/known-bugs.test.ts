@@ -1,6 +1,6 @@
 /**
- * Bugs that other Raft implementations had, each with the situation that showed it. The table of all of them is
- * docs/bugs.md. What is said in a situation is `runConversation`'s account of it.
+ * Bugs that other Raft implementations had, each with the situation that showed it. The table of all of them
+ * is docs/bugs.md. What is said in a situation is `runConversation`'s account of it.
  */
 import t from 'tap'
 import { runConversation } from './conversation.fixture.ts'
@@ -161,7 +161,8 @@ void t.test(
       'cluster 1 2 3 4\nmember 5 of 1 2 3 4\nelect 1',
       // 1 removes 4, and tells nobody before it is gone.
       'change 1 auto remove 4\nprocess 1\nsync 1\nlose 1>*\ncrash 1 keep 9\npass 400\ntick 0 2 3 4',
-      // 2 leads with 3 and 4. If it could add 5 now, 2 3 5 and, later, 1 2 3 could both believe to be majorities.
+      // 2 leads with 3 and 4. If it could add 5 now, 2 3 5 and, later, 1 2 3 could both believe to be
+      // majorities.
       'campaign 2\nprocess 2\ndeliver 2>3\ndeliver 2>4\nprocess\ndeliver *>2\nprocess 2\nsync 2\ndeliver 2>3\ndeliver 2>4\nprocess\nsync 3\nsync 4\ndeliver *>2\nprocess 2',
       'status 2\nchange 2 auto add-voter 5',
     )

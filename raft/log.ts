@@ -75,7 +75,9 @@ export class RaftLog {
   /** What the held entries weigh. */
   #bytes = 0
 
-  /** Everything given here was read from the disk, so it is stable. Without `storage` all of it is held here. */
+  /**
+   * Everything given here was read from the disk, so it is stable. Without `storage` all of it is held here.
+   */
   constructor(
     restored: {
       offset: LogPosition
@@ -133,7 +135,9 @@ export class RaftLog {
     return this.#pending[0]?.sinceMs
   }
 
-  /** Since when others have committed what the oldest hand-over still waits for; undefined when it is not so. */
+  /**
+   * Since when others have committed what the oldest hand-over still waits for; undefined when it is not so.
+   */
   get overtakenSinceMs(): number | undefined {
     return this.#pending[0]?.overtakenMs
   }

@@ -1,8 +1,8 @@
 /**
- * One test per claim of chapter 4 of Ongaro's dissertation (cluster membership changes), on several cores whose
- * network and disks the test moves. Two things differ from the chapter on purpose: a membership takes effect when
- * its entry is applied, not when it is appended (README, "What is different here"), and a leader that is left out
- * stays until a quorum of the rest knows it.
+ * One test per claim of chapter 4 of Ongaro's dissertation (cluster membership changes), on several cores
+ * whose network and disks the test moves. Two things differ from the chapter on purpose: a membership takes
+ * effect when its entry is applied, not when it is appended (README, "What is different here"), and a leader
+ * that is left out stays until a quorum of the rest knows it.
  */
 import t from 'tap'
 import type { ConfChange, SingleChange } from './conf-change.ts'

@@ -25,7 +25,10 @@ export interface AppendRequest extends Envelope {
   readonly commitIndex: LogIndex
 }
 
-/** The follower's log equals the leader's up to `matchIndex`, durably. Leaves only after the append is on disk. */
+/**
+ * The follower's log equals the leader's up to `matchIndex`, durably. Leaves only after the append is on
+ * disk.
+ */
 export interface AppendAccepted extends Envelope {
   readonly type: 'append-accepted'
   readonly matchIndex: LogIndex
@@ -70,9 +73,9 @@ export interface VoteResponse extends Envelope {
   readonly isPre: boolean
   readonly isGranted: boolean
   /**
-   * The answerer's commit index and that entry's term: a candidate that has this very entry knows then that it
-   * is committed. Who missed the commit of the change that made it the only voter could else wait for ever for
-   * the vote of a former one (raft-rs, `maybe_commit_by_vote`).
+   * The answerer's commit index and that entry's term: a candidate that has this very entry knows then that
+   * it is committed. Who missed the commit of the change that made it the only voter could else wait for ever
+   * for the vote of a former one (raft-rs, `maybe_commit_by_vote`).
    */
   readonly commitIndex: LogIndex
   readonly commitTerm: Term

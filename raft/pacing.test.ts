@@ -1,6 +1,7 @@
 /**
- * What peers hear later, for it need not be at once: that what they hold is committed, and entries that a quorum has
- * without them. Member 1 leads; 2 is the peer it relies on, and 3 the one that may lag, until 2 falls silent.
+ * What peers hear later, for it need not be at once: that what they hold is committed, and entries that a
+ * quorum has without them. Member 1 leads; 2 is the peer it relies on, and 3 the one that may lag, until 2
+ * falls silent.
  */
 import t from 'tap'
 import { accepted, me, other, Subject, third } from './subject.fixture.ts'
@@ -19,8 +20,8 @@ interface Written {
 }
 
 /**
- * Writes for a while, the peers answering at once. Tells who was sent what: `2:7` is entry 7 to member 2, `3:7-9` three
- * entries in one append, `2:` the commit index alone.
+ * Writes for a while, the peers answering at once. Tells who was sent what: `2:7` is entry 7 to member 2,
+ * `3:7-9` three entries in one append, `2:` the commit index alone.
  */
 function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Written): readonly string[] {
   const sent: string[] = []

@@ -1,14 +1,15 @@
 /**
- * Batches what a peer does not need at once. This is not in the paper, and safety does not depend on it: it only
- * delays appends, as a network may. With `delayMs` 0 nothing is deferred.
+ * Batches what a peer does not need at once. This is not in the paper, and safety does not depend on it: it
+ * only delays appends, as a network may. With `delayMs` 0 nothing is deferred.
  *
  * Two things are deferred, by `delayMs` at most:
  *
- *   the commit index   until the next append carries it, so a lone client costs each peer one message a write, not two
+ *   the commit index   until the next append carries it, so a lone client costs each peer one message a
+ *                      write, not two
  *   small entries      for peers that the fastest quorum does not need, which spares them messages and syncs
  *
- * Neither is deferred while a client at the peer waits for it. When a peer of the fastest quorum hangs, another is
- * ahead of it after two delays and replaces it.
+ * Neither is deferred while a client at the peer waits for it. When a peer of the fastest quorum hangs,
+ * another is ahead of it after two delays and replaces it.
  */
 import * as joint from './quorum/joint.ts'
 import type { Progress } from './tracker/progress.ts'
@@ -67,7 +68,10 @@ export class Pacing {
     peer.urgentIndex = Math.max(peer.urgentIndex, index)
   }
 
-  /** Chooses the voters that are furthest, as many as make a quorum with the leader, and forgets removed peers. */
+  /**
+   * Chooses the voters that are furthest, as many as make a quorum with the leader, and forgets removed
+   * peers.
+   */
   chooseQuorum(confState: ConfState, peers: ReadonlyMap<MemberId, Progress>): void {
     for (const id of this.#peers.keys()) if (!peers.has(id)) this.#peers.delete(id)
     const wasChosen = (id: MemberId): number => Number(this.#fastestQuorum.has(id))

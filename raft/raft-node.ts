@@ -16,12 +16,17 @@ export interface RaftMember {
 
 export type RaftRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-/** Why a member started an election, won it, stepped down or lost its leader; for status, logs and metrics. */
+/**
+ * Why a member started an election, won it, stepped down or lost its leader; for status, logs and metrics.
+ */
 export interface LeadershipChange {
   readonly term: Term
   readonly leaderId: MemberId | undefined
   readonly role: RaftRole
-  /** `election-timeout`, `won`, `higher-term`, `no-quorum`, `disk-stalled`, `transfer`, `new-leader`, `closing`… */
+  /**
+   * `election-timeout`, `won`, `higher-term`, `no-quorum`, `disk-stalled`, `transfer`, `new-leader`,
+   * `closing`…
+   */
   readonly reason: string
 }
 
@@ -56,8 +61,8 @@ export interface RaftStatus {
   /** For how long the connection to each peer has stood, milliseconds; without an entry: there is none. */
   readonly connectedMs: Readonly<Record<string, number>>
   /**
-   * What each member's release understands (`protocolLevel` in `transport/handshake`), this one's too; without
-   * an entry: not heard yet in this life.
+   * What each member's release understands (`protocolLevel` in `transport/handshake`), this one's too;
+   * without an entry: not heard yet in this life.
    */
   readonly peerLevels: Readonly<Record<string, number>>
 }
@@ -101,8 +106,8 @@ export interface RaftHandlers {
   /** Another member asks; `answer` is called once, now or later. */
   readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
   /**
-   * A command that was proposed on another member, or here before this one led, is about to be appended: returns
-   * what the log gets, such as the command at the leader's time.
+   * A command that was proposed on another member, or here before this one led, is about to be appended:
+   * returns what the log gets, such as the command at the leader's time.
    */
   readonly onForwarded: (data: Uint8Array) => Uint8Array
   /**
@@ -126,9 +131,9 @@ export interface RaftNode {
   /** Appends a command to the log if this member leads. Batching and group commit happen below. */
   propose(data: Uint8Array): ProposeResult
   /**
-   * The same from any member: a follower passes the command to the leader, and waits a while for one when there
-   * is none. `done` is called once, on the leader within this call. The entry's outcome is then to be had where
-   * it is applied, on this member as on the leader.
+   * The same from any member: a follower passes the command to the leader, and waits a while for one when
+   * there is none. `done` is called once, on the leader within this call. The entry's outcome is then to be
+   * had where it is applied, on this member as on the leader.
    */
   proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void
   /**
@@ -142,8 +147,8 @@ export interface RaftNode {
    */
   changeMembership(change: ConfChange): ChangeResult
   /**
-   * Asks another member's `onQuestion`. `done` hears `undefined` when no answer came in time, or the member was never
-   * heard of; then it is not known whether the question arrived. Never within this call.
+   * Asks another member's `onQuestion`. `done` hears `undefined` when no answer came in time, or the member
+   * was never heard of; then it is not known whether the question arrived. Never within this call.
    */
   ask(
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },

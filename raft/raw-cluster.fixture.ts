@@ -350,7 +350,10 @@ export class RawCluster {
     this.network.push(...messages)
   }
 
-  /** When a vote or an acknowledgement leaves, the sender's disk holds it, or a later term that has overtaken it. */
+  /**
+   * When a vote or an acknowledgement leaves, the sender's disk holds it, or a later term that has overtaken
+   * it.
+   */
   #checkPromise(message: Message): void {
     const { from, to, term } = message
     const { disk, lastDurableIndex } = this.member(from)

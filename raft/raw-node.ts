@@ -58,7 +58,9 @@ export interface Restored {
   readonly confState: ConfState
 }
 
-/** A larger command would not fit into a frame to a peer; whoever proposes must have refused it long before. */
+/**
+ * A larger command would not fit into a frame to a peer; whoever proposes must have refused it long before.
+ */
 export const entryBytesMax = 16 * 1024 * 1024
 
 /**
@@ -89,7 +91,9 @@ export interface Ready {
   readonly committed: readonly AppliedEntry[]
   /** Reads that may be served as soon as `index` is applied; `contexts` are those given to `readIndex`. */
   readonly readStates: readonly { readonly contexts: readonly number[]; readonly index: LogIndex }[]
-  /** Stream a snapshot to each; say `snapshotStarted` with its position, then `snapshotSent` with the outcome. */
+  /**
+   * Stream a snapshot to each; say `snapshotStarted` with its position, then `snapshotSent` with the outcome.
+   */
   readonly snapshotsToSend: readonly MemberId[]
   /** Switch the state machine to this snapshot, then call `snapshotInstalled` or `snapshotRefused`. */
   readonly install: SnapshotMeta | undefined
@@ -166,8 +170,8 @@ export class RawNode {
   }
 
   /**
-   * A starting member asks early: a leader that lives is heard within a heartbeat, and a pre-vote harms nobody.
-   * A sole voter need not wait for anyone.
+   * A starting member asks early: a leader that lives is heard within a heartbeat, and a pre-vote harms
+   * nobody. A sole voter need not wait for anyone.
    */
   #setFirstDeadline(): void {
     const { role, confState, nowMs, options, random } = this.#state
@@ -383,8 +387,8 @@ export class RawNode {
 
   /**
    * The loop runs. If it had not for two heartbeats, the silence was our own: what others said meanwhile
-   * may wait unread, so for two more heartbeats nothing is concluded from it. Only a leader gets the same time again for a
-   * pause within that: others could stand still so often that they never hold an election.
+   * may wait unread, so for two more heartbeats nothing is concluded from it. Only a leader gets the same
+   * time again for a pause within that: others could stand still so often that they never hold an election.
    */
   #observe(nowMs: number): void {
     const state = this.#state
@@ -416,7 +420,8 @@ export class RawNode {
   #stepOlderTerm(message: Message): void {
     const { id: from, term, outbox, role } = this.#state
     const to = message.from
-    // What a complete snapshot holds is committed, whoever sent it, and it may have taken longer than a leadership.
+    // What a complete snapshot holds is committed, whoever sent it, and it may have taken longer than a
+    // leadership.
     if (message.type === 'snapshot' && role.kind === 'follower') stepSnapshot(this.#state, role, message)
     if (message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot') {
       outbox.messages.push({ type: 'stale-term', from, to, term })
@@ -477,7 +482,8 @@ export class RawNode {
     const entries = state.log.takeApplicable(state.options.maxApplyBytes)
     const applied = entries.map((entry) => {
       if (entry.kind === 'conf-change') return this.#changeMembership(entry)
-      // The initial membership is in no entry: it is stored with the first one, so that a snapshot can carry it.
+      // The initial membership is in no entry: it is stored with the first one, so that a snapshot can carry
+      // it.
       return entry.index === 1 ? { entry, confState: state.confState } : { entry }
     })
     if (state.role.kind === 'leader') leaveJointIfDue(state, state.role)

@@ -9,8 +9,8 @@
  * - a fresh leader answers nothing before an entry of its own term is committed (etcd #7331);
  * - a read joins only a round that begins after it arrived; a round's id is used once, for its one set of
  *   reads, however often the heartbeat is repeated (etcd #20418);
- * - a follower forwards its reads as one request, whose id no other reads ever have. Without an answer it is asked again,
- *   and an answer to either question will do: both were asked after the reads had arrived.
+ * - a follower forwards its reads as one request, whose id no other reads ever have. Without an answer it is
+ *   asked again, and an answer to either question will do: both were asked after the reads had arrived.
  */
 import * as joint from './quorum/joint.ts'
 import { broadcastHeartbeat, hasCommittedInTerm } from './replication.ts'

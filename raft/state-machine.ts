@@ -32,7 +32,9 @@ export interface SnapshotWriter {
 
 export interface AppliedEntry {
   readonly entry: Entry
-  /** For a `conf-change`, and for entry 1: the membership from this entry on, to be stored in the same batch. */
+  /**
+   * For a `conf-change`, and for entry 1: the membership from this entry on, to be stored in the same batch.
+   */
   readonly confState?: ConfState
   /** For a `conf-change` that took effect and has one: what its proposer gave with it. */
   readonly context?: Uint8Array
@@ -59,7 +61,9 @@ export interface StateMachine {
    * @throws AssertionFailed or another error: the member halts rather than diverge.
    */
   apply(entries: readonly AppliedEntry[]): void
-  /** Asks for a checkpoint off the hot path, after which `durableIndex()` is at least today's applied index. */
+  /**
+   * Asks for a checkpoint off the hot path, after which `durableIndex()` is at least today's applied index.
+   */
   checkpoint(done: (error: Error | undefined) => void): void
   /**
    * As of what is applied; the same object until it changes. Undefined, or without a member of the

@@ -73,7 +73,9 @@ export interface ReadRound {
 
 export interface LeaderRole {
   readonly kind: 'leader'
-  /** Every other member of the configuration, in sorted order. The leader's own match is `log.stableIndex`. */
+  /**
+   * Every other member of the configuration, in sorted order. The leader's own match is `log.stableIndex`.
+   */
   progress: Map<MemberId, Progress>
   heartbeatDueMs: number
   readonly pacing: Pacing
@@ -93,7 +95,9 @@ export type Role = FollowerRole | CandidateRole | LeaderRole
 export interface Outbox {
   /** May leave at once. */
   messages: Message[]
-  /** Promises: may leave only once the hard state and the entries of this and all earlier steps are durable. */
+  /**
+   * Promises: may leave only once the hard state and the entries of this and all earlier steps are durable.
+   */
   promises: Message[]
   readStates: { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   snapshotsToSend: MemberId[]
@@ -113,7 +117,9 @@ export interface RaftState {
   /** The index of the last applied membership change. */
   confIndex: LogIndex
   nowMs: number
-  /** After an own pause: no conclusions from silence before this time, for what others said may wait unread. */
+  /**
+   * After an own pause: no conclusions from silence before this time, for what others said may wait unread.
+   */
   graceUntilMs: number
   /** A snapshot is being installed; appends are not taken meanwhile. */
   installing: { readonly meta: SnapshotMeta; readonly from: MemberId } | undefined

@@ -1,4 +1,7 @@
-/** One core whose peers are played by the test: for tests that say what one member must do, message by message. */
+/**
+ * One core whose peers are played by the test: for tests that say what one member must do, message by
+ * message.
+ */
 import { seededRandom } from '../platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'

@@ -1,6 +1,6 @@
 /**
- * Carries out a decision: permit, preBind, bind, postBind; asynchronous, many pods at once. The pod is assumed
- * on its node all the while, so that nobody else is given its room.
+ * Carries out a decision: permit, preBind, bind, postBind; asynchronous, many pods at once. The pod is
+ * assumed on its node all the while, so that nobody else is given its room.
  *
  * When a bind fails it may still have happened (the answer was lost) or another may have bound the pod (a
  * leader that was cut off, another scheduler). So the server is asked what is true before anything is done:
@@ -46,7 +46,10 @@ export interface Binding {
 /** Between two questions about a pod whose binding had no answer. */
 const askAgainMs = 500
 
-/** Runs the binding cycle. @throws only the signal's reason: then it is not known whether the pod was bound */
+/**
+ * Runs the binding cycle.
+ * @throws only the signal's reason: then it is not known whether the pod was bound
+ */
 export async function bindPod(binding: Binding, signal: AbortSignal): Promise<BindingOutcome> {
   const { framework, state, pod, nodeName } = binding
   try {

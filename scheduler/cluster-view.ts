@@ -8,7 +8,10 @@ import { createListers } from './listers.ts'
 import { type CoreOptions, SchedulerCore } from './scheduler-core.ts'
 
 export interface ClusterView {
-  /** Waits for the informers and runs `work` with a new core, which is closed afterwards. @throws the signal's reason */
+  /**
+   * Waits for the informers and runs `work` with a new core, which is closed afterwards.
+   * @throws the signal's reason
+   */
   withCore<T>(signal: AbortSignal, work: (core: SchedulerCore) => Promise<T>): Promise<T>
 }
 

@@ -1,6 +1,6 @@
 /**
- * Why each node was taken for a pod or not, by plugin and score. The scheduler records it as an event of the pod:
- * a sentence for `kubectl describe pod`, and the same as JSON in an annotation for `skedia why`. Pure.
+ * Why each node was taken for a pod or not, by plugin and score. The scheduler records it as an event of the
+ * pod: a sentence for `kubectl describe pod`, and the same as JSON in an annotation for `skedia why`. Pure.
  */
 import { fieldOf, isArray } from '../api/meta/json.ts'
 import type { Event } from '../api/types.ts'

@@ -5,8 +5,8 @@
  * them back one by one, those first whose disruption budget would be violated, then the most important
  * (reprieve), and keep out only those without whose going it does not fit. Of all nodes choose the one with
  *
- *   fewest budget violations → lowest highest victim → lowest sum of victims → fewest victims → latest start of
- *   the most important victims → first
+ *   fewest budget violations → lowest highest victim → lowest sum of victims → fewest victims → latest start
+ *   of the most important victims → first
  *
  * Source: `pkg/scheduler/framework/preemption`, `…/plugins/defaultpreemption`.
  */

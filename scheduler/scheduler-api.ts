@@ -24,7 +24,10 @@ export interface EventText {
 
 /** Every call throws ApiError or NetworkError, or the signal's reason. */
 export interface SchedulerApi {
-  /** Binds exactly this pod (by uid). @throws Conflict when it has a node already, NotFound when it is gone */
+  /**
+   * Binds exactly this pod (by uid).
+   * @throws Conflict when it has a node already, NotFound when it is gone
+   */
   bind(pod: PodInfo, nodeName: string, signal: AbortSignal): Promise<void>
   /** The pod as the server has it now. */
   get(pod: PodInfo, signal: AbortSignal): Promise<Pod>

@@ -4,8 +4,8 @@
  *
  *   pop → choose a node → assume → reserve → bind (in the background) → next pod at once
  *
- * Invariants: between the snapshot and `assume` no other pod is assumed, so no two decisions overlook each other;
- * a popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
+ * Invariants: between the snapshot and `assume` no other pod is assumed, so no two decisions overlook each
+ * other; a popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
  */
 import { deepEqual } from '../api/meta/json.ts'
 import type { Pod, PodCondition } from '../api/types.ts'
@@ -49,7 +49,9 @@ export interface CoreOptions {
   readonly findPod: (namespace: string, name: string) => Pod | undefined
 }
 
-/** Bindings under way at once, without those that wait for others; beyond it the loop waits for one to end. */
+/**
+ * Bindings under way at once, without those that wait for others; beyond it the loop waits for one to end.
+ */
 export const bindingsMax = 256
 /** Pods scheduled in a row before timers and sockets get their turn. */
 const burst = 16

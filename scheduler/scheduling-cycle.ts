@@ -1,7 +1,7 @@
 /**
- * Chooses a node for one pod over one snapshot. It waits for nothing but extenders, and has no effect but the plugins'
- * notes in the cycle's state. Of many nodes only a part is looked at (`nodesToFind`), each time starting where the
- * last cycle ended, so that all nodes get their turn; of equally good ones one is drawn.
+ * Chooses a node for one pod over one snapshot. It waits for nothing but extenders, and has no effect but the
+ * plugins' notes in the cycle's state. Of many nodes only a part is looked at (`nodesToFind`), each time
+ * starting where the last cycle ended, so that all nodes get their turn; of equally good ones one is drawn.
  *
  * Source: `pkg/scheduler/schedule_one.go`.
  */
@@ -49,7 +49,9 @@ export interface Choice extends Found {
 const nodesToFindMin = 100
 const percentMin = 5
 
-/** How many feasible nodes are enough. With `percentage` 0: all of few, half of hundreds, a twentieth of many. */
+/**
+ * How many feasible nodes are enough. With `percentage` 0: all of few, half of hundreds, a twentieth of many.
+ */
 export function nodesToFind({ nodesTotal, percentage }: { nodesTotal: number; percentage: number }): number {
   if (nodesTotal < nodesToFindMin) return nodesTotal
   const percent = percentage || Math.max(percentMin, 50 - Math.floor(nodesTotal / 125))
@@ -95,7 +97,10 @@ async function findFeasible(cycle: Cycle): Promise<Found> {
   return { feasible, diagnosis: { ...blank, absentRejection: isEachLookedAt ? absent : undefined } }
 }
 
-/** Gives the candidates that fit and notes the others in `rejections`. It goes on while extenders refuse all it found. */
+/**
+ * Gives the candidates that fit and notes the others in `rejections`. It goes on while extenders refuse all
+ * it found.
+ */
 async function filterNodes(
   cycle: Cycle,
   candidates: readonly NodeInfo[],

@@ -1,7 +1,7 @@
 /**
- * Claims, volumes and their classes as the scheduler sees them: what the informers said, plus what it has decided and
- * the server has not confirmed yet. An assumed object counts as long as the informer shows the very version that
- * it was made from.
+ * Claims, volumes and their classes as the scheduler sees them: what the informers said, plus what it has
+ * decided and the server has not confirmed yet. An assumed object counts as long as the informer shows the
+ * very version that it was made from.
  *
  * Source: kube-scheduler `util/assumecache`.
  */

@@ -1,4 +1,7 @@
-/** The two answers to "why is this pod there, or nowhere?": what the scheduler recorded, and a dry run. Both only read. */
+/**
+ * The two answers to "why is this pod there, or nowhere?": what the scheduler recorded, and a dry run. Both
+ * only read.
+ */
 import { events } from '../api/core/event.ts'
 import type { Event, Pod } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
@@ -10,7 +13,10 @@ import { type Explanation, explanationReason, recordedExplanation } from './expl
 import { createSchedulerApi } from './scheduler-api.ts'
 import type { SchedulerPowers } from './scheduler-core.ts'
 
-/** The newest record of a decision about the pod, if it agrees with where the pod is. @throws ApiError, NetworkError */
+/**
+ * The newest record of a decision about the pod, if it agrees with where the pod is.
+ * @throws ApiError, NetworkError
+ */
 export async function findRecordedDecision(
   client: ApiClient,
   pod: Pod,
@@ -27,8 +33,8 @@ export async function findRecordedDecision(
 }
 
 /**
- * Runs the pod's profile over every node, as if the pod had none yet. Extenders are not asked, because some reserve
- * devices when they are. Undefined when `settings` have no profile for the pod.
+ * Runs the pod's profile over every node, as if the pod had none yet. Extenders are not asked, because some
+ * reserve devices when they are. Undefined when `settings` have no profile for the pod.
  * @throws the signal's reason
  */
 export async function decideAgain(

@@ -1,4 +1,6 @@
-/** A store cluster in a simulated world, for the tests of this room: production members on pretended machines. */
+/**
+ * A store cluster in a simulated world, for the tests of this room: production members on pretended machines.
+ */
 import { defined } from '../platform/assert.ts'
 import type { Powers } from '../platform/powers.ts'
 import { seededRandom } from '../platform/random.ts'

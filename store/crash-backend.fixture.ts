@@ -1,4 +1,7 @@
-/** A backend whose effects are crash points: each batch, each checkpoint's begin and end, each database made or removed. */
+/**
+ * A backend whose effects are crash points: each batch, each checkpoint's begin and end, each database made
+ * or removed.
+ */
 import type { CrashPoints } from '../platform/sim/index.ts'
 import type { Backend, BackendHost } from './backend/backend.ts'
 

@@ -1,6 +1,7 @@
 /**
  * A member was away for so long that it needs a snapshot. The power fails before each effect of its return:
- * receiving, verifying, the marker in the WAL, the switch, the removal of the old state. Then it returns again.
+ * receiving, verifying, the marker in the WAL, the switch, the removal of the old state. Then it returns
+ * again.
  */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'

@@ -1,7 +1,7 @@
 /**
  * The power fails before each single effect of a member's life: every write, sync, rename and removal of its
- * disk, every batch and checkpoint of its backend. What was not durable is lost, from the middle too. Then the
- * member starts again, and must stand where a member that never crashed stood after the same commands.
+ * disk, every batch and checkpoint of its backend. What was not durable is lost, from the middle too. Then
+ * the member starts again, and must stand where a member that never crashed stood after the same commands.
  */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
@@ -74,7 +74,10 @@ class Life {
     if (!this.points.isDown) await starting
   }
 
-  /** Does the steps from `from` on, some at once; how many were acknowledged before the crash, and the revision seen then. */
+  /**
+   * Does the steps from `from` on, some at once; how many were acknowledged before the crash, and the
+   * revision seen then.
+   */
   async live(from: number): Promise<{ readonly done: number; readonly revision: number }> {
     const { world } = this.cluster
     const hasLeader = () => this.cluster.leader() !== undefined

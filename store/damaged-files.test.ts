@@ -1,7 +1,7 @@
 /**
  * The small files of a data directory, cut at each byte and with each bit flipped: what is read is what was
- * written, or the file is refused with its name and a remedy. (WAL segments: raft/wal/wal.test.ts, snapshots on
- * their way: snapshot-install.test.ts, LevelDB's tables: level-backend.test.ts.)
+ * written, or the file is refused with its name and a remedy. (WAL segments: raft/wal/wal.test.ts, snapshots
+ * on their way: snapshot-install.test.ts, LevelDB's tables: level-backend.test.ts.)
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

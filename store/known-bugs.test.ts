@@ -1,4 +1,7 @@
-/** Bugs that etcd had around snapshots, stalled disks and leases, on whole members and on the state machine. The table is docs/bugs.md. */
+/**
+ * Bugs that etcd had around snapshots, stalled disks and leases, on whole members and on the state machine.
+ * The table is docs/bugs.md.
+ */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { SimWorld } from '../platform/sim/index.ts'

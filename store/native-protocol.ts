@@ -19,10 +19,11 @@
  *                                               ["events", id, revision, [[record, previous | nil], …]]
  *   ["progress" | "unwatch", id]                ["unwatched", id, code, text, revision | nil]
  *   ["ping", id]                                ["done", id]
- *   ["pass-on", id, …request without its id]    its answer: a write for the leader, by a member that reaches it
- *                                               ["error", id, code, text, revision | nil]
+ *   ["pass-on", id, …request without its id]    its answer: a write for the leader, by a member that reaches
+ *                                               it ["error", id, code, text, revision | nil]
  *
- * After its hello a member tells of each change of leader or of members at once, so that clients need not ask.
+ * After its hello a member tells of each change of leader or of members at once, so that clients need not
+ * ask.
  */
 import { showValue } from '../platform/msgpack.ts'
 import { packCells, unpackCells } from './cells.ts'

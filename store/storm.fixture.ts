@@ -1,4 +1,7 @@
-/** Clients, a watcher and faults at once, and the account of it: for `storm.test.ts` and for longer runs by hand. */
+/**
+ * Clients, a watcher and faults at once, and the account of it: for `storm.test.ts` and for longer runs by
+ * hand.
+ */
 import { defined } from '../platform/assert.ts'
 import { pick, type Random, seededRandom } from '../platform/random.ts'
 import { type StoreClient, StoreError } from './client/index.ts'

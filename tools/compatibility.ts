@@ -1,6 +1,7 @@
 /**
- * Writes `docs/compatibility.md` from what the code serves: kinds, verbs and subresources from the API's catalogue,
- * admission plugins and controllers from theirs, beside the lists of Kubernetes 1.33. A test keeps the page current.
+ * Writes `docs/compatibility.md` from what the code serves: kinds, verbs and subresources from the API's
+ * catalogue, admission plugins and controllers from theirs, beside the lists of Kubernetes 1.33. A test keeps
+ * the page current.
  *
  *     node dist/tools/compatibility.js
  */
@@ -13,7 +14,10 @@ import { controllerCatalog } from '../controllers/index.ts'
 
 const page = 'docs/compatibility.md'
 
-/** Plugins that kube-apiserver 1.33 runs by default, in its order, and NodeRestriction, which everybody turns on. */
+/**
+ * Plugins that kube-apiserver 1.33 runs by default, in its order, and NodeRestriction, which everybody turns
+ * on.
+ */
 const upstreamPlugins = [
   'NamespaceLifecycle',
   'LimitRanger',
@@ -122,7 +126,9 @@ function resourceRow(kind: Kind): readonly string[] {
   ]
 }
 
-/** Every `name: '…'` of an admission plugin, from its source: the plugins themselves want a running server. */
+/**
+ * Every `name: '…'` of an admission plugin, from its source: the plugins themselves want a running server.
+ */
 function pluginNames(): ReadonlySet<string> {
   const folder = 'apiserver/admission'
   const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(

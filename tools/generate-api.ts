@@ -157,7 +157,10 @@ function jsonName(field: string, properties: Readonly<Record<string, Schema>>): 
   return [field, renamed[field] ?? field, kebab, `$${field}`].find((name) => Object.hasOwn(properties, name))
 }
 
-/** s string, y bytes, i int32, l int64, d double, b boolean, o free object, * anything, #n definition, [x list, {x map. */
+/**
+ * s string, y bytes, i int32, l int64, d double, b boolean, o free object, * anything, #n definition, [x
+ * list, {x map.
+ */
 function typeOf(schema: Schema): string {
   if (schema.$ref !== undefined) {
     const index = indexes.get(schema.$ref)

@@ -5,7 +5,8 @@
  *     npm test -- --only unit,sim              some steps
  *     npm test -- raft/ store/watch            the test files whose paths contain one of these
  *     npm test -- --only unit,sim --times 30   every property and the simulation thirty times as long
- *     npm run nightly                          those ten times as long, and the files named `.nightly.test.ts`
+ *     npm run nightly                          those ten times as long, and the files named
+ *                                              `.nightly.test.ts`
  *
  * Exit 0 when every job passed. A failure is printed as soon as it is known, and every job has a deadline.
  * What a machine cannot do (root, runc, nft) is named, never skipped in silence.

@@ -113,6 +113,20 @@ function checkLateImports(sources: readonly Source[]): string[] {
     .map(({ path }) => `${path}: take the default export of a package that is imported late`)
 }
 
+/** The formatter leaves comments alone. Drawings and tables cannot be wrapped, and are exempt. */
+function checkCommentWidths(sources: readonly Source[]): string[] {
+  const width: number = JSON.parse(readFileSync('biome.json', 'utf8')).formatter.lineWidth
+  const isTooWide = (line: string): boolean =>
+    line.length > width && /^\s*(\/\*\*|\*|\/\/) (?!\||.*─)/.test(line)
+  return sources
+    .filter((source) => !source.isGenerated)
+    .flatMap(({ path, lines }) =>
+      lines.flatMap((line, index) =>
+        isTooWide(line) ? [`${path}:${index + 1}: a comment wider than ${width} columns`] : [],
+      ),
+    )
+}
+
 function checkNames(sources: readonly Source[]): string[] {
   const junk = sources.filter((source) =>
     /(^|\/)(utils?|helpers?|common|misc|shared)(\.|\/|-)/.test(source.path),
@@ -212,6 +226,7 @@ if (sources.length < 50)
 const problems = [
   ...checkLines(sources),
   ...checkLateImports(sources),
+  ...checkCommentWidths(sources),
   ...checkNames(sources),
   ...checkHeaders(sources),
   ...checkTests(sources),

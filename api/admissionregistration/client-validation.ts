@@ -1,4 +1,7 @@
-/** Problems of how a webhook is reached, for admission and for conversion. Source: k8s.io/apiserver pkg/util/webhook/validation.go. */
+/**
+ * Problems of how a webhook is reached, for admission and for conversion. Source: k8s.io/apiserver
+ * pkg/util/webhook/validation.go.
+ */
 import {
   checkEach,
   checkPort,

@@ -1,6 +1,6 @@
 /**
- * What the expressions of webhooks and admission policies may name, and with which types: for their validation
- * and for their evaluation.
+ * What the expressions of webhooks and admission policies may name, and with which types: for their
+ * validation and for their evaluation.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/cel/compile.go (mustBuildEnvs, BuildRequestType,
  * BuildNamespaceType).

@@ -1,4 +1,6 @@
-/** MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1): expressions that change what is written. */
+/**
+ * MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1): expressions that change what is written.
+ */
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems, requireEnum } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'

@@ -1,4 +1,6 @@
-/** MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may change what is written. */
+/**
+ * MutatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may change what is written.
+ */
 import { mapList, withDefaults, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { MutatingWebhookConfiguration } from '../types.ts'

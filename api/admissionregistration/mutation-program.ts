@@ -1,6 +1,7 @@
 /**
- * A MutatingAdmissionPolicy's expressions, compiled. A mutation gives a part of the object, `Object{spec: Object.spec{…}}`,
- * or a list of `JSONPatch{…}`. The fields of `Object` are checked when the result is applied, for a policy may match many kinds.
+ * A MutatingAdmissionPolicy's expressions, compiled. A mutation gives a part of the object,
+ * `Object{spec: Object.spec{…}}`, or a list of `JSONPatch{…}`. The fields of `Object` are checked when the
+ * result is applied, for a policy may match many kinds.
  * Source: KEP-3962; k8s.io/apiserver pkg/cel/mutation.
  */
 import { compile, type Program } from '../cel/program.ts'

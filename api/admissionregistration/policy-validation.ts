@@ -56,7 +56,10 @@ export function setPolicyBindingDefaults<B extends PolicyBinding>(binding: B): B
   )
 }
 
-/** `checkOwn` judges the policy's other expressions, once the variables that they may name are known to compile. */
+/**
+ * `checkOwn` judges the policy's other expressions, once the variables that they may name are known to
+ * compile.
+ */
 export function validatePolicy(spec: PolicySpec, checkOwn: (types: VariableTypes) => Problems): Problems {
   const { matchConstraints: match, paramKind } = spec
   const base = policyVariableTypes(spec)

@@ -1,6 +1,6 @@
 /**
- * Checks a policy's expressions against the types of the objects that it is about: what can never work is said in
- * its status, and changes nothing of what the policy does.
+ * Checks a policy's expressions against the types of the objects that it is about: what can never work is
+ * said in its status, and changes nothing of what the policy does.
  *
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/typechecking.go.
  */

@@ -1,4 +1,6 @@
-/** ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where a policy holds, and what follows. */
+/**
+ * ValidatingAdmissionPolicyBinding (admissionregistration.k8s.io/v1): where a policy holds, and what follows.
+ */
 import { duplicate, type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingAdmissionPolicyBinding } from '../types.ts'

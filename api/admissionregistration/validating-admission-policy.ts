@@ -1,4 +1,6 @@
-/** ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): expressions that what is written must meet. */
+/**
+ * ValidatingAdmissionPolicy (admissionregistration.k8s.io/v1): expressions that what is written must meet.
+ */
 import { allMetadata, type Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'
 import { checkEach, collect, type Problems } from '../meta/field-checks.ts'

@@ -1,4 +1,6 @@
-/** ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may refuse what is written. */
+/**
+ * ValidatingWebhookConfiguration (admissionregistration.k8s.io/v1): servers that may refuse what is written.
+ */
 import { mapList, withFields } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import type { ValidatingWebhookConfiguration } from '../types.ts'

@@ -6,7 +6,6 @@ import { validateReviewVersions, validateWebhookClient } from '../admissionregis
 import { type FieldError, forbiddenField, notSupported, required } from '../meta/field-error.ts'
 import type { CustomResourceConversion, WebhookConversion } from '../types.ts'
 
-
 export function conversionProblems(conversion: CustomResourceConversion | undefined): readonly FieldError[] {
   if (conversion === undefined) return []
   const path = 'spec.conversion'

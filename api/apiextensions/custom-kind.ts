@@ -1,12 +1,13 @@
 /**
- * A Kind from one version of a CustomResourceDefinition: what the catalogue's files are for built-in resources.
+ * A Kind from one version of a CustomResourceDefinition: what the catalogue's files are for built-in
+ * resources.
  *
  * Nothing is compiled until an object asks for it, so that hundreds of definitions cost little.
  * Source: apiextensions-apiserver pkg/registry/customresource ({strategy,status_strategy,validator}.go),
  * pkg/apiserver/customresource_handler.go.
  */
 import { allMetadata, type Kind, type KubeObject, type ScalePaths, type StoredForm } from '../kind.ts'
-import { trusted, valueAt } from '../meta/json.ts'
+import { trusted } from '../meta/json.ts'
 import { parseJsonPath } from '../meta/json-path.ts'
 import { anyKind, defineKind, fullVerbs } from '../meta/kind-definition.ts'
 import type {
@@ -150,8 +151,8 @@ function deprecationOf(
 }
 
 /**
- * Reading: defaults of the stored version, then the other version's name, and what that one does not know goes.
- * Writing is the way back.
+ * Reading: defaults of the stored version, then the other version's name, and what that one does not know
+ * goes. Writing is the way back.
  */
 function storedFormOf(
   definition: CustomResourceDefinition,

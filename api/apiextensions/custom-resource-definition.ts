@@ -3,7 +3,8 @@
  *
  * Everything but the schemas is checked here; those are large, and the apiserver checks them in steps
  * (`schema-validation.ts`).
- * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/defaults.go, pkg/registry/customresourcedefinition.
+ * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/defaults.go,
+ * pkg/registry/customresourcedefinition.
  */
 import { setClientDefaults } from '../admissionregistration/webhook-configuration.ts'
 import { allMetadata } from '../kind.ts'

@@ -1,8 +1,8 @@
 /**
  * What is wrong with a custom resource, or with a change of one.
  *
- * Order, as upstream: the schema, the scale subresource's fields, embedded resources, list sets and maps, rules.
- * Rules are left out when a value has not the form that they are written for.
+ * Order, as upstream: the schema, the scale subresource's fields, embedded resources, list sets and maps,
+ * rules. Rules are left out when a value has not the form that they are written for.
  * Source: apiextensions-apiserver pkg/registry/customresource/{strategy,status_strategy,validator}.go.
  */
 import type { KubeObject } from '../kind.ts'

@@ -1,5 +1,6 @@
 /**
- * What is wrong with a CustomResourceDefinition, its schemas aside: names, versions, columns, subresources, conversion.
+ * What is wrong with a CustomResourceDefinition, its schemas aside: names, versions, columns, subresources,
+ * conversion.
  *
  * Paths are upstream's, which keeps what all versions have in common in one place: `spec.validation`,
  * `spec.subresources`.

@@ -1,6 +1,6 @@
 /**
- * Resources inside of resources (`x-kubernetes-embedded-resource`): apiVersion, kind and metadata are there and
- * have the form that every object's have.
+ * Resources inside of resources (`x-kubernetes-embedded-resource`): apiVersion, kind and metadata are there
+ * and have the form that every object's have.
  * Source: apiextensions-apiserver pkg/apiserver/schema/objectmeta/validation.go.
  */
 import type { FieldError } from '../meta/field-error.ts'
@@ -14,7 +14,9 @@ import { fieldSchema, ownProperty, reaching, type Schema } from './json-schema.t
 
 const reachesResources = reaching((schema) => schema['x-kubernetes-embedded-resource'] === true)
 
-/** Problems of the resources below a value; the value itself is checked only where its schema says it is one. */
+/**
+ * Problems of the resources below a value; the value itself is checked only where its schema says it is one.
+ */
 export function embeddedProblems(
   value: unknown,
   schema: Schema | undefined,

@@ -1,11 +1,12 @@
 /**
- * OpenAPI v3 schemas as CustomResourceDefinitions carry them, with what the generated types leave open (a schema or
- * a flag) said. A schema is used as it was sent: nothing is converted, so that a large one costs nothing until a
- * value is held against it.
+ * OpenAPI v3 schemas as CustomResourceDefinitions carry them, with what the generated types leave open (a
+ * schema or a flag) said. A schema is used as it was sent: nothing is converted, so that a large one costs
+ * nothing until a value is held against it.
  *
- * Words: a schema *preserves* when unknown fields below it stay; an *embedded resource* has apiVersion, kind and
- * metadata although its schema does not name them.
- * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/types_jsonschema.go, pkg/apiserver/schema/structural.go.
+ * Words: a schema *preserves* when unknown fields below it stay; an *embedded resource* has apiVersion, kind
+ * and metadata although its schema does not name them.
+ * Source: apiextensions-apiserver pkg/apis/apiextensions/v1/types_jsonschema.go,
+ * pkg/apiserver/schema/structural.go.
  */
 import type { JSONSchemaProps, ValidationRule } from '../types.ts'
 import { isObject, trusted } from '../meta/json.ts'
@@ -85,8 +86,8 @@ export function isIntOrString(schema: Schema): boolean {
 }
 
 /**
- * Whether a schema or anything that values below it are held against fulfils a predicate; each schema is looked at
- * once. With it a walk over a value leaves out what does not concern it.
+ * Whether a schema or anything that values below it are held against fulfils a predicate; each schema is
+ * looked at once. With it a walk over a value leaves out what does not concern it.
  */
 export function reaching(predicate: (schema: Schema) => boolean): (schema: Schema | undefined) => boolean {
   const known = new WeakMap<Schema, boolean>()

@@ -1,6 +1,7 @@
 /**
- * Refuses a schema whose rules could cost too much: each by its worst case times the number of values that it can apply
- * to, and all together. Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go.
+ * Refuses a schema whose rules could cost too much: each by its worst case times the number of values that it
+ * can apply to, and all together. Source: apiextensions-apiserver
+ * pkg/apis/apiextensions/validation/validation.go.
  */
 import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'

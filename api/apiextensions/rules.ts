@@ -1,10 +1,10 @@
 /**
  * `x-kubernetes-validations`: CEL rules held against a custom resource.
  *
- * A rule sees its value as `self` and, on updates, the value that stood there before as `oldSelf`. A rule that names
- * `oldSelf` runs only where there is one, unless it asks for an optional. A rule that fails for a value that did not
- * change is no reason to refuse an update, but for rules about the change itself. All rules of one object share a
- * budget. Programs are made when first needed and kept with their schema.
+ * A rule sees its value as `self` and, on updates, the value that stood there before as `oldSelf`. A rule
+ * that names `oldSelf` runs only where there is one, unless it asks for an optional. A rule that fails for a
+ * value that did not change is no reason to refuse an update, but for rules about the change itself. All
+ * rules of one object share a budget. Programs are made when first needed and kept with their schema.
  * Source: apiextensions-apiserver pkg/apiserver/schema/cel/validation.go.
  */
 import { CelError, CompileError, CostError } from '../cel/errors.ts'
@@ -71,7 +71,10 @@ function compileRule(rule: ValidationRule, self: CelType): CompiledRule {
   }
 }
 
-/** The rules of a schema itself and of its `allOf`, not of what stands below it. `isRoot`: the schema of a whole resource. */
+/**
+ * The rules of a schema itself and of its `allOf`, not of what stands below it. `isRoot`: the schema of a
+ * whole resource.
+ */
 export function compiledRules(schema: Schema, isRoot: boolean): readonly CompiledRule[] {
   const found = known.get(schema)
   if (found !== undefined) return found

@@ -1,9 +1,10 @@
 /**
- * Whether the schema of a CustomResourceDefinition can be used: it is structural (every field is typed outside of
- * `anyOf` and its like), names nothing that is not supported, and its lists, defaults and rules fit their types.
+ * Whether the schema of a CustomResourceDefinition can be used: it is structural (every field is typed
+ * outside of `anyOf` and its like), names nothing that is not supported, and its lists, defaults and rules
+ * fit their types.
  *
- * A walk that stops at every schema, so that whoever runs it can let others have their turn: definitions of several
- * thousand fields are common.
+ * A walk that stops at every schema, so that whoever runs it can let others have their turn: definitions of
+ * several thousand fields are common.
  * Source: apiextensions-apiserver pkg/apis/apiextensions/validation/validation.go,
  * pkg/apiserver/schema/{validation,complete}.go.
  */
@@ -255,13 +256,17 @@ function metaProblems(
 
 const intOrStringTypes = [{ type: 'integer' }, { type: 'string' }]
 
-/** The one place where alternatives may name types: `anyOf: [integer, string]`, alone or first under `allOf`. */
+/**
+ * The one place where alternatives may name types: `anyOf: [integer, string]`, alone or first under `allOf`.
+ */
 function isLooseIntOrString({ anyOf, allOf }: Schema): 'anyOf' | 'allOf' | undefined {
   if (deepEqual(anyOf, intOrStringTypes)) return 'anyOf'
   return deepEqual(allOf?.[0]?.anyOf, intOrStringTypes) ? 'allOf' : undefined
 }
 
-/** What may stand under `allOf`, `anyOf`, `oneOf` and `not`: restrictions of values, nothing that gives form. */
+/**
+ * What may stand under `allOf`, `anyOf`, `oneOf` and `not`: restrictions of values, nothing that gives form.
+ */
 function junctorProblems(
   schema: Schema,
   path: string,

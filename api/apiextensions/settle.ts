@@ -1,10 +1,10 @@
 /**
- * `settle`: a custom resource as it is stored and served. Unknown fields go, nulls that mean nothing go, defaults
- * come. One walk, which gives the same references wherever nothing changes.
+ * `settle`: a custom resource as it is stored and served. Unknown fields go, nulls that mean nothing go,
+ * defaults come. One walk, which gives the same references wherever nothing changes.
  *
  * What is unknown below a schema that preserves stays, and so does all of apiVersion, kind and metadata of a
- * resource. A null where the schema allows none counts as absent. Defaults are filled into what is there and into
- * other defaults.
+ * resource. A null where the schema allows none counts as absent. Defaults are filled into what is there and
+ * into other defaults.
  * Source: apiextensions-apiserver pkg/apiserver/schema/{pruning,defaulting}.
  */
 import { deepClone, isArray, isObject, setField } from '../meta/json.ts'

@@ -1,9 +1,9 @@
 /**
  * A value held against a schema: every validation keyword, in the words and with the choices of upstream.
  *
- * For `anyOf` and `oneOf` the errors of the alternative that came nearest are told, which is why a result counts
- * what fitted. With an old value (an update) what is wrong with a part that did not change is no error: rules may
- * grow stricter while objects stay.
+ * For `anyOf` and `oneOf` the errors of the alternative that came nearest are told, which is why a result
+ * counts what fitted. With an old value (an update) what is wrong with a part that did not change is no
+ * error: rules may grow stricter while objects stay.
  * Source: kube-openapi pkg/validation/{validate,errors}; apiextensions-apiserver pkg/apiserver/validation
  * ({validation,ratcheting}.go).
  */

@@ -1,5 +1,6 @@
 /**
- * The order of API versions: `v2` before `v1` before `v1beta1` before `v1alpha1`, then all other names from a to z.
+ * The order of API versions: `v2` before `v1` before `v1beta1` before `v1alpha1`, then all other names from a
+ * to z.
  * Source: k8s.io/apimachinery pkg/version/helpers.go.
  */
 const pattern = /^v(\d+)(?:(alpha|beta)(\d+))?$/

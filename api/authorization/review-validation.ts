@@ -1,4 +1,6 @@
-/** Problems of a question about access. Source: kubernetes pkg/apis/authorization/validation/validation.go. */
+/**
+ * Problems of a question about access. Source: kubernetes pkg/apis/authorization/validation/validation.go.
+ */
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
 import type { SubjectAccessReview } from '../types.ts'

@@ -1,4 +1,7 @@
-/** Problems of an autoscaler's metrics and behaviour. Source: kubernetes pkg/apis/autoscaling/validation/validation.go. */
+/**
+ * Problems of an autoscaler's metrics and behaviour. Source: kubernetes
+ * pkg/apis/autoscaling/validation/validation.go.
+ */
 import { resourceNameProblems } from '../core/resource-validation.ts'
 import {
   checkEach,

@@ -61,7 +61,8 @@ t.test('the next time is the first minute whose local time fits, whatever the cl
     minute: fc.constantFrom('*/20', '0', '30', '50'),
     hour: fc.constantFrom('*', '0', '1', '2', '3', '23'),
   })
-  // Every ten minutes are looked at. Around changes of the clocks in 2017, when each of the zones that have any had one.
+  // Every ten minutes are looked at. Around changes of the clocks in 2017, when each of the zones that have
+  // any had one.
   const starts = [
     '2017-03-12T04:00Z',
     '2017-11-05T03:00Z',

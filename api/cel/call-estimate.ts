@@ -1,6 +1,7 @@
 /**
- * What one call or operator can cost at most, its arguments aside, and how large its result can be. A function that is
- * not named here costs 1. Source: cel-go checker/cost.go (functionCost); k8s.io/apiserver pkg/cel/library/cost.go.
+ * What one call or operator can cost at most, its arguments aside, and how large its result can be. A
+ * function that is not named here costs 1. Source: cel-go checker/cost.go (functionCost); k8s.io/apiserver
+ * pkg/cel/library/cost.go.
  */
 import type { LiteralValue } from './expression.ts'
 import { type CelType, dyn } from './types.ts'
@@ -22,7 +23,9 @@ export interface Operand extends Estimate {
   readonly literal: LiteralValue | undefined
 }
 
-/** Of a value that an expression makes. Its items count as empty: upstream does not follow their sizes either. */
+/**
+ * Of a value that an expression makes. Its items count as empty: upstream does not follow their sizes either.
+ */
 export function extentOf(size: number): Extent {
   return { size, part: () => extentOf(0) }
 }

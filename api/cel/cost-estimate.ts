@@ -1,9 +1,10 @@
 /**
- * The most that an expression can cost, told without evaluating it: every loop runs over the largest list that its
- * variables allow, and every branch is the dearer one.
+ * The most that an expression can cost, told without evaluating it: every loop runs over the largest list
+ * that its variables allow, and every branch is the dearer one.
  *
- * The figures are upstream's, so that a definition that it accepts is accepted here. Where upstream gives up on a size
- * and takes it for infinite, as for `string(1) + 'a'`, this estimate stays finite. Source: cel-go checker/cost.go.
+ * The figures are upstream's, so that a definition that it accepts is accepted here. Where upstream gives up
+ * on a size and takes it for infinite, as for `string(1) + 'a'`, this estimate stays finite. Source: cel-go
+ * checker/cost.go.
  */
 import { type Estimate, estimateCall, type Extent, extentOf, larger, scalar } from './call-estimate.ts'
 import { listCost, mapCost, messageCost, sizeOf } from './evaluator.ts'

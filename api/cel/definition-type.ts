@@ -1,9 +1,10 @@
 /**
- * The CEL type of a built-in kind, from the schema table: for checking expressions before any object is there.
+ * The CEL type of a built-in kind, from the schema table: for checking expressions before any object is
+ * there.
  *
- * Reserved names are known both plain and escaped (`metadata.namespace`, `metadata.__namespace__`): evaluation
- * takes the plain one, schemas of custom resources teach the other. What a value may be in several forms
- * (quantities, times, IntOrString) is `dyn`, so that no working expression is doubted.
+ * Reserved names are known both plain and escaped (`metadata.namespace`, `metadata.__namespace__`):
+ * evaluation takes the plain one, schemas of custom resources teach the other. What a value may be in several
+ * forms (quantities, times, IntOrString) is `dyn`, so that no working expression is doubted.
  */
 import { definitionOf } from '../meta/schema.ts'
 import type { Definition, TypeSchema } from '../meta/schema.ts'

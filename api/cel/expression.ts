@@ -1,6 +1,6 @@
 /**
- * Expressions as a tree. Macros are nodes of their own, so that the checker and the evaluator each have one case
- * for them. Positions are indexes into the text, where upstream's messages point to.
+ * Expressions as a tree. Macros are nodes of their own, so that the checker and the evaluator each have one
+ * case for them. Positions are indexes into the text, where upstream's messages point to.
  */
 import type { Uint } from './values.ts'
 

@@ -1,7 +1,8 @@
 /**
  * Macros: calls whose arguments are names and expressions instead of values.
  *
- * Source: cel-spec langdef.md (macros); cel-go ext/comprehensions.go (loops with two variables), ext/bindings.go.
+ * Source: cel-spec langdef.md (macros); cel-go ext/comprehensions.go (loops with two variables),
+ * ext/bindings.go.
  */
 import type { Expression, LoopKind, Node } from './expression.ts'
 import { SyntaxIssue } from './tokens.ts'
@@ -57,7 +58,10 @@ function expandLoop(kind: LoopKind, { receiver, args, position }: MethodCall): N
   return { node: 'loop', loop: kind, range: receiver, variables, filter, body }
 }
 
-/** What `receiver.name(…)` stands for where it is a macro. @throws SyntaxIssue for arguments that are no names */
+/**
+ * What `receiver.name(…)` stands for where it is a macro.
+ * @throws SyntaxIssue for arguments that are no names
+ */
 export function expandMethod(call: MethodCall): Node | undefined {
   const { name, receiver, args, position } = call
   const kind = loopNames.get(name)

@@ -146,7 +146,10 @@ function order<T extends number | bigint | string | boolean>(a: T, b: T): number
   return a < b ? -1 : a > b ? 1 : 0
 }
 
-/** Negative, zero or positive; NaN where one side is no number at all. @throws CelError for what has no order */
+/**
+ * Negative, zero or positive; NaN where one side is no number at all.
+ * @throws CelError for what has no order
+ */
 export function compare(a: CelValue, b: CelValue): number {
   const numbers = asComparable(a, b)
   if (numbers !== undefined) {

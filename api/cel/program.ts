@@ -3,7 +3,8 @@
  *
  * Pure: variables are handed in, and so are the answers of an authorizer (`library/authorizer.ts`). An
  * evaluation that costs more than its meter allows ends with a `CostError`.
- * Source: k8s.io/apiserver pkg/cel/environment/base.go (which libraries), pkg/apis/cel/config.go (the limits).
+ * Source: k8s.io/apiserver pkg/cel/environment/base.go (which libraries), pkg/apis/cel/config.go (the
+ * limits).
  */
 import type { Extent } from './call-estimate.ts'
 import { checkExpression, type MessageTypes } from './checker.ts'

@@ -90,8 +90,8 @@ function objectType(schema: JsonObject, isResource: boolean): CelType | undefine
 }
 
 /**
- * The type, or undefined for a schema that says too little to be used in expressions. `isResource`: the root of
- * a custom or embedded resource, of whose metadata expressions see the name alone.
+ * The type, or undefined for a schema that says too little to be used in expressions. `isResource`: the root
+ * of a custom or embedded resource, of whose metadata expressions see the name alone.
  */
 export function schemaType(
   schema: JsonObject,

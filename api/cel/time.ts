@@ -118,7 +118,10 @@ function inZone(ms: number, zone: string): Date | undefined {
   }
 }
 
-/** One part of a point in time in a zone; days and months count from 0, but for `day`. Undefined: unknown zone. */
+/**
+ * One part of a point in time in a zone; days and months count from 0, but for `day`. Undefined: unknown
+ * zone.
+ */
 export function timePart(value: Timestamp, part: TimePart, zone = 'UTC'): number | undefined {
   const ms = Number(value.nanos / nanosPerMs)
   const date = zone === 'UTC' || zone === '' ? new Date(ms) : inZone(ms, zone)

@@ -1,5 +1,6 @@
 /**
- * CEL's types as data: what the checker infers, what values are read as, and how both are written in messages.
+ * CEL's types as data: what the checker infers, what values are read as, and how both are written in
+ * messages.
  *
  * Types are compared by structure. `dyn` fits everything; a `parameter` (`A`, `B`) stands for any type, the
  * same one throughout one signature. Source: cel-spec langdef.md, cel-go checker.
@@ -123,7 +124,9 @@ function splitTopLevel(text: string): string[] {
   return parts
 }
 
-/** Reads a type as messages write it: `list(A)`, `map(string, int)`, `kubernetes.URL`. For signatures in code. */
+/**
+ * Reads a type as messages write it: `list(A)`, `map(string, int)`, `kubernetes.URL`. For signatures in code.
+ */
 export function parseType(text: string): CelType {
   const known = simpleByName.get(text)
   if (known !== undefined) return known

@@ -1,6 +1,6 @@
 /**
- * What a certificate request (PKCS #10) asks for. Everything that decides over requests reads them here, so that what
- * is admitted, what is approved and what is signed are the same names.
+ * What a certificate request (PKCS #10) asks for. Everything that decides over requests reads them here, so
+ * that what is admitted, what is approved and what is signed are the same names.
  *
  *     CertificationRequest = { info = { version, subject, publicKey, [0] attributes }, algorithm, signature }
  *
@@ -45,7 +45,10 @@ const alternativeNamesId = '2.5.29.17'
 const attributesTag = 0xa0
 const alternativeNameTags = { email: 0x81, dns: 0x82, uri: 0x86, ip: 0x87 } as const
 
-/** @param base64 of the PEM text, as `spec.request` has it. @throws DerError when it is no certificate request */
+/**
+ * @param base64 of the PEM text, as `spec.request` has it.
+ * @throws DerError when it is no certificate request
+ */
 export function parseCertificateRequest(base64: string): CertificateRequest {
   const bytes = derOfPem(Buffer.from(base64, 'base64').toString('latin1'))
   const [outer, ...trailing] = derElements(bytes)
@@ -72,7 +75,9 @@ export function parseCertificateRequest(base64: string): CertificateRequest {
   }
 }
 
-/** The first PEM block, which has to be a certificate request; text before it and headers in it do not count. */
+/**
+ * The first PEM block, which has to be a certificate request; text before it and headers in it do not count.
+ */
 function derOfPem(text: string): Uint8Array {
   const [block] = pemBlocks(text)
   if (block?.type !== pemType) throw new DerError(`PEM block type must be ${pemType}`)
@@ -109,7 +114,10 @@ function addressText({ contents }: DerElement): string {
   return words.map((word) => word.toString(16)).join(':')
 }
 
-/** The string types in which subjects are written; a name in any other is refused, for nobody could compare it. */
+/**
+ * The string types in which subjects are written; a name in any other is refused, for nobody could compare
+ * it.
+ */
 function textOf(value: DerElement | undefined): string {
   const bytes = Buffer.from(value?.contents ?? new Uint8Array())
   switch (value?.tag) {

@@ -4,7 +4,9 @@ import { pemBlocks } from './pem.ts'
 
 const utcTimeTag = 0x17
 
-/** When the first certificate of a chain runs out; undefined when it is none. @param base64 of the PEM text */
+/**
+ * When the first certificate of a chain runs out; undefined when it is none. @param base64 of the PEM text
+ */
 export function certificateEndMs(base64: string): number | undefined {
   try {
     const [block] = pemBlocks(Buffer.from(base64, 'base64').toString('latin1'))

@@ -1,7 +1,7 @@
 /**
- * The rules of a certificate request's status. Two hands write it, and neither does the other's work: who approves
- * sets the conditions Approved and Denied through `/approval`; who signs sets the certificate, Failed, and conditions
- * of its own through `/status`. What was decided stays decided.
+ * The rules of a certificate request's status. Two hands write it, and neither does the other's work: who
+ * approves sets the conditions Approved and Denied through `/approval`; who signs sets the certificate,
+ * Failed, and conditions of its own through `/status`. What was decided stays decided.
  * Source: kubernetes pkg/apis/certificates/validation/validation.go. Pure.
  */
 import {

@@ -1,6 +1,6 @@
 /**
- * How a claim's status tells that it grows: the controller that has the volume made larger writes it, and so does the
- * kubelet that makes the file system follow. Pure. Source: KEP-284, KEP-1790.
+ * How a claim's status tells that it grows: the controller that has the volume made larger writes it, and so
+ * does the kubelet that makes the file system follow. Pure. Source: KEP-284, KEP-1790.
  */
 import { removeCondition, setCondition } from '../meta/conditions.ts'
 import { withFields } from '../meta/json.ts'

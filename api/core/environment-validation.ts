@@ -1,5 +1,6 @@
 /**
- * Problems of a container's environment, and of the references to its own pod that variables and files can hold.
+ * Problems of a container's environment, and of the references to its own pod that variables and files can
+ * hold.
  * Source: kubernetes pkg/apis/core/validation/validation.go.
  */
 import {

@@ -1,4 +1,6 @@
-/** Problems of where a container has its volumes. Source: kubernetes pkg/apis/core/validation/validation.go. */
+/**
+ * Problems of where a container has its volumes. Source: kubernetes pkg/apis/core/validation/validation.go.
+ */
 import {
   checkEach,
   checkEnum,

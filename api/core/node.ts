@@ -25,7 +25,10 @@ import { validateAmounts } from './resource-validation.ts'
 const effects = ['NoExecute', 'NoSchedule', 'PreferNoSchedule']
 const rolePrefix = 'node-role.kubernetes.io/'
 
-/** Capacity that nobody restricts is allocatable whole. `podCIDR` is the first of `podCIDRs`, and wins where they disagree. */
+/**
+ * Capacity that nobody restricts is allocatable whole. `podCIDR` is the first of `podCIDRs`, and wins where
+ * they disagree.
+ */
 function setDefaults(node: Node): Node {
   const { spec, status } = node
   const first = spec?.podCIDRs?.[0]

@@ -1,4 +1,7 @@
-/** Rules for paths that must not lead out of their volume. Source: kubernetes pkg/apis/core/validation/validation.go. */
+/**
+ * Rules for paths that must not lead out of their volume. Source: kubernetes
+ * pkg/apis/core/validation/validation.go.
+ */
 
 export function backstepProblems(path: string): readonly string[] {
   return path.split('/').includes('..') ? ["must not contain '..'"] : []

@@ -33,7 +33,10 @@ function setDefaults(claim: PersistentVolumeClaim): PersistentVolumeClaim {
   return base.status?.phase === undefined ? { ...base, status: { phase: 'Pending', ...base.status } } : base
 }
 
-/** The spec with what may change after creation taken from another: storage only of a claim that has its volume. */
+/**
+ * The spec with what may change after creation taken from another: storage only of a claim that has its
+ * volume.
+ */
 function withMutableFieldsOf(
   spec: PersistentVolumeClaimSpec,
   other: PersistentVolumeClaimSpec,

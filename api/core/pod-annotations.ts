@@ -1,6 +1,7 @@
 /**
  * Annotations of a pod that mean something: their problems, and the AppArmor ones, which become fields.
- * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations), pkg/registry/core/pod/strategy.go.
+ * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodSpecificAnnotations),
+ * pkg/registry/core/pod/strategy.go.
  */
 import type { Problems } from '../meta/field-checks.ts'
 import { forbiddenField, invalidValue } from '../meta/field-error.ts'

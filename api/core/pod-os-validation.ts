@@ -1,6 +1,7 @@
 /**
  * Fields of a pod that belong to one operating system, and the options of Windows.
- * Source: kubernetes pkg/apis/core/validation/validation.go (validateLinux, validateWindows, validateWindowsHostProcessPod).
+ * Source: kubernetes pkg/apis/core/validation/validation.go (validateLinux, validateWindows,
+ * validateWindowsHostProcessPod).
  */
 import {
   checkLength,

@@ -1,9 +1,9 @@
 /**
- * What may change in a running pod through its two side doors: the cpu and memory of containers (`/resize`), and more
- * ephemeral containers (`/ephemeralcontainers`). The pod as a whole is validated beside this.
+ * What may change in a running pod through its two side doors: the cpu and memory of containers (`/resize`),
+ * and more ephemeral containers (`/ephemeralcontainers`). The pod as a whole is validated beside this.
  *
- * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodResize, ValidatePodEphemeralContainersUpdate,
- * validateEphemeralContainers); KEP-1287, KEP-277.
+ * Source: kubernetes pkg/apis/core/validation/validation.go (ValidatePodResize,
+ * ValidatePodEphemeralContainersUpdate, validateEphemeralContainers); KEP-1287, KEP-277.
  */
 import { type FieldError, fieldNotFound, forbiddenField, invalidValue } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'

@@ -92,7 +92,9 @@ function amount(texts: ResourceTexts, name: string): bigint {
   return tryParseQuantity(texts?.[name])?.nano ?? 0n
 }
 
-/** Guaranteed: every container limits cpu and memory and requests as much; BestEffort: none asks for either. */
+/**
+ * Guaranteed: every container limits cpu and memory and requests as much; BestEffort: none asks for either.
+ */
 export function qosClass(pod: Pick<Pod, 'spec'>): QosClass {
   const spec = pod.spec
   const holders =

@@ -1,6 +1,7 @@
 /**
- * Fields of a pod whose author relies on them for safety, or that would mean something else than they say: security
- * profiles, privileges, mount propagation, host namespaces, DNS settings, host aliases. After defaulting. Pure.
+ * Fields of a pod whose author relies on them for safety, or that would mean something else than they say:
+ * security profiles, privileges, mount propagation, host namespaces, DNS settings, host aliases. After
+ * defaulting. Pure.
  * Source: Kubernetes pkg/apis/core/validation/validation.go, whose texts are kept.
  */
 import {

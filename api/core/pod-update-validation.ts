@@ -148,7 +148,9 @@ function withNodeAffinityOf(next: PodSpec, previous: PodSpec): Affinity | undefi
   return deepEqual(affinity, previous.affinity ?? {}) ? previous.affinity : affinity
 }
 
-/** A gated pod may be held to fewer nodes, never let onto more: admission has seen what it asked for first. */
+/**
+ * A gated pod may be held to fewer nodes, never let onto more: admission has seen what it asked for first.
+ */
 function steeringProblems(next: PodSpec, previous: PodSpec): Problems {
   const field = 'spec.affinity.nodeAffinity.requiredDuringSchedulingIgnoredDuringExecution.nodeSelectorTerms'
   const [after = [], before = []] = [next, previous].map(

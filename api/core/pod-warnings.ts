@@ -1,6 +1,7 @@
 /**
- * What a pod's author should hear although the pod is accepted: fields that mean something else than they seem to,
- * and names that are going away. Pure. Source: Kubernetes pkg/api/pod/warnings.go, whose texts clients look for.
+ * What a pod's author should hear although the pod is accepted: fields that mean something else than they
+ * seem to, and names that are going away. Pure. Source: Kubernetes pkg/api/pod/warnings.go, whose texts
+ * clients look for.
  */
 import type { KubeObject } from '../kind.ts'
 import { fieldOf, trusted, valueAt } from '../meta/json.ts'

@@ -2,7 +2,8 @@
  * Problems of a Service's addresses and IP families, at rest and when it changes.
  *
  * A second address or family may come and go, the first never changes while the Service has one.
- * Source: kubernetes pkg/apis/core/validation (ValidateServiceClusterIPsRelatedFields, validateUpgradeDowngrade…).
+ * Source: kubernetes pkg/apis/core/validation (ValidateServiceClusterIPsRelatedFields,
+ * validateUpgradeDowngrade…).
  */
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, forbiddenField, invalidValue, notSupported, required } from '../meta/field-error.ts'

@@ -1,8 +1,8 @@
 /**
  * Service (v1): one stable address for the pods that a selector finds.
  *
- * Addresses and node ports are allocated by the apiserver; here are only defaults, rules and columns. What was
- * allocated stays when an update leaves it out.
+ * Addresses and node ports are allocated by the apiserver; here are only defaults, rules and columns. What
+ * was allocated stays when an update leaves it out.
  * Source: kubernetes pkg/apis/core/v1/defaults.go, pkg/registry/core/service/{strategy,storage}.
  */
 import type { Column } from '../kind.ts'

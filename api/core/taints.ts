@@ -1,11 +1,14 @@
 /**
  * Taints and tolerations.
  *
- * Source: kubernetes staging/src/k8s.io/component-helpers/scheduling/corev1, k8s.io/api/core/v1/toleration.go.
+ * Source: kubernetes staging/src/k8s.io/component-helpers/scheduling/corev1,
+ * k8s.io/api/core/v1/toleration.go.
  */
 import type { Taint, Toleration } from '../types.ts'
 
-/** True when the toleration covers the taint. An empty key with Exists covers all; an empty effect any effect. */
+/**
+ * True when the toleration covers the taint. An empty key with Exists covers all; an empty effect any effect.
+ */
 export function toleratesTaint(toleration: Toleration, taint: Taint): boolean {
   const { key = '', operator = 'Equal', value = '', effect = '' } = toleration
   if (effect !== '' && effect !== taint.effect) return false

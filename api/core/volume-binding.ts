@@ -130,7 +130,8 @@ export interface MatchOptions {
 
 /**
  * The volume that a claim gets: the one that is reserved for it, else the smallest that fits, among equal
- * ones that with the fewest access modes, then the first by name. `volumes` may hold others than fitting ones.
+ * ones that with the fewest access modes, then the first by name. `volumes` may hold others than fitting
+ * ones.
  */
 export function findVolumeFor(
   claim: PersistentVolumeClaim,
@@ -195,7 +196,10 @@ export function claimTiedTo(claim: PersistentVolumeClaim, volume: PersistentVolu
   return withAnnotation(named, bindCompletedAnnotation, 'yes')
 }
 
-/** The volume without a claim: free where the controller had chosen, still reserved by name where a person had. */
+/**
+ * The volume without a claim: free where the controller had chosen, still reserved by name where a person
+ * had.
+ */
 export function volumeUntied(volume: PersistentVolume): PersistentVolume {
   const { claimRef, ...spec } = volume.spec ?? {}
   if (hasAnnotation(volume, boundByControllerAnnotation))

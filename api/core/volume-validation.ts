@@ -1,4 +1,6 @@
-/** Problems of a pod's volumes. Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes). */
+/**
+ * Problems of a pod's volumes. Source: kubernetes pkg/apis/core/validation/validation.go (ValidateVolumes).
+ */
 import {
   checkEach,
   checkText,

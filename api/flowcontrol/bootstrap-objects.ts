@@ -1,7 +1,7 @@
 /**
- * The FlowSchemas and PriorityLevelConfigurations of a fresh cluster: which requests go to which level, and what share
- * of the server each level has. `exempt` and `catch-all` are mandatory: flow control works with them also where
- * somebody has deleted them.
+ * The FlowSchemas and PriorityLevelConfigurations of a fresh cluster: which requests go to which level, and
+ * what share of the server each level has. `exempt` and `catch-all` are mandatory: flow control works with
+ * them also where somebody has deleted them.
  *
  * Source: k8s.io/apiserver/pkg/apis/flowcontrol/bootstrap/default.go of Kubernetes 1.33.
  */

@@ -50,7 +50,10 @@ const openingBrace = 0x7b
 const utf8 = new TextDecoder()
 const encoder = new TextEncoder()
 
-/** The value of a JSON text from outside. @throws SyntaxError, also for one that is nested too deeply to be worked with */
+/**
+ * The value of a JSON text from outside.
+ * @throws SyntaxError, also for one that is nested too deeply to be worked with
+ */
 export function parseJson(bytes: Uint8Array): unknown {
   if (isNestedDeeper(bytes, nestingMax)) throw new SyntaxError('exceeded max depth')
   return JSON.parse(utf8.decode(bytes))

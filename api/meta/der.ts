@@ -1,6 +1,6 @@
 /**
- * Reads ASN.1 in its distinguished encoding (X.690): what keys and certificate requests are made of. Bounds are
- * checked at every step, for the bytes are a client's. Pure.
+ * Reads ASN.1 in its distinguished encoding (X.690): what keys and certificate requests are made of. Bounds
+ * are checked at every step, for the bytes are a client's. Pure.
  */
 
 /** One element; `contents` are its bytes without tag and length, `bytes` all of them. */

@@ -58,7 +58,10 @@ const backslash = 0x5c
 /** `[` and `{`; their closing ones are two further. */
 const openings = new Set([0x5b, 0x7b])
 
-/** True when objects and lists of a JSON text (UTF-8) stand more than `max` deep in one another. Linear, and not recursive. */
+/**
+ * True when objects and lists of a JSON text (UTF-8) stand more than `max` deep in one another. Linear, and
+ * not recursive.
+ */
 export function isNestedDeeper(json: Uint8Array, max: number): boolean {
   // Each level costs at least an opening and a closing bracket.
   if (json.length < 2 * max) return false

@@ -1,6 +1,6 @@
 /**
- * The checks that validation is made of. Each takes the field's path first and gives its problems in upstream's words.
- * `check…` lets an absent value pass, `require…` does not.
+ * The checks that validation is made of. Each takes the field's path first and gives its problems in
+ * upstream's words. `check…` lets an absent value pass, `require…` does not.
  */
 import {
   duplicate,
@@ -76,7 +76,9 @@ export function checkEach<T>(
   return items?.flatMap((item, index) => check(`${field}[${index}]`, item)) ?? []
 }
 
-/** Items that repeat an earlier one, as a whole or in the field `key`. Those that lack the key repeat nothing. */
+/**
+ * Items that repeat an earlier one, as a whole or in the field `key`. Those that lack the key repeat nothing.
+ */
 export function checkUnique<T>(
   field: string,
   items: readonly T[] | undefined,

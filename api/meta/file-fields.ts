@@ -1,4 +1,6 @@
-/** Checks the values of a configuration file. `at` is the path of the field, with which every error starts. */
+/**
+ * Checks the values of a configuration file. `at` is the path of the field, with which every error starts.
+ */
 import { fieldOf, isArray, isObject, type JsonObject } from './json.ts'
 import { parseDuration } from './time.ts'
 

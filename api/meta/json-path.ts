@@ -1,9 +1,9 @@
 /**
- * JSONPath as kubectl and printer columns speak it: `.spec.replicas`, `.status.conditions[?(@.type=="Ready")].status`,
- * `.metadata.labels.app\.kubernetes\.io/name`.
+ * JSONPath as kubectl and printer columns speak it: `.spec.replicas`,
+ * `.status.conditions[?(@.type=="Ready")].status`, `.metadata.labels.app\.kubernetes\.io/name`.
  *
- * Fields, quoted fields, indexes, slices, wildcards, descent (`..`) and filters with one comparison. What is not
- * there gives nothing. Source: k8s.io/client-go util/jsonpath.
+ * Fields, quoted fields, indexes, slices, wildcards, descent (`..`) and filters with one comparison. What is
+ * not there gives nothing. Source: k8s.io/client-go util/jsonpath.
  */
 import { deepEqual, isArray, isObject } from './json.ts'
 

@@ -123,7 +123,10 @@ export function withDefaults<T extends object>(object: T, defaults: Partial<T>):
   return result === undefined ? object : trusted<T>(result)
 }
 
-/** The object with some fields set; the same object when nothing changes. An undefined value removes the field. */
+/**
+ * The object with some fields set; the same object when nothing changes. An undefined value removes the
+ * field.
+ */
 export function withFields<T extends object>(object: T, fields: Partial<T>): T {
   let result: Record<string, unknown> | undefined
   for (const [field, value] of Object.entries(fields)) {

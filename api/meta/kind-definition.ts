@@ -37,8 +37,8 @@ function noProblems(): readonly never[] {
 }
 
 /**
- * A kind with the usual answers for everything that is not given. `zeroStatus` names the fields that its status has even
- * before anybody wrote one: generated clients refuse an object that lacks them.
+ * A kind with the usual answers for everything that is not given. `zeroStatus` names the fields that its
+ * status has even before anybody wrote one: generated clients refuse an object that lacks them.
  */
 export function defineKind<T>({
   zeroStatus,

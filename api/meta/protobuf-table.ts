@@ -1,6 +1,6 @@
 /**
- * Protobuf by tables: a message is a record of fields, each with its number and type. Only what the gRPC interfaces of plugins need;
- * absent and zero are the same, as in proto3, and unknown fields are skipped.
+ * Protobuf by tables: a message is a record of fields, each with its number and type. Only what the gRPC
+ * interfaces of plugins need; absent and zero are the same, as in proto3, and unknown fields are skipped.
  */
 import protobuf from 'protobufjs/minimal.js'
 import { isArray, isObject, setField, trusted } from './json.ts'

@@ -1,7 +1,8 @@
 /**
- * Go cannot tell an absent field from its zero unless the field is a pointer, so a Go client sends back `value: ""`,
- * `divisor: "0"` or `metadata: {}` where it read nothing, and the other way round. That is no change: it must not count
- * a generation, roll out a workload, or break the rule that a pod's spec is fixed. Pure.
+ * Go cannot tell an absent field from its zero unless the field is a pointer, so a Go client sends back
+ * `value: ""`, `divisor: "0"` or `metadata: {}` where it read nothing, and the other way round. That is no
+ * change: it must not count a generation, roll out a workload, or break the rule that a pod's spec is fixed.
+ * Pure.
  */
 import type { KubeObject } from '../kind.ts'
 import { deepEqual, isArray, isObject, type JsonObject, mapList, trusted, withFields } from './json.ts'

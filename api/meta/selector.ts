@@ -1,5 +1,6 @@
 /**
- * Label selectors, as text (`app=web,tier in (a,b),!old`) and as `LabelSelector` objects, in one compiled form.
+ * Label selectors, as text (`app=web,tier in (a,b),!old`) and as `LabelSelector` objects, in one compiled
+ * form.
  *
  * Invariants: requirements are sorted by key and their values are sorted and distinct, so that equal
  * selectors print equally. A missing LabelSelector selects nothing, an empty one everything.

@@ -1,6 +1,6 @@
 /**
- * What a status may say, whoever writes it: counts are whole numbers from 0, a part is no more than its whole, and
- * addresses are addresses.
+ * What a status may say, whoever writes it: counts are whole numbers from 0, a part is no more than its
+ * whole, and addresses are addresses.
  *
  * Source: kubernetes pkg/apis/{apps,batch,policy,core,networking}/validation (the …StatusUpdate functions).
  */

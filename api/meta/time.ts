@@ -8,7 +8,10 @@
 
 const pattern = /^(\d{4})-(\d{2})-(\d{2})[Tt](\d{2}):(\d{2}):(\d{2})(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/
 
-/** Milliseconds since 1970 of an RFC 3339 text, or undefined where it is none. Fractions below a millisecond are cut. */
+/**
+ * Milliseconds since 1970 of an RFC 3339 text, or undefined where it is none. Fractions below a millisecond
+ * are cut.
+ */
 export function parseTime(text: string | undefined): number | undefined {
   if (text === undefined || !pattern.test(text)) return undefined
   const ms = Date.parse(text.replace(/(\.\d{3})\d+/, '$1'))

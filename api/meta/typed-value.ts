@@ -3,8 +3,8 @@
  * objects differ field by field, one laid over another, and fields taken out.
  *
  * A map (struct) is granular unless it is marked atomic; a list is associative (by its map keys), a set, or
- * atomic, which is also what an unmarked list is. Custom resources say the same in their OpenAPI schema. What no
- * schema describes is granular in its maps and atomic in its lists.
+ * atomic, which is also what an unmarked list is. Custom resources say the same in their OpenAPI schema. What
+ * no schema describes is granular in its maps and atomic in its lists.
  * Source: sigs.k8s.io/structured-merge-diff typed (tofieldset.go, compare.go, merge.go, remove.go).
  */
 import { fieldSchema, metaFields, type Schema } from '../apiextensions/json-schema.ts'
@@ -32,7 +32,10 @@ export interface Typed {
   readonly isResource?: boolean
 }
 
-/** The type of a whole object: a definition of the schema table, or the schema of a custom resource, or neither. */
+/**
+ * The type of a whole object: a definition of the schema table, or the schema of a custom resource, or
+ * neither.
+ */
 export function typedRoot(definition: string | undefined, custom?: Schema): Typed {
   if (custom !== undefined) return { ...customType(custom), isResource: true }
   return {
@@ -260,7 +263,9 @@ export function compareValues(before: unknown, after: unknown, typed: Typed): Co
   }
 }
 
-/** `over` laid over `base`: what `over` sets wins, what only `base` has stays. List order: as `over` has it. */
+/**
+ * `over` laid over `base`: what `over` sets wins, what only `base` has stays. List order: as `over` has it.
+ */
 export function mergeValues(base: unknown, over: unknown, typed: Typed): unknown {
   if (over === undefined || over === null) return base
   if (base === undefined || base === null) return over

@@ -1,4 +1,6 @@
-/** PodDisruptionBudget (policy/v1): how many pods may be evicted at once. Source: pkg/apis/policy/validation. */
+/**
+ * PodDisruptionBudget (policy/v1): how many pods may be evicted at once. Source: pkg/apis/policy/validation.
+ */
 import { shareProblems } from '../apps/workload-validation.ts'
 import type { Column } from '../kind.ts'
 import { ageColumn, column, nameColumn } from '../meta/columns.ts'

@@ -1,7 +1,8 @@
 /**
- * What the controller manager asks of a storage driver, which only a node can reach: `POST nodes/<name>/storage`,
- * which the API server passes on to the node's kubelet. Messages are those of the Container Storage Interface in proto3's JSON
- * names, with numbers for int64. The kubelet's own driver for local folders answers the same calls.
+ * What the controller manager asks of a storage driver, which only a node can reach:
+ * `POST nodes/<name>/storage`, which the API server passes on to the node's kubelet. Messages are those of
+ * the Container Storage Interface in proto3's JSON names, with numbers for int64. The kubelet's own driver
+ * for local folders answers the same calls.
  *
  * Source: container-storage-interface/spec, csi.proto (service Controller).
  */

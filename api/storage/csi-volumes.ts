@@ -1,6 +1,6 @@
 /**
- * What controllers and kubelets must say alike of a CSI volume: its name among a node's volumes, the name of its
- * attachment, and how it will be used.
+ * What controllers and kubelets must say alike of a CSI volume: its name among a node's volumes, the name of
+ * its attachment, and how it will be used.
  *
  * Source: kubelet `volume/csi` (getAttachmentName, csi_client.go), `volume/util` (GetUniqueVolumeName).
  */

@@ -1,4 +1,7 @@
-/** Test-only: certificate requests (PKCS #10) of any subject, as `spec.request` has them. Their signatures are none. */
+/**
+ * Test-only: certificate requests (PKCS #10) of any subject, as `spec.request` has them. Their signatures are
+ * none.
+ */
 export interface WantedRequest {
   readonly commonName?: string
   readonly organizations?: readonly string[]

@@ -1,5 +1,6 @@
 /**
- * Request bodies that kubectl 1.33 really sent, captured on loopback, and what they say. Data; not to be tidied.
+ * Request bodies that kubectl 1.33 really sent, captured on loopback, and what they say. Data; not to be
+ * tidied.
  */
 
 export interface KubectlBody {

@@ -4,7 +4,8 @@
  *
  *     plugins:
  *     - name: PodSecurity
- *       configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration, …}
+ *       configuration: {apiVersion: pod-security.admission.config.k8s.io/v1, kind: PodSecurityConfiguration,
+ *       …}
  *
  * Source: k8s.io/apiserver pkg/admission/config.go; k8s.io/pod-security-admission admission/api. Pure.
  */

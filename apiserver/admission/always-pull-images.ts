@@ -1,6 +1,6 @@
 /**
- * AlwaysPullImages, off by default: every image is pulled with the pod's own credentials, so that nobody runs a
- * private image only because it is on the node already.
+ * AlwaysPullImages, off by default: every image is pulled with the pod's own credentials, so that nobody runs
+ * a private image only because it is on the node already.
  * Source: kubernetes plugin/pkg/admission/alwayspullimages.
  */
 import type { KubeObject } from '../../api/kind.ts'

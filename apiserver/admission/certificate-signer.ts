@@ -1,4 +1,7 @@
-/** Who may act for a signer: verbs `approve` and `sign` on its name, or on all of its domain (`example.com/*`). */
+/**
+ * Who may act for a signer: verbs `approve` and `sign` on its name, or on all of its domain
+ * (`example.com/*`).
+ */
 import type { User } from '../authn/user.ts'
 import type { Authorizer } from '../authz/authorizer.ts'
 

@@ -1,5 +1,6 @@
 /**
- * CertificateSigning: who writes a certificate, or conditions, into a request's status may `sign` for its signer.
+ * CertificateSigning: who writes a certificate, or conditions, into a request's status may `sign` for its
+ * signer.
  * Source: k8s.io/kubernetes plugin/pkg/admission/certificates/signing.
  */
 import { deepEqual, fieldOf } from '../../api/meta/json.ts'

@@ -1,6 +1,7 @@
 /**
- * Admission of connections: exec, attach, port-forward and proxy. What is asked for stands in the query; plugins
- * see it as an object of its own (PodExecOptions), and may refuse it. What they would change of it is not used.
+ * Admission of connections: exec, attach, port-forward and proxy. What is asked for stands in the query;
+ * plugins see it as an object of its own (PodExecOptions), and may refuse it. What they would change of it is
+ * not used.
  *
  * Source: k8s.io/apiserver pkg/endpoints/handlers/rest.go (ConnectResource).
  */

@@ -1,4 +1,7 @@
-/** Admission plugins with their time measured, under upstream's names (k8s.io/apiserver/pkg/admission/metrics). */
+/**
+ * Admission plugins with their time measured, under upstream's names
+ * (k8s.io/apiserver/pkg/admission/metrics).
+ */
 import type { Clock } from '../../platform/clock.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { AdmissionPlugin, Attributes } from './plugin.ts'

@@ -1,7 +1,7 @@
 /**
- * NodeRestriction: a kubelet writes what belongs to its own node, and nothing by which it would get more: no taints,
- * owners or system labels of its node, no labels of its pods, no pod that refers to anything, no token but of its
- * pods. What it may read is the Node authorizer's to say.
+ * NodeRestriction: a kubelet writes what belongs to its own node, and nothing by which it would get more: no
+ * taints, owners or system labels of its node, no labels of its pods, no pod that refers to anything, no
+ * token but of its pods. What it may read is the Node authorizer's to say.
  * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction.
  */
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'

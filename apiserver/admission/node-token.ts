@@ -1,8 +1,8 @@
 /**
  * Which ServiceAccount tokens a node gets: those of its own pods, bound to them, for the audiences that their
  * volumes ask for.
- * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction, with ServiceAccountNodeAudienceRestriction (on
- * since 1.33).
+ * Source: k8s.io/kubernetes plugin/pkg/admission/noderestriction, with ServiceAccountNodeAudienceRestriction
+ * (on since 1.33).
  */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
@@ -75,7 +75,10 @@ async function audienceProblem(
   return `${user.name} is not authorized to request tokens for audience ${JSON.stringify(audience)}`
 }
 
-/** Whether a volume of the pod, or the driver behind it, asks for tokens of an audience ('': the API server's). */
+/**
+ * Whether a volume of the pod, or the driver behind it, asks for tokens of an audience ('': the API
+ * server's).
+ */
 async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): Promise<boolean> {
   const volumes = pod.spec?.volumes ?? []
   const isProjected = volumes
@@ -91,7 +94,10 @@ async function usesAudience(parts: NodeTokenParts, pod: Pod, audience: string): 
   return false
 }
 
-/** The CSI driver that serves a volume: named by the pod, or by the PersistentVolume that its claim is bound to. */
+/**
+ * The CSI driver that serves a volume: named by the pod, or by the PersistentVolume that its claim is bound
+ * to.
+ */
 async function driverOf(parts: Lookup, pod: Pod, volume: Volume): Promise<string | undefined> {
   if (volume.csi) return volume.csi.driver
   const { name = '', namespace = '' } = pod.metadata ?? {}

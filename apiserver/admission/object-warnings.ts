@@ -1,6 +1,6 @@
 /**
- * Tells the author of an object what it will not do (`api/gaps`) and what means something else than it seems to. Refuses
- * nothing. An update hears only what is new.
+ * Tells the author of an object what it will not do (`api/gaps`) and what means something else than it seems
+ * to. Refuses nothing. An update hears only what is new.
  */
 import { podIn, podWarnings } from '../../api/core/pod-warnings.ts'
 import { gapWarnings } from '../../api/gaps.ts'

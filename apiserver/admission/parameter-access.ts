@@ -1,7 +1,7 @@
 /**
- * A policy may show in its messages what its parameters hold. So who writes one needs to be able to read every object
- * of the kind of its parameters, and who writes a binding the objects that it names. Upstream does this in the
- * registry of the policies.
+ * A policy may show in its messages what its parameters hold. So who writes one needs to be able to read
+ * every object of the kind of its parameters, and who writes a binding the objects that it names. Upstream
+ * does this in the registry of the policies.
  * Source: k8s.io/kubernetes pkg/registry/admissionregistration/validatingadmissionpolicy{,binding}/authz.go.
  */
 import { mutatingAdmissionPolicies } from '../../api/admissionregistration/mutating-admission-policy.ts'

@@ -33,8 +33,8 @@ export interface Attributes {
 }
 
 /**
- * Mutating plugins run once, and once more after a webhook has changed the object: what the built-in ones see to
- * has to hold for what the webhook added.
+ * Mutating plugins run once, and once more after a webhook has changed the object: what the built-in ones see
+ * to has to hold for what the webhook added.
  */
 export class MutationRounds {
   #isAsked = false

@@ -1,8 +1,9 @@
 /**
- * Nobody gives away more than they have. Who writes a role needs every permission in it, or the verb `escalate` on
- * it; who binds one needs the same, or the verb `bind`. That holds for every write of these objects but one that
- * only lets the garbage collector at them: a label can make a role part of another (aggregation), and a write of what
- * is there already is a vote for it. Upstream does this in the registry of RBAC.
+ * Nobody gives away more than they have. Who writes a role needs every permission in it, or the verb
+ * `escalate` on it; who binds one needs the same, or the verb `bind`. That holds for every write of these
+ * objects but one that only lets the garbage collector at them: a label can make a role part of another
+ * (aggregation), and a write of what is there already is a vote for it. Upstream does this in the registry of
+ * RBAC.
  * Source: k8s.io/kubernetes pkg/registry/rbac/{role,clusterrole,rolebinding,…}/policybased/storage.go.
  */
 import { anyKind } from '../../api/meta/kind-definition.ts'

@@ -1,6 +1,7 @@
 /**
- * Runs the mutating webhooks, or policies, of one plugin in order. When one of them changes the object the chain has a
- * second round, in which those run again that wish it (`reinvocationPolicy: IfNeeded`) and have not seen the last change.
+ * Runs the mutating webhooks, or policies, of one plugin in order. When one of them changes the object the
+ * chain has a second round, in which those run again that wish it (`reinvocationPolicy: IfNeeded`) and have
+ * not seen the last change.
  * Source: k8s.io/apiserver pkg/admission/plugin/webhook/mutating/reinvocationcontext.go.
  */
 import type { KubeObject } from '../../api/kind.ts'

@@ -2,9 +2,9 @@
  * ResourceQuota: what a write adds is charged to the namespace's quotas before the object is written.
  *
  * A charge is one compare-and-swap on the quota's status, so that no two writes use one allowance, whichever
- * replicas take part. Within one replica the writes of a namespace have their turns, or many at once would only
- * make one another lose. What is charged and then not written is given back by the quota controller, which
- * counts anew. The arithmetic is `api/core/quota/quota.ts`.
+ * replicas take part. Within one replica the writes of a namespace have their turns, or many at once would
+ * only make one another lose. What is charged and then not written is given back by the quota controller,
+ * which counts anew. The arithmetic is `api/core/quota/quota.ts`.
  * Source: k8s.io/apiserver pkg/admission/plugin/resourcequota.
  */
 import { chargeQuota, type Charge } from '../../api/core/quota/quota.ts'
@@ -75,7 +75,10 @@ function chargeOf(attributes: Attributes, nowMs: number): Charge | undefined {
   return operation === 'UPDATE' && growing.has(path) ? { subject, object, oldObject, nowMs } : undefined
 }
 
-/** Charges all quotas; a refusal by one of them is found before anything is written. @throws ApiError 403, 409 */
+/**
+ * Charges all quotas; a refusal by one of them is found before anything is written.
+ * @throws ApiError 403, 409
+ */
 async function spendAll(
   lookup: Lookup,
   attributes: Attributes,

@@ -114,7 +114,9 @@ async function findAccount(
   )
 }
 
-/** The spec with the token volume, and a mount of it in every container that has none. Pure but for the name. */
+/**
+ * The spec with the token volume, and a mount of it in every container that has none. Pure but for the name.
+ */
 export function withTokenMounts(spec: PodSpec, drawSuffix: () => string): PodSpec {
   const present = (spec.volumes ?? []).find((volume) => volume.name.startsWith(tokenVolumePrefix))
   const name = present?.name ?? `${tokenVolumePrefix}${drawSuffix()}`

@@ -1,6 +1,7 @@
 /**
- * StorageObjectInUseProtection: new claims and volumes get the finalizer that keeps them while they are used; the
- * controller manager takes it away. Source: k8s.io/kubernetes plugin/pkg/admission/storage/storageobjectinuseprotection.
+ * StorageObjectInUseProtection: new claims and volumes get the finalizer that keeps them while they are used;
+ * the controller manager takes it away. Source: k8s.io/kubernetes
+ * plugin/pkg/admission/storage/storageobjectinuseprotection.
  */
 import { claimProtection, volumeProtection } from '../../api/core/volume-protection.ts'
 import { type AdmissionPlugin, isCore } from './plugin.ts'

@@ -1,9 +1,10 @@
 /**
- * API aggregation: requests for a group version that an APIService gives to another server are passed on to it,
- * with the user in headers that only the front proxy's certificate makes believable.
+ * API aggregation: requests for a group version that an APIService gives to another server are passed on to
+ * it, with the user in headers that only the front proxy's certificate makes believable.
  *
- * Each replica asks each of these servers for its resources, once a second until it answers and then every thirty
- * seconds. What it heard goes into discovery; whether it heard anything becomes the condition `Available`.
+ * Each replica asks each of these servers for its resources, once a second until it answers and then every
+ * thirty seconds. What it heard goes into discovery; whether it heard anything becomes the condition
+ * `Available`.
  * Source: kube-aggregator pkg/apiserver/handler_proxy.go.
  */
 import { apiServices } from '../../api/apiregistration/api-service.ts'

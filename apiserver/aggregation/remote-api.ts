@@ -1,6 +1,6 @@
 /**
- * APIServices that another server answers for, as data: which group version, where, and whether it can be asked.
- * Pure. Source: kube-aggregator pkg/controllers/status/remote (reasons and messages of the condition).
+ * APIServices that another server answers for, as data: which group version, where, and whether it can be
+ * asked. Pure. Source: kube-aggregator pkg/controllers/status/remote (reasons and messages of the condition).
  */
 import { fieldOf, isArray, trusted } from '../../api/meta/json.ts'
 import type { APIResourceList, APIService, APIServiceCondition } from '../../api/types.ts'
@@ -54,7 +54,10 @@ export function serverNameOf({ service }: RemoteApi): string {
   return `${service.name}.${service.namespace}.svc`
 }
 
-/** A server's answer about its resources. @throws Error when it is none: discovery, which shows it, serves everybody */
+/**
+ * A server's answer about its resources.
+ * @throws Error when it is none: discovery, which shows it, serves everybody
+ */
 export function parseResources(text: string): APIResourceList {
   const list: unknown = JSON.parse(text)
   const resources = fieldOf(list, 'resources')

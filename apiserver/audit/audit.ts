@@ -3,7 +3,8 @@
  *
  *     RequestReceived ─▶ (long-running: ResponseStarted) ─▶ ResponseComplete
  *
- * Each event is handed to every sink before the request goes on. Source: k8s.io/apiserver/pkg/endpoints/filters/audit.go.
+ * Each event is handed to every sink before the request goes on. Source:
+ * k8s.io/apiserver/pkg/endpoints/filters/audit.go.
  */
 import { decode, mediaTypeOf, parseJson, protobufMediaType } from '../../api/meta/codec.ts'
 import { fieldOf, isObject } from '../../api/meta/json.ts'

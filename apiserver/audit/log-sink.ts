@@ -1,6 +1,6 @@
 /**
- * Audit events as lines of JSON in a file. A file that would grow beyond its bound is put aside under the time of that
- * moment, and old ones go:
+ * Audit events as lines of JSON in a file. A file that would grow beyond its bound is put aside under the
+ * time of that moment, and old ones go:
  *
  *     audit.log   audit-2026-01-01T00-00-00.000.log   …
  *

@@ -1,6 +1,7 @@
 /**
- * Audit events sent to a server, as lists. Events gather until a list is full, for `waitMsMax` at most; a list that is not
- * taken is sent again, each time after twice the wait. What finds the buffer full is dropped and counted.
+ * Audit events sent to a server, as lists. Events gather until a list is full, for `waitMsMax` at most; a
+ * list that is not taken is sent again, each time after twice the wait. What finds the buffer full is dropped
+ * and counted.
  *
  * Source: kube-apiserver's --audit-webhook-* flags; k8s.io/apiserver/plugin/pkg/audit/{buffered,webhook}.
  */

@@ -1,7 +1,7 @@
 /**
- * AuthenticationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authentication-config`: issuers of
- * tokens, and where callers may be anonymous. A field that is not known is an error, for what it asks for would not
- * hold.
+ * AuthenticationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authentication-config`:
+ * issuers of tokens, and where callers may be anonymous. A field that is not known is an error, for what it
+ * asks for would not hold.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation. Pure.
  */
 import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'

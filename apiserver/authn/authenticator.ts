@@ -3,13 +3,13 @@
  *
  *     front proxy         a certificate of the proxies' own authority: the headers name the user
  *     client certificate  CN is the user, O are the groups; verified by the TLS layer
- *     bearer token        asked of each kind in turn; one that nobody knows is a 401, not anonymous; a browser's
- *                         WebSocket brings it as a protocol
+ *     bearer token        asked of each kind in turn; one that nobody knows is a 401, not anonymous; a
+ *                         browser's WebSocket brings it as a protocol
  *     bad certificate     expired or of an unknown issuer: a 401 that says why
  *     nothing             system:anonymous, whom authorization lets see health and version only
  *
- * A browser or a kubelet may present both certificate and token; the certificate then counts (as upstream's union
- * does). Source: Kubernetes docs, "Authenticating".
+ * A browser or a kubelet may present both certificate and token; the certificate then counts (as upstream's
+ * union does). Source: Kubernetes docs, "Authenticating".
  */
 import { unauthorized } from '../../api/meta/status.ts'
 import type { HttpRequest, PeerIdentity } from '../../platform/network.ts'
@@ -24,7 +24,10 @@ export interface TokenVerdict {
 }
 
 export interface TokenAuthenticator {
-  /** `audiences` empty: the API server's own. Undefined when the token is not valid for any. @throws StoreError */
+  /**
+   * `audiences` empty: the API server's own. Undefined when the token is not valid for any.
+   * @throws StoreError
+   */
   authenticate(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined>
 }
 

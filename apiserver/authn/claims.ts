@@ -1,6 +1,6 @@
 /**
- * From the claims of a token to a user: by the names of claims, or by CEL expressions over `claims`, with rules about
- * either that have to hold.
+ * From the claims of a token to a user: by the names of claims, or by CEL expressions over `claims`, with
+ * rules about either that have to hold.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc; AuthenticationConfiguration (KEP-3331).
  */
 import { compile, type Program } from '../../api/cel/program.ts'

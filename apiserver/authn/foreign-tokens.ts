@@ -1,6 +1,6 @@
 /**
- * Tokens of issuers elsewhere (OpenID Connect): ID tokens that name this cluster as an audience. Each issuer is told of
- * by `--oidc-…` flags or in an AuthenticationConfiguration.
+ * Tokens of issuers elsewhere (OpenID Connect): ID tokens that name this cluster as an audience. Each issuer
+ * is told of by `--oidc-…` flags or in an AuthenticationConfiguration.
  * Source: k8s.io/apiserver plugin/pkg/authenticator/token/oidc.
  */
 import { messageOf } from '../../platform/assert.ts'

@@ -1,7 +1,7 @@
 /**
- * A proxy in front of the API server that has authenticated its users itself and names them in headers. It proves who
- * it is by a certificate of an authority of its own: the headers of anybody else are worth nothing, and the proxy's
- * certificate gives it no rights.
+ * A proxy in front of the API server that has authenticated its users itself and names them in headers. It
+ * proves who it is by a certificate of an authority of its own: the headers of anybody else are worth
+ * nothing, and the proxy's certificate gives it no rights.
  * Source: k8s.io/apiserver pkg/authentication/request/headerrequest.
  */
 import type { PeerIdentity } from '../../platform/network.ts'

@@ -1,6 +1,6 @@
 /**
- * The public keys of a token issuer: found by OpenID discovery, fetched when first needed, and again when a token
- * names one that is not known or does not verify with it, at most every ten seconds.
+ * The public keys of a token issuer: found by OpenID discovery, fetched when first needed, and again when a
+ * token names one that is not known or does not verify with it, at most every ten seconds.
  * Source: OpenID Connect Discovery 1.0 4, RFC 7517.
  */
 import { fieldOf, isArray, isObject } from '../../api/meta/json.ts'

@@ -1,6 +1,6 @@
 /**
- * Tokens that are what they are, without a signature: those of a file (`--token-auth-file`) and those by which new
- * nodes join (Secrets `bootstrap-token-<id>` in kube-system).
+ * Tokens that are what they are, without a signature: those of a file (`--token-auth-file`) and those by
+ * which new nodes join (Secrets `bootstrap-token-<id>` in kube-system).
  *
  *     token,user,uid,"group1,group2"          a line of the file
  *     07401b.f395accd246ae52d                 a bootstrap token: its id and its secret
@@ -81,7 +81,10 @@ const bootstrapGroup = /^system:bootstrappers:[a-z0-9:-]{0,255}[a-z0-9]$/
 const bootstrapNamespace = 'kube-system'
 const bootstrapType = 'bootstrap.kubernetes.io/token'
 
-/** The user of a bootstrap token: `system:bootstrap:<id>` in group `system:bootstrappers` and those of its Secret. */
+/**
+ * The user of a bootstrap token: `system:bootstrap:<id>` in group `system:bootstrappers` and those of its
+ * Secret.
+ */
 export function bootstrapTokens(parts: {
   readonly storage: ObjectStorage
   readonly clock: Clock

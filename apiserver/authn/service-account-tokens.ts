@@ -2,8 +2,8 @@
  * ServiceAccount tokens: issued by TokenRequest, verified on every request that bears one.
  *
  * A token is good when one of our keys signed it, its issuer and audience are ours, its time has come and
- * not passed, and the ServiceAccount and the Pod, Secret or Node that it is bound to still exist with the same
- * uid; of what is being deleted it is good for one more minute. A verdict is remembered for ten seconds.
+ * not passed, and the ServiceAccount and the Pod, Secret or Node that it is bound to still exist with the
+ * same uid; of what is being deleted it is good for one more minute. A verdict is remembered for ten seconds.
  * Source: k8s.io/kubernetes pkg/serviceaccount/{claims,legacy,jwt}.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -218,7 +218,9 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 }
 
-/** What a token's life hangs on. The node of a bound pod is there to be read, the pod's life is what counts. */
+/**
+ * What a token's life hangs on. The node of a bound pod is there to be read, the pod's life is what counts.
+ */
 function boundTo(own: Readonly<Record<string, unknown>>) {
   const kind = (['Pod', 'Secret', 'Node'] as const).find((one) => own[one.toLowerCase()] !== undefined)
   return kind && { kind, reference: recordOf(own[kind.toLowerCase()]) }

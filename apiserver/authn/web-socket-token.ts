@@ -1,5 +1,6 @@
 /**
- * Bearer tokens of browsers, which cannot set headers for a WebSocket: the token is offered as one of its protocols.
+ * Bearer tokens of browsers, which cannot set headers for a WebSocket: the token is offered as one of its
+ * protocols.
  *
  *     Sec-WebSocket-Protocol: base64url.bearer.authorization.k8s.io.YWJj, v5.channel.k8s.io
  *

@@ -47,7 +47,10 @@ async function ask(
   }
 }
 
-/** What an answered TokenReview says; a server that knows no audiences vouches for all that were asked for. Pure. */
+/**
+ * What an answered TokenReview says; a server that knows no audiences vouches for all that were asked for.
+ * Pure.
+ */
 export function verdictOf(status: unknown, asked: readonly string[]): TokenVerdict | undefined {
   const user = fieldOf(status, 'user')
   const name = fieldOf(user, 'username')

@@ -1,6 +1,6 @@
 /**
- * ABAC: permissions from a file, a policy a line, read once. For clusters that come with such a file; RBAC can be
- * changed through the API and does not give more than its writer has.
+ * ABAC: permissions from a file, a policy a line, read once. For clusters that come with such a file; RBAC
+ * can be changed through the API and does not give more than its writer has.
  *
  *     {"apiVersion": "abac.authorization.kubernetes.io/v1beta1", "kind": "Policy",
  *      "spec": {"user": "joe", "namespace": "dev", "resource": "pods", "apiGroup": "*", "readonly": true}}

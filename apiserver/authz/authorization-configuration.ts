@@ -1,6 +1,6 @@
 /**
- * AuthorizationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authorization-config`: authorizers
- * in their order, several webhooks among them, each asked only about what its conditions match.
+ * AuthorizationConfiguration (apiserver.config.k8s.io/v1, v1beta1), the file of `--authorization-config`:
+ * authorizers in their order, several webhooks among them, each asked only about what its conditions match.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation (KEP-3221). Pure.
  */
 import { durationAt, listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'

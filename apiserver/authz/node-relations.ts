@@ -43,7 +43,10 @@ export class NodeRelations {
     this.#cachers = cachers
   }
 
-  /** Whether an object belongs to a node; a no holds for the present, for the pod may have been bound just now. */
+  /**
+   * Whether an object belongs to a node; a no holds for the present, for the pod may have been bound just
+   * now.
+   */
   async has(node: string, object: NamedObject): Promise<boolean> {
     return (
       (await isRelated(this.#reader(false), node, object)) ||

@@ -1,7 +1,7 @@
 /**
  * The Node authorizer: a kubelet (`system:node:<name>` in group `system:nodes`) may do what role
- * `system:node` says, and of the kinds in `rulings` only what concerns its own node. What it may write into an
- * object that does not exist yet is for admission to see (NodeRestriction).
+ * `system:node` says, and of the kinds in `rulings` only what concerns its own node. What it may write into
+ * an object that does not exist yet is for admission to see (NodeRestriction).
  * Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/node, with AuthorizeNodeWithSelectors (on since 1.32).
  */
 import type { PolicyRule } from '../../api/types.ts'

@@ -1,6 +1,6 @@
 /**
- * Which API objects a pod or a volume refers to: what its kubelet may read (`node.ts`), and what a mirror pod may
- * not name (`admission/`). Pure.
+ * Which API objects a pod or a volume refers to: what its kubelet may read (`node.ts`), and what a mirror pod
+ * may not name (`admission/`). Pure.
  * Source: k8s.io/kubernetes pkg/api/v1/pod/util.go (VisitPodSecretNames, HasAPIObjectReference),
  * pkg/api/v1/persistentvolume/util.go.
  */
@@ -140,7 +140,9 @@ const plainVolumes = [
   'vsphereVolume',
 ] as const
 
-/** The resource of the first API object that a pod refers to, or undefined. What is not known counts as one. */
+/**
+ * The resource of the first API object that a pod refers to, or undefined. What is not known counts as one.
+ */
 export function referredResource(spec: PodSpec): string | undefined {
   if (spec.serviceAccountName || spec.serviceAccount) return 'serviceaccounts'
   if (secretNames(spec).some(Boolean)) return 'secrets'

@@ -2,7 +2,8 @@
  * Role-based access control: bindings name subjects and a role, roles hold rules. Rules only allow.
  *
  * The bindings of the watch caches are indexed by subject; the index is made again when one of the four
- * caches has changed. Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac, pkg/registry/rbac/validation.
+ * caches has changed. Source: k8s.io/kubernetes plugin/pkg/auth/authorizer/rbac,
+ * pkg/registry/rbac/validation.
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { trusted } from '../../api/meta/json.ts'

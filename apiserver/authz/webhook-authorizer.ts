@@ -1,5 +1,6 @@
 /**
- * Permissions that another server gives: it answers a SubjectAccessReview for what nobody before it has decided.
+ * Permissions that another server gives: it answers a SubjectAccessReview for what nobody before it has
+ * decided.
  * Source: k8s.io/apiserver plugin/pkg/authorizer/webhook.
  */
 import { definitionType } from '../../api/cel/definition-type.ts'
@@ -20,7 +21,9 @@ export interface WebhookRules {
   readonly refusedTtlMs: number
   /** Without an answer the request is refused, whatever others would say; else the others decide. */
   readonly isFailureDenial?: boolean | undefined
-  /** CEL expressions over `request`, a SubjectAccessReview's spec (v1). Where one is false nobody is asked. */
+  /**
+   * CEL expressions over `request`, a SubjectAccessReview's spec (v1). Where one is false nobody is asked.
+   */
   readonly matchConditions?: readonly string[] | undefined
 }
 

@@ -1,7 +1,7 @@
 /**
  * What every apiserver sees to when it starts: namespaces, RBAC defaults, priority classes, flow control
- * objects, Service `kubernetes`, a default StorageClass. Every step is idempotent and compare-and-swapped, so any number of replicas
- * may run it at once; on a cluster that has everything it only reads.
+ * objects, Service `kubernetes`, a default StorageClass. Every step is idempotent and compare-and-swapped, so
+ * any number of replicas may run it at once; on a cluster that has everything it only reads.
  */
 import { configMaps } from '../../api/core/config-map.ts'
 import { namespaces } from '../../api/core/namespace.ts'

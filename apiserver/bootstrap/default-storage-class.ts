@@ -1,7 +1,7 @@
 /**
- * StorageClass `standard`: local folders on the nodes, so that claims work from the start, as in kind and k3s. Made once
- * in a cluster's life, and only where there is no class at all: whoever deletes it, or had classes before, is not
- * given it again. That it was looked into is noted on namespace kube-system.
+ * StorageClass `standard`: local folders on the nodes, so that claims work from the start, as in kind and
+ * k3s. Made once in a cluster's life, and only where there is no class at all: whoever deletes it, or had
+ * classes before, is not given it again. That it was looked into is noted on namespace kube-system.
  */
 import { namespaces } from '../../api/core/namespace.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'

@@ -1,8 +1,9 @@
 /**
- * Keeps the objects of priority and fairness: those of a fresh cluster are there, follow this release unless somebody
- * has taken them over, and every FlowSchema says whether its priority level exists.
+ * Keeps the objects of priority and fairness: those of a fresh cluster are there, follow this release unless
+ * somebody has taken them over, and every FlowSchema says whether its priority level exists.
  *
- * Source: k8s.io/kubernetes/pkg/registry/flowcontrol/ensurer; k8s.io/apiserver/pkg/util/flowcontrol/apf_controller.go.
+ * Source: k8s.io/kubernetes/pkg/registry/flowcontrol/ensurer;
+ * k8s.io/apiserver/pkg/util/flowcontrol/apf_controller.go.
  */
 import {
   autoUpdateAnnotation,

@@ -96,7 +96,8 @@ async function reconcileEndpoints(parts: Parts): Promise<void> {
   const prefix = collectionPrefix(leases, namespace)
   const { objects } = await parts.storage.list({ prefix })
   const nowMs = parts.powers.clock.wallMs()
-  // An apiserver on loopback is reached by nobody else: it has no place among endpoints, and validation refuses it.
+  // An apiserver on loopback is reached by nobody else: it has no place among endpoints, and validation
+  // refuses it.
   const alive = liveAddresses(
     objects.map((stored) => stored.object()),
     nowMs,

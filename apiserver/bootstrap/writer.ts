@@ -39,7 +39,10 @@ export async function createIfMissing(parts: Parts, kind: Kind, object: KubeObje
   }
 }
 
-/** Changes an object if it is there; creates `missing` if it is not. A change to the same state writes nothing. */
+/**
+ * Changes an object if it is there; creates `missing` if it is not. A change to the same state writes
+ * nothing.
+ */
 export async function ensureObject(
   parts: Parts,
   kind: Kind,

@@ -44,7 +44,10 @@ export class CacherSet {
     tasks.run('bookmarks', (signal) => this.#sendBookmarks(signal))
   }
 
-  /** The cache of a kind's storage path, started if need be. `resumeFrom`: load at this revision if it is the first. */
+  /**
+   * The cache of a kind's storage path, started if need be. `resumeFrom`: load at this revision if it is the
+   * first.
+   */
   for(kind: { readonly storagePath: string }, resumeFrom?: number): Cacher {
     const prefix = kindPrefix(kind)
     const known = this.#cachers.get(prefix)
@@ -74,8 +77,8 @@ export class CacherSet {
   }
 
   /**
-   * The objects below `prefix` with every write acknowledged before this call: from the cache if it can catch up,
-   * else from the store. @throws DeadlineExceeded; StoreError
+   * The objects below `prefix` with every write acknowledged before this call: from the cache if it can catch
+   * up, else from the store. @throws DeadlineExceeded; StoreError
    */
   async freshObjects(cacher: Cacher, prefix: string, timeoutMs: number): Promise<readonly StoredObject[]> {
     try {

@@ -50,7 +50,9 @@ export interface WatchStart {
   readonly matches: (object: StoredObject) => boolean
   /** Begin with the present objects as ADDED events. */
   readonly withInitial: boolean
-  /** The present objects, read from the store because the cache cannot catch up; undefined: the cache's own. */
+  /**
+   * The present objects, read from the store because the cache cannot catch up; undefined: the cache's own.
+   */
   readonly present?: PresentObjects | undefined
   /** After the initial events a bookmark that says so. */
   readonly withInitialEnd: boolean
@@ -59,7 +61,10 @@ export interface WatchStart {
   readonly wantsBookmarks: boolean
 }
 
-/** The cache is behind and the store cannot tell it that nothing is missing: what must be fresh is read from the store. */
+/**
+ * The cache is behind and the store cannot tell it that nothing is missing: what must be fresh is read from
+ * the store.
+ */
 export class CannotCatchUp extends Error {
   readonly code = 'E_CANNOT_CATCH_UP'
   constructor(prefix: string, wanted: number, revision: number) {
@@ -151,7 +156,8 @@ export class Cacher {
 
   /**
    * Resolves when the cache is ready and has reached `revision`.
-   * @throws DeadlineExceeded after `timeoutMs`; CannotCatchUp soon, where the store does not tell progress; the
+   * @throws DeadlineExceeded after `timeoutMs`; CannotCatchUp soon, where the store does not tell progress;
+   *   the
    * signal's reason
    */
   async waitFor(revision: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
@@ -198,7 +204,10 @@ export class Cacher {
     this.#watch?.requestProgress()
   }
 
-  /** One question for each revision that somebody waits for, and again after `progressAskMs`. @returns whether an answer can come */
+  /**
+   * One question for each revision that somebody waits for, and again after `progressAskMs`.
+   * @returns whether an answer can come
+   */
   #askProgress(wanted: number): boolean {
     const now = this.#options.clock.monotonicMs()
     if (wanted <= this.#askedFor && now - this.#askedAtMs < progressAskMs) return this.#canTell

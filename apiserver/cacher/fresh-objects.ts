@@ -1,6 +1,6 @@
 /**
- * Reads that may not be older than a revision, or than now: the watch cache once it has come that far, else the
- * store itself (the cache is still loading, is too far behind, or its store cannot tell progress).
+ * Reads that may not be older than a revision, or than now: the watch cache once it has come that far, else
+ * the store itself (the cache is still loading, is too far behind, or its store cannot tell progress).
  */
 import type { Kind } from '../../api/kind.ts'
 import { tooLargeResourceVersion } from '../../api/meta/status.ts'
@@ -20,7 +20,8 @@ export interface ReadSources {
 }
 
 /**
- * The kind's cache at `revision` or later; without a revision, with every write acknowledged before this call.
+ * The kind's cache at `revision` or later; without a revision, with every write acknowledged before this
+ * call.
  * @returns undefined when the store has to be read instead
  * @throws ApiError 504 for a revision that lies in the future; StoreError; the signal's reason
  */

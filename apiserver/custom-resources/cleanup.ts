@@ -1,6 +1,6 @@
 /**
- * A CustomResourceDefinition goes with all of its instances: each is deleted, those with finalizers are waited for,
- * and with the last one goes the finalizer that holds the definition.
+ * A CustomResourceDefinition goes with all of its instances: each is deleted, those with finalizers are
+ * waited for, and with the last one goes the finalizer that holds the definition.
  * Source: apiextensions-apiserver pkg/controller/finalizer/crd_finalizer.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'

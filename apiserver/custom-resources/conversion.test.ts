@@ -1,4 +1,6 @@
-/** Conversion webhooks from the outside: a server that converts widgets between `size` (v1) and `length` (v2). */
+/**
+ * Conversion webhooks from the outside: a server that converts widgets between `size` (v1) and `length` (v2).
+ */
 import t from 'tap'
 import type { HttpRequest } from '../../platform/network.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'

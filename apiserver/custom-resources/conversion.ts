@@ -1,7 +1,7 @@
 /**
- * Versions of a custom resource converted by a webhook (ConversionReview v1): many objects in one call, and of what
- * comes back only the content, labels and annotations are taken. What the webhook does not do right is an error that
- * names it; nothing is served half converted.
+ * Versions of a custom resource converted by a webhook (ConversionReview v1): many objects in one call, and
+ * of what comes back only the content, labels and annotations are taken. What the webhook does not do right
+ * is an error that names it; nothing is served half converted.
  * Source: apiextensions-apiserver pkg/apiserver/conversion/webhook_converter.go.
  */
 import type { ConvertObjects } from '../../api/apiextensions/custom-kind.ts'

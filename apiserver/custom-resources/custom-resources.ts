@@ -1,10 +1,11 @@
 /**
- * Keeps the registry of kinds in step with the CustomResourceDefinitions, gives them their names and conditions, and
- * empties those that are going away. Every replica does all of it; the compare of each write decides.
+ * Keeps the registry of kinds in step with the CustomResourceDefinitions, gives them their names and
+ * conditions, and empties those that are going away. Every replica does all of it; the compare of each write
+ * decides.
  *
- * Promises. What `catchUp` returns after holds every definition that was acknowledged before the call: a client that
- * hears "Established" from one replica finds the resource at each. A definition costs one reading of its names until
- * an object of it is asked for.
+ * Promises. What `catchUp` returns after holds every definition that was acknowledged before the call: a
+ * client that hears "Established" from one replica finds the resource at each. A definition costs one reading
+ * of its names until an object of it is asked for.
  */
 import { customKind, customKinds } from '../../api/apiextensions/custom-kind.ts'
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
@@ -58,7 +59,10 @@ export class CustomResources {
     )
   }
 
-  /** The registry of kinds with every definition acknowledged before this call. @throws StoreError; ApiError 504 */
+  /**
+   * The registry of kinds with every definition acknowledged before this call.
+   * @throws StoreError; ApiError 504
+   */
   async catchUp(signal: AbortSignal): Promise<void> {
     const cacher = await freshObjects(this.#parts, definitions, undefined, signal)
     if (cacher) {
@@ -120,7 +124,9 @@ export class CustomResources {
     }
   }
 
-  /** Brings the registry of kinds to a state of the definitions; an older one than the last is passed over. */
+  /**
+   * Brings the registry of kinds to a state of the definitions; an older one than the last is passed over.
+   */
   #take(objects: readonly StoredObject[], revision: number): void {
     if (revision < this.#revision) return
     this.#revision = revision
@@ -209,7 +215,9 @@ export class CustomResources {
     }
   }
 
-  /** Deletes the instances of a definition that is going away, beside everything else, until they are gone. */
+  /**
+   * Deletes the instances of a definition that is going away, beside everything else, until they are gone.
+   */
   #empty(name: string): void {
     if (this.#leaving.has(name) || !this.#leavingDefinition(name)) return
     this.#leaving.add(name)

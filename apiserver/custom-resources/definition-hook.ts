@@ -1,6 +1,6 @@
 /**
- * What a CustomResourceDefinition needs beyond the generic registry: its schemas are checked in steps, so that a large
- * one holds nobody up, and its deletion waits for its instances.
+ * What a CustomResourceDefinition needs beyond the generic registry: its schemas are checked in steps, so
+ * that a large one holds nobody up, and its deletion waits for its instances.
  */
 import { partPath } from '../../api/apiextensions/definition-validation.ts'
 import { asSchema } from '../../api/apiextensions/json-schema.ts'

@@ -1,6 +1,6 @@
 /**
- * Definitions to look at, by their API group: within a group one after the other, since they compete for names; several
- * groups at once. What fails is looked at again a little later.
+ * Definitions to look at, by their API group: within a group one after the other, since they compete for
+ * names; several groups at once. What fails is looked at again a little later.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'

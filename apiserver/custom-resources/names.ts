@@ -3,9 +3,10 @@
  *
  *     wanted names ──free in the group?──▶ NamesAccepted ──▶ Established, for good
  *
- * A name that another definition of the group holds, or a built-in resource, is not given; the rest is. Once established a definition stays
- * so, also when it later asks for a name that is taken.
- * Source: apiextensions-apiserver pkg/controller/{status/naming_controller,establish/establishing_controller}.go.
+ * A name that another definition of the group holds, or a built-in resource, is not given; the rest is. Once
+ * established a definition stays so, also when it later asks for a name that is taken.
+ * Source: apiextensions-apiserver
+ * pkg/controller/{status/naming_controller,establish/establishing_controller}.go.
  */
 import {
   approvalOf,
@@ -121,7 +122,10 @@ function approvalCondition(
   }
 }
 
-/** The status that a definition should have beside these names of its group; the same one where nothing changes. */
+/**
+ * The status that a definition should have beside these names of its group; the same one where nothing
+ * changes.
+ */
 export function plannedStatus(
   definition: CustomResourceDefinition,
   others: readonly CustomResourceDefinitionNames[],

@@ -1,4 +1,7 @@
-/** Test-only: definitions as operators bring them: one with the features of a certificate manager's, and large ones. */
+/**
+ * Test-only: definitions as operators bring them: one with the features of a certificate manager's, and large
+ * ones.
+ */
 
 const condition = {
   type: 'object',

@@ -1,6 +1,7 @@
 /**
- * /livez, /healthz, /readyz: whole, `?verbose`, `?exclude=`, and one check by path. Live means that it answers, whatever
- * the store does; ready, that the store answers with a quorum and what the server needs is there.
+ * /livez, /healthz, /readyz: whole, `?verbose`, `?exclude=`, and one check by path. Live means that it
+ * answers, whatever the store does; ready, that the store answers with a quorum and what the server needs is
+ * there.
  *
  * Whoever may read the whole hears which check fails, and not why: that is at the check's own path.
  * Source: k8s.io/apiserver/pkg/server/healthz.

@@ -1,8 +1,9 @@
 /**
- * Custom resources as OpenAPI definitions: what their definition states, with apiVersion, kind and metadata, and a list.
+ * Custom resources as OpenAPI definitions: what their definition states, with apiVersion, kind and metadata,
+ * and a list.
  *
- * Version 2 loses what kubectl's validation cannot read there: alternatives, and what stands below a field that may be
- * null or that keeps unknown fields.
+ * Version 2 loses what kubectl's validation cannot read there: alternatives, and what stands below a field
+ * that may be null or that keeps unknown fields.
  * Source: apiextensions-apiserver pkg/controller/openapi/{builder/builder,v2/conversion}.go. Pure.
  */
 import { isObject } from '../../api/meta/json.ts'

@@ -1,6 +1,6 @@
 /**
- * What fields are for, in Kubernetes' words: a table that the build makes (`tools/descriptions.mjs`), read when a
- * client first asks for a document.
+ * What fields are for, in Kubernetes' words: a table that the build makes (`tools/descriptions.mjs`), read
+ * when a client first asks for a document.
  */
 
 /** By type, then field; '' is the type itself. */

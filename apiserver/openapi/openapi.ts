@@ -1,9 +1,10 @@
 /**
- * OpenAPI: v3 as an index and one document per group version, v2 as one document. Everything is made when first
- * asked for and kept as bytes. Hashes come from what a document is made of, so that the index costs nothing.
+ * OpenAPI: v3 as an index and one document per group version, v2 as one document. Everything is made when
+ * first asked for and kept as bytes. Hashes come from what a document is made of, so that the index costs
+ * nothing.
  *
- * Custom resources come and go: a document of v3 is made again only when its own kinds changed, and the one of v2 is
- * put together from a part for all built-in kinds and one for each custom kind.
+ * Custom resources come and go: a document of v3 is made again only when its own kinds changed, and the one
+ * of v2 is put together from a part for all built-in kinds and one for each custom kind.
  *
  * v2 comes as JSON and as gnostic's protobuf, which kubectl asks for.
  */
@@ -61,7 +62,10 @@ export class OpenApi {
   #parts: readonly Part[] = []
   #version = 0
 
-  /** Descriptions go into v3 alone: kubectl explains from it, and v2 stays small for those who only check types. */
+  /**
+   * Descriptions go into v3 alone: kubectl explains from it, and v2 stays small for those who only check
+   * types.
+   */
   constructor(crypto: Pick<Crypto, 'digest'>, kinds: KindRegistry, descriptions?: Descriptions) {
     this.#dialect = { refPrefix: v3Prefix, version: 3, ...(descriptions ? { descriptions } : {}) }
     this.#kinds = kinds

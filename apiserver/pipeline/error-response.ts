@@ -41,7 +41,8 @@ function fromStoreError(error: StoreError): ApiError {
   switch (error.code) {
     case 'no-leader':
     case 'leader-changed':
-      // Without Retry-After: the store's client has waited for a leader already, and kubectl would ask ten times more.
+      // Without Retry-After: the store's client has waited for a leader already, and kubectl would ask ten
+      // times more.
       return serviceUnavailable(`the store has no quorum, nothing was written, try again: ${error.message}`)
     case 'too-many-requests':
     case 'closed':

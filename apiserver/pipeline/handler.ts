@@ -3,8 +3,9 @@
  *
  *     request-info → authenticate → impersonate → authorize → body → flow-control → route
  *
- * Whatever is thrown on the way becomes one Status. A request that is not long-running has a deadline. Its body is
- * here before it takes a place among the requests under way, and nobody's is read who may not make the request.
+ * Whatever is thrown on the way becomes one Status. A request that is not long-running has a deadline. Its
+ * body is here before it takes a place among the requests under way, and nobody's is read who may not make
+ * the request.
  */
 import { badRequest, forbidden } from '../../api/meta/status.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -145,7 +146,9 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
   )
 }
 
-/** The request with its body read. A place is taken after that, or a client that sends nothing would hold it. */
+/**
+ * The request with its body read. A place is taken after that, or a client that sends nothing would hold it.
+ */
 async function withBody({ http, measured, audit }: Arrived, signal: AbortSignal): Promise<HttpRequest> {
   if (http.method === 'GET' || http.method === 'HEAD') return http
   const body = await untilAborted(readBody(http.body), signal)

@@ -7,7 +7,9 @@
  */
 export interface RequestInfo {
   readonly isResource: boolean
-  /** get, list, watch, create, update, patch, delete, deletecollection, proxy; else the method in lower case. */
+  /**
+   * get, list, watch, create, update, patch, delete, deletecollection, proxy; else the method in lower case.
+   */
   readonly verb: string
   readonly path: string
   readonly query: URLSearchParams
@@ -125,7 +127,10 @@ function nameFromSelector(method: string, query: URLSearchParams): string {
   return match?.[1] ?? ''
 }
 
-/** A boolean of a query, as upstream converts it: a parameter that is there is true, unless it says `false` or `0`. */
+/**
+ * A boolean of a query, as upstream converts it: a parameter that is there is true, unless it says `false` or
+ * `0`.
+ */
 export function isTrue(text: string | null): boolean {
   return text !== null && !['0', 'false'].includes(text.toLowerCase())
 }

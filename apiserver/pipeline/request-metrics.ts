@@ -1,6 +1,7 @@
 /**
- * What is counted of requests, under upstream's names. A label's value never comes from the client alone: group,
- * version and resource are told apart only where they are installed, or anybody could make the metrics grow.
+ * What is counted of requests, under upstream's names. A label's value never comes from the client alone:
+ * group, version and resource are told apart only where they are installed, or anybody could make the metrics
+ * grow.
  *
  * Source: k8s.io/apiserver/pkg/endpoints/metrics/metrics.go.
  */

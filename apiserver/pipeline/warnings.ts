@@ -1,6 +1,6 @@
 /**
- * `Warning: 299` headers (RFC 7234), bounded: clients refuse an answer whose headers are too large, and then do not
- * hear of a write that happened. Source: k8s.io/apiserver/pkg/endpoints/filters/warning.go.
+ * `Warning: 299` headers (RFC 7234), bounded: clients refuse an answer whose headers are too large, and then
+ * do not hear of a write that happened. Source: k8s.io/apiserver/pkg/endpoints/filters/warning.go.
  */
 
 /** Characters of all texts together. */
@@ -27,7 +27,9 @@ function bounded(texts: readonly string[]): readonly string[] {
   return kept
 }
 
-/** A header carries bytes: UTF-8 is written one character per byte. Control characters have no place in it. */
+/**
+ * A header carries bytes: UTF-8 is written one character per byte. Control characters have no place in it.
+ */
 function quoted(text: string): string {
   const printable = text.replace(/\p{Cc}/gu, ' ').replace(/["\\]/g, '\\$&')
   return `"${Buffer.from(printable).toString('latin1')}"`

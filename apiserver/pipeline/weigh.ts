@@ -1,12 +1,13 @@
 /**
- * How long work holds the event loop, told before it begins. Where that is too long the request is given up here, with
- * nothing written, and done by the side server (`side-server.ts`).
+ * How long work holds the event loop, told before it begins. Where that is too long the request is given up
+ * here, with nothing written, and done by the side server (`side-server.ts`).
  */
 import type { Representation } from './negotiation.ts'
 
 /**
- * Milliseconds per MiB of JSON on one core of 2.5 GHz, for objects of many small fields (the worst that there is): to
- * decode, check, merge and encode one that is written; to write YAML; to turn objects into tables or protobuf.
+ * Milliseconds per MiB of JSON on one core of 2.5 GHz, for objects of many small fields (the worst that there
+ * is): to decode, check, merge and encode one that is written; to write YAML; to turn objects into tables or
+ * protobuf.
  */
 const msPerMiB = { write: 400, yaml: 300, convert: 60 } as const
 

@@ -1,7 +1,7 @@
 /**
  * Versions that share their storage: an Event is stored as core/v1 and served as events.k8s.io/v1 too, a
- * HorizontalPodAutoscaler is stored as v2 and served as v1 too; custom resources say themselves how they lie in the
- * store (`Kind.storedForm`). Everything else is stored as it is served.
+ * HorizontalPodAutoscaler is stored as v2 and served as v1 too; custom resources say themselves how they lie
+ * in the store (`Kind.storedForm`). Everything else is stored as it is served.
  *
  * Where a webhook converts, `prepare` asks it once for many objects; after that reading is as quick as ever.
  * Source: k8s.io/kubernetes pkg/apis/{events,autoscaling}/v1/conversion.go.

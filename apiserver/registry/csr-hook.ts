@@ -1,6 +1,6 @@
 /**
- * A CertificateSigningRequest says who asked: its identity fields are the request's user, not the body's. Conditions
- * that come without times get them from the server.
+ * A CertificateSigningRequest says who asked: its identity fields are the request's user, not the body's.
+ * Conditions that come without times get them from the server.
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
 import { trusted } from '../../api/meta/json.ts'

@@ -22,9 +22,10 @@ function withoutStatus(object: KubeObject): KubeObject {
 }
 
 /**
- * `next`, the object as its writer asked for it, with its managers brought up to date. Called before admission and
- * the kind's strategy: what those set belongs to nobody, so that a later apply may leave it out. Server-side apply
- * has done so itself; Events are written so often and shared by so few that their managers are not kept.
+ * `next`, the object as its writer asked for it, with its managers brought up to date. Called before
+ * admission and the kind's strategy: what those set belongs to nobody, so that a later apply may leave it
+ * out. Server-side apply has done so itself; Events are written so often and shared by so few that their
+ * managers are not kept.
  */
 export function recordManager(
   parts: Pick<RegistryParts, 'clock'>,

@@ -1,6 +1,6 @@
 /**
- * autoscaling/v1 ⇄ v2: v1 knows the CPU target only; what else a v2 object holds travels in annotations, metrics
- * in the flat form of v1 (`targetAverageUtilization` beside `name`).
+ * autoscaling/v1 ⇄ v2: v1 knows the CPU target only; what else a v2 object holds travels in annotations,
+ * metrics in the flat form of v1 (`targetAverageUtilization` beside `name`).
  * Source: k8s.io/kubernetes pkg/apis/autoscaling/v1/conversion.go, annotations.go.
  */
 import type { KubeObject } from '../../api/kind.ts'
@@ -117,7 +117,10 @@ function defined(fields: JsonObject): JsonObject {
   return Object.fromEntries(Object.entries(fields).filter(([, value]) => value !== undefined))
 }
 
-/** The same in both versions, and `metric: {name, selector}` as two fields; external metrics call the second `metricSelector`. */
+/**
+ * The same in both versions, and `metric: {name, selector}` as two fields; external metrics call the second
+ * `metricSelector`.
+ */
 function flatMetric(source: JsonObject, isExternal: boolean): JsonObject {
   const { name, container, metric, describedObject } = source
   return {

@@ -19,7 +19,10 @@ export interface IpRange {
 const drawnMax = 2n ** 32n
 const prefixLengths = { IPv4: [8, 30], IPv6: [64, 126] } as const
 
-/** One range, or two of different families with a comma; the first is that of Services without a wish. @throws RangeError */
+/**
+ * One range, or two of different families with a comma; the first is that of Services without a wish.
+ * @throws RangeError
+ */
 export function parseIpRanges(text: string): readonly IpRange[] {
   const ranges = text.split(',').map(parseIpRange)
   if (ranges.length <= 2 && new Set(ranges.map(({ family }) => family)).size === ranges.length) return ranges

@@ -1,6 +1,6 @@
 /**
- * Rules grow stricter while objects stay: an update is refused for what it makes wrong, not for what was wrong
- * before. Without this an object that an older rule let in could never lose its last finalizer.
+ * Rules grow stricter while objects stay: an update is refused for what it makes wrong, not for what was
+ * wrong before. Without this an object that an older rule let in could never lose its last finalizer.
  * Source: KEP-4008, "validation ratcheting". Pure.
  */
 import type { FieldError } from '../../api/meta/field-error.ts'

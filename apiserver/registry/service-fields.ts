@@ -1,6 +1,7 @@
 /**
- * A Service that changes its type or its traffic policy loses the fields that belonged to the old one, as long as the change left
- * them as they were: `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` must just work.
+ * A Service that changes its type or its traffic policy loses the fields that belonged to the old one, as
+ * long as the change left them as they were: `kubectl patch svc x -p '{"spec":{"type":"ClusterIP"}}'` must
+ * just work.
  * Source: k8s.io/kubernetes pkg/registry/core/service/strategy.go, dropTypeDependentFields. Pure.
  */
 import { deepEqual, trusted } from '../../api/meta/json.ts'

@@ -1,4 +1,7 @@
-/** Which addresses Services may get: those of the flag's ranges and of ServiceCIDRs, but for reserved ones. Source: KEP-1880. */
+/**
+ * Which addresses Services may get: those of the flag's ranges and of ServiceCIDRs, but for reserved ones.
+ * Source: KEP-1880.
+ */
 import { type IpFamily, parseIpBlock } from '../../api/meta/ip-address.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { ipAddresses, isOfService } from '../../api/networking/ip-address.ts'
@@ -31,8 +34,9 @@ export async function isReserved(storage: ObjectStorage, address: string): Promi
 }
 
 /**
- * Addresses in the order in which to try them: some drawn from each range in turn, above the part that is left for
- * Services which ask for theirs, and then all. The first address of the first range is Service `kubernetes`.
+ * Addresses in the order in which to try them: some drawn from each range in turn, above the part that is
+ * left for Services which ask for theirs, and then all. The first address of the first range is Service
+ * `kubernetes`.
  */
 export function* addressesToTry(ranges: readonly IpRange[], random: Random): Generator<string> {
   for (let draw = 0; draw < drawsMax; draw += 1) {

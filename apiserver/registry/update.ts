@@ -3,8 +3,8 @@
  * compare-and-swap, again on a lost race.
  *
  * A change that leaves the object as it was writes nothing and keeps the resourceVersion. An object that
- * is being deleted goes away with its last finalizer. What was wrong with an object before an update is no reason
- * to refuse it (`ratchet.ts`).
+ * is being deleted goes away with its last finalizer. What was wrong with an object before an update is no
+ * reason to refuse it (`ratchet.ts`).
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
@@ -177,7 +177,10 @@ function checkVersion(scope: WriteScope, name: string, given: KubeObject, curren
   if (version !== current.metadata.resourceVersion) throw conflict(scope.kind, name)
 }
 
-/** `/status` changes status and what its kind lets it change of the metadata, the main endpoint everything else. */
+/**
+ * `/status` changes status and what its kind lets it change of the metadata, the main endpoint everything
+ * else.
+ */
 function splitStatus(scope: WriteScope, next: KubeObject, current: KubeObject): KubeObject {
   if (scope.subresource === 'status') {
     const kept = scope.kind.statusKeeps ?? []

@@ -1,6 +1,6 @@
 /**
- * `nodes` and `pods` of metrics.k8s.io/v1beta1, which are read and never stored: their kinds are made as those of
- * custom resources are, from a schema. Source: k8s.io/metrics pkg/apis/metrics/v1beta1.
+ * `nodes` and `pods` of metrics.k8s.io/v1beta1, which are read and never stored: their kinds are made as
+ * those of custom resources are, from a schema. Source: k8s.io/metrics pkg/apis/metrics/v1beta1.
  */
 import { customKinds } from '../../api/apiextensions/custom-kind.ts'
 import type { Kind } from '../../api/kind.ts'

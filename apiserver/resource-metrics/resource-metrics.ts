@@ -1,7 +1,7 @@
 /**
- * metrics.k8s.io without an add-on: what nodes and pods use now, for `kubectl top` and autoscalers. Nothing is kept
- * here: each request asks the kubelets that it is about, and a kubelet that does not answer is left out, as
- * metrics-server does. An APIService for the group takes its place.
+ * metrics.k8s.io without an add-on: what nodes and pods use now, for `kubectl top` and autoscalers. Nothing
+ * is kept here: each request asks the kubelets that it is about, and a kubelet that does not answer is left
+ * out, as metrics-server does. An APIService for the group takes its place.
  */
 import { nodes as nodeKind } from '../../api/core/node.ts'
 import { pods as podKind } from '../../api/core/pod.ts'

@@ -1,6 +1,6 @@
 /**
- * EncryptionConfiguration (apiserver.config.k8s.io/v1), the file of `--encryption-provider-config`: which resources
- * are encrypted in the store, and by which keys. Errors name the field and never a secret.
+ * EncryptionConfiguration (apiserver.config.k8s.io/v1), the file of `--encryption-provider-config`: which
+ * resources are encrypted in the store, and by which keys. Errors name the field and never a secret.
  * Source: k8s.io/apiserver pkg/apis/apiserver/validation/validation_encryption.go and
  * pkg/server/options/encryptionconfig/config.go. Pure.
  */

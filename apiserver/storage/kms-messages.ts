@@ -1,6 +1,7 @@
 /**
  * The messages of KMS v2: those of a plugin's gRPC service, and the envelope that lies in the store.
- * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
+ * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver
+ * pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
  */
 import type { Field, MessageTable } from '../../api/meta/protobuf-table.ts'
 
@@ -23,7 +24,10 @@ export const kmsMethods = {
   },
 } as const
 
-/** `ciphertext` is the wrapped secret: a seed that keys are derived from, or, as Kubernetes 1.27 wrote it, the key itself. */
+/**
+ * `ciphertext` is the wrapped secret: a seed that keys are derived from, or, as Kubernetes 1.27 wrote it, the
+ * key itself.
+ */
 export const envelopeTable: MessageTable = {
   data: bytes(1),
   keyId: text(2),

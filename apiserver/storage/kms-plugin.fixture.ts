@@ -1,4 +1,7 @@
-/** Test-only: a KMS v2 plugin whose keys are the digests of their ids, and which keeps a salt in an annotation. */
+/**
+ * Test-only: a KMS v2 plugin whose keys are the digests of their ids, and which keeps a salt in an
+ * annotation.
+ */
 import { type JsonObject, trusted } from '../../api/meta/json.ts'
 import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { grpcCodes } from '../../platform/grpc.ts'

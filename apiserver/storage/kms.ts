@@ -1,11 +1,12 @@
 /**
- * Envelope encryption with a KMS v2 plugin. The server draws a seed, has the plugin wrap it, and encrypts each value
- * with a key of its own that is derived from the seed. The wrapped seed is stored beside every value, so the plugin is
- * called once per seed and not per object.
+ * Envelope encryption with a KMS v2 plugin. The server draws a seed, has the plugin wrap it, and encrypts
+ * each value with a key of its own that is derived from the seed. The wrapped seed is stored beside every
+ * value, so the plugin is called once per seed and not per object.
  *
- * The plugin's status is polled. A new key id leads to a new seed and makes older values stale. Writes go on for three
- * minutes after the last healthy status; reads go on for the seeds that are known.
- * Source: KEP-3299; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2, encrypt/aes/aes_extended_nonce.go.
+ * The plugin's status is polled. A new key id leads to a new seed and makes older values stale. Writes go on
+ * for three minutes after the last healthy status; reads go on for the seeds that are known.
+ * Source: KEP-3299; k8s.io/apiserver pkg/storage/value/encrypt/envelope/kmsv2,
+ * encrypt/aes/aes_extended_nonce.go.
  */
 import type { JsonObject } from '../../api/meta/json.ts'
 import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
@@ -90,7 +91,10 @@ export class Kms {
     return encodeMessage(envelopeTable, { ...seed.wrapped, data: Buffer.concat([info, message]) })
   }
 
-  /** What an envelope holds; undefined when it is damaged. @throws ApiError 500 when the plugin does not unwrap its seed */
+  /**
+   * What an envelope holds; undefined when it is damaged.
+   * @throws ApiError 500 when the plugin does not unwrap its seed
+   */
   async open(
     authenticated: Uint8Array,
     envelope: Uint8Array,

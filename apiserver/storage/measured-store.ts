@@ -1,4 +1,7 @@
-/** A store client whose reads and writes are counted, under upstream's names (k8s.io/apiserver storage/etcd3/metrics). */
+/**
+ * A store client whose reads and writes are counted, under upstream's names (k8s.io/apiserver
+ * storage/etcd3/metrics).
+ */
 import type { Clock } from '../../platform/clock.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { RangeRequest, StoreClient, TxnRequest } from '../../store/client/store-client.ts'

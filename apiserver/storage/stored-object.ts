@@ -48,7 +48,9 @@ export class StoredObject {
   readonly key: string
   /** The store's modRevision, or for a deletion the revision that deleted it. */
   readonly revision: number
-  /** In plain text; as it lies in the store where nobody can decrypt it, and then `object` and `json` throw. */
+  /**
+   * In plain text; as it lies in the store where nobody can decrypt it, and then `object` and `json` throw.
+   */
   readonly value: Uint8Array
   /** It would be encrypted in another way if it were written now. */
   readonly isStale: boolean
@@ -67,7 +69,10 @@ export class StoredObject {
     return String(this.revision)
   }
 
-  /** The decoded object with its resourceVersion. @throws SyntaxError on bytes that are no object; ApiError 500 on encrypted ones */
+  /**
+   * The decoded object with its resourceVersion.
+   * @throws SyntaxError on bytes that are no object; ApiError 500 on encrypted ones
+   */
   object(): KubeObject {
     this.#object ??= withResourceVersion(this.#decode(), this.revision)
     return this.#object

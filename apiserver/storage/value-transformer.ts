@@ -4,9 +4,9 @@
  *     k8s:enc:<provider>:v1:<key name>:<nonce><ciphertext>
  *     k8s:enc:kms:v2:<plugin name>:<envelope>
  *
- * Byte for byte upstream's format, with the storage key as GCM's authenticated data, so that either API server reads
- * what the other one has written. A value that no key opens stays as it is: whoever decodes it hears why
- * (`refuseEncrypted`), and nobody else is disturbed.
+ * Byte for byte upstream's format, with the storage key as GCM's authenticated data, so that either API
+ * server reads what the other one has written. A value that no key opens stays as it is: whoever decodes it
+ * hears why (`refuseEncrypted`), and nobody else is disturbed.
  * Source: k8s.io/apiserver pkg/storage/value (transformer.go, encrypt/aes/aes.go, encrypt/identity).
  */
 import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
@@ -90,7 +90,10 @@ export function refuseEncrypted(key: string, value: Uint8Array): void {
   )
 }
 
-/** Which keys a resource (`secrets`, `deployments.apps`) has. A rule is hidden by an earlier wildcard that covers it. */
+/**
+ * Which keys a resource (`secrets`, `deployments.apps`) has. A rule is hidden by an earlier wildcard that
+ * covers it.
+ */
 export function keysOf(rules: readonly EncryptionRule[], resource: string): readonly StorageKey[] {
   const dot = resource.indexOf('.')
   const group = dot < 0 ? '' : resource.slice(dot + 1)
@@ -105,7 +108,9 @@ export function keysOf(rules: readonly EncryptionRule[], resource: string): read
   return keys.length > 0 ? keys : identity
 }
 
-/** Where the store holds the API's own resources: `services/specs` → `services`. The first of a path names it. */
+/**
+ * Where the store holds the API's own resources: `services/specs` → `services`. The first of a path names it.
+ */
 function storedResources(): ReadonlyMap<string, string> {
   const resources = new Map<string, string>()
   const core = catalog.filter(({ group }) => group === '')

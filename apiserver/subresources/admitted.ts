@@ -1,7 +1,7 @@
 /**
- * Admission of what is sent to a subresource in a form of its own: an Eviction, a Binding, a TokenRequest, a Scale.
- * Plugins see that object, as upstream's do; the write that follows from it is then not asked about again
- * (`WriteScope.isAdmitted`).
+ * Admission of what is sent to a subresource in a form of its own: an Eviction, a Binding, a TokenRequest, a
+ * Scale. Plugins see that object, as upstream's do; the write that follows from it is then not asked about
+ * again (`WriteScope.isAdmitted`).
  */
 import type { KubeObject } from '../../api/kind.ts'
 import type { Parts } from '../parts.ts'

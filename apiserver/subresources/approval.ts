@@ -1,6 +1,7 @@
 /**
- * GET, PUT, PATCH certificatesigningrequests/{name}/approval: the only way to the conditions Approved and Denied. It
- * takes conditions and metadata, and leaves the rest as it is. Who may is for admission to say (CertificateApproval).
+ * GET, PUT, PATCH certificatesigningrequests/{name}/approval: the only way to the conditions Approved and
+ * Denied. It takes conditions and metadata, and leaves the rest as it is. Who may is for admission to say
+ * (CertificateApproval).
  * Source: k8s.io/kubernetes pkg/registry/certificates/certificates/strategy.go.
  */
 import { approvalProblems } from '../../api/certificates/request-status.ts'

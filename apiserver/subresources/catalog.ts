@@ -1,4 +1,7 @@
-/** Subresources that are more than another view of the object, and kinds that are carried out instead of stored. */
+/**
+ * Subresources that are more than another view of the object, and kinds that are carried out instead of
+ * stored.
+ */
 import type { Kind } from '../../api/kind.ts'
 import { defined } from '../../platform/assert.ts'
 import { hookKey } from '../registry/hooks.ts'

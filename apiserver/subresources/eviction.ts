@@ -54,7 +54,8 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   const pod = stored.object()
   checkPreconditions(kind, info.name, pod, options)
   if (needsBudget(trusted<Pod>(pod))) await spendBudgets(parts, request, pod, dryRun)
-  // The mark gives the pod a new resourceVersion: the caller's is checked with the mark, and only the uid after it.
+  // The mark gives the pod a new resourceVersion: the caller's is checked with the mark, and only the uid
+  // after it.
   const { uid } = pod.metadata
   const write = { ...scope, dryRun, isAdmitted: true }
   await updateObject(parts.registry, { ...write, subresource: 'status' }, info.name, {
@@ -138,7 +139,10 @@ async function spendBudgets(
   }
 }
 
-/** A pod that is not ready goes without an allowance: always, or while enough others are healthy. Source: KEP-3017. */
+/**
+ * A pod that is not ready goes without an allowance: always, or while enough others are healthy. Source:
+ * KEP-3017.
+ */
 function isSpareUnready(pod: Pod, { spec, status }: PodDisruptionBudget): boolean {
   if (isPodReady(pod)) return false
   if (spec?.unhealthyPodEvictionPolicy === 'AlwaysAllow') return true

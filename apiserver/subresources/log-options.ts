@@ -10,7 +10,10 @@ const booleans = ['follow', 'previous', 'timestamps']
 const numbers = { tailLines: 0, limitBytes: 1, sinceSeconds: 1 } as const
 const streams = ['All', 'Stderr', 'Stdout']
 
-/** The options in the form that the kubelet reads. @throws ApiError 400 for what is no number or time, 422 for what cannot be */
+/**
+ * The options in the form that the kubelet reads.
+ * @throws ApiError 400 for what is no number or time, 422 for what cannot be
+ */
 export function logOptions(query: URLSearchParams, podName: string): URLSearchParams {
   const options = new URLSearchParams()
   for (const name of booleans) if (isTrue(query.get(name))) options.set(name, 'true')

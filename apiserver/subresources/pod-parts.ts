@@ -1,6 +1,6 @@
 /**
- * pods/ephemeralcontainers and pods/resize: the two ways to change a running pod's containers. Each takes over
- * its own part of the pod that is sent and nothing else.
+ * pods/ephemeralcontainers and pods/resize: the two ways to change a running pod's containers. Each takes
+ * over its own part of the pod that is sent and nothing else.
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'

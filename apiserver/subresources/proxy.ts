@@ -1,7 +1,8 @@
 /**
- * nodes, pods and services `/proxy/…`: the request passed on and its answer passed back. A node is its kubelet
- * (over TLS), a pod its own address, a service one of its ready pods. `name`, `name:port` and `scheme:name:port` say
- * where; certificates of pods are not verified. `proxyable-address.ts` says which addresses are out of reach.
+ * nodes, pods and services `/proxy/…`: the request passed on and its answer passed back. A node is its
+ * kubelet (over TLS), a pod its own address, a service one of its ready pods. `name`, `name:port` and
+ * `scheme:name:port` say where; certificates of pods are not verified. `proxyable-address.ts` says which
+ * addresses are out of reach.
  * Source: k8s.io/kubernetes pkg/registry/core/{pod,service}/…/ResourceLocation.
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -66,8 +67,8 @@ async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target
   const place = parsePlace(request.info.name)
   switch (request.kind.resource) {
     case 'nodes':
-      // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's own
-      // certificate towards kubelets opens nothing else.
+      // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's
+      // own certificate towards kubelets opens nothing else.
       return { client: parts.kubelets, base: await nodeUrl(parts, place.name) }
     case 'pods':
       return { client: parts.plain, base: await podUrl(parts, request, place) }
@@ -154,7 +155,10 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
     })
 }
 
-/** Endpoints are whatever somebody wrote; only an address that one of the namespace's pods has is connected to. */
+/**
+ * Endpoints are whatever somebody wrote; only an address that one of the namespace's pods has is connected
+ * to.
+ */
 async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
   if (pod === '' || addressProblem(host) !== undefined) return false
   const found = await parts.storage.get(objectKey(pods, namespace, pod))

@@ -1,7 +1,7 @@
 /**
- * Where the API server connects to for others. Whoever writes a pod's status or an endpoint chooses that address, so
- * it may be none that means something else to the API server than to the cluster: its own loopback, its machine's link
- * (cloud metadata is there), nobody, or everybody.
+ * Where the API server connects to for others. Whoever writes a pod's status or an endpoint chooses that
+ * address, so it may be none that means something else to the API server than to the cluster: its own
+ * loopback, its machine's link (cloud metadata is there), nobody, or everybody.
  * Source: k8s.io/kubernetes pkg/proxy/util.IsProxyableIP, which asks Go's net.IP.IsGlobalUnicast. Pure.
  */
 import { isInBlock, parseIpAddress, parseIpBlock } from '../../api/meta/ip-address.ts'

@@ -1,6 +1,6 @@
 /**
- * exec, attach, portforward, and logs over WebSocket: the client's upgraded connection and the kubelet's, joined
- * byte for byte. What runs inside (WebSocket or SPDY frames) is between the client and the kubelet.
+ * exec, attach, portforward, and logs over WebSocket: the client's upgraded connection and the kubelet's,
+ * joined byte for byte. What runs inside (WebSocket or SPDY frames) is between the client and the kubelet.
  */
 import { badRequest, methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
 import { joinConnections } from '../../platform/join-connections.ts'

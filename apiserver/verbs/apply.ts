@@ -56,7 +56,10 @@ export async function applyPatchVerb(
   return writeResponse(parts, request, outcome)
 }
 
-/** An intent is not tidied before it is merged: a field that its schema does not know is refused. @throws ApiError 400 */
+/**
+ * An intent is not tidied before it is merged: a field that its schema does not know is refused.
+ * @throws ApiError 400
+ */
 function refuseUndeclared({ schema }: Kind, object: KubeObject): void {
   if (schema === undefined) return
   const unknownFields: string[] = []

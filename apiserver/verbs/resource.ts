@@ -39,14 +39,17 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
   return await serveVerb(parts, request, asVerb(info.verb))
 }
 
-/** One creates in a collection and changes an object: a name in the path would be authorized and then mean nothing. */
+/**
+ * One creates in a collection and changes an object: a name in the path would be authorized and then mean
+ * nothing.
+ */
 function isMisplaced({ verb, name }: RequestInfo): boolean {
   return verb === 'create' ? name !== '' : name === '' && (verb === 'update' || verb === 'patch')
 }
 
 /**
- * `/api/v1/namespaces/a` is in `a`, as far as rights go. No other path leads from a namespace to what is in none, other
- * namespaces least of all.
+ * `/api/v1/namespaces/a` is in `a`, as far as rights go. No other path leads from a namespace to what is in
+ * none, other namespaces least of all.
  */
 function isNamespaceItself({ group, resource, name, namespace }: RequestInfo): boolean {
   return group === '' && resource === 'namespaces' && name === namespace

@@ -1,6 +1,7 @@
 /**
- * One event of a watch as bytes. In JSON it is a line. In protobuf it is a `metav1.WatchEvent` behind its length in four
- * bytes, whose object stands in the usual envelope. Source: k8s.io/apiserver pkg/endpoints/handlers/watch.go.
+ * One event of a watch as bytes. In JSON it is a line. In protobuf it is a `metav1.WatchEvent` behind its
+ * length in four bytes, whose object stands in the usual envelope. Source: k8s.io/apiserver
+ * pkg/endpoints/handlers/watch.go.
  */
 import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'

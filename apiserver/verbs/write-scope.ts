@@ -52,8 +52,8 @@ export async function readObject(request: ResourceExchange, options: WriteOption
 }
 
 /**
- * Checks that a body is of the object that the URL names, for it was the URL that was authorized. What a body leaves
- * out is the URL's. @throws ApiError 400
+ * Checks that a body is of the object that the URL names, for it was the URL that was authorized. What a body
+ * leaves out is the URL's. @throws ApiError 400
  */
 export function checkPlace(
   { kind, info }: Pick<ResourceExchange, 'kind' | 'info'>,

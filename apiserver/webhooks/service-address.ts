@@ -2,8 +2,8 @@
  * Where a Service's pods answer: the apiserver lives outside of the pods' network rules and dials an endpoint
  * itself, never the Service's address.
  *
- * An endpoint is data that somebody wrote. One that names the apiserver's own machine, or what is next to it on
- * the wire, is refused: through it a Service could reach what no pod is.
+ * An endpoint is data that somebody wrote. One that names the apiserver's own machine, or what is next to it
+ * on the wire, is refused: through it a Service could reach what no pod is.
  * Source: k8s.io/apiserver pkg/util/proxy/proxy.go (ResolveEndpoint).
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'

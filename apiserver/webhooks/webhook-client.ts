@@ -3,8 +3,8 @@
  * resources, and for whoever else decides over HTTP.
  *
  * A webhook is a URL, or a Service that is reached through its endpoints and must prove to be
- * `name.namespace.svc`. Its certificate comes from its `caBundle`, or from an authority that the system trusts.
- * Redirects are not followed. Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
+ * `name.namespace.svc`. Its certificate comes from its `caBundle`, or from an authority that the system
+ * trusts. Redirects are not followed. Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'

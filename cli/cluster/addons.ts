@@ -1,6 +1,6 @@
 /**
- * Objects that a cluster brings along beside what its apiservers make: written with the administrator's rights
- * when the API serves, at every start. What is there already stays as it is, changed or not.
+ * Objects that a cluster brings along beside what its apiservers make: written with the administrator's
+ * rights when the API serves, at every start. What is there already stays as it is, changed or not.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -62,8 +62,8 @@ export async function writeAddons(
 }
 
 /**
- * The Service of kubeadm and of CoreDNS' own manifests. It needs no pods: each node answers at its address. Once pods
- * match its selector they get the questions.
+ * The Service of kubeadm and of CoreDNS' own manifests. It needs no pods: each node answers at its address.
+ * Once pods match its selector they get the questions.
  */
 function dnsService(clusterIP: string): Addon {
   return {

@@ -1,6 +1,7 @@
 /**
- * What a cluster of release 0.1.0 had stored and not carried out, told once at the first start of a newer release: a
- * webhook that nobody answers, a quota that is full and the like may refuse from now on what went through before.
+ * What a cluster of release 0.1.0 had stored and not carried out, told once at the first start of a newer
+ * release: a webhook that nobody answers, a quota that is full and the like may refuse from now on what went
+ * through before.
  */
 import { isArray, valueAt } from '../../api/meta/json.ts'
 import { messageOf } from '../../platform/assert.ts'

@@ -1,7 +1,8 @@
 /**
  * Which certificates a cluster has: a pure function of its plan. Four authorities, so that an identity of
- * one hop is worth nothing on another: `ca` for the Kubernetes API and kubelets, `front-proxy-ca` for API servers that
- * speak for their users, `store-ca` for the store's clients, `peer-ca` for the store's members among themselves.
+ * one hop is worth nothing on another: `ca` for the Kubernetes API and kubelets, `front-proxy-ca` for API
+ * servers that speak for their users, `store-ca` for the store's clients, `peer-ca` for the store's members
+ * among themselves.
  * Source: Kubernetes "PKI certificates and requirements".
  */
 import type { ClusterFile } from './cluster-file.ts'
@@ -73,7 +74,8 @@ function controlPlaneCertificates(cluster: ClusterFile): readonly CertificateSpe
       ],
       ipAddresses: ['127.0.0.1', '::1', serviceAddress, ...bridge],
     }),
-    // Kubelets let this name in. It is in no group, for whoever answers in place of a kubelet may be an API server.
+    // Kubelets let this name in. It is in no group, for whoever answers in place of a kubelet may be an API
+    // server.
     client('apiserver-kubelet', 'kube-apiserver-kubelet-client'),
     leaf({
       name: 'front-proxy-client',

@@ -134,7 +134,10 @@ export function clusterPaths(dir: string) {
 /** The paths of one cluster. */
 export type ClusterPaths = ReturnType<typeof clusterPaths>
 
-/** The cluster in `dir`; undefined when there is none. @throws CliError when the file is not one that this version wrote */
+/**
+ * The cluster in `dir`; undefined when there is none.
+ * @throws CliError when the file is not one that this version wrote
+ */
 export function readClusterFile(files: Files, dir: string): ClusterFile | undefined {
   const path = clusterPaths(dir).clusterFile
   if (!files.exists(path)) return undefined

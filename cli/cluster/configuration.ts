@@ -1,4 +1,7 @@
-/** Writes the files that a cluster's processes and users read beside `cluster.json`: kubeconfigs and the fault token. */
+/**
+ * Writes the files that a cluster's processes and users read beside `cluster.json`: kubeconfigs and the fault
+ * token.
+ */
 import type { Files } from '../../platform/files.ts'
 import { type ClusterFile, clusterPaths, portOf, processesOfKind, processNamed } from './cluster-file.ts'
 import { kubeconfigText } from './kubeconfig-file.ts'
@@ -49,7 +52,9 @@ export function writeConfiguration(
   files.write(`${paths.run}/fault-token`, options.faultToken, { mode: 0o600 })
 }
 
-/** What the machine is as a cloud. Where pods only pretend to run, load balancers get addresses of RFC 5737. */
+/**
+ * What the machine is as a cloud. Where pods only pretend to run, load balancers get addresses of RFC 5737.
+ */
 function cloudConfigOf({ id, network }: ClusterFile) {
   if (network === undefined) return { balancerRange: '192.0.2.0/24' }
   return { balancerRange: network.balancerCidr, bridge: network.bridge, namespacePrefix: `sk-${id}-` }

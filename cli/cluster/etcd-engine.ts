@@ -1,6 +1,7 @@
 /**
  * A store that this cluster does not run: an etcd, which its apiservers use in place of members of their own.
- * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's business.
+ * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's
+ * business.
  */
 import type { Powers } from '../../platform/powers.ts'
 import type { MemberStatus, StoreClient } from '../../store/client/index.ts'

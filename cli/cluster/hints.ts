@@ -14,7 +14,9 @@ export function clusterFlag({ name, dir }: { readonly name: string; readonly dir
   return name === 'skedia' ? '' : ` --name ${name}`
 }
 
-/** Adds the `--name` and `--dir` of the command line that has failed to each fix that names no cluster itself. */
+/**
+ * Adds the `--name` and `--dir` of the command line that has failed to each fix that names no cluster itself.
+ */
 export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): readonly Fix[] {
   if (!clusterVerbs.has(args[0] ?? '')) return fixes
   const words = args.flatMap((arg) => /^(--name|--dir)=(.*)$/.exec(arg)?.slice(1) ?? arg)

@@ -36,7 +36,10 @@ export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundClus
   files.remove(`${elsewhere(shell)}/${cluster.id}`)
 }
 
-/** The directory for `up`: that of the one cluster of this name, wherever it lies, or a new one. @throws CliError */
+/**
+ * The directory for `up`: that of the one cluster of this name, wherever it lies, or a new one.
+ * @throws CliError
+ */
 export function dirForUp(
   shell: Shell,
   files: Files,
@@ -52,7 +55,10 @@ function named(clusters: readonly FoundCluster[], name: string): readonly FoundC
   return clusters.filter(({ cluster }) => cluster.name === name)
 }
 
-/** The directory of the cluster that the flags name, whether it exists or not. @throws CliError on a bad name */
+/**
+ * The directory of the cluster that the flags name, whether it exists or not.
+ * @throws CliError on a bad name
+ */
 export function clusterDir(
   shell: Shell,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },

@@ -1,6 +1,6 @@
 /**
- * A cluster's context in the user's own kubeconfig. Its entries refer to the cluster's certificate files, by which
- * they are known again: an entry of anybody else is never replaced or removed, and comments stay.
+ * A cluster's context in the user's own kubeconfig. Its entries refer to the cluster's certificate files, by
+ * which they are known again: an entry of anybody else is never replaced or removed, and comments stay.
  */
 import { type Document, isSeq, parseDocument } from 'yaml'
 import { isArray, isObject, valueAt } from '../../api/meta/json.ts'
@@ -25,7 +25,10 @@ export function userKubeconfigPath({ env, cwd }: Shell, files: Files): string {
   return theirs ?? `${env['HOME'] || '/root'}/.kube/config`
 }
 
-/** Adds the context, or brings its address up to date. @returns a sentence on what was done, or why nothing was */
+/**
+ * Adds the context, or brings its address up to date.
+ * @returns a sentence on what was done, or why nothing was
+ */
 export function mergeContext(files: Files, found: FoundCluster, path: string): string {
   const { pki, mergedInto } = clusterPaths(found.dir)
   try {

@@ -113,7 +113,9 @@ async function stillBusy(powers: Powers, ports: readonly NamedPort[]): Promise<N
   }
 }
 
-/** The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts. */
+/**
+ * The file's absolute path. It is read here, so that a mistake in it stops `up` before any process starts.
+ */
 async function settleSchedulerConfig(shell: Shell, path: string | undefined): Promise<string | undefined> {
   if (!path) return undefined
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`

@@ -1,6 +1,6 @@
 /**
- * kube-apiserver's flags about who callers are and what they may do, read into the API server's configuration. A flag
- * that needs another one says so.
+ * kube-apiserver's flags about who callers are and what they may do, read into the API server's
+ * configuration. A flag that needs another one says so.
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import {

@@ -1,4 +1,7 @@
-/** kube-apiserver's `--feature-gates` and `--runtime-config`. A switch that would change nothing here is refused. */
+/**
+ * kube-apiserver's `--feature-gates` and `--runtime-config`. A switch that would change nothing here is
+ * refused.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { wrong } from './access-flags.ts'
 import { parseBoolean } from './component-flags.ts'

@@ -1,6 +1,6 @@
 /**
- * `skedia front`: one stable TCP address before several apiservers. With `--kubeconfig` it also serves the node ports of
- * Services on the loopback.
+ * `skedia front`: one stable TCP address before several apiservers. With `--kubeconfig` it also serves the
+ * node ports of Services on the loopback.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'

@@ -1,6 +1,6 @@
 /**
- * `skedia kubelet`: one node agent, with the kubelet's flags. With `--fake-nodes N` one process is the agent of N
- * nodes whose pods only pretend to run; their credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
+ * `skedia kubelet`: one node agent, with the kubelet's flags. With `--fake-nodes N` one process is the agent
+ * of N nodes whose pods only pretend to run; their credentials are `<kubeconfig>/fake-<i>.kubeconfig`.
  */
 import { InvalidArgumentError, Option } from 'commander'
 import {

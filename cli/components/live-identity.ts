@@ -19,8 +19,8 @@ export interface IdentityFiles {
 }
 
 /**
- * The identity of these files, read again whenever a connection asks for it, once a second at most. Files that
- * cannot be read later are a warning, and what they last held stays in use.
+ * The identity of these files, read again whenever a connection asks for it, once a second at most. Files
+ * that cannot be read later are a warning, and what they last held stays in use.
  * @throws FilesError when one cannot be read now
  */
 export function liveIdentity(

@@ -1,6 +1,6 @@
 /**
- * `skedia proxy`: one Service proxy, with kube-proxy's flags. Programs the network namespace that it runs in. With
- * `--cluster-dns` it also is the node's name server: both follow the same Services.
+ * `skedia proxy`: one Service proxy, with kube-proxy's flags. Programs the network namespace that it runs in.
+ * With `--cluster-dns` it also is the node's name server: both follow the same Services.
  */
 import { Option } from 'commander'
 import { createInformers } from '../../client/index.ts'

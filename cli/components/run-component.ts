@@ -1,7 +1,7 @@
 /**
- * Runs one component in the foreground: builds its powers, opens the health endpoint, starts it, and closes it
- * in order on SIGTERM or Ctrl-C. It also ends when its supervisor is gone, however that went: the open pipe
- * on standard input tells.
+ * Runs one component in the foreground: builds its powers, opens the health endpoint, starts it, and closes
+ * it in order on SIGTERM or Ctrl-C. It also ends when its supervisor is gone, however that went: the open
+ * pipe on standard input tells.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { DiskError } from '../../platform/disk.ts'

@@ -4,7 +4,10 @@ import { createNodeFiles } from '../../platform/node/files.ts'
 import type { SchedulerConfiguration } from '../../scheduler/index.ts'
 import { CliError } from '../cli-error.ts'
 
-/** Loads the scheduler's code only when it is called, for the sake of `skedia up`. @throws CliError E_USAGE */
+/**
+ * Loads the scheduler's code only when it is called, for the sake of `skedia up`.
+ * @throws CliError E_USAGE
+ */
 export async function schedulerConfigurationAt(path: string): Promise<SchedulerConfiguration> {
   const { readSchedulerConfiguration } = await import('../../scheduler/index.ts')
   try {

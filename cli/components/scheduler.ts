@@ -1,4 +1,6 @@
-/** `skedia scheduler`: one scheduler, with kube-scheduler's flags. A flag that is given wins over `--config`. */
+/**
+ * `skedia scheduler`: one scheduler, with kube-scheduler's flags. A flag that is given wins over `--config`.
+ */
 import { type Command, Option } from 'commander'
 import {
   defaultSettings,

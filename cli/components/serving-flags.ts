@@ -1,4 +1,6 @@
-/** kube-apiserver's flags about how many requests it serves, for how long, and what it writes down of them. */
+/**
+ * kube-apiserver's flags about how many requests it serves, for how long, and what it writes down of them.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
 import type { Files } from '../../platform/files.ts'
@@ -49,7 +51,10 @@ function count(text: string): number {
   return Number(text)
 }
 
-/** The part of the API server's configuration that these flags say. @throws CliError naming the flag that is wrong */
+/**
+ * The part of the API server's configuration that these flags say.
+ * @throws CliError naming the flag that is wrong
+ */
 export async function readServing(
   files: Files,
   flags: ServingFlags,

@@ -1,4 +1,6 @@
-/** The apiserver's side server on a thread of its own (`side-worker.ts`), made for the first large request. */
+/**
+ * The apiserver's side server on a thread of its own (`side-worker.ts`), made for the first large request.
+ */
 import type { SideRequest, SideResponse, SideServer } from '../../apiserver/index.ts'
 import { WorkerError, WorkerThread } from '../../platform/node/worker-thread.ts'
 

@@ -1,4 +1,6 @@
-/** The flags by which a controller manager signs certificate requests, as kube-controller-manager has them. */
+/**
+ * The flags by which a controller manager signs certificate requests, as kube-controller-manager has them.
+ */
 import type { Command } from 'commander'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'

@@ -1,7 +1,7 @@
 /**
- * How an apiserver reaches its store: kube-apiserver's `--etcd-*` flags. The scheme of the URLs says which store
- * it is: `skedia://` Skedia's own by its own protocol, `http://` and `https://` an etcd, or Skedia's own by
- * etcd's API.
+ * How an apiserver reaches its store: kube-apiserver's `--etcd-*` flags. The scheme of the URLs says which
+ * store it is: `skedia://` Skedia's own by its own protocol, `http://` and `https://` an etcd, or Skedia's
+ * own by etcd's API.
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import type { Files } from '../../platform/files.ts'

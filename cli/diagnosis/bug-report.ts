@@ -1,6 +1,7 @@
 /**
- * The files of `skedia export`. A report is meant to be passed on, so it holds no key, no token and no stored data.
- * Objects appear only as the tables that `kubectl get -o wide` prints, which show neither Secrets nor environments.
+ * The files of `skedia export`. A report is meant to be passed on, so it holds no key, no token and no stored
+ * data. Objects appear only as the tables that `kubectl get -o wide` prints, which show neither Secrets nor
+ * environments.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
@@ -17,7 +18,10 @@ import { connectControl, type ControlClient } from '../supervisor/control-client
 import { logBytesMax } from '../supervisor/log-files.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
-/** A source that fails gives a file whose name ends in `.error`: a report is wanted most when things are broken. */
+/**
+ * A source that fails gives a file whose name ends in `.error`: a report is wanted most when things are
+ * broken.
+ */
 export interface ReportFile {
   readonly name: string
   readonly text: string

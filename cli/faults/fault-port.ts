@@ -1,12 +1,13 @@
 /**
- * A store member's side of impairments: powers that misbehave on request, and the actions of its health endpoint that
- * steer them. It exists only with `--fault-token-file`.
+ * A store member's side of impairments: powers that misbehave on request, and the actions of its health
+ * endpoint that steer them. It exists only with `--fault-token-file`.
  *
  *     POST /cut, /heal                     all links, those of clients too
  *     POST /impair   FaultPortRequest      replaces all impairments → Hits
  *     POST /time                           → the member's wall clock
  *
- * Raft sends to each peer on connections that it dials itself, so impairing those impairs exactly one direction.
+ * Raft sends to each peer on connections that it dials itself, so impairing those impairs exactly one
+ * direction.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Disk } from '../../platform/disk.ts'
@@ -23,7 +24,10 @@ export interface FaultPortRequest {
   readonly impairments: readonly ActiveImpairment[]
 }
 
-/** By the id of each impairment that was in force until this request: the frames, syncs or clock readings that it has hit. */
+/**
+ * By the id of each impairment that was in force until this request: the frames, syncs or clock readings that
+ * it has hit.
+ */
 type Hits = Readonly<Record<number, number>>
 
 type Counted = ActiveImpairment & { hits: number }
@@ -85,7 +89,9 @@ export class FaultPort {
     return hits
   }
 
-  /** The sum of what `amountOf` gives for each impairment. Each one for which it gives a number counts a hit. */
+  /**
+   * The sum of what `amountOf` gives for each impairment. Each one for which it gives a number counts a hit.
+   */
   #suffer(amountOf: (impairment: Counted) => number | false): number {
     let sum = 0
     for (const impairment of this.#impairments) {
@@ -150,7 +156,8 @@ export class FaultPort {
       wallMs: () => clock.wallMs() + this.#suffer(offsetOf),
       monotonicMs: () => this.#shownAt(clock.monotonicMs()),
       setTimer: (delayMs, callback) => {
-        // A member hardly ever reads the wall clock, so its timers are what shows that it ran with a wrong one.
+        // A member hardly ever reads the wall clock, so its timers are what shows that it ran with a wrong
+        // one.
         this.#suffer(isSkewed)
         return clock.setTimer(delayMs / this.#drift.rate, callback)
       },

@@ -1,4 +1,7 @@
-/** What `kill`, `pause` and `cut` have in common: break one process, measure what clients saw, say what to type next. */
+/**
+ * What `kill`, `pause` and `cut` have in common: break one process, measure what clients saw, say what to
+ * type next.
+ */
 import type { Command } from 'commander'
 import { CliError, exitCodes } from '../cli-error.ts'
 import { processNamed } from '../cluster/cluster-file.ts'

@@ -1,7 +1,8 @@
 /**
- * The impairments of one store, and the telling of its members' fault ports. A member is always told the whole list, so
- * impairments that overlap do not undo each other. It is told again and again while it has any, because a restart
- * makes it forget, and until it has heard of their end, because a paused one does not listen.
+ * The impairments of one store, and the telling of its members' fault ports. A member is always told the
+ * whole list, so impairments that overlap do not undo each other. It is told again and again while it has
+ * any, because a restart makes it forget, and until it has heard of their end, because a paused one does not
+ * listen.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { CliError } from '../cli-error.ts'
@@ -43,7 +44,10 @@ export class ImpairmentBoard {
     return [...this.#posted.values()].filter(({ isOver }) => !isOver).map(({ impairment }) => impairment)
   }
 
-  /** Takes an `Impairment` or a `Partition`; resolves when it is in force at the members that answer. @throws CliError */
+  /**
+   * Takes an `Impairment` or a `Partition`; resolves when it is in force at the members that answer.
+   * @throws CliError
+   */
   async impair(given: unknown): Promise<ActiveImpairment> {
     const parsed = parseImpairment(given, Object.keys(this.#options.peers))
     if (this.#posted.size >= impairmentsMax)
@@ -62,7 +66,10 @@ export class ImpairmentBoard {
     return impairment
   }
 
-  /** Ends those of `ids` (default: all) that are in force. @returns how many frames, syncs and timers they have hit */
+  /**
+   * Ends those of `ids` (default: all) that are in force.
+   * @returns how many frames, syncs and timers they have hit
+   */
   async mend(ids: readonly number[] = [...this.#posted.keys()]): Promise<number> {
     const ended = ids.flatMap((id) => this.#posted.get(id) ?? [])
     for (const posted of ended) {

@@ -1,4 +1,6 @@
-/** Faults that a store member does to itself when asked, so that they need no root and end with its process. */
+/**
+ * Faults that a store member does to itself when asked, so that they need no root and end with its process.
+ */
 import { CliError } from '../cli-error.ts'
 
 /** One direction between two members, by their names. Clients are not affected. */

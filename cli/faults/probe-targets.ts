@@ -1,4 +1,6 @@
-/** Where a probe writes: into the store through its own protocol, and into the API through kubectl's address. */
+/**
+ * Where a probe writes: into the store through its own protocol, and into the API through kubectl's address.
+ */
 import type { Powers } from '../../platform/powers.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import { portOf, processesOfKind } from '../cluster/cluster-file.ts'

@@ -5,8 +5,8 @@ import { exitCodes } from '../cli-error.ts'
 import type { Shell } from '../shell.ts'
 
 /**
- * Prints the verdict and gives its exit code. `keep` writes the report and names its folder, if there is to be one; a
- * report that cannot be written does not cost the verdict.
+ * Prints the verdict and gives its exit code. `keep` writes the report and names its folder, if there is to
+ * be one; a report that cannot be written does not cost the verdict.
  */
 export function concludeRun(
   shell: Shell,

@@ -127,7 +127,9 @@ export function silentGrpc(handler: GrpcHandler, silence: Silence): GrpcHandler 
   }
 }
 
-/** A request that falls into a cut, or whose answer does, is answered when the links are healed: with a 503. */
+/**
+ * A request that falls into a cut, or whose answer does, is answered when the links are healed: with a 503.
+ */
 export function silentHttp(handler: HttpHandler, silence: Silence): HttpHandler {
   const lostResponse: HttpResponse = { status: 503, headers: {}, body: 'the links were cut\n' }
   return {

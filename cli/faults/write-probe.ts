@@ -42,7 +42,9 @@ export class WriteProbe {
     })
   }
 
-  /** Starts no more writes and waits for those under way, at most `timeoutMs`; the rest is not acknowledged. */
+  /**
+   * Starts no more writes and waits for those under way, at most `timeoutMs`; the rest is not acknowledged.
+   */
   async finish(timeoutMs: number): Promise<void> {
     this.#isWriting = false
     const deadlineMs = this.#clock.monotonicMs() + timeoutMs

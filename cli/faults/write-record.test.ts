@@ -11,7 +11,8 @@ function writes(count: number, ackOf: (sentMs: number) => number | undefined): r
 }
 
 void t.test('the failover lasts from the fault to the end of the silence', async (t) => {
-  // The leader dies at 200; writes sent from then on are all acknowledged at 550 or 2 ms after they were sent.
+  // The leader dies at 200; writes sent from then on are all acknowledged at 550 or 2 ms after they were
+  // sent.
   const records = writes(60, (sentMs) => (sentMs < 200 ? sentMs + 2 : Math.max(550, sentMs + 2)))
   const figures = figuresOf(records, 200)
   t.equal(figures.failoverMs, 350)

@@ -21,7 +21,9 @@ export interface StoredWrite {
 
 /** The figures of `skedia kill leader --json`. */
 export interface FaultFigures {
-  /** From the fault to the end of the longest time without an acknowledgement; undefined when none followed. */
+  /**
+   * From the fault to the end of the longest time without an acknowledgement; undefined when none followed.
+   */
   readonly failoverMs: number | undefined
   /** Writes that took longer than `slowMs` or were not acknowledged at all. */
   readonly delayed: number

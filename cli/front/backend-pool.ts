@@ -2,8 +2,8 @@
 import { type Address, formatAddress } from '../../platform/network.ts'
 
 /**
- * `unready`: it answers, and says that it is not ready. `silent`: it has not answered yet. `dead`: it refuses connections,
- * or has been silent for so long that it will not answer any more.
+ * `unready`: it answers, and says that it is not ready. `silent`: it has not answered yet. `dead`: it refuses
+ * connections, or has been silent for so long that it will not answer any more.
  */
 export type BackendState = 'unknown' | 'ready' | 'unready' | 'silent' | 'dead'
 

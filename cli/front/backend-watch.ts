@@ -2,13 +2,16 @@
  * Asks one apiserver how it is, over and over.
  *
  *     /readyz answers                        ready or unready: it says so itself
- *     … not within the patience              silent: no new connections while another is ready; /livez is asked too
- *     /livez answers                         unready: it lives, and its store does not answer; it can say so to its clients
- *     neither, for `frozenMs` at least       frozen: its connections are closed, if another is ready to take them
+ *     … not within the patience              silent: no new connections while another is ready; /livez is
+ *                                            asked too
+ *     /livez answers                         unready: it lives, and its store does not answer; it can say so
+ *                                            to its clients
+ *     neither, for `frozenMs` at least       frozen: its connections are closed, if another is ready to take
+ *                                            them
  *     the connection is refused              gone
  *
- * No connection of an apiserver that lives is ever closed here: a busy one answers late, and what it was asked may have
- * happened. One whose process is gone needs no help: its sockets are closed.
+ * No connection of an apiserver that lives is ever closed here: a busy one answers late, and what it was
+ * asked may have happened. One whose process is gone needs no help: its sockets are closed.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'

@@ -9,7 +9,10 @@ import { Patience, patienceMsMin } from './patience.ts'
 const tls = simIdentity('ca', 'kube-apiserver')
 const frontAddress = { host: 'front', port: 6443 }
 
-/** A stand-in for an apiserver: TLS `/readyz` on one port is what the front asks; bytes are told apart by name. */
+/**
+ * A stand-in for an apiserver: TLS `/readyz` on one port is what the front asks; bytes are told apart by
+ * name.
+ */
 async function startBackend(
   process: SimProcess,
   name: string,

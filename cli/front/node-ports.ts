@@ -1,6 +1,7 @@
 /**
- * Node ports on the host's loopback, as people try them first: `curl localhost:30080`. Rules of the kernel live in the
- * nodes' namespaces alone, so connections are passed on by this process, to any node that takes them.
+ * Node ports on the host's loopback, as people try them first: `curl localhost:30080`. Rules of the kernel
+ * live in the nodes' namespaces alone, so connections are passed on by this process, to any node that takes
+ * them.
  *
  * A port that somebody else holds is told as an event of the Service, and tried again now and then.
  */
@@ -161,7 +162,9 @@ class NodePorts {
     client.cancel()
   }
 
-  /** Nodes by their address, first the one that answered last. Those on the loopback are this process' own. */
+  /**
+   * Nodes by their address, first the one that answered last. Those on the loopback are this process' own.
+   */
   #hosts(port: number): readonly string[] {
     const last = this.#lastNode.get(port)
     const hosts = this.#nodes

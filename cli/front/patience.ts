@@ -1,6 +1,6 @@
 /**
- * How long an apiserver may take to answer before its silence means anything. On a loaded machine all answer late: how
- * long answers have taken of late, of whichever apiserver, is the measure.
+ * How long an apiserver may take to answer before its silence means anything. On a loaded machine all answer
+ * late: how long answers have taken of late, of whichever apiserver, is the measure.
  */
 
 /** On an idle machine. */

@@ -1,8 +1,8 @@
 /**
  * The small endpoint that every process has beside its work: `/healthz` (it lives), `/readyz` (it serves),
  * `/metrics` (Prometheus text), `/status` (JSON: name, ready, leading and what else the component tells).
- * Plain HTTP on a loopback or node address; it holds no secret. Actions need the cluster's fault token. Where pods reach
- * the address, they hear whether the process lives, and no more.
+ * Plain HTTP on a loopback or node address; it holds no secret. Actions need the cluster's fault token. Where
+ * pods reach the address, they hear whether the process lives, and no more.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'

@@ -57,14 +57,18 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     `addr add ${node.address}/${nodePrefixLength} dev eth0`,
     'link set eth0 up',
     `route replace default via ${network.bridgeAddress}`,
-    // Of a load balancer's traffic only the ports of its Service are translated. The rest would go back to the host.
+    // Of a load balancer's traffic only the ports of its Service are translated. The rest would go back to
+    // the host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
     ...ipv6NodeLines(network, node),
   ]
 }
 
-/** The default route leads nowhere beyond the host: it is there so that the node's own processes reach Services. */
+/**
+ * The default route leads nowhere beyond the host: it is there so that the node's own processes reach
+ * Services.
+ */
 function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly string[] {
   if (network.ipv6 === undefined || node.ipv6 === undefined) return []
   return [
@@ -78,7 +82,10 @@ function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly
   ]
 }
 
-/** Lines for `ip -force -batch -` that take everything away; routes go with their link, cables with their namespace. */
+/**
+ * Lines for `ip -force -batch -` that take everything away; routes go with their link, cables with their
+ * namespace.
+ */
 export function removalLines(network: ClusterNetwork): readonly string[] {
   return [
     ...network.nodes.flatMap((node) => [

@@ -61,7 +61,10 @@ export async function endPods(powers: CleanupPowers, target: CleanupTarget): Pro
   }
 }
 
-/** Takes away everything of the nodes but their files: shims, mounts, namespaces, rules, routes, control groups. */
+/**
+ * Takes away everything of the nodes but their files: shims, mounts, namespaces, rules, routes, control
+ * groups.
+ */
 export async function removeNodes(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await endPods(powers, target)
@@ -88,7 +91,10 @@ function removeLogNames(powers: CleanupPowers, target: CleanupTarget): void {
   for (const path of [...containers, ...pods]) powers.files.remove(path)
 }
 
-/** Removes runc's state of the cluster's containers; their processes have ended and their control groups are gone. */
+/**
+ * Removes runc's state of the cluster's containers; their processes have ended and their control groups are
+ * gone.
+ */
 function forgetContainers(powers: CleanupPowers, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
   // Runtimes beside the usual one have `/run/skedia-<handler>`.
@@ -108,7 +114,10 @@ async function removeNetworkOf(powers: CleanupPowers, target: CleanupTarget): Pr
   await removeNodeNetwork(powers, network, markerPath)
 }
 
-/** Processes outside of the pods that were started for them: they have the cluster's directory on their command line. */
+/**
+ * Processes outside of the pods that were started for them: they have the cluster's directory on their
+ * command line.
+ */
 async function endShims(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
   const nodes = `${clusterPaths(target.dir).nodes}/`
   const find = () =>

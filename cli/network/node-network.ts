@@ -19,7 +19,10 @@ const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
 const ipv6ForwardingPath = '/proc/sys/net/ipv6/conf/all/forwarding'
 const commandTimeoutMs = 10_000
 
-/** Makes the bridge, the namespaces, their cables, routes and the host's table. @throws CliError E_NETWORK_SETUP */
+/**
+ * Makes the bridge, the namespaces, their cables, routes and the host's table.
+ * @throws CliError E_NETWORK_SETUP
+ */
 export async function ensureNodeNetwork(
   powers: NetworkPowers,
   network: ClusterNetwork,
@@ -56,7 +59,10 @@ function otherNetworkStands(files: Files): boolean {
   return files.list('/sys/class/net').some((name) => /^sk[0-9a-f]{6}br$/.test(name))
 }
 
-/** The lowest address range that neither another cluster nor a route of this machine uses. @throws CliError */
+/**
+ * The lowest address range that neither another cluster nor a route of this machine uses.
+ * @throws CliError
+ */
 export async function chooseNetworkIndex(powers: NetworkPowers, taken: ReadonlySet<number>): Promise<number> {
   const { stdout } = await runTool(powers, 'ip', ['-4', 'route', 'show'], '')
   for (let index = 0; index < networksMax; index += 1) {
@@ -73,7 +79,10 @@ export async function chooseNetworkIndex(powers: NetworkPowers, taken: ReadonlyS
   })
 }
 
-/** Packets of nodes and pods leave the machine only when the host forwards; remembers that it was we who switched it on. */
+/**
+ * Packets of nodes and pods leave the machine only when the host forwards; remembers that it was we who
+ * switched it on.
+ */
 function enableForwarding(files: Files, markerPath: string): void {
   if (files.readText(forwardingPath).trim() === '1') return
   files.write(forwardingPath, '1', { append: true })

@@ -1,7 +1,7 @@
 /**
- * How stale an apiserver is. Leases change every few seconds in any cluster, so the probe reads the revision of the
- * newest one from the store and then asks whether the apiserver's watch cache has reached it. Without a quorum nobody
- * can tell, and the staleness grows.
+ * How stale an apiserver is. Leases change every few seconds in any cluster, so the probe reads the revision
+ * of the newest one from the store and then asks whether the apiserver's watch cache has reached it. Without
+ * a quorum nobody can tell, and the staleness grows.
  */
 import { leases } from '../../api/coordination/lease.ts'
 import type { ApiClient } from '../../client/index.ts'

@@ -1,4 +1,6 @@
-/** Connects the dashboard to a supervised cluster. The supervisor loads this file at the first request for it. */
+/**
+ * Connects the dashboard to a supervised cluster. The supervisor loads this file at the first request for it.
+ */
 import { createApiClient } from '../../client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
 import type { Powers } from '../../platform/powers.ts'

@@ -1,4 +1,7 @@
-/** Watches a running cluster for the dashboard: asks its processes, runs the test clients, and publishes frames. */
+/**
+ * Watches a running cluster for the dashboard: asks its processes, runs the test clients, and publishes
+ * frames.
+ */
 import { type ApiClient, createInformers, type Informers } from '../../client/index.ts'
 import {
   type Details,

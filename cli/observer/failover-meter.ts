@@ -3,8 +3,8 @@
  *
  *     old leader seen │ fault ✗ │ leader missed │ new term seen │ writes settled and read back → Failover
  *
- * The clock starts at the fault where the supervisor has injected one just before. Otherwise it starts at the last
- * acknowledgement before the longest silence. Times are monotonic.
+ * The clock starts at the fault where the supervisor has injected one just before. Otherwise it starts at the
+ * last acknowledgement before the longest silence. Times are monotonic.
  */
 import type { Failover } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'

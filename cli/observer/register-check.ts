@@ -1,6 +1,7 @@
 /**
- * The lamp. One client at each member reads and writes the same key, and the harness's checker searches for an order
- * that explains their answers. Every round has a new key, so its history is short and can be judged by itself.
+ * The lamp. One client at each member reads and writes the same key, and the harness's checker searches for
+ * an order that explains their answers. Every round has a new key, so its history is short and can be judged
+ * by itself.
  */
 import type { Verdict } from '../../dashboard/index.ts'
 import { checkLinearizable, Recorder, StoreSession, steps } from '../../harness/index.ts'

@@ -1,6 +1,7 @@
 /**
- * The keys that the observer's clients write: `/skedia/dashboard/<use>/<start of the run>/<number>`. They sort by
- * age, so one range delete removes old keys together with whatever an earlier run had to leave behind.
+ * The keys that the observer's clients write: `/skedia/dashboard/<use>/<start of the run>/<number>`. They
+ * sort by age, so one range delete removes old keys together with whatever an earlier run had to leave
+ * behind.
  */
 import { type StoreClient, StoreError } from '../../store/client/index.ts'
 
@@ -30,7 +31,9 @@ export class ScratchKeys {
   }
 }
 
-/** The store's answer; undefined when it gave none, which is to be expected of a cluster that is being broken. */
+/**
+ * The store's answer; undefined when it gave none, which is to be expected of a cluster that is being broken.
+ */
 export async function unlessAway<T>(call: Promise<T>): Promise<T | undefined> {
   try {
     return await call

@@ -2,7 +2,10 @@ import t from 'tap'
 import type { Observation } from '../supervisor/cluster-status.ts'
 import { StatusReader } from './status-reader.ts'
 
-/** One sign for each look: `a` it answers, `-` it does not, `p` it answers and is paused, `n` a new process does not answer. */
+/**
+ * One sign for each look: `a` it answers, `-` it does not, `p` it answers and is paused, `n` a new process
+ * does not answer.
+ */
 function bridged(looks: string): string {
   const reader = new StatusReader()
   const observationOf = (sign: string): Observation => ({

@@ -31,7 +31,10 @@ export class StatusReader {
   /** By name. */
   readonly #heard = new Map<string, MemberDetail>()
 
-  /** Fills in the last answer of a running process that is only late, so that a busy machine is not told as an outage. */
+  /**
+   * Fills in the last answer of a running process that is only late, so that a busy machine is not told as an
+   * outage.
+   */
   bridge(observation: Observation): Observation {
     const { view } = observation
     const { name, pid } = view

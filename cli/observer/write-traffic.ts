@@ -1,6 +1,6 @@
 /**
- * The writes of `skedia kill`, without end and in bounded space. Each write has a key of its own. `audit` reads the
- * keys back, so every acknowledged write is looked for again and again until its key is deleted.
+ * The writes of `skedia kill`, without end and in bounded space. Each write has a key of its own. `audit`
+ * reads the keys back, so every acknowledged write is looked for again and again until its key is deleted.
  */
 import type { TrafficReport, Write } from '../../dashboard/index.ts'
 import type { Clock } from '../../platform/clock.ts'

@@ -1,4 +1,7 @@
-/** `skedia status` for people: who leads, who lags, how many more may be lost, and what to type when it is too many. */
+/**
+ * `skedia status` for people: who leads, who lags, how many more may be lost, and what to type when it is too
+ * many.
+ */
 import { actorsOf, type Impairment } from '../faults/impairment.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../supervisor/cluster-status.ts'
 import { formatAge, renderTable } from './table.ts'

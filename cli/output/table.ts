@@ -1,4 +1,7 @@
-/** Columns of text, two spaces apart, with a heading. Wide enough for the widest cell; the last one is not padded. */
+/**
+ * Columns of text, two spaces apart, with a heading. Wide enough for the widest cell; the last one is not
+ * padded.
+ */
 export function renderTable(rows: readonly (readonly string[])[], indent = ''): string {
   const widths: number[] = []
   for (const row of rows) {

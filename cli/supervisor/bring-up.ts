@@ -167,7 +167,10 @@ function needsNetwork(spec: ProcessSpec): boolean {
   return spec.kind === 'apiserver' || spec.kind === 'kubelet' || spec.kind === 'proxy'
 }
 
-/** Everything before the first process: preflight and certificates; the network is still being made when it returns. */
+/**
+ * Everything before the first process: preflight and certificates; the network is still being made when it
+ * returns.
+ */
 async function prepare(
   options: BringUpOptions,
   existing: ClusterFile | undefined,

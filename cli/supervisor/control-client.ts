@@ -20,7 +20,9 @@ export interface ControlClient {
   readonly supervisorPid: number
   status(): Promise<ClusterStatus>
   act(action: Action, target: string): Promise<Acted>
-  /** It stays in force, through restarts of members too, until it is mended or one of its members is healed. */
+  /**
+   * It stays in force, through restarts of members too, until it is mended or one of its members is healed.
+   */
   impair(impairment: Impairment | Partition): Promise<ActiveImpairment>
   /** Ends these impairments (default: all). @returns how many frames, syncs and timers they have hit */
   mend(ids?: readonly number[]): Promise<number>
@@ -114,7 +116,10 @@ async function call<T>(
   throw errorFrom(parsed)
 }
 
-/** The supervisor is this same program and the port asked for its token: its answers are what it says they are. */
+/**
+ * The supervisor is this same program and the port asked for its token: its answers are what it says they
+ * are.
+ */
 function trusted<T>(value: unknown): T {
   return value as T
 }

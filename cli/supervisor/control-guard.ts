@@ -1,7 +1,8 @@
 /**
- * Who may use the supervisor's port, whose requests end processes. The token keeps out other users of the machine.
- * Any page in the user's browser can reach the loopback too: the check of `Host` keeps out a name that was pointed at
- * it (DNS rebinding), and that of `Origin` the scripts of other pages. Any port will do, so that `ssh -L` works.
+ * Who may use the supervisor's port, whose requests end processes. The token keeps out other users of the
+ * machine. Any page in the user's browser can reach the loopback too: the check of `Host` keeps out a name
+ * that was pointed at it (DNS rebinding), and that of `Origin` the scripts of other pages. Any port will do,
+ * so that `ssh -L` works.
  */
 import { pageFiles } from '../../dashboard/page-files.ts'
 import type { Crypto } from '../../platform/crypto.ts'

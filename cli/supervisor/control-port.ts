@@ -12,7 +12,9 @@ import type { Supervisor } from './supervisor.ts'
 
 export interface ControlPort {
   readonly dashboardLink: string
-  /** Sends the viewers away for good. Called while the store runs, it lets the test clients remove their keys. */
+  /**
+   * Sends the viewers away for good. Called while the store runs, it lets the test clients remove their keys.
+   */
   closeDashboard(): Promise<void>
   close(): Promise<void>
 }

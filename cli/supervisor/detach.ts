@@ -123,7 +123,10 @@ function pass(shell: Shell, options: DetachOptions, line: string): number | unde
   }
 }
 
-/** The line as an event; undefined for any other text. The writer is this same program: a known type is trusted. */
+/**
+ * The line as an event; undefined for any other text. The writer is this same program: a known type is
+ * trusted.
+ */
 function parse(line: string): SupervisorEvent | undefined {
   try {
     const parsed: unknown = JSON.parse(line)

@@ -18,7 +18,10 @@ export interface RememberedChild {
 const pollMs = 5
 const waitMaxMs = 5_000
 
-/** Writes down which processes run now. Those in `known` are not looked up again, which is slow without `/proc`. */
+/**
+ * Writes down which processes run now. Those in `known` are not looked up again, which is slow without
+ * `/proc`.
+ */
 export function rememberChildren(
   powers: { readonly files: Files; readonly processes: Processes },
   path: string,
@@ -34,7 +37,9 @@ export function rememberChildren(
   return remembered
 }
 
-/** Ends what is left of an earlier run and waits until it is gone; gives the names of what was found alive. */
+/**
+ * Ends what is left of an earlier run and waits until it is gone; gives the names of what was found alive.
+ */
 export async function endLeftovers(
   powers: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
   path: string,

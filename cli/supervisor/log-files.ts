@@ -27,8 +27,8 @@ export function lastLines(files: Files, path: string, count: number): readonly s
 }
 
 /**
- * Why a process ended or does not serve, by the last error in its log; where it reports none, by the last thing that
- * it says went wrong. Undefined when it says nothing.
+ * Why a process ended or does not serve, by the last error in its log; where it reports none, by the last
+ * thing that it says went wrong. Undefined when it says nothing.
  */
 export function lastError(files: Files, path: string): string | undefined {
   const lines = lastLines(files, path, 20).flatMap((line) => parseLogLine(line) ?? [])

@@ -1,6 +1,7 @@
 /**
  * When a cluster is Ready: every process answers and serves, one member leads and has committed a write,
- * a pod can be created, and every node that the cluster has is Ready in the API, asked through kubectl's own address.
+ * a pod can be created, and every node that the cluster has is Ready in the API, asked through kubectl's own
+ * address.
  *
  * A process that keeps ending is given up after `failuresMax` tries, so that a member with a broken disk
  * does not hold up the two others: the cluster is then up without it, and says so.
@@ -24,7 +25,10 @@ export const apiStage = 'apiservers, front'
 /** What a stage waits for: its sentence when it is reached, undefined until then. */
 export interface Stage {
   readonly name: string
-  /** Only these are asked meanwhile: 13 processes that start on two cores have better things to do than to answer. */
+  /**
+   * Only these are asked meanwhile: 13 processes that start on two cores have better things to do than to
+   * answer.
+   */
   readonly kinds: readonly ProcessKind[]
   readonly reached: (observations: readonly Observation[]) => Promise<string | undefined>
 }

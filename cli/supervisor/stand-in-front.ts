@@ -1,6 +1,7 @@
 /**
- * kubectl's address outlives `f1`. The supervisor opens the address, serves it as a front does, and gives `f1` the same
- * socket: each connection is taken by one of the two. When `f1` is killed or paused, nobody is refused.
+ * kubectl's address outlives `f1`. The supervisor opens the address, serves it as a front does, and gives
+ * `f1` the same socket: each connection is taken by one of the two. When `f1` is killed or paused, nobody is
+ * refused.
  */
 import type { Powers } from '../../platform/powers.ts'
 import { type ClusterFile, portOf, processNamed } from '../cluster/cluster-file.ts'

@@ -54,7 +54,9 @@ export interface SupervisorOptions {
   readonly faultToken: string
   /** The environment of the processes. */
   readonly env: Readonly<Record<string, string>>
-  /** The socket of the front's address, where this process takes connections as well (`stand-in-front.ts`). */
+  /**
+   * The socket of the front's address, where this process takes connections as well (`stand-in-front.ts`).
+   */
   readonly frontDescriptor?: number | undefined
   /** Hears what a person in front of the supervisor should know: a process that ended unasked. */
   readonly onNote: (note: string) => void
@@ -103,7 +105,10 @@ export class Supervisor {
     })
   }
 
-  /** Spawns those processes at once; none waits for another, each of them tries until those it needs are there. */
+  /**
+   * Spawns those processes at once; none waits for another, each of them tries until those it needs are
+   * there.
+   */
   async start(isMeant: (spec: ProcessSpec) => boolean): Promise<void> {
     const meant = this.#options.cluster.processes.filter(isMeant)
     await Promise.all(meant.map((spec) => this.#process(spec.name).start()))

@@ -1,4 +1,6 @@
-/** `skedia check`: clients and faults on real processes, then the checkers' verdict. See `docs/checking.md`. */
+/**
+ * `skedia check`: clients and faults on real processes, then the checkers' verdict. See `docs/checking.md`.
+ */
 import { InvalidArgumentError, Option } from 'commander'
 import { type FaultFamily, faultFamilies, runCheck, timeMsMin } from '../../harness/jepsen/index.ts'
 import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'

@@ -1,4 +1,7 @@
-/** The flags by which a verb says which cluster it means, and the powers and the cluster that follow from them. */
+/**
+ * The flags by which a verb says which cluster it means, and the powers and the cluster that follow from
+ * them.
+ */
 import { type Command, InvalidArgumentError } from 'commander'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import type { Powers } from '../../platform/powers.ts'

@@ -1,6 +1,7 @@
 /**
- * `skedia completion <shell>`: a few lines for the shell, which asks `skedia completion words -- …` at every Tab.
- * The answers come from the verbs' own definitions, so they are never out of date. Without one, the shell offers files.
+ * `skedia completion <shell>`: a few lines for the shell, which asks `skedia completion words -- …` at every
+ * Tab. The answers come from the verbs' own definitions, so they are never out of date. Without one, the
+ * shell offers files.
  */
 import type { Command } from 'commander'
 import { createNodeFiles } from '../../platform/node/files.ts'

@@ -1,4 +1,7 @@
-/** `skedia doctor`: what this machine lacks, and the command that mends it. Exit code 1 when no cluster can start. */
+/**
+ * `skedia doctor`: what this machine lacks, and the command that mends it. Exit code 1 when no cluster can
+ * start.
+ */
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { exitCodes } from '../cli-error.ts'
 import { checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'

@@ -1,6 +1,6 @@
 /**
- * `skedia envtest`: a folder of programs by the names that controller-runtime's envtest starts, `kube-apiserver` and
- * `etcd`, each of which is this command; `kubectl` is the machine's own.
+ * `skedia envtest`: a folder of programs by the names that controller-runtime's envtest starts,
+ * `kube-apiserver` and `etcd`, each of which is this command; `kubectl` is the machine's own.
  */
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { exitCodes } from '../cli-error.ts'

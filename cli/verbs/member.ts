@@ -1,4 +1,7 @@
-/** `skedia member replace`: what etcdctl's `member` has no word for. The rest (list, add, remove, …) is etcdctl's. */
+/**
+ * `skedia member replace`: what etcdctl's `member` has no word for. The rest (list, add, remove, …) is
+ * etcdctl's.
+ */
 import { messageOf } from '../../platform/assert.ts'
 import { GrpcError } from '../../platform/grpc.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'

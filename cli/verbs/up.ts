@@ -1,6 +1,6 @@
 /**
- * `skedia up`: starts a cluster and stays, as its supervisor, until Ctrl-C; with `--detach` the supervisor is a
- * process of its own and the verb returns when the cluster is Ready.
+ * `skedia up`: starts a cluster and stays, as its supervisor, until Ctrl-C; with `--detach` the supervisor is
+ * a process of its own and the verb returns when the cluster is Ready.
  *
  * Ctrl-C, SIGTERM and `skedia down` stop the same way: processes in order, then the pods. Data, certificates
  * and the pods' records stay, and the next `up` starts all of it again. A second Ctrl-C kills at once.
@@ -195,7 +195,9 @@ async function stayInForeground(
   return code
 }
 
-/** A context that was asked for once is renewed at every start, because the cluster's port may have changed. */
+/**
+ * A context that was asked for once is renewed at every start, because the cluster's port may have changed.
+ */
 async function keepContext(
   shell: Shell,
   running: RunningCluster,

@@ -1,6 +1,6 @@
 /**
- * `planAutoscaler`: the size that a HorizontalPodAutoscaler wants its target to have, and the status that says
- * why. Pure.
+ * `planAutoscaler`: the size that a HorizontalPodAutoscaler wants its target to have, and the status that
+ * says why. Pure.
  *
  *   target at 0 ─► left alone;  outside of min…max ─► brought back;  else ─► the metric that asks for the most
  *

@@ -3,9 +3,9 @@
  *
  *   wanted = ceil(pods × usage / target), unless usage / target is within the tolerance of 1
  *
- * Pods without a metric, and pods that are not ready yet, must not make the number swing: they are taken to use
- * nothing when more pods are wanted and all that they may when fewer are, and when that turns the direction
- * round, the number stays.
+ * Pods without a metric, and pods that are not ready yet, must not make the number swing: they are taken to
+ * use nothing when more pods are wanted and all that they may when fewer are, and when that turns the
+ * direction round, the number stays.
  * Source: Kubernetes pkg/controller/podautoscaler/replica_calculator.go, metrics/utilization.go.
  */
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
@@ -13,7 +13,10 @@ import { milliOf, tryParseQuantity } from '../../api/meta/quantity.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/types.ts'
 
-/** A new pod's CPU says little for this long (upstream: --horizontal-pod-autoscaler-cpu-initialization-period). */
+/**
+ * A new pod's CPU says little for this long (upstream:
+ * --horizontal-pod-autoscaler-cpu-initialization-period).
+ */
 const cpuInitializationMs = 300_000
 /** A pod that was never ready for this long after its start is not ready yet (…-initial-readiness-delay). */
 const initialReadinessMs = 30_000

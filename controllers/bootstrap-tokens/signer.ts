@@ -1,6 +1,6 @@
 /**
- * Bootstrap signer: signs the kubeconfig in ConfigMap `cluster-info` (kube-public) with each bootstrap token, so that
- * a node which knows a token can trust the address and the CA in it without any certificate.
+ * Bootstrap signer: signs the kubeconfig in ConfigMap `cluster-info` (kube-public) with each bootstrap token,
+ * so that a node which knows a token can trust the address and the CA in it without any certificate.
  * Source: Kubernetes pkg/controller/bootstrap/bootstrapsigner.go; RFC 7515 appendix F (detached content).
  */
 import { configMaps } from '../../api/core/config-map.ts'
@@ -13,7 +13,10 @@ import { type SigningToken, signingToken, tokenInformer } from './token.ts'
 const place = { namespace: 'kube-public', name: 'cluster-info' }
 const signaturePrefix = 'jws-kubeconfig-'
 
-/** The data with exactly one signature per token; the same object when nothing changes. Pure but for the signatures. */
+/**
+ * The data with exactly one signature per token; the same object when nothing changes. Pure but for the
+ * signatures.
+ */
 export function signedData(
   data: ConfigMap['data'],
   tokens: readonly SigningToken[],

@@ -1,6 +1,7 @@
 /**
- * Certificate approval: kubelets get their client certificates without a person, if RBAC lets who asks. A node that
- * has an identity renews its own (`selfnodeclient`); one that joins asks with its bootstrap token (`nodeclient`).
+ * Certificate approval: kubelets get their client certificates without a person, if RBAC lets who asks. A
+ * node that has an identity renews its own (`selfnodeclient`); one that joins asks with its bootstrap token
+ * (`nodeclient`).
  * Source: Kubernetes pkg/controller/certificates/approver/sarapprove.go.
  */
 import { subjectAccessReviews } from '../../api/authorization/subject-access-review.ts'
@@ -28,7 +29,9 @@ const joining: ApprovalGround = {
   message: 'Auto approving kubelet client certificate after SubjectAccessReview.',
 }
 
-/** The grounds on which a request might be approved, the first that holds deciding; none for a person's. Pure. */
+/**
+ * The grounds on which a request might be approved, the first that holds deciding; none for a person's. Pure.
+ */
 export function approvalGrounds({ spec, status }: CertificateSigningRequest): readonly ApprovalGround[] {
   const isDecided = (status?.conditions ?? []).some(({ type }) => type === 'Approved' || type === 'Denied')
   if (!spec || isDecided || status?.certificate || spec.signerName !== kubeletClientSigner) return []

@@ -1,4 +1,6 @@
-/** Whom a request was judged for is whom its certificate names at a server, however the request is written. */
+/**
+ * Whom a request was judged for is whom its certificate names at a server, however the request is written.
+ */
 import 'reflect-metadata'
 import { webcrypto } from 'node:crypto'
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509'

@@ -1,6 +1,7 @@
 /**
- * Certificate signing: approved requests for one of the cluster's own signers get a certificate from its authority.
- * Without the authority's key (`--cluster-signing-cert-file`, `--cluster-signing-key-file`) nothing is signed.
+ * Certificate signing: approved requests for one of the cluster's own signers get a certificate from its
+ * authority. Without the authority's key (`--cluster-signing-cert-file`, `--cluster-signing-key-file`)
+ * nothing is signed.
  * Source: Kubernetes pkg/controller/certificates/signer, authority/policies.go.
  */
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
@@ -43,7 +44,8 @@ export function planSigning(
     const request = parseCertificateRequest(spec.request)
     const problem = signerProblem(spec.signerName, request, usages)
     if (problem !== undefined) return { type: 'refuse', message: problem }
-    // Not the text that was sent: another reader might find another request in it than the one that was judged.
+    // Not the text that was sent: another reader might find another request in it than the one that was
+    // judged.
     const wish = { request: request.pem, usages, ...validity(spec.expirationSeconds, options) }
     return { type: 'sign', wish }
   } catch (error) {

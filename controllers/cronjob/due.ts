@@ -1,6 +1,6 @@
 /**
- * Which run of a CronJob is due: the latest scheduled time that has passed and was not served yet. Runs before
- * it are missed and never made up for. Pure.
+ * Which run of a CronJob is due: the latest scheduled time that has passed and was not served yet. Runs
+ * before it are missed and never made up for. Pure.
  *
  *   last run (or creation, or the starting deadline) ──┬───┬───┬───┬──► now
  *                                                      └ missed ┘   └ due

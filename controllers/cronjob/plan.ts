@@ -1,8 +1,9 @@
 /**
  * `planCronJob`: what a CronJob wants done next. Pure.
  *
- * A run is one Job with a name that its scheduled minute gives (`backup-29448000`), so that two leaders, or one
- * leader twice, cannot make it twice; `lastScheduleTime` says that it was made, also when the Job is gone again.
+ * A run is one Job with a name that its scheduled minute gives (`backup-29448000`), so that two leaders, or
+ * one leader twice, cannot make it twice; `lastScheduleTime` says that it was made, also when the Job is gone
+ * again.
  * Source: Kubernetes pkg/controller/cronjob/cronjob_controllerv2.go.
  */
 import { cronJobs } from '../../api/batch/cron-job.ts'

@@ -1,7 +1,8 @@
 /**
  * Which nodes a DaemonSet wants a pod on, and the pod that it makes for one: bound by affinity to the node's
  * name, tolerating what a daemon must.
- * Source: Kubernetes pkg/controller/daemon/util/daemonset_util.go, daemon_controller.go (NodeShouldRunDaemonPod).
+ * Source: Kubernetes pkg/controller/daemon/util/daemonset_util.go, daemon_controller.go
+ * (NodeShouldRunDaemonPod).
  */
 import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'

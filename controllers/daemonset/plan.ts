@@ -3,8 +3,8 @@
  *
  * Rolling update without surge: an old pod that is not available goes at once; an available one goes while
  * fewer than maxUnavailable nodes are without an available pod. With surge the new pod comes first, on up to
- * maxSurge nodes, and the old one goes when the new one is available. A node whose old pod is not available does not
- * wait for its turn.
+ * maxSurge nodes, and the old one goes when the new one is available. A node whose old pod is not available
+ * does not wait for its turn.
  * Source: Kubernetes pkg/controller/daemon/daemon_controller.go, update.go.
  */
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
@@ -130,7 +130,9 @@ function isAvailable({ set, nowMs }: ObservedDaemonSet, pod: Pod): boolean {
   return isPodAvailable(pod, set.spec?.minReadySeconds ?? 0, nowMs)
 }
 
-/** maxSurge and maxUnavailable over `desired` nodes, both rounded up; unavailable is 1 when both come to 0. */
+/**
+ * maxSurge and maxUnavailable over `desired` nodes, both rounded up; unavailable is 1 when both come to 0.
+ */
 function limitsOf({ set }: ObservedDaemonSet, desired: number): { maxSurge: number; maxUnavailable: number } {
   const { maxSurge = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}
   const surge = resolveIntOrPercent(maxSurge, desired, true)

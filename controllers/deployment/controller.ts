@@ -167,7 +167,10 @@ function recordScale(
   context.recorder('deployment-controller').event(deployment, 'Normal', 'ScalingReplicaSet', message)
 }
 
-/** Creates the new set. One of that name with this owner and template is ours already; any other is a collision. */
+/**
+ * Creates the new set. One of that name with this owner and template is ours already; any other is a
+ * collision.
+ */
 async function createSet(
   { context, deployment, signal }: Performing,
   replicaSet: ReplicaSet,

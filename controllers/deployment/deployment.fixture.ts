@@ -83,7 +83,10 @@ export class DeploymentModel {
     })
   }
 
-  /** Notes on every set that the sizes are those of a Deployment with `total` pods at most (default: as wanted now). */
+  /**
+   * Notes on every set that the sizes are those of a Deployment with `total` pods at most (default: as wanted
+   * now).
+   */
   makeSized(total?: number): void {
     const { replicas = 1 } = this.deployment.spec ?? {}
     const max = total ?? replicas + 3

@@ -21,7 +21,9 @@ import {
   sum,
 } from './draft.ts'
 
-/** False for a Recreate with several active sets: that is a rollout to be finished, not a size to be shared. */
+/**
+ * False for a Recreate with several active sets: that is a rollout to be finished, not a size to be shared.
+ */
 export function canScale(draft: Draft): boolean {
   return isRollingUpdate(draft.deployment) || activeOrLatest(draft) !== undefined || isSaturated(draft)
 }

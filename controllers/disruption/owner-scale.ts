@@ -1,4 +1,7 @@
-/** How many pods the workload behind a pod wants: from the caches for built-in kinds, by `/scale` for all others. */
+/**
+ * How many pods the workload behind a pod wants: from the caches for built-in kinds, by `/scale` for all
+ * others.
+ */
 import { deployments } from '../../api/apps/deployment.ts'
 import { replicaSets } from '../../api/apps/replica-set.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'

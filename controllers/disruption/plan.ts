@@ -81,7 +81,9 @@ function allowedCondition(budget: PodDisruptionBudget, isCounted: boolean, allow
     : { ...base, status: 'False', reason: 'InsufficientPods', message: '' }
 }
 
-/** Evicted pods that are still on their way: the eviction endpoint noted them, their deletion is not seen yet. */
+/**
+ * Evicted pods that are still on their way: the eviction endpoint noted them, their deletion is not seen yet.
+ */
 function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
   const noted = budget.status?.disruptedPods ?? {}
   const kept: Record<string, string> = {}

@@ -1,6 +1,7 @@
 /**
- * Whoever disrupts a pod sets its condition DisruptionTarget and then deletes it. When the deletion never comes, the
- * condition is taken back, or a Job would later excuse the pod's own failure with it. Source: KEP-3329.
+ * Whoever disrupts a pod sets its condition DisruptionTarget and then deletes it. When the deletion never
+ * comes, the condition is taken back, or a Job would later excuse the pod's own failure with it. Source:
+ * KEP-3329.
  */
 import { isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { pods } from '../../api/core/pod.ts'

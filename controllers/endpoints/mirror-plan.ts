@@ -1,6 +1,6 @@
 /**
- * EndpointSlices that mirror hand-written Endpoints, for Services without a selector: those who read slices (proxies,
- * DNS) find them there. Pure.
+ * EndpointSlices that mirror hand-written Endpoints, for Services without a selector: those who read slices
+ * (proxies, DNS) find them there. Pure.
  * Source: Kubernetes pkg/controller/endpointslicemirroring; KEP-752.
  */
 import { endpoints as endpointsResource } from '../../api/core/endpoints.ts'

@@ -1,9 +1,9 @@
 /**
  * Which zone each ready endpoint serves. Pure.
  *
- * With `trafficDistribution: PreferClose` it serves its own. With the annotation `service.kubernetes.io/topology-mode:
- * Auto` each zone gets endpoints by its share of the cluster's CPU, its own first; when that cannot be done fairly,
- * there are no hints and traffic goes anywhere.
+ * With `trafficDistribution: PreferClose` it serves its own. With the annotation
+ * `service.kubernetes.io/topology-mode: Auto` each zone gets endpoints by its share of the cluster's CPU, its
+ * own first; when that cannot be done fairly, there are no hints and traffic goes anywhere.
  *
  * Source: KEP-4444; KEP-2433, kubernetes.io/docs/concepts/services-networking/topology-aware-routing.
  */
@@ -70,7 +70,9 @@ function proportionalZones(
   return zones
 }
 
-/** How many endpoints each zone needs at least; undefined when there are too few, or a node lacks zone or CPU. */
+/**
+ * How many endpoints each zone needs at least; undefined when there are too few, or a node lacks zone or CPU.
+ */
 function quotasOf(
   ready: readonly Endpoint[],
   nodes: readonly Node[],

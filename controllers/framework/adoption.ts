@@ -2,8 +2,9 @@
  * Whose is it? A controller owns what refers to it as controller and matches its selector; it adopts
  * matching orphans and releases what no longer matches.
  *
- * `planAdoption` is pure. `adoptAndRelease` carries it out: adoption only after a live look has shown that the owner is
- * still there, is the same one (uid) and is not going away; each patch names the uid of what it changes.
+ * `planAdoption` is pure. `adoptAndRelease` carries it out: adoption only after a live look has shown that
+ * the owner is still there, is the same one (uid) and is not going away; each patch names the uid of what it
+ * changes.
  * Source: Kubernetes pkg/controller/controller_ref_manager.go.
  */
 import type { Resource } from '../../api/kind.ts'

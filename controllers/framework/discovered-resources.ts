@@ -1,6 +1,6 @@
 /**
- * The resources that a server has beyond the built-in ones (custom resources, aggregated APIs), as its discovery
- * names them: one request for all of them.
+ * The resources that a server has beyond the built-in ones (custom resources, aggregated APIs), as its
+ * discovery names them: one request for all of them.
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'

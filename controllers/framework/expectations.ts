@@ -10,7 +10,8 @@
  * A creation whose answer was lost may or may not have happened: `creationUncertain` counts it as seen only
  * after a grace in which the informer would have shown it.
  *
- * Source: Kubernetes pkg/controller/controller_utils.go (ControllerExpectations, UIDTrackingControllerExpectations).
+ * Source: Kubernetes pkg/controller/controller_utils.go (ControllerExpectations,
+ * UIDTrackingControllerExpectations).
  */
 import type { Clock } from '../../platform/clock.ts'
 
@@ -52,7 +53,9 @@ export class Expectations {
     return true
   }
 
-  /** When an unsatisfied key should be looked at again though no event comes; undefined for satisfied ones. */
+  /**
+   * When an unsatisfied key should be looked at again though no event comes; undefined for satisfied ones.
+   */
   retryAfterMs(key: string): number | undefined {
     const found = this.#byKey.get(key)
     if (!found) return undefined

@@ -43,7 +43,9 @@ export function isUncertain(error: unknown): boolean {
   return error instanceof ApiError && error.code >= 500 && error.code !== 503
 }
 
-/** When to look again because ready pods may have become available; undefined when none is on its way to it. */
+/**
+ * When to look again because ready pods may have become available; undefined when none is on its way to it.
+ */
 export function untilAvailableMs(
   minReadySeconds: number | undefined,
   status: { readonly ready: number | undefined; readonly available: number | undefined },

@@ -1,6 +1,6 @@
 /**
- * From a reference (apiVersion, kind) to the resource that serves it: the built-in kinds, then what the server's
- * discovery says. The group and the kind decide; the version may be an older one of the same group.
+ * From a reference (apiVersion, kind) to the resource that serves it: the built-in kinds, then what the
+ * server's discovery says. The group and the kind decide; the version may be an older one of the same group.
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Resource } from '../../api/kind.ts'

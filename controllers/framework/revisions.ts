@@ -36,7 +36,10 @@ export type HistoryPlan =
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
   | { readonly type: 'create'; readonly revision: ControllerRevision }
 
-/** The owner's revisions, with those that a predecessor left behind as orphans. @throws ApiError, NetworkError */
+/**
+ * The owner's revisions, with those that a predecessor left behind as orphans.
+ * @throws ApiError, NetworkError
+ */
 export function ownedRevisions<O extends DaemonSet | StatefulSet>(
   context: ControllerContext,
   ownerResource: Resource<O>,
@@ -80,7 +83,10 @@ export function hashOfRevision(revision: ControllerRevision): string {
   return revision.metadata.labels?.[revisionHashLabel] ?? ''
 }
 
-/** StatefulSets count the collisions from 0 and hash the bytes; DaemonSets have a hash and a label of their own. */
+/**
+ * StatefulSets count the collisions from 0 and hash the bytes; DaemonSets have a hash and a label of their
+ * own.
+ */
 function newRevision<O extends ApiObject>(options: HistoryOptions<O>, revision: number): ControllerRevision {
   const { owner, resource, template, collisionCount } = options
   const data = templatePatch(template)

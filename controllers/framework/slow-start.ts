@@ -29,7 +29,10 @@ export async function slowStart(
   return { succeeded, skipped: 0, errors: [] }
 }
 
-/** Calls `call(index)` for [0, count), a bounded number at once, whatever fails. Gives the errors; never rejects. */
+/**
+ * Calls `call(index)` for [0, count), a bounded number at once, whatever fails. Gives the errors; never
+ * rejects.
+ */
 export async function inBatches(
   count: number,
   call: (index: number) => Promise<void>,

@@ -45,7 +45,10 @@ interface Collector {
 const workers = 20
 const discoveryMs = 5_000
 
-/** The kinds whose objects are tracked: all that can be listed, watched and deleted, each stored once; no Events. */
+/**
+ * The kinds whose objects are tracked: all that can be listed, watched and deleted, each stored once; no
+ * Events.
+ */
 export function collectedKinds(kinds: readonly Kind[]): readonly Kind[] {
   const seen = new Set<string>(['events'])
   return kinds.filter(({ verbs, storagePath }) => {
@@ -159,7 +162,8 @@ async function lookAtOwner(collector: Collector, { reference, live, signal }: Lo
   const identity = ownerIdentity(reference, live.metadata.namespace)
   const kind = kindOf(collector, identity, live.metadata.uid ?? '')
   if (!kind) return 'unknown'
-  // A namespaced owner of a cluster-wide object cannot be found: such a reference is an error, not an absence.
+  // A namespaced owner of a cluster-wide object cannot be found: such a reference is an error, not an
+  // absence.
   if (kind.namespaced && identity.namespace === undefined) {
     reportInvalid(collector, reference, live)
     return 'unknown'
@@ -235,7 +239,9 @@ async function deleteLive(
   }
 }
 
-/** Patches metadata as it was read: another change in between makes it a conflict, and the queue tries again. */
+/**
+ * Patches metadata as it was read: another change in between makes it a conflict, and the queue tries again.
+ */
 async function patchMetadata(
   { context }: Collector,
   { kind, live, signal }: Target,

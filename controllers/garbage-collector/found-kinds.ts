@@ -1,10 +1,12 @@
 /**
- * The kinds beyond the built-in ones whose objects are collected too. They come and go while the collector runs: each is
- * watched for as long as discovery names it, and of its objects only what the graph needs is kept.
+ * The kinds beyond the built-in ones whose objects are collected too. They come and go while the collector
+ * runs: each is watched for as long as discovery names it, and of its objects only what the graph needs is
+ * kept.
  *
  *   discovery, every few seconds ──► new: watch it, look again at what waited for it ──► gone: end the watch
  *
- * A kind that is gone stays known: its objects are then found to be gone, instead of being left alone for ever.
+ * A kind that is gone stays known: its objects are then found to be gone, instead of being left alone for
+ * ever.
  */
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'

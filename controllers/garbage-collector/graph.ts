@@ -119,7 +119,10 @@ export class OwnerGraph {
     return node
   }
 
-  /** Links to new owners and unlinks old ones; gives owners to look at: unseen ones, and waiting ones set free. */
+  /**
+   * Links to new owners and unlinks old ones; gives owners to look at: unseen ones, and waiting ones set
+   * free.
+   */
   #setOwners(uid: string, node: MutableNode, owners: readonly OwnerReference[]): readonly string[] {
     const before = new Map(node.owners.map((owner) => [owner.uid, owner]))
     const after = new Map(owners.map((owner) => [owner.uid, owner]))

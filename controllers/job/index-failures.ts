@@ -1,6 +1,7 @@
 /**
- * Jobs with backoffLimitPerIndex: each index has failures of its own. Their number travels from pod to pod in an
- * annotation, so a failed pod keeps its finalizer, and thereby stays, until its successor has read it. Pure.
+ * Jobs with backoffLimitPerIndex: each index has failures of its own. Their number travels from pod to pod in
+ * an annotation, so a failed pod keeps its finalizer, and thereby stays, until its successor has read it.
+ * Pure.
  *
  *   p-0 failed, count 0 ──(10 s)──► p-0 again, count 1 ──(20 s)──► …   until the limit: the index has failed
  *

@@ -45,7 +45,10 @@ export function isEnding(pod: Pod): boolean {
   return isPodTerminating(pod) && !isPodTerminal(pod)
 }
 
-/** When a pod ended: by its containers, by the change of its readiness, by its deletion, or as a last resort its creation. */
+/**
+ * When a pod ended: by its containers, by the change of its readiness, by its deletion, or as a last resort
+ * its creation.
+ */
 export function finishedMs(pod: Pod): number {
   const { spec, status, metadata } = pod
   const sidecars = (spec?.initContainers ?? [])
@@ -66,7 +69,10 @@ export function finishedMs(pod: Pod): number {
   return parseTime(metadata.creationTimestamp) ?? 0
 }
 
-/** A pod of `job`, tracked by the finalizer; with an index it carries it as label, annotation, name and variable. */
+/**
+ * A pod of `job`, tracked by the finalizer; with an index it carries it as label, annotation, name and
+ * variable.
+ */
 export function newJobPod(
   job: Job,
   index: number | undefined,

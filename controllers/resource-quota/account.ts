@@ -1,15 +1,16 @@
 /**
  * What one quota's status must say. Pure but for what it remembers.
  *
- * Two write the status: admission charges a write before the object exists, this controller gives back what has
- * gone. A plain recount would give back what is still on its way into the store, and the quota could be
+ * Two write the status: admission charges a write before the object exists, this controller gives back what
+ * has gone. A plain recount would give back what is still on its way into the store, and the quota could be
  * exceeded. So the controller knows three moves:
  *
  *   gone      an object left the cache (or ended): its share is given back, once            at once
  *   more      the cache has more than was charged (objects older than the quota)            at once
  *   recount   less is there than was charged: a charge whose write failed        after a quiet time, from live reads
  *
- * Invariant: `used` is never less than what is stored and on its way, if a write takes less than the quiet time.
+ * Invariant: `used` is never less than what is stored and on its way, if a write takes less than the quiet
+ * time.
  * Source: Kubernetes pkg/controller/resourcequota (which recounts).
  */
 import { addResources, type Resources } from '../../api/core/pod-resources.ts'
@@ -72,8 +73,8 @@ export class QuotaAccount {
   }
 
   /**
-   * The status that `quota`, as it lies in the store, should have. `objects`: what the cache has at this moment.
-   * `isSettled`: the cache equals the store, and nothing is on its way.
+   * The status that `quota`, as it lies in the store, should have. `objects`: what the cache has at this
+   * moment. `isSettled`: the cache equals the store, and nothing is on its way.
    */
   plan(
     quota: ResourceQuota,

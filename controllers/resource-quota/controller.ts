@@ -1,6 +1,6 @@
 /**
- * ResourceQuota: keeps `status.used` at what a namespace's objects use. See account.ts for why it does not just
- * count them.
+ * ResourceQuota: keeps `status.used` at what a namespace's objects use. See account.ts for why it does not
+ * just count them.
  * Source: Kubernetes pkg/controller/resourcequota.
  */
 import { catalog } from '../../api/catalog.ts'

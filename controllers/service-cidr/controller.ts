@@ -1,6 +1,6 @@
 /**
- * ServiceCIDR: says whether Services get addresses from a range, and keeps a range that is going away until no
- * Service has an address that lies in this range alone.
+ * ServiceCIDR: says whether Services get addresses from a range, and keeps a range that is going away until
+ * no Service has an address that lies in this range alone.
  * Source: Kubernetes pkg/controller/servicecidrs; KEP-1880.
  */
 import { services } from '../../api/core/service.ts'

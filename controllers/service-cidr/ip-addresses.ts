@@ -1,6 +1,7 @@
 /**
- * Keeps an IPAddress for each address of a Service, for `kubectl get ipaddresses`. These objects follow the allocation
- * and do not decide it: the API servers do that, by keys of their own. IPAddresses of others are never touched.
+ * Keeps an IPAddress for each address of a Service, for `kubectl get ipaddresses`. These objects follow the
+ * allocation and do not decide it: the API servers do that, by keys of their own. IPAddresses of others are
+ * never touched.
  */
 import { services } from '../../api/core/service.ts'
 import { parseIpAddress } from '../../api/meta/ip-address.ts'

@@ -1,6 +1,7 @@
 /**
- * The volume claims of a StatefulSet's pods: made before their pod, kept when it goes, unless the set's retention policy
- * says otherwise. The policy is written as owner references, and the garbage collector does the rest:
+ * The volume claims of a StatefulSet's pods: made before their pod, kept when it goes, unless the set's
+ * retention policy says otherwise. The policy is written as owner references, and the garbage collector does
+ * the rest:
  *
  *   whenDeleted: Delete   the claim belongs to the set, and goes with it
  *   whenScaled: Delete    the claim of a pod beyond `replicas` belongs to the pod, and goes with it
@@ -52,7 +53,10 @@ export function claimOwners(
   return whenDeleted === 'Delete' ? [...others, ownerReferenceFor(set, statefulSets)] : others
 }
 
-/** Brings the owners of the pods' claims to what the policy says: before pods are deleted, and after it changed. */
+/**
+ * Brings the owners of the pods' claims to what the policy says: before pods are deleted, and after it
+ * changed.
+ */
 export async function keepClaimOwners(
   context: ControllerContext,
   { set, pods: owned }: { readonly set: StatefulSet; readonly pods: readonly Pod[] },

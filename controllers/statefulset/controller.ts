@@ -88,7 +88,9 @@ async function reconcile(
   return { requeueAfterMs: untilAvailableMs(set.spec?.minReadySeconds, { ready, available }) }
 }
 
-/** The revisions of the present template and of the one before it; undefined after a collision was counted. */
+/**
+ * The revisions of the present template and of the one before it; undefined after a collision was counted.
+ */
 async function syncRevisions(
   context: ControllerContext,
   set: StatefulSet,

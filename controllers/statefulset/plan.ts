@@ -19,7 +19,10 @@ export interface ObservedStatefulSet {
   readonly set: StatefulSet
   /** The pods that it controls. */
   readonly pods: readonly Pod[]
-  /** The revision that most pods have, and the one of the present template; the same when nothing is rolled out. */
+  /**
+   * The revision that most pods have, and the one of the present template; the same when nothing is rolled
+   * out.
+   */
   readonly current: Revision
   readonly update: Revision
   readonly nowMs: number
@@ -99,7 +102,10 @@ function planReplicas(view: View): { readonly step: Step; readonly mustWait: boo
   return { step, mustWait: false }
 }
 
-/** A new pod below the partition is made from the current revision; without a partition, one below the updated ones. */
+/**
+ * A new pod below the partition is made from the current revision; without a partition, one below the updated
+ * ones.
+ */
 function revisionFor({ set, current, update }: ObservedStatefulSet, ordinal: number): Revision {
   const { updateStrategy } = set.spec ?? {}
   if (updateStrategy?.type === 'OnDelete' || current.name === update.name) return update
@@ -124,7 +130,9 @@ function planCondemned({ observed, condemned, isOrdered }: View): {
   return { step: isHeldUp ? nothing : { create: [], delete: [highest] }, mustWait: true }
 }
 
-/** The highest pods of another revision, as many as may be unavailable; what is unhealthy counts against that. */
+/**
+ * The highest pods of another revision, as many as may be unavailable; what is unhealthy counts against that.
+ */
 function planUpdate({ observed, wanted, byOrdinal }: View): Step {
   const { set, update } = observed
   const { partition = 0, maxUnavailable = 1 } = set.spec?.updateStrategy?.rollingUpdate ?? {}

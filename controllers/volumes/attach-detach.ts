@@ -1,7 +1,7 @@
 /**
- * Attaching CSI volumes to nodes. One half writes VolumeAttachments, the wishes, from where pods are; the other has drivers
- * fulfil them, which upstream leaves to the sidecar external-attacher. A wish that is deleted stays until the volume has left
- * the node.
+ * Attaching CSI volumes to nodes. One half writes VolumeAttachments, the wishes, from where pods are; the
+ * other has drivers fulfil them, which upstream leaves to the sidecar external-attacher. A wish that is
+ * deleted stays until the volume has left the node.
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach; external-attacher `pkg/controller`.
  */

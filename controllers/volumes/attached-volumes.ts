@@ -1,6 +1,6 @@
 /**
- * `status.volumesAttached` of nodes: the volumes that drivers have attached to them. Who repairs a node reads there what
- * hangs on it. Source: Kubernetes pkg/controller/volume/attachdetach/statusupdater.
+ * `status.volumesAttached` of nodes: the volumes that drivers have attached to them. Who repairs a node reads
+ * there what hangs on it. Source: Kubernetes pkg/controller/volume/attachdetach/statusupdater.
  */
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'

@@ -1,6 +1,7 @@
 /**
- * Fulfils a VolumeAttachment: the driver makes the volume reachable from the node, or takes it away when the attachment
- * is deleted. A finalizer keeps the object until then. Source: external-attacher `pkg/controller/csi_handler.go`.
+ * Fulfils a VolumeAttachment: the driver makes the volume reachable from the node, or takes it away when the
+ * attachment is deleted. A finalizer keeps the object until then. Source: external-attacher
+ * `pkg/controller/csi_handler.go`.
  */
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { withFields } from '../../api/meta/json.ts'

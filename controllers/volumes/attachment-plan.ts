@@ -1,9 +1,10 @@
 /**
  * `planAttachments`: to which nodes a volume is to be attached. Pure.
  *
- * It is attached wherever a pod that uses it has been placed, and stays as long as the pod is there or the node says that
- * it still uses the volume. A volume for one node goes to the next only when it has left the last. A node that is
- * out of service is not believed, nor one that is not ready after the volume has waited six minutes for it.
+ * It is attached wherever a pod that uses it has been placed, and stays as long as the pod is there or the
+ * node says that it still uses the volume. A volume for one node goes to the next only when it has left the
+ * last. A node that is out of service is not believed, nor one that is not ready after the volume has waited
+ * six minutes for it.
  *
  * Source: Kubernetes pkg/controller/volume/attachdetach/reconciler.
  */

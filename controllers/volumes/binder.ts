@@ -1,7 +1,7 @@
 /**
- * The volume controller: brings claims and volumes together, has volumes made for claims of a class, and reclaims
- * those that were let go. Two queues, one per kind; each wakes the other where a tie is half made. Slow
- * drivers work in a third, so that they hold up nobody's binding.
+ * The volume controller: brings claims and volumes together, has volumes made for claims of a class, and
+ * reclaims those that were let go. Two queues, one per kind; each wakes the other where a tie is half made.
+ * Slow drivers work in a third, so that they hold up nobody's binding.
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume.
  */
@@ -234,7 +234,10 @@ async function claimOf(
   }
 }
 
-/** The claim is gone: what becomes of the volume is for its policy to say. A failed try keeps the phase Failed. */
+/**
+ * The claim is gone: what becomes of the volume is for its policy to say. A failed try keeps the phase
+ * Failed.
+ */
 async function reclaim(
   context: ControllerContext,
   volume: PersistentVolume,

@@ -1,4 +1,6 @@
-/** Writing a tie between claim and volume, and the phases of both. Every write names what it was planned on. */
+/**
+ * Writing a tie between claim and volume, and the phases of both. Every write names what it was planned on.
+ */
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
@@ -52,7 +54,9 @@ export function statusWithoutVolume(
   })
 }
 
-/** The status of a claim that has its volume. Capacity is taken when it is bound: later, expansion writes it. */
+/**
+ * The status of a claim that has its volume. Capacity is taken when it is bound: later, expansion writes it.
+ */
 export function statusWithVolume(
   { status = {} }: PersistentVolumeClaim,
   { spec }: PersistentVolume,

@@ -1,8 +1,10 @@
 /**
- * CSIStorageCapacity objects: how much a driver can still give to a class, for each part of the cluster that it tells apart.
- * Without them the scheduler places no pod that needs a new volume of a driver whose CSIDriver says `storageCapacity`.
+ * CSIStorageCapacity objects: how much a driver can still give to a class, for each part of the cluster that
+ * it tells apart. Without them the scheduler places no pod that needs a new volume of a driver whose
+ * CSIDriver says `storageCapacity`.
  *
- * Source: external-provisioner `pkg/capacity`, to which upstream leaves this. Where one runs as well, both publish.
+ * Source: external-provisioner `pkg/capacity`, to which upstream leaves this. Where one runs as well, both
+ * publish.
  */
 import { nodes } from '../../api/core/node.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'

@@ -7,7 +7,8 @@
  *   bound once ────┬─ its volume is there ───────────────────▶ bind (which only mends what is missing)
  *                  └─ gone, or another claim's ──────────────▶ lose
  *
- * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim). Events are its words.
+ * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (syncClaim). Events are its
+ * words.
  */
 import {
   bindCompletedAnnotation,

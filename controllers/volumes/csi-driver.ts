@@ -1,8 +1,10 @@
 /**
- * A CSI driver as the maker of volumes: what upstream leaves to the sidecars external-provisioner and external-resizer. Where
- * such sidecars run as well, both do the same: a driver makes one volume per name, however often it is asked.
+ * A CSI driver as the maker of volumes: what upstream leaves to the sidecars external-provisioner and
+ * external-resizer. Where such sidecars run as well, both do the same: a driver makes one volume per name,
+ * however often it is asked.
  *
- * Source: external-provisioner `pkg/controller`, external-resizer; the keys of a class's parameters are theirs.
+ * Source: external-provisioner `pkg/controller`, external-resizer; the keys of a class's parameters are
+ * theirs.
  */
 import { secrets } from '../../api/core/secret.ts'
 import { requestedStorage, volumeClassOf } from '../../api/core/volume-binding.ts'
@@ -103,7 +105,10 @@ export function driverParameters(parameters: TextMap | undefined): TextMap {
   return Object.fromEntries(Object.entries(parameters ?? {}).filter(([key]) => !key.startsWith(ownPrefix)))
 }
 
-/** Where the volume must be reachable from: the chosen node's part of the world, or anywhere that has the driver. */
+/**
+ * Where the volume must be reachable from: the chosen node's part of the world, or anywhere that has the
+ * driver.
+ */
 export function topologyFor(
   context: ControllerContext,
   driver: string,

@@ -1,6 +1,7 @@
 /**
- * What makes, grows and removes the storage behind volumes. Drivers live on nodes; a driver is called through the kubelet
- * of a node that has it (`api/storage/csi-calls.ts`), so the controller manager needs no way to them of its own.
+ * What makes, grows and removes the storage behind volumes. Drivers live on nodes; a driver is called through
+ * the kubelet of a node that has it (`api/storage/csi-calls.ts`), so the controller manager needs no way to
+ * them of its own.
  */
 import { nodes } from '../../api/core/node.ts'
 import { trusted } from '../../api/meta/json.ts'
@@ -36,7 +37,10 @@ export interface Expanded {
   readonly needsNode: boolean
 }
 
-/** Every call but `refusal` @throws ApiError, NetworkError; NoControllerService where it is somebody else's work. */
+/**
+ * Every call but `refusal`
+ * @throws ApiError, NetworkError; NoControllerService where it is somebody else's work.
+ */
 export interface StorageDriver {
   /** Why it can never make a volume for this claim; undefined when it can. */
   readonly refusal: (request: ProvisionRequest) => string | undefined
@@ -48,7 +52,9 @@ export interface StorageDriver {
   readonly remove: (volume: PersistentVolume, signal: AbortSignal) => Promise<void>
 }
 
-/** No node has the driver's controller service: what Kubernetes calls an external provisioner does the work. */
+/**
+ * No node has the driver's controller service: what Kubernetes calls an external provisioner does the work.
+ */
 export class NoControllerService extends Error {
   constructor(driver: string) {
     super(`no node offers the controller service of storage driver ${driver}`)
@@ -87,7 +93,8 @@ export function nodesWithDriver(
 }
 
 /**
- * Calls a driver's controller service where there is one: many drivers have it on some nodes only, and nodes may be away.
+ * Calls a driver's controller service where there is one: many drivers have it on some nodes only, and nodes
+ * may be away.
  * @throws the driver's refusal; NoControllerService
  */
 export async function callAnywhere<M extends CsiMethod>(

@@ -1,6 +1,7 @@
 /**
- * Generic ephemeral volumes: a claim for each, that belongs to its pod and goes with it. Its name can be computed, so a
- * stale cache makes no second one; a claim of that name that is somebody else's is left alone, and the pod waits.
+ * Generic ephemeral volumes: a claim for each, that belongs to its pod and goes with it. Its name can be
+ * computed, so a stale cache makes no second one; a claim of that name that is somebody else's is left alone,
+ * and the pod waits.
  *
  * Source: KEP-1698; Kubernetes pkg/controller/volume/ephemeral.
  */

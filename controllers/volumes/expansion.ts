@@ -1,6 +1,6 @@
 /**
- * Claims that ask for more than they have: the driver makes the volume larger, then its object says so, then the claim.
- * Where the file system on it must grow too, that is left to the node that mounts it:
+ * Claims that ask for more than they have: the driver makes the volume larger, then its object says so, then
+ * the claim. Where the file system on it must grow too, that is left to the node that mounts it:
  *
  *   asked ─► Resizing ─► volume has grown ─┬─ nothing left to do ──────────────────────► capacity
  *                                          └─ FileSystemResizePending ─► the kubelet ──► capacity

@@ -11,8 +11,8 @@ import { callDriver, type StorageDriver } from './drivers.ts'
 const hostnameLabel = 'kubernetes.io/hostname'
 
 /**
- * Folders below the node's own directory, as local-path-provisioner makes them: of one node, without a limit of
- * their size.
+ * Folders below the node's own directory, as local-path-provisioner makes them: of one node, without a limit
+ * of their size.
  */
 export function localPath(client: ApiClient): StorageDriver {
   return {

@@ -1,6 +1,7 @@
 /**
- * Claims and volumes in use are not deleted: a finalizer keeps them Terminating until the last pod of the claim is
- * gone, or the volume has no claim any more. What was made before there was a finalizer gets it here.
+ * Claims and volumes in use are not deleted: a finalizer keeps them Terminating until the last pod of the
+ * claim is gone, or the volume has no claim any more. What was made before there was a finalizer gets it
+ * here.
  *
  * Source: Kubernetes pkg/controller/volume/{pvcprotection,pvprotection}.
  */
@@ -28,8 +29,8 @@ export function planProtection(
 }
 
 /**
- * A pod without a node does not count: no kubelet starts it with a claim that is going. Nor does one whose processes have
- * ended, for a claim of its own: in a foreground deletion the pod waits for the claim.
+ * A pod without a node does not count: no kubelet starts it with a claim that is going. Nor does one whose
+ * processes have ended, for a claim of its own: in a foreground deletion the pod waits for the claim.
  */
 export function usesClaim(pod: Pod, name: string): boolean {
   const isShutDown =

@@ -1,7 +1,7 @@
 /**
- * Making a volume for a claim, and removing one that nobody claims any more. A volume is named after the claim's uid and
- * its driver makes it once by that name, so that a manager that dies on the way leaves work half done and never
- * two volumes.
+ * Making a volume for a claim, and removing one that nobody claims any more. A volume is named after the
+ * claim's uid and its driver makes it once by that name, so that a manager that dies on the way leaves work
+ * half done and never two volumes.
  *
  * Source: Kubernetes pkg/controller/volume/persistentvolume/pv_controller.go (provisionClaimOperation).
  */
@@ -36,7 +36,10 @@ import {
 export const storageFinalizer = 'external-provisioner.volume.kubernetes.io/finalizer'
 const component = 'persistentvolume-controller'
 
-/** Makes the volume of the claim with this key, if it still wants one. @throws ApiError, NetworkError to be tried again */
+/**
+ * Makes the volume of the claim with this key, if it still wants one.
+ * @throws ApiError, NetworkError to be tried again
+ */
 export async function provision(context: ControllerContext, key: string, signal: AbortSignal): Promise<void> {
   const { namespace, name } = splitKey(key)
   const claim = context.informer(persistentVolumeClaims).get(namespace, name)

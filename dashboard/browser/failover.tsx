@@ -1,4 +1,6 @@
-/** The big number: what the last change of the leader cost a client, or for how long writes have been waiting. */
+/**
+ * The big number: what the last change of the leader cost a client, or for how long writes have been waiting.
+ */
 import type { VNode } from 'preact'
 import { counted, duration, failoverCost, timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'

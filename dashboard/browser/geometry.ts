@@ -1,4 +1,7 @@
-/** Where members stand on the ring, and whether a stroke crosses a link. Units are those of the ring's viewBox. */
+/**
+ * Where members stand on the ring, and whether a stroke crosses a link. Units are those of the ring's
+ * viewBox.
+ */
 
 export interface Point {
   readonly x: number

@@ -8,7 +8,8 @@ const columns = 10
 
 export function LogTails({ frame }: { readonly frame: Frame }): VNode {
   const leaderLog = frame.members.find(({ name }) => name === frame.leader)?.log
-  // Members are not asked at the same instant, so a follower can seem ahead of its leader. The columns end with the leader's log.
+  // Members are not asked at the same instant, so a follower can seem ahead of its leader. The columns end
+  // with the leader's log.
   const newest = leaderLog?.lastIndex ?? Math.max(0, ...frame.members.map(({ log }) => log?.lastIndex ?? 0))
   return (
     <Card id="log" title="Replicated log" hint="Each box is an entry, with its term">

@@ -1,4 +1,6 @@
-/** One time axis for who led, what was broken and how long writes took, and the scrubber that moves along it. */
+/**
+ * One time axis for who led, what was broken and how long writes took, and the scrubber that moves along it.
+ */
 import type { VNode } from 'preact'
 import { faultLabel, shortNameOf, timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'

@@ -1,4 +1,7 @@
-/** The bar that stays in sight: whether the cluster is well, whether it has kept its promise, and the way back. */
+/**
+ * The bar that stays in sight: whether the cluster is well, whether it has kept its promise, and the way
+ * back.
+ */
 import type { VNode } from 'preact'
 import { quorumPhrase, timeOfDay, verdictPhrase } from '../phrases.ts'
 import type { Frame, Hello } from '../protocol.ts'

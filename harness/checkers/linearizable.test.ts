@@ -10,7 +10,10 @@ import { checkWitness } from './witness.ts'
 
 type Cells = Readonly<Record<string, { readonly value: string; readonly modRevision: number } | undefined>>
 
-/** The oracle: tries every order, and every revision for an unknown write. It shares nothing with the checkers. */
+/**
+ * The oracle: tries every order, and every revision for an unknown write. It shares nothing with the
+ * checkers.
+ */
 function bruteForce(left: readonly Operation[], cells: Cells = {}, revision = 0): boolean {
   const answers = left.flatMap(({ outcome, returnMs }) =>
     outcome.type === 'ok' ? [{ ...outcome, returnMs }] : [],

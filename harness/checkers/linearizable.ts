@@ -1,11 +1,13 @@
 /**
- * Linearizability from the clients' side alone: is there an order of the operations that agrees with real time and in
- * which one copy of the data gives every answer? No watch and no log is believed.
+ * Linearizability from the clients' side alone: is there an order of the operations that agrees with real
+ * time and in which one copy of the data gives every answer? No watch and no log is believed.
  *
- * The search is that of Wing and Gong (1993) with Lowe's memory of dead ends (2017): take an operation that began before
- * all remaining ones returned, apply it, go on, and step back when none fits. Three things keep it short:
+ * The search is that of Wing and Gong (1993) with Lowe's memory of dead ends (2017): take an operation that
+ * began before all remaining ones returned, apply it, go on, and step back when none fits. Three things keep
+ * it short:
  *
- * - Where all answers name revisions, the order must agree with them too. Only unknown writes are left to choose.
+ * - Where all answers name revisions, the order must agree with them too. Only unknown writes are left to
+ *   choose.
  * - A read that fits is taken at once; that can never spoil an order.
  * - Unknown writes are tried last, and a dead end stays one when more of them have been used up.
  */
@@ -27,9 +29,10 @@ import { addTo, countBefore, keysIn } from './sorted.ts'
 import { mergeVerdicts, type Verdict, verdictOf, type Violation } from './verdict.ts'
 
 /**
- * Checks the transactions among `operations`, on a store that was empty before them. Keys and values are compared, and
- * revisions where all answers have one. A guard must name only revisions that an answer has shown.
- * The verdict is `unknown` when the search meets more than `deadEndsMax` dead ends in one group of keys.
+ * Checks the transactions among `operations`, on a store that was empty before them. Keys and values are
+ * compared, and revisions where all answers have one. A guard must name only revisions that an answer has
+ * shown. The verdict is `unknown` when the search meets more than `deadEndsMax` dead ends in one group of
+ * keys.
  */
 export function checkLinearizable(
   operations: readonly Operation[],
@@ -75,7 +78,9 @@ class Search {
   readonly #answered: readonly Answered[]
   /** For each index, the operation from there on that returns first. */
   readonly #firstToReturn: readonly Answered[]
-  /** The least promising first: one that was seen must be used, and one with guards fits at few other places. */
+  /**
+   * The least promising first: one that was seen must be used, and one with guards fits at few other places.
+   */
   readonly #possible: readonly Possible[]
   readonly #seenRevisions: readonly number[]
   readonly #entries = new Map<string, Entry | undefined>()

@@ -1,8 +1,10 @@
 /**
- * Looks for cycles among transactions on lists that only grow. A list tells the order of all appends to it, so the
- * values alone show which transaction must come before which; neither revisions nor watches are believed.
+ * Looks for cycles among transactions on lists that only grow. A list tells the order of all appends to it,
+ * so the values alone show which transaction must come before which; neither revisions nor watches are
+ * believed.
  *
- * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB 2020.
+ * Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies from experimental observations", VLDB
+ * 2020.
  */
 import { branchOf, isAnswered, type Operation } from '../history/history.ts'
 import { listKeys } from '../history/traffic.ts'
@@ -104,7 +106,9 @@ function addDependencies(graph: Graph, order: readonly Operation[], sightings: r
   }
 }
 
-/** A chain of the moments of return stands for the quadratically many pairs "returned before the other began". */
+/**
+ * A chain of the moments of return stands for the quadratically many pairs "returned before the other began".
+ */
 function addRealTime(graph: Graph): void {
   const label = 'returned before the call of'
   const operations = [...graph.keys()].filter((vertex) => typeof vertex !== 'number')

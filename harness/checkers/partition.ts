@@ -1,6 +1,7 @@
 /**
- * Prepares a history for the search of `linearizable.ts`. Operations that share no key, not even through others, are
- * linearizable together if they are so apart (Herlihy and Wing 1990), so each such group is searched by itself.
+ * Prepares a history for the search of `linearizable.ts`. Operations that share no key, not even through
+ * others, are linearizable together if they are so apart (Herlihy and Wing 1990), so each such group is
+ * searched by itself.
  */
 import {
   type Answered,
@@ -105,8 +106,8 @@ class KeyGroups {
 }
 
 /**
- * An unknown write whose values nobody saw can matter only by failing a guard unseen. Where no guard can have failed
- * so, the history is linearizable with that write exactly if it is without, and the write is dropped.
+ * An unknown write whose values nobody saw can matter only by failing a guard unseen. Where no guard can have
+ * failed so, the history is linearizable with that write exactly if it is without, and the write is dropped.
  */
 function possibleWritesOf(group: readonly Transacted[]): Pick<Partition, 'possible' | 'isAmbiguous'> {
   const unknown = group
@@ -160,7 +161,9 @@ function tracesOf(puts: readonly Put[], group: readonly Transacted[]): ReadonlyM
   return traces
 }
 
-/** The keys whose guards may have failed, with consequences, while the answer does not show what they held. */
+/**
+ * The keys whose guards may have failed, with consequences, while the answer does not show what they held.
+ */
 function keysGuardedBlindly({ request, outcome }: Transacted): readonly string[] {
   if (outcome.type === 'ok' && outcome.succeeded) return []
   const keys = request.guards.map(({ key }) => key)

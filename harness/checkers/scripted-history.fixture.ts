@@ -1,4 +1,7 @@
-/** Histories without a store: requests take effect on the model in the order in which they are given, unless told to misbehave. */
+/**
+ * Histories without a store: requests take effect on the model in the order in which they are given, unless
+ * told to misbehave.
+ */
 import {
   type Change,
   covers,

@@ -1,6 +1,6 @@
 /**
- * The store's log as the watches of all keys delivered it, and the state at each of its revisions. Where watches
- * disagree the first one's word is taken, and `watches.ts` reports the others.
+ * The store's log as the watches of all keys delivered it, and the state at each of its revisions. Where
+ * watches disagree the first one's word is taken, and `watches.ts` reports the others.
  */
 import type { Change, Entry, History, WatchRecord } from '../history/history.ts'
 import type { State } from './model.ts'

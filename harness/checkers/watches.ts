@@ -1,7 +1,8 @@
 /**
- * Each watch must deliver exactly the log's changes of its keys from its start revision on: in order, once, a whole
- * revision at a time, with the right previous entries, and with no claim of progress ahead of them. As the log is merged
- * from a watch at each member, this also shows that the members agree. Source: etcd's "API guarantees".
+ * Each watch must deliver exactly the log's changes of its keys from its start revision on: in order, once, a
+ * whole revision at a time, with the right previous entries, and with no claim of progress ahead of them. As
+ * the log is merged from a watch at each member, this also shows that the members agree. Source: etcd's "API
+ * guarantees".
  */
 import { describeChanges, describeEntry, describeKeys } from '../history/describe.ts'
 import {

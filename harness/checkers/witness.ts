@@ -3,7 +3,8 @@
  *
  * 1. each answer is what the model gives at that revision, and each acknowledged write is in the log there;
  * 2. the order of revisions agrees with real time;
- * 3. each other commit is the end of a lease or belongs to a request of unknown outcome, and no two to the same one.
+ * 3. each other commit is the end of a lease or belongs to a request of unknown outcome, and no two to the
+ *    same one.
  *
  * Together these imply strict serializability. Source: etcd's robustness tests.
  */

@@ -1,4 +1,6 @@
-/** What a machine and its people get wrong: each time a clear error, a documented exit code, and nothing lost. */
+/**
+ * What a machine and its people get wrong: each time a clear error, a documented exit code, and nothing lost.
+ */
 import { cpSync, mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import t, { type Test } from 'tap'
@@ -233,7 +235,10 @@ void t.test(
   },
 )
 
-/** Puts an altered copy of m2's intact directory in its place at once; m2 itself tries again and again meanwhile. */
+/**
+ * Puts an altered copy of m2's intact directory in its place at once; m2 itself tries again and again
+ * meanwhile.
+ */
 function swapDirectoryOfM2(alter: (directory: string) => void): void {
   const data = `${cluster.dir}/data`
   cpSync(`${cluster.dir}/intact`, `${cluster.dir}/next`, { recursive: true })

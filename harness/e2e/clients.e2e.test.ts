@@ -1,6 +1,6 @@
 /**
- * exec, cp, port-forward and logs by the clients in use: every kubectl that is installed (before 1.30 they speak SPDY
- * alone), the official clients for JavaScript and for Python.
+ * exec, cp, port-forward and logs by the clients in use: every kubectl that is installed (before 1.30 they
+ * speak SPDY alone), the official clients for JavaScript and for Python.
  */
 import { execFileSync } from 'node:child_process'
 import { readdirSync, realpathSync, writeFileSync } from 'node:fs'

@@ -153,7 +153,10 @@ export class E2eCluster {
     for (const { pid } of [supervisor, ...children]) this.powers.processes.kill(pid, 'SIGKILL')
   }
 
-  /** Polls until `probe` gives something; a failing probe counts as nothing. @throws saying what was waited for, and what was seen last */
+  /**
+   * Polls until `probe` gives something; a failing probe counts as nothing.
+   * @throws saying what was waited for, and what was seen last
+   */
   async waitFor<T>(what: string, timeoutMs: number, probe: () => Promise<T | undefined | false>): Promise<T> {
     const { clock } = this.powers
     const deadlineMs = clock.monotonicMs() + timeoutMs

@@ -1,4 +1,7 @@
-/** The control plane is down for a minute: pods go on serving, and the kubelet restarts a container that crashes. */
+/**
+ * The control plane is down for a minute: pods go on serving, and the kubelet restarts a container that
+ * crashes.
+ */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'

@@ -1,7 +1,7 @@
 /**
  * The same requests to a real etcd and to a member of ours, and the same answers: every field but the ids of
- * cluster and member, the term, and what the two may choose freely. Written out where a case is worth its name;
- * then some thousand more, drawn from a seed over a handful of keys.
+ * cluster and member, the term, and what the two may choose freely. Written out where a case is worth its
+ * name; then some thousand more, drawn from a seed over a handful of keys.
  */
 import { rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -79,7 +79,10 @@ function listen(channel: GrpcChannel) {
 const quietMs = 200
 const slowestMs = 10_000
 
-/** What both say to the same requests on one stream each. The slower one is waited for until it has said as much. */
+/**
+ * What both say to the same requests on one stream each. The slower one is waited for until it has said as
+ * much.
+ */
 async function watched(
   both: { readonly etcd: GrpcChannel; readonly ours: GrpcChannel },
   requests: readonly Json[],
@@ -314,8 +317,8 @@ class Draw {
   }
 
   /**
-   * With an end behind its key: etcd does not see that a delete from a key on, or of a range that ends before it
-   * begins, meets a put of the same transaction. Ours does.
+   * With an end behind its key: etcd does not see that a delete from a key on, or of a range that ends before
+   * it begins, meets a put of the same transaction. Ours does.
    */
   #deleteInTxn(): Json {
     return {

@@ -1,6 +1,6 @@
 /**
- * The store by etcd's gRPC, with real processes: the client's and the storage's conformance on Skedia's own members and
- * on a real etcd, and a cluster that lives on the latter.
+ * The store by etcd's gRPC, with real processes: the client's and the storage's conformance on Skedia's own
+ * members and on a real etcd, and a cluster that lives on the latter.
  */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'

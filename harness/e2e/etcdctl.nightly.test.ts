@@ -1,6 +1,6 @@
 /**
- * A day with etcdctl: three members of our store as processes, and Debian's etcdctl (package etcd-client) doing what
- * an operator does with an etcd. Every expectation is what etcd 3.4 itself prints.
+ * A day with etcdctl: three members of our store as processes, and Debian's etcdctl (package etcd-client)
+ * doing what an operator does with an etcd. Every expectation is what etcd 3.4 itself prints.
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'
@@ -35,8 +35,8 @@ function untilKeys(prefix: string, count: number): Promise<void> {
 }
 
 /**
- * Until every member has been connected to the others for 5 s: what a change of members asks for. etcd refuses one in a
- * cluster that is younger, too.
+ * Until every member has been connected to the others for 5 s: what a change of members asks for. etcd
+ * refuses one in a cluster that is younger, too.
  */
 function untilHealthy(): Promise<void> {
   return until('all voters to count as healthy', async () => {

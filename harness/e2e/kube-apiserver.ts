@@ -1,6 +1,6 @@
 /**
- * Kubernetes' own kube-apiserver as the process of a test, on any etcd, with kubectl and plain requests for it.
- * Controllers, a scheduler and kubelets are not there: what is written stays as it is.
+ * Kubernetes' own kube-apiserver as the process of a test, on any etcd, with kubectl and plain requests for
+ * it. Controllers, a scheduler and kubelets are not there: what is written stays as it is.
  */
 import { type ChildProcess, execFile, spawn } from 'node:child_process'
 import { existsSync, mkdirSync, openSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
@@ -73,7 +73,10 @@ export class KubeApiserver {
     return readFileSync(`${this.#options.dir}/log`, 'utf8')
   }
 
-  /** Makes its keys and starts it; resolves when `/readyz` is content. @throws with its log's end when that never is */
+  /**
+   * Makes its keys and starts it; resolves when `/readyz` is content.
+   * @throws with its log's end when that never is
+   */
   async start(): Promise<void> {
     const { binary, dir, port, etcdUrls, flags = [], leadingArgs = [] } = this.#options
     rmSync(dir, { recursive: true, force: true })

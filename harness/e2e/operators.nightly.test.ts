@@ -1,6 +1,7 @@
 /**
- * What operators bring, on a real cluster: manifests of the make of cert-manager's, ingress-nginx's, argo-cd's and
- * prometheus-operator's (its definition of 800 kB), webhooks in a pod and on the host, and a controller in JavaScript.
+ * What operators bring, on a real cluster: manifests of the make of cert-manager's, ingress-nginx's,
+ * argo-cd's and prometheus-operator's (its definition of 800 kB), webhooks in a pod and on the host, and a
+ * controller in JavaScript.
  */
 import * as k8s from '@kubernetes/client-node'
 import t from 'tap'

@@ -1,4 +1,6 @@
-/** A stranger's first minutes: the package, installed without scripts in an empty folder, and used from there. */
+/**
+ * A stranger's first minutes: the package, installed without scripts in an empty folder, and used from there.
+ */
 import { execFile } from 'node:child_process'
 import {
   cpSync,

@@ -1,6 +1,6 @@
 /**
- * Python's etcd3 (Debian package python3-etcd3) on our store: a client that none of etcd's own authors wrote. Each step
- * is an assertion in Python; the first one that fails ends the program with its line.
+ * Python's etcd3 (Debian package python3-etcd3) on our store: a client that none of etcd's own authors wrote.
+ * Each step is an assertion in Python; the first one that fails ends the program with its line.
  */
 import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'

@@ -1,7 +1,7 @@
 /**
- * Kubernetes' own kube-apiserver on three members of our store: what a cluster asks of its etcd, asked by the one who
- * always does. Runs where a kube-apiserver is on the PATH or named by SKEDIA_KUBE_APISERVER (store/README.md says how
- * to get one) and kubectl is there.
+ * Kubernetes' own kube-apiserver on three members of our store: what a cluster asks of its etcd, asked by the
+ * one who always does. Runs where a kube-apiserver is on the PATH or named by SKEDIA_KUBE_APISERVER
+ * (store/README.md says how to get one) and kubectl is there.
  */
 import { tmpdir } from 'node:os'
 import t from 'tap'

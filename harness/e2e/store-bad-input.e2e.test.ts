@@ -1,7 +1,7 @@
 /**
- * What comes to a store's doors that should not: noise on each port, messages that are too large, clients that never
- * read, a second member for the same directory, a disk without room. Each time the member says so, keeps its memory
- * in bounds, and goes on serving the others.
+ * What comes to a store's doors that should not: noise on each port, messages that are too large, clients
+ * that never read, a second member for the same directory, a disk without room. Each time the member says so,
+ * keeps its memory in bounds, and goes on serving the others.
  */
 import { spawnSync } from 'node:child_process'
 import { randomBytes } from 'node:crypto'
@@ -178,7 +178,8 @@ void t.test('clients that never read cost no memory to speak of, and disturb nob
   const before = residentMb(store.pid(0))
   const value = randomBytes(1_000_000)
   for (let i = 0; i < 4; i += 1) await client.txn(putOf(`large/${i}`, value))
-  // Windows of 64 KiB that are never opened again: watches of everything, and lists of 4 MB asked for over and over.
+  // Windows of 64 KiB that are never opened again: watches of everything, and lists of 4 MB asked for over
+  // and over.
   const silent = Array.from({ length: 2 }, () => connectHttp2(store.clientUrl(0)))
   t.teardown(() => silent.forEach((session) => session.destroy()))
   const all = Buffer.from('0a0100120100', 'hex')

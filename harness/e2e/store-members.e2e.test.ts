@@ -1,6 +1,7 @@
 /**
- * Changes of members with real processes: a replacement asked for by `skedia member replace`, the end of the member
- * that was replaced, clients that outlive all members they were told of, and a cluster that starts over alone.
+ * Changes of members with real processes: a replacement asked for by `skedia member replace`, the end of the
+ * member that was replaced, clients that outlive all members they were told of, and a cluster that starts
+ * over alone.
  */
 import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'

@@ -1,6 +1,7 @@
 /**
- * Directories that store members of release 0.1.0 left, opened by this one: killed within the first quarter of a
- * second; two members of three, because the third never started; compacted, with a lease, users and auth.
+ * Directories that store members of release 0.1.0 left, opened by this one: killed within the first quarter
+ * of a second; two members of three, because the third never started; compacted, with a lease, users and
+ * auth.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'

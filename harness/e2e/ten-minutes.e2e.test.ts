@@ -1,4 +1,7 @@
-/** The ten minutes of the README on real processes: up, deploy, kill the leader, scale, stop, start again, purge. */
+/**
+ * The ten minutes of the README on real processes: up, deploy, kill the leader, scale, stop, start again,
+ * purge.
+ */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { E2eCluster, parsed, testTimeoutMs } from './cluster.ts'

@@ -1,7 +1,7 @@
 /**
- * A directory that release 0.1.0 left, with one object of every kind that it stored and did not carry out, and some
- * that Kubernetes refuses today (`upgrade/objects.yaml`): the newer release comes up with it, says what takes
- * effect now, and lets everything be changed and deleted.
+ * A directory that release 0.1.0 left, with one object of every kind that it stored and did not carry out,
+ * and some that Kubernetes refuses today (`upgrade/objects.yaml`): the newer release comes up with it, says
+ * what takes effect now, and lets everything be changed and deleted.
  */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync } from 'node:fs'

@@ -109,7 +109,9 @@ export class User {
     })
   }
 
-  /** Waits as `kubectl rollout status` does: the newest template is on every replica, and all are available. */
+  /**
+   * Waits as `kubectl rollout status` does: the newest template is on every replica, and all are available.
+   */
   async rolledOut(name: string, timeoutMs = rolloutTimeoutMs): Promise<void> {
     await this.#cluster.waitFor(`rollout of ${name}`, timeoutMs, async () => {
       const deployment = await this.client.resource(deployments, namespace).get(name)
@@ -156,7 +158,9 @@ export class User {
   }
 }
 
-/** A small program for a node's network namespace: asks `url` `count` times, each on a connection of its own. */
+/**
+ * A small program for a node's network namespace: asks `url` `count` times, each on a connection of its own.
+ */
 const asker = `
 const [url, count] = process.argv.slice(1)
 const ask = (left) => left > 0 && require('node:http')

@@ -1,9 +1,10 @@
 /**
- * What clients asked of a store and what they were told, as plain JSON. Simulated and real runs record the same
- * format, and the checkers read nothing else.
+ * What clients asked of a store and what they were told, as plain JSON. Simulated and real runs record the
+ * same format, and the checkers read nothing else.
  *
- * Keys are relative to the run's prefix, below which the store is empty at the start. Others may write elsewhere
- * in the store, so the revisions of a history can have gaps. Times are milliseconds of one monotonic clock.
+ * Keys are relative to the run's prefix, below which the store is empty at the start. Others may write
+ * elsewhere in the store, so the revisions of a history can have gaps. Times are milliseconds of one
+ * monotonic clock.
  */
 
 /** A key as the store holds it. */
@@ -88,7 +89,9 @@ export interface Operation {
   readonly outcome: Outcome
 }
 
-/** What happened to one key at one revision. `entry` is absent after a delete, `previous` before a creation. */
+/**
+ * What happened to one key at one revision. `entry` is absent after a delete, `previous` before a creation.
+ */
 export interface Change {
   readonly revision: number
   readonly key: string

@@ -1,6 +1,7 @@
 /**
- * Writes down requests and watches as they happen. A call is stamped before it is sent and a return after it was
- * decoded. No two stamps are equal, so the order of events survives a clock that stands still, as virtual ones do.
+ * Writes down requests and watches as they happen. A call is stamped before it is sent and a return after it
+ * was decoded. No two stamps are equal, so the order of events survives a clock that stands still, as virtual
+ * ones do.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { StoreError, type StoreErrorCode } from '../../store/client/index.ts'

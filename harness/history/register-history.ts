@@ -1,4 +1,7 @@
-/** The short form in which users hand in a history of their own: reads, writes and compare-and-swaps of registers. */
+/**
+ * The short form in which users hand in a history of their own: reads, writes and compare-and-swaps of
+ * registers.
+ */
 import { type Entry, type Operation, type Outcome, steps, type Transaction } from './history.ts'
 
 /** Registers are empty at first, which reads as `null` or `undefined`. Values are compared as JSON. */

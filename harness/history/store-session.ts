@@ -1,4 +1,7 @@
-/** Speaks a history's requests to a `StoreClient`, below one prefix, and turns the replies into a history's words. */
+/**
+ * Speaks a history's requests to a `StoreClient`, below one prefix, and turns the replies into a history's
+ * words.
+ */
 import { unreachable } from '../../platform/assert.ts'
 import {
   type CallOptions,

@@ -1,6 +1,7 @@
 /**
- * What the clients of a workload ask for. Every value is written once in a run, so whoever reads one knows its
- * writer. Each kind of traffic has keys of its own: `r/` registers, `a/` lists that grow, `l/` keys with leases.
+ * What the clients of a workload ask for. Every value is written once in a run, so whoever reads one knows
+ * its writer. Each kind of traffic has keys of its own: `r/` registers, `a/` lists that grow, `l/` keys with
+ * leases.
  */
 import { pick, type Random } from '../../platform/random.ts'
 import {
@@ -104,7 +105,9 @@ async function transact(actor: Actor): Promise<void> {
   await actor.send({ type: 'txn', guards, success: [...writes, list], failure: [list] })
 }
 
-/** Appends one element to one or two lists, by compare-and-swap, and reads the others in the same transaction. */
+/**
+ * Appends one element to one or two lists, by compare-and-swap, and reads the others in the same transaction.
+ */
 async function append(actor: Actor): Promise<void> {
   const element = actor.serial()
   const oldest = Math.floor(element / serialsPerList)

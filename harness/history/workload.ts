@@ -1,9 +1,10 @@
 /**
- * Clients that use a store and record a history, on any clock: virtual time and real processes share this file.
+ * Clients that use a store and record a history, on any clock: virtual time and real processes share this
+ * file.
  *
- * Every other client stays at one member, so a member that serves stale data is asked and found out. At each member
- * a witness watches all keys. Together the witnesses hold the store's log, and compaction never overtakes the
- * foremost of them, so that log has no hole.
+ * Every other client stays at one member, so a member that serves stale data is asked and found out. At each
+ * member a witness watches all keys. Together the witnesses hold the store's log, and compaction never
+ * overtakes the foremost of them, so that log has no hole.
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { pick, type Random } from '../../platform/random.ts'
@@ -29,8 +30,8 @@ interface WorkloadOptions {
   readonly random: Random
   readonly members: readonly string[]
   /**
-   * A new client, which the workload closes. With `member` it must talk to that member alone, as `createEtcdClient`
-   * with one endpoint does; the native client finds the leader whatever it is given.
+   * A new client, which the workload closes. With `member` it must talk to that member alone, as
+   * `createEtcdClient` with one endpoint does; the native client finds the leader whatever it is given.
    */
   readonly connect: (client: { readonly name: string; readonly member: string | undefined }) => StoreClient
   readonly clients: number
@@ -42,7 +43,10 @@ interface WorkloadOptions {
   readonly traffic?: readonly TrafficKind[]
   /** Compacts the whole store so often. Default: never. */
   readonly compactEveryMs?: number | undefined
-  /** Adds at each member a client that only reads, so often: at a leader that is cut off all others hang in a write. */
+  /**
+   * Adds at each member a client that only reads, so often: at a leader that is cut off all others hang in a
+   * write.
+   */
   readonly readEveryMs?: number
   /** Whether others use the store as well. Default false. */
   readonly isShared?: boolean
@@ -113,8 +117,9 @@ export class Workload {
   }
 
   /**
-   * To be called when the faults have ended. Stops the clients, waits until the leases have expired, writes once more,
-   * reads everything at each of `members` (default: all), and closes. What takes longer than `timeoutMs` is a stall.
+   * To be called when the faults have ended. Stops the clients, waits until the leases have expired, writes
+   * once more, reads everything at each of `members` (default: all), and closes. What takes longer than
+   * `timeoutMs` is a stall.
    */
   async finish(options: {
     readonly timeoutMs: number

@@ -1,6 +1,7 @@
 /**
- * A network namespace for each member, so that the kernel drops packets silently, as a broken switch would. The bridge has
- * a namespace of its own and the rules live in those of the members: the host gets one link, and its tables stay as they are.
+ * A network namespace for each member, so that the kernel drops packets silently, as a broken switch would.
+ * The bridge has a namespace of its own and the rules live in those of the members: the host gets one link,
+ * and its tables stay as they are.
  *
  *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, of the range that RFC 2544 keeps for tests
  *                           └── m2 .2

@@ -36,8 +36,8 @@ export class Nemesis {
   }
 
   /**
-   * Resolves when every fault has ended. On a slow machine the schedule stretches: faults overlap only where it says so,
-   * and any other waits until clients write again. `operations` is their history, as it grows.
+   * Resolves when every fault has ended. On a slow machine the schedule stretches: faults overlap only where
+   * it says so, and any other waits until clients write again. `operations` is their history, as it grows.
    */
   async run(schedule: Schedule, operations: readonly Operation[]): Promise<void> {
     const begun: { readonly endMs: number; readonly ended: Promise<void> }[] = []

@@ -7,7 +7,10 @@ import { faultFamilies } from './plan.ts'
 const timeout = 300_000
 t.setTimeout(4 * timeout)
 
-/** Runs a check; with `interruptAt`, until it prints such a line. `left` is what stays in its temporary directory. */
+/**
+ * Runs a check; with `interruptAt`, until it prints such a line. `left` is what stays in its temporary
+ * directory.
+ */
 async function check(flags: string, interruptAt?: RegExp) {
   const dir = mkdtempSync(`${tmpdir()}/skedia-nightly-`)
   const args = ['bin/skedia.js', 'check', '--base-port', '16400', ...flags.split(' ')]

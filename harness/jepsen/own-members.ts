@@ -1,6 +1,7 @@
 /**
- * Store members that a check starts for itself in a temporary directory: Skedia's, or etcd's as a control. Both take the
- * same flags. Where the machine can do a fault for real (nftables, libfaketime, a full disk) it does; the fault port does the rest.
+ * Store members that a check starts for itself in a temporary directory: Skedia's, or etcd's as a control.
+ * Both take the same flags. Where the machine can do a fault for real (nftables, libfaketime, a full disk) it
+ * does; the fault port does the rest.
  */
 import { v8Flags } from '../../cli/cluster/memory-settings.ts'
 import { ImpairmentBoard } from '../../cli/faults/impairment-board.ts'
@@ -37,7 +38,10 @@ interface Member {
 const ports = ['client', 'peer', 'health'] as const
 export const portsPerMember: number = ports.length
 
-/** Resolves when the processes exist. Leaves nothing behind when it fails. @throws ProcessError, FilesError */
+/**
+ * Resolves when the processes exist. Leaves nothing behind when it fails.
+ * @throws ProcessError, FilesError
+ */
 export async function startOwnMembers(powers: Powers, options: OwnMembersOptions): Promise<Subject> {
   const members = new OwnMembers(powers, options)
   try {
@@ -71,7 +75,8 @@ class OwnMembers implements Subject {
     const secret = (bytes: number): string => toHex(powers.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
-    // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the compact revision.
+    // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the
+    // compact revision.
     this.isCompacted = program === 'skedia'
     this.#powers = powers
     this.#options = options

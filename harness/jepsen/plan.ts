@@ -1,6 +1,7 @@
 /**
- * The schedule of a check on real processes. A real run has time for a dozen faults, so they are dealt in rounds and not
- * drawn freely. In the first round each family strikes the leader alone; later faults take any target and may overlap.
+ * The schedule of a check on real processes. A real run has time for a dozen faults, so they are dealt in
+ * rounds and not drawn freely. In the first round each family strikes the leader alone; later faults take any
+ * target and may overlap.
  */
 import fc from 'fast-check'
 import { singleFaults } from '../schedule/arbitraries.ts'

@@ -1,4 +1,7 @@
-/** One check of real processes, from start to verdict: clients work, faults strike, all heals, the checkers judge. */
+/**
+ * One check of real processes, from start to verdict: clients work, faults strike, all heals, the checkers
+ * judge.
+ */
 import { CliError } from '../../cli/cli-error.ts'
 import { lastLines } from '../../cli/supervisor/log-files.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'

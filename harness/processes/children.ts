@@ -1,4 +1,7 @@
-/** Processes of tests and benchmarks: started with their output in a file, ended for certain, metered by the kernel. */
+/**
+ * Processes of tests and benchmarks: started with their output in a file, ended for certain, metered by the
+ * kernel.
+ */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { closeSync, mkdirSync, openSync, readFileSync } from 'node:fs'
@@ -76,7 +79,10 @@ export async function end(child: ChildProcess, signal: NodeJS.Signals = 'SIGKILL
   await gone
 }
 
-/** Asks again every `everyMs` until it is so. @throws Error naming `what` when it is not within `timeoutMs` */
+/**
+ * Asks again every `everyMs` until it is so.
+ * @throws Error naming `what` when it is not within `timeoutMs`
+ */
 export async function until(
   what: string,
   isSo: () => Promise<boolean>,
@@ -93,7 +99,10 @@ const calmWindowMs = 300
 /** Of one core, for all processes together: ticks and heartbeats take less. */
 const calmShare = 0.4
 
-/** Resolves when what a load left behind (compactions, flushes) is done: all that was started here is nearly idle. */
+/**
+ * Resolves when what a load left behind (compactions, flushes) is done: all that was started here is nearly
+ * idle.
+ */
 export async function untilCalm(): Promise<void> {
   const used = () =>
     [...running].reduce((sum, { pid }) => sum + (pid === undefined ? 0 : cpuMicroseconds(pid)), 0)
@@ -120,7 +129,10 @@ export function isListening(port: number): Promise<boolean> {
   })
 }
 
-/** Resolves when `port` accepts connections. @throws Error with the process's last output when it ends first, or is late */
+/**
+ * Resolves when `port` accepts connections.
+ * @throws Error with the process's last output when it ends first, or is late
+ */
 export async function untilListening(child: ChildProcess, port: number): Promise<void> {
   try {
     await until(`port ${port} opens`, () => {
@@ -133,8 +145,8 @@ export async function untilListening(child: ChildProcess, port: number): Promise
 }
 
 /**
- * Runs what needs `count` ports from `first` on: this process listens on the first, its servers take the others. Without
- * it a second run would measure the first one's servers, which answer in place of its own.
+ * Runs what needs `count` ports from `first` on: this process listens on the first, its servers take the
+ * others. Without it a second run would measure the first one's servers, which answer in place of its own.
  * @throws Error when a port is in use, or cannot be listened on
  */
 export async function withPorts(first: number, count: number, run: () => Promise<void>): Promise<void> {

@@ -1,4 +1,7 @@
-/** A store member as a process on the loopback. Skedia's and etcd's take the same flags and differ only in the program. */
+/**
+ * A store member as a process on the loopback. Skedia's and etcd's take the same flags and differ only in the
+ * program.
+ */
 import type { ChildProcess } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { start } from './children.ts'

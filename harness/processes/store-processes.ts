@@ -1,6 +1,6 @@
 /**
- * Single store members as child processes of a test, ours and etcd's, told apart by nothing but their program:
- * both take the same flags, and `etcdctl` speaks to both.
+ * Single store members as child processes of a test, ours and etcd's, told apart by nothing but their
+ * program: both take the same flags, and `etcdctl` speaks to both.
  */
 import { type ChildProcess, execFile } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'

@@ -1,4 +1,7 @@
-/** HTML from templates. Every value is escaped unless it is markup itself: keys, values and log lines are anybody's. */
+/**
+ * HTML from templates. Every value is escaped unless it is markup itself: keys, values and log lines are
+ * anybody's.
+ */
 
 export interface Markup {
   readonly markup: string

@@ -1,4 +1,6 @@
-/** How far a long run has come: one line that is rewritten on a terminal, a line every few seconds elsewhere. */
+/**
+ * How far a long run has come: one line that is rewritten on a terminal, a line every few seconds elsewhere.
+ */
 import type { Clock } from '../../platform/clock.ts'
 
 interface Output {

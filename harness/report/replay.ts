@@ -13,7 +13,11 @@ interface Replay {
   readonly note: string
 }
 
-/** A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is judged again. @throws RunFolderError */
+/**
+ * A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is
+ * judged again.
+ * @throws RunFolderError
+ */
 export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
   if (kept.scenario === undefined) return judgeAgain(kept)
   const { parseScenario, runScenario } = await import('../sim/index.ts')

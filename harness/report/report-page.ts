@@ -1,4 +1,7 @@
-/** One run as one HTML page. It has no script and loads nothing, so it opens from disk and from any CI's artefacts. */
+/**
+ * One run as one HTML page. It has no script and loads nothing, so it opens from disk and from any CI's
+ * artefacts.
+ */
 import { countBefore } from '../checkers/sorted.ts'
 import { storeLogOf } from '../checkers/store-log.ts'
 import type { Violation } from '../checkers/verdict.ts'

@@ -35,7 +35,10 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
   return folder
 }
 
-/** Notices files that are missing, cut off or of another format; the fields within are trusted. @throws RunFolderError */
+/**
+ * Notices files that are missing, cut off or of another format; the fields within are trusted.
+ * @throws RunFolderError
+ */
 export function readRun(files: Files, folder: string): Run {
   const within = <T>(name: string, parse: (text: string) => T): T => {
     try {

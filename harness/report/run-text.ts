@@ -76,7 +76,10 @@ export function verdictText(run: Run): string {
   return ` ${headlines[run.verdict.result]}\n${findingsText(run.verdict, run.history)}   ${summaryOf(run)}\n`
 }
 
-/** Faults, changes of role and violations in order of time, with all operations or with those that violations name. */
+/**
+ * Faults, changes of role and violations in order of time, with all operations or with those that violations
+ * name.
+ */
 export function stepsText({ strikes, samples, history, verdict }: Run, shown: 'all' | 'conflicting'): string {
   const named = new Set(verdict.violations.flatMap(({ operations }) => operations))
   const operations = history.operations.filter(({ id }) => shown === 'all' || named.has(id))

@@ -1,4 +1,7 @@
-/** The two charts of a report, as SVG: the whole run, and single operations. Each shape tells its details on hover. */
+/**
+ * The two charts of a report, as SVG: the whole run, and single operations. Each shape tells its details on
+ * hover.
+ */
 import { describeOperation } from '../history/describe.ts'
 import { mayWrite, type Operation } from '../history/history.ts'
 import type { Run, Strike } from '../history/run.ts'

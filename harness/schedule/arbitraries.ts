@@ -1,6 +1,6 @@
 /**
- * Schedules for fast-check. Each schedule first draws its own mix of kinds and triggers, so that no kind drowns the
- * others (swarm testing: Groce et al., ISSTA 2012).
+ * Schedules for fast-check. Each schedule first draws its own mix of kinds and triggers, so that no kind
+ * drowns the others (swarm testing: Groce et al., ISSTA 2012).
  */
 import fc from 'fast-check'
 import type { Fault, FaultEffect, FaultKind, Schedule, Target, Trigger } from './fault.ts'
@@ -131,8 +131,9 @@ function effectsOf(
 }
 
 /**
- * Each step of shrinking costs a whole run of a cluster. `fc.array` would spend hundreds on the numbers of faults that do
- * not matter, so this removes halves, quarters … single faults first (delta debugging: Zeller and Hildebrandt, 2002).
+ * Each step of shrinking costs a whole run of a cluster. `fc.array` would spend hundreds on the numbers of
+ * faults that do not matter, so this removes halves, quarters … single faults first (delta debugging: Zeller
+ * and Hildebrandt, 2002).
  */
 class ScheduleArbitrary extends fc.Arbitrary<Schedule> {
   readonly #source: fc.Arbitrary<Schedule>

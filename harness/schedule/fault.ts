@@ -1,12 +1,12 @@
 /**
- * Faults as plain data. A schedule is a list of them: fast-check generates and shrinks it, a JSON file keeps it, and
- * both the simulation and the real processes carry it out.
+ * Faults as plain data. A schedule is a list of them: fast-check generates and shrinks it, a JSON file keeps
+ * it, and both the simulation and the real processes carry it out.
  */
 
 /**
- * A process by its name (`m2`, `a1`), or by its role at the moment when the fault begins: `leader` or `follower` of the
- * store, all its `members`, the `lease-holders` among controller-managers and schedulers, or `trigger`, the process that
- * set off the fault's trigger.
+ * A process by its name (`m2`, `a1`), or by its role at the moment when the fault begins: `leader` or
+ * `follower` of the store, all its `members`, the `lease-holders` among controller-managers and schedulers,
+ * or `trigger`, the process that set off the fault's trigger.
  */
 export type Target = string
 
@@ -33,9 +33,14 @@ export type FaultEffect =
   | { readonly kind: 'isolate'; readonly direction: 'both' | 'inbound' | 'outbound' }
   /** The target and the next `size - 1` members are cut off from the other members. */
   | { readonly kind: 'partition'; readonly size: number }
-  /** `bridge`: two halves reach each other only through the target. `ring`: each member sees another majority. */
+  /**
+   * `bridge`: two halves reach each other only through the target. `ring`: each member sees another majority.
+   */
   | { readonly kind: 'bridge' | 'ring' }
-  /** One direction of one link. A `cut` loses Raft's messages; a `clog` holds them and delivers them at its end. */
+  /**
+   * One direction of one link. A `cut` loses Raft's messages; a `clog` holds them and delivers them at its
+   * end.
+   */
   | { readonly kind: 'cut' | 'clog'; readonly to: Target }
   | { readonly kind: 'drop' | 'duplicate' | 'reorder'; readonly percent: number }
   | { readonly kind: 'delay' | 'slow-disk'; readonly delayMs: number }
@@ -70,7 +75,9 @@ export type Schedule = readonly Fault[]
 
 /** A fault that is ready to strike. */
 export interface Injector {
-  /** Returns the function that ends this fault and no other; undefined when the fault found nothing to act on. */
+  /**
+   * Returns the function that ends this fault and no other; undefined when the fault found nothing to act on.
+   */
   begin(): (() => void) | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * The simulation's command. It spreads seeds over worker processes, and runs every twentieth a second time in another
- * process to compare the traces. Exit 0: all held. 1: violated. 2: a run proved nothing. 64: usage.
+ * The simulation's command. It spreads seeds over worker processes, and runs every twentieth a second time in
+ * another process to compare the traces. Exit 0: all held. 1: violated. 2: a run proved nothing. 64: usage.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'

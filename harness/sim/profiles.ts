@@ -1,7 +1,8 @@
 /**
- * What a seed aims at. Some states need several faults of one family in a row: logs diverge only when leaders are cut off
- * as they append, and a snapshot would then hide the divergence. An even mix of all faults hardly ever gets there, so
- * seeds take turns among these profiles. A choice that is named twice comes twice as often.
+ * What a seed aims at. Some states need several faults of one family in a row: logs diverge only when leaders
+ * are cut off as they append, and a snapshot would then hide the divergence. An even mix of all faults hardly
+ * ever gets there, so seeds take turns among these profiles. A choice that is named twice comes twice as
+ * often.
  */
 import { defined } from '../../platform/assert.ts'
 import type { RaftTuning } from '../../raft/index.ts'

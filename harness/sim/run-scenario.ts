@@ -118,7 +118,8 @@ async function play(scenario: Scenario, parts: Parts, { task }: RunOptions): Pro
   await simulation.eventually("the answers to the operator's requests", recoverWithinMs, () =>
     operator.isIdle ? undefined : 'one is open',
   )
-  // A few entries more, so that whatever the logs held is decided and even the worst schedule sees clients succeed.
+  // A few entries more, so that whatever the logs held is decided and even the worst schedule sees clients
+  // succeed.
   const index = store.commitIndex + (scenario.settings.clients > 0 ? 8 : 1)
   await simulation.eventually('the recovery of the store', recoverWithinMs, () => store.findLag(index))
   await workload.finish({ timeoutMs: recoverWithinMs, members: store.names })

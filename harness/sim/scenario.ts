@@ -1,4 +1,7 @@
-/** All that decides a simulated run, as plain JSON: the same scenario on the same code gives the same run, event by event. */
+/**
+ * All that decides a simulated run, as plain JSON: the same scenario on the same code gives the same run,
+ * event by event.
+ */
 import type { RaftTuning } from '../../raft/index.ts'
 import type { FaultEffect, Schedule, Target } from '../schedule/fault.ts'
 
@@ -38,7 +41,10 @@ export interface Settings {
 
 export interface Scenario {
   readonly scope: Scope
-  /** In decimal. It decides what the rest leaves open: latencies, timeouts, what clients ask, what a power cut tears. */
+  /**
+   * In decimal. It decides what the rest leaves open: latencies, timeouts, what clients ask, what a power cut
+   * tears.
+   */
   readonly seed: string
   readonly settings: Settings
   readonly schedule: Schedule

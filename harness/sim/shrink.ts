@@ -1,4 +1,7 @@
-/** Lets fast-check shrink the schedule of a violated run. Seed and settings stay, and the same checker must object. */
+/**
+ * Lets fast-check shrink the schedule of a violated run. Seed and settings stay, and the same checker must
+ * object.
+ */
 import fc from 'fast-check'
 import type { RunOptions, SimResult } from './run-scenario.ts'
 import type { Scenario } from './scenario.ts'
@@ -7,7 +10,10 @@ import { schedulesOf } from './swarm.ts'
 /** A count and no time limit, so that a seed shrinks to the same schedule on every machine. */
 const runsMax = { store: 40, plane: 8 }
 
-/** A smaller schedule must show the violation within this time after the larger one did, which keeps the tries short. */
+/**
+ * A smaller schedule must show the violation within this time after the larger one did, which keeps the tries
+ * short.
+ */
 const slackMs = 500
 
 export type Runner = (scenario: Scenario, options?: Pick<RunOptions, 'untilMs'>) => Promise<SimResult>

@@ -1,4 +1,7 @@
-/** What the parts of one simulated run share: the world, its supervised processes, its triggers and its violations. */
+/**
+ * What the parts of one simulated run share: the world, its supervised processes, its triggers and its
+ * violations.
+ */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
@@ -51,7 +54,10 @@ export class Simulation {
     this.#waiting.set(trigger, [...(this.#waiting.get(trigger) ?? []), listener])
   }
 
-  /** Each firing serves one listener, so faults on one trigger strike at successive moments. False when none waited. */
+  /**
+   * Each firing serves one listener, so faults on one trigger strike at successive moments. False when none
+   * waited.
+   */
   fire(trigger: Trigger, name: string): boolean {
     const listener = this.#waiting.get(trigger)?.shift()
     if (listener) this.outside.clock.setTimer(0, () => listener(name))
@@ -67,7 +73,10 @@ export class Simulation {
     return sleep(this.outside.clock, delayMs)
   }
 
-  /** Waits until `find` neither throws nor finds a problem. Waiting longer than `withinMs` ends the run as violated. */
+  /**
+   * Waits until `find` neither throws nor finds a problem. Waiting longer than `withinMs` ends the run as
+   * violated.
+   */
   async eventually(what: string, withinMs: number, find: () => Problem | Promise<Problem>): Promise<void> {
     let problem: Problem = 'no answer'
     const deadline = this.outside.clock.setTimer(withinMs, () =>

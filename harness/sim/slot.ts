@@ -1,4 +1,7 @@
-/** One supervised process of a simulated cluster. It is started again whenever it has ended and no fault holds it down. */
+/**
+ * One supervised process of a simulated cluster. It is started again whenever it has ended and no fault holds
+ * it down.
+ */
 import { messageOf } from '../../platform/assert.ts'
 import type { Component } from '../../platform/powers.ts'
 import type { SimMachine, SimProcess, SimWorld } from '../../platform/sim/index.ts'

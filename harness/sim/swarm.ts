@@ -1,6 +1,7 @@
 /**
- * From a seed to a scenario. Each seed draws its own cluster, load and limits, most of them far below the defaults, so that
- * seconds of virtual time see what takes a real cluster days: snapshots, new segments, full windows, compactions.
+ * From a seed to a scenario. Each seed draws its own cluster, load and limits, most of them far below the
+ * defaults, so that seconds of virtual time see what takes a real cluster days: snapshots, new segments, full
+ * windows, compactions.
  */
 import fc from 'fast-check'
 import { pick, seededRandom } from '../../platform/random.ts'
@@ -9,7 +10,10 @@ import type { Schedule } from '../schedule/fault.ts'
 import { profileOf } from './profiles.ts'
 import { type Ending, endings, memberNames, type Scenario, type Scope, type Settings } from './scenario.ts'
 
-/** The scenario of a seed. What is given is taken instead of drawn; a given schedule gets the time that it needs. */
+/**
+ * The scenario of a seed. What is given is taken instead of drawn; a given schedule gets the time that it
+ * needs.
+ */
 export function scenarioOf(
   scope: Scope,
   seed: bigint,

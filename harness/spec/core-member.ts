@@ -1,6 +1,7 @@
 /**
- * The real Raft core with a disk, driven one input at a time for the exhaustive search. Time stands still, and what only
- * holds elections back is switched off: every pre-vote is won, and no recent leader keeps a member from voting.
+ * The real Raft core with a disk, driven one input at a time for the exhaustive search. Time stands still,
+ * and what only holds elections back is switched off: every pre-vote is won, and no recent leader keeps a
+ * member from voting.
  */
 import type { Random } from '../../platform/random.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
@@ -75,7 +76,9 @@ export class CoreMember {
     }
   }
 
-  /** Members with equal fingerprints are taken to behave alike. Disk and pending writes together give the log. */
+  /**
+   * Members with equal fingerprints are taken to behave alike. Disk and pending writes together give the log.
+   */
   fingerprint(): string {
     const { term, vote, log } = this.#node.status()
     const pending = this.#pending.map(({ write, promises }) => [

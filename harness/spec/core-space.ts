@@ -1,9 +1,9 @@
 /**
- * All behaviours of the real Raft core within a small scope, each step validated against the model. A message that was
- * once sent can arrive at any time, any number of times, or never.
+ * All behaviours of the real Raft core within a small scope, each step validated against the model. A message
+ * that was once sent can arrive at any time, any number of times, or never.
  *
- * A core cannot be copied, so a member's state is kept as the inputs that lead to it. Members have few states and clusters
- * many: each input is run once for each state of a member, and looked up from then on.
+ * A core cannot be copied, so a member's state is kept as the inputs that lead to it. Members have few states
+ * and clusters many: each input is run once for each state of a member, and looked up from then on.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'

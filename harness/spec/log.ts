@@ -1,6 +1,7 @@
 /**
- * A log of the model: the term of each entry and nothing else. It is immutable, and kept as runs of equal terms from the
- * last one back, so that the long logs of a simulation cost little. `1 1 3` is {3, 3, {2, 1, empty}}.
+ * A log of the model: the term of each entry and nothing else. It is immutable, and kept as runs of equal
+ * terms from the last one back, so that the long logs of a simulation cost little. `1 1 3` is {3, 3, {2, 1,
+ * empty}}.
  */
 export interface Log {
   readonly lastIndex: number

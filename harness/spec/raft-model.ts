@@ -1,10 +1,10 @@
 /**
- * Raft as a specification, to be read beside Figure 2 of the paper; section numbers are the paper's. It shares no code
- * with `raft/`. An action may happen whenever all its rules hold.
+ * Raft as a specification, to be read beside Figure 2 of the paper; section numbers are the paper's. It
+ * shares no code with `raft/`. An action may happen whenever all its rules hold.
  *
- * The state holds only what is on a disk or has once been true, so a crash changes nothing in it. There are no messages
- * either: a server may act on anything that another has ever done, which covers loss, delay, repetition and reordering.
- * Timeouts and pre-votes only choose among the allowed actions, and are absent.
+ * The state holds only what is on a disk or has once been true, so a crash changes nothing in it. There are
+ * no messages either: a server may act on anything that another has ever done, which covers loss, delay,
+ * repetition and reordering. Timeouts and pre-votes only choose among the allowed actions, and are absent.
  */
 import { unreachable } from '../../platform/assert.ts'
 import { emptyLog, extend, isUpToDate, type Log, prefix, termAt } from './log.ts'

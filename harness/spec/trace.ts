@@ -1,10 +1,10 @@
 /**
- * Trace validation: finds for each step of a real member the model's actions that have the same effect, or the rule that
- * forbids them. What passes is a behaviour of the model, and so has the model's properties.
+ * Trace validation: finds for each step of a real member the model's actions that have the same effect, or
+ * the rule that forbids them. What passes is a behaviour of the model, and so has the model's properties.
  *
- * One disk write can hold several steps of the core, and does not tell whether a vote came before or after its entries, nor
- * where a snapshot came in. Those few orders are searched. The configuration is taken from the member: the model does not
- * say how it may change, so the properties are checked anew for each leader.
+ * One disk write can hold several steps of the core, and does not tell whether a vote came before or after
+ * its entries, nor where a snapshot came in. Those few orders are searched. The configuration is taken from
+ * the member: the model does not say how it may change, so the properties are checked anew for each leader.
  */
 import type { WireMessage } from '../../raft/message.ts'
 import type { ConfState, HardState, LogPosition } from '../../raft/types.ts'
@@ -48,7 +48,10 @@ export function follow(state: State, seen: Observation): Next {
   return broken === undefined ? next : `${broken} does not hold`
 }
 
-/** Takes entries before votes where both orders are allowed, so that an old leader can count all that it may have counted. */
+/**
+ * Takes entries before votes where both orders are allowed, so that an old leader can count all that it may
+ * have counted.
+ */
 function explain(
   start: State,
   seen: Observation,
@@ -141,7 +144,10 @@ function counting({ confStates }: Observation, act: (configuration: Configuratio
   )
 }
 
-/** The model installs a snapshot only when an action needs it: a vote that was cast before may reach the disk after it. */
+/**
+ * The model installs a snapshot only when an action needs it: a vote that was cast before may reach the disk
+ * after it.
+ */
 function orAfterSnapshot(state: State, seen: Observation, act: (state: State) => Next): Next {
   const next = act(state)
   return typeof next === 'string' ? act(withSnapshot(state, seen)) : next

@@ -1,4 +1,7 @@
-/** The table of kube-apiserver's outcomes: a line for each field, and on it the label and the outcome of each variation. */
+/**
+ * The table of kube-apiserver's outcomes: a line for each field, and on it the label and the outcome of each
+ * variation.
+ */
 import type { Subject } from './subjects.ts'
 import type { Trial } from './trials.ts'
 

@@ -1,4 +1,7 @@
-/** Writes `harness/upstream/answers/` anew from a real kube-apiserver on loopback. See `harness/upstream/README.md`. */
+/**
+ * Writes `harness/upstream/answers/` anew from a real kube-apiserver on loopback. See
+ * `harness/upstream/README.md`.
+ */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { createNodePowers } from '../../platform/node/powers.ts'

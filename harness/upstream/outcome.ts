@@ -1,6 +1,6 @@
 /**
- * What of a reply is compared between two servers, as one line: the status code; for a refusal, whether it names the
- * varied field; for an accepted object, what the server set or dropped, and its warnings. Pure.
+ * What of a reply is compared between two servers, as one line: the status code; for a refusal, whether it
+ * names the varied field; for an accepted object, what the server set or dropped, and its warnings. Pure.
  */
 import { fieldOf, isArray, valueAt } from '../../api/meta/json.ts'
 import type { Trial } from './trials.ts'

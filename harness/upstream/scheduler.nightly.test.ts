@@ -1,6 +1,6 @@
 /**
- * Kubernetes' own kube-scheduler places drawn pods on drawn nodes and logs each score. A dry run of ours, with the
- * same configuration file, must find the same nodes and give each the same score by every plugin.
+ * Kubernetes' own kube-scheduler places drawn pods on drawn nodes and logs each score. A dry run of ours,
+ * with the same configuration file, must find the same nodes and give each the same score by every plugin.
  */
 import { existsSync, readFileSync, writeFileSync } from 'node:fs'
 import t from 'tap'
@@ -98,14 +98,12 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
   )
   for (const name of ['c1', 'c2', 's1', 's2']) await cluster.mustSkedia('kill', name, '--no-measure')
   for (let index = 0; index < 12; index += 1) await client.resource(nodes).create(drawNode(`n${index}`))
-  await client
-    .resource(services, 'default')
-    .create({
-      apiVersion: 'v1',
-      kind: 'Service',
-      metadata: { name: 'a' },
-      spec: { selector: { app: 'a' }, ports: [{ port: 80 }] },
-    })
+  await client.resource(services, 'default').create({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name: 'a' },
+    spec: { selector: { app: 'a' }, ports: [{ port: 80 }] },
+  })
   const path = `${dir}/profiles.json`
   writeFileSync(
     path,

@@ -1,4 +1,7 @@
-/** Sends every variation of a subject to an API server as a dry run: as a new object, an update, or a new status. */
+/**
+ * Sends every variation of a subject to an API server as a dry run: as a new object, an update, or a new
+ * status.
+ */
 import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
 import type { Kind } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
@@ -26,7 +29,10 @@ export const comparedKinds: readonly Kind[] = [...catalog, ...mutatingPolicyKind
 
 const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undefined, isPlausible: true }
 
-/** Leaves the subject's namespace behind, and its object if updates are tried. @throws when the subject is refused */
+/**
+ * Leaves the subject's namespace behind, and its object if updates are tried.
+ * @throws when the subject is refused
+ */
 export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
   const { status, ...given } = subject.object
   const kind = comparedKinds.find(

@@ -1,4 +1,7 @@
-/** Defaults, validation and warnings of every kind, held against the recorded answers of kube-apiserver 1.33.4. */
+/**
+ * Defaults, validation and warnings of every kind, held against the recorded answers of kube-apiserver
+ * 1.33.4.
+ */
 import t from 'tap'
 import { readFileSync } from 'node:fs'
 import { apiVersionOf } from '../../api/meta/owner.ts'

@@ -1,6 +1,7 @@
 /**
- * One storage driver, called over its socket. Drivers that run in pods have the node's directory at /var/lib/kubelet, those
- * beside the kubelet see it where it is; a driver's endpoint tells which, and paths are said as it sees them.
+ * One storage driver, called over its socket. Drivers that run in pods have the node's directory at
+ * /var/lib/kubelet, those beside the kubelet see it where it is; a driver's endpoint tells which, and paths
+ * are said as it sees them.
  */
 import { trusted } from '../../api/meta/json.ts'
 import type { Network } from '../../platform/network.ts'

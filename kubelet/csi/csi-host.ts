@@ -1,4 +1,7 @@
-/** The part of CSI that touches the machine: drivers' sockets, and what was mounted for whom, which outlives kubelets. */
+/**
+ * The part of CSI that touches the machine: drivers' sockets, and what was mounted for whom, which outlives
+ * kubelets.
+ */
 
 /** A volume that a driver was asked to mount for a pod. Noted before it is asked. */
 export interface Publication {

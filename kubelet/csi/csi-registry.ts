@@ -1,7 +1,7 @@
 /**
- * The storage drivers of this node. A driver puts a socket into `plugins_registry` and is asked there for its name and
- * endpoint; what it says of the node goes into the CSINode, where the scheduler and the controllers read it. A socket
- * that goes takes its driver along.
+ * The storage drivers of this node. A driver puts a socket into `plugins_registry` and is asked there for its
+ * name and endpoint; what it says of the node goes into the CSINode, where the scheduler and the controllers
+ * read it. A socket that goes takes its driver along.
  *
  * Source: kubelet `pluginmanager`, `volume/csi/nodeinfomanager`.
  */

@@ -3,8 +3,8 @@
  *
  *   attached (by the controllers) ─► NodeStage (once per node) ─► NodePublish (once per pod)
  *
- * What a driver is asked to mount is noted on disk first, so that a kubelet that starts anew, or is killed in between,
- * knows what to take back. Calls about one volume come one after the other.
+ * What a driver is asked to mount is noted on disk first, so that a kubelet that starts anew, or is killed in
+ * between, knows what to take back. Calls about one volume come one after the other.
  *
  * Source: kubelet `volume/csi` (csi_attacher.go, csi_mounter.go).
  */
@@ -92,7 +92,10 @@ export class CsiVolumes {
     }
   }
 
-  /** Makes the file system as large as its volume. Gives the size, 0 for as asked. @throws VolumeError, RpcError */
+  /**
+   * Makes the file system as large as its volume. Gives the size, 0 for as asked.
+   * @throws VolumeError, RpcError
+   */
   expand(mount: CsiMount, sizeBytes: number, signal: AbortSignal): Promise<number> {
     const { csi, pod, volume } = mount
     return this.#inTurn(csi, async () => {

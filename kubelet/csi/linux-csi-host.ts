@@ -1,4 +1,7 @@
-/** CSI's paths on Linux, as drivers know them: `plugins_registry`, `plugins` and `pods` below the node's directory. */
+/**
+ * CSI's paths on Linux, as drivers know them: `plugins_registry`, `plugins` and `pods` below the node's
+ * directory.
+ */
 import { trusted } from '../../api/meta/json.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'

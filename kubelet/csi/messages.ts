@@ -1,6 +1,7 @@
 /**
- * The storage interface's messages as tables, and its methods. Source: container-storage-interface/spec 1.x, csi.proto;
- * k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in `api/storage/csi-calls.ts`.
+ * The storage interface's messages as tables, and its methods. Source: container-storage-interface/spec 1.x,
+ * csi.proto; k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in
+ * `api/storage/csi-calls.ts`.
  */
 import type { MessageTable } from '../../api/meta/protobuf-table.ts'
 import { field, list, many, map, method, one, text } from '../rpc/tables.ts'

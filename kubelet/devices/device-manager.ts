@@ -1,6 +1,6 @@
 /**
- * Which container has which devices. A device belongs to one pod until that pod has finished, over restarts of its
- * containers and of the kubelet: each assignment is in a file before its container is made.
+ * Which container has which devices. A device belongs to one pod until that pod has finished, over restarts
+ * of its containers and of the kubelet: each assignment is in a file before its container is made.
  */
 import { trusted } from '../../api/meta/json.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
@@ -18,7 +18,10 @@ interface Assignment {
   readonly podUid: string
   readonly container: string
   readonly ids: readonly string[]
-  /** Of an init container that ends before the next starts: the pod's later containers may have the same devices. */
+  /**
+   * Of an init container that ends before the next starts: the pod's later containers may have the same
+   * devices.
+   */
   readonly isReusable: boolean
   readonly needsPreStart: boolean
   readonly grant: DeviceGrant
@@ -86,7 +89,10 @@ export class DeviceManager {
     return { capacity: by((plugin) => plugin?.count), allocatable: by((plugin) => plugin?.healthy.length) }
   }
 
-  /** Called before each start of a container: one grant for each plugin's resource in its limits. @throws ContainerConfigError */
+  /**
+   * Called before each start of a container: one grant for each plugin's resource in its limits.
+   * @throws ContainerConfigError
+   */
   async prepare(pod: Pod, container: Container, signal: AbortSignal): Promise<readonly DeviceGrant[]> {
     const grants: DeviceGrant[] = []
     for (const [resource, amount] of Object.entries(container.resources?.limits ?? {})) {

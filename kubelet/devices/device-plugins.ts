@@ -1,6 +1,7 @@
 /**
- * The device plugins of this node and their devices. A plugin calls `Register` at `kubelet.sock` and is then asked at
- * its own socket beside it. A kubelet that starts removes all sockets there, which tells the plugins to register again.
+ * The device plugins of this node and their devices. A plugin calls `Register` at `kubelet.sock` and is then
+ * asked at its own socket beside it. A kubelet that starts removes all sockets there, which tells the plugins
+ * to register again.
  * Source: kubelet `cm/devicemanager`.
  */
 import { qualifiedNameProblems } from '../../api/meta/names.ts'

@@ -1,7 +1,7 @@
 /**
- * Ends pods so that the node and the others go on: those that write more to its disk than they may, and, one at a
- * time, those that stand in the way when memory, disk or process ids run out. Before a pod goes for want of disk,
- * unused images do.
+ * Ends pods so that the node and the others go on: those that write more to its disk than they may, and, one
+ * at a time, those that stand in the way when memory, disk or process ids run out. Before a pod goes for want
+ * of disk, unused images do.
  * Source: kubelet `eviction/eviction_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'

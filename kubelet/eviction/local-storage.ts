@@ -1,6 +1,7 @@
 /**
  * Pods that write more to the node's disk than they may. Pure.
- * Source: kubelet `eviction/eviction_manager.go` (localStorageEviction), with the messages that people search for.
+ * Source: kubelet `eviction/eviction_manager.go` (localStorageEviction), with the messages that people search
+ * for.
  */
 import { podLimits } from '../../api/core/pod-resources.ts'
 import {

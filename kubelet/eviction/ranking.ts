@@ -1,6 +1,6 @@
 /**
- * Who goes first when the node is too full: pods that use more than they asked for, of those the least important, of
- * those the one that is furthest above its request. Pure.
+ * Who goes first when the node is too full: pods that use more than they asked for, of those the least
+ * important, of those the one that is furthest above its request. Pure.
  * Source: kubelet `eviction/helpers.go` (rankMemoryPressure, rankDiskPressureFunc, evictionMessage).
  */
 import { podRequests } from '../../api/core/pod-resources.ts'

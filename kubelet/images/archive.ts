@@ -1,7 +1,8 @@
 /**
  * Taking images in without a registry: an OCI layout (a directory, or a tar of one) or what `docker save`
  * writes.
- * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem Changeset".
+ * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem
+ * Changeset".
  */
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'

@@ -1,6 +1,7 @@
 /**
  * Images, as the kubelet sees them: a name becomes unpacked layers and a configuration.
- * Bodies: `images/image-store` over OCI registries and archives; a CRI runtime's; the fake host's, which has every image.
+ * Bodies: `images/image-store` over OCI registries and archives; a CRI runtime's; the fake host's, which has
+ * every image.
  */
 
 /** What of an image's configuration a container starts from (OCI image-spec, config.md). */

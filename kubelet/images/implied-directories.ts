@@ -36,7 +36,10 @@ export interface UnpackedLayer {
 
 type Attributes = Pick<FileStat, 'uid' | 'gid' | 'mode'>
 
-/** The directories that look wrong when the layers lie above each other, with what they should be; parents first. */
+/**
+ * The directories that look wrong when the layers lie above each other, with what they should be; parents
+ * first.
+ */
 export function corrections(
   files: Pick<Files, 'stat'>,
   layers: readonly UnpackedLayer[],

@@ -12,7 +12,10 @@ import { impliedBy } from './implied-directories.ts'
 
 const unpackTimeoutMs = 600_000
 
-/** Unpacks `archive` into `directory`, which must be empty. Gives the directories that it implies without naming them. */
+/**
+ * Unpacks `archive` into `directory`, which must be empty. Gives the directories that it implies without
+ * naming them.
+ */
 export async function unpackLayer(
   powers: { readonly processes: Processes; readonly files: Files },
   options: {

@@ -2,7 +2,8 @@
  * Which logins of a pod's imagePullSecrets fit an image. Pure.
  *
  * A login is kept by a place: `ghcr.io`, `registry.corp:5000/team`, `https://index.docker.io/v1/`, `*.corp`.
- * A star stands for a part of one label; a port must be the same; a path must be the beginning of the image's.
+ * A star stands for a part of one label; a port must be the same; a path must be the beginning of the
+ * image's.
  * Source: kubelet `pkg/credentialprovider/keyring.go`, `config.go`.
  */
 import type { Secret } from '../../api/types.ts'

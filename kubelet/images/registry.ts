@@ -225,9 +225,9 @@ class Session {
   }
 
   /**
-   * Follows redirects (without the token: it is the registry's alone), answers a challenge, also when a token has
-   * run out on the way, and waits where the registry is busy. The answer's status is 200 or, for the bytes from
-   * `position` on, 206.
+   * Follows redirects (without the token: it is the registry's alone), answers a challenge, also when a token
+   * has run out on the way, and waits where the registry is busy. The answer's status is 200 or, for the
+   * bytes from `position` on, 206.
    */
   async #get(path: string, accept: string, signal: AbortSignal, position = 0): Promise<HttpClientResponse> {
     const mirrored = this.#place.endsWith('/v2') ? this.#place : `${this.#place}/v2`

@@ -36,7 +36,9 @@ export interface SandboxRequest {
     readonly protocol: string
     readonly hostIP: string
   }[]
-  /** These five are for runtimes whose sandbox is a process; the others find them in each container's spec. */
+  /**
+   * These five are for runtimes whose sandbox is a process; the others find them in each container's spec.
+   */
   readonly hostname: string
   readonly cgroupParent: string
   readonly sysctls: Readonly<Record<string, string>>
@@ -58,7 +60,10 @@ export interface PodNetwork {
   get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }>
   /** Resolves when a pod's server says by gRPC that it serves. @throws Error fit for a probe's event */
   checkHealth(request: HealthRequest): Promise<void>
-  /** Opens a TCP connection to a pod; with `inside` also to a program that listens on its loopback alone. @throws Error */
+  /**
+   * Opens a TCP connection to a pod; with `inside` also to a program that listens on its loopback alone.
+   * @throws Error
+   */
   dial(target: {
     readonly inside?: Sandbox
     readonly host: string

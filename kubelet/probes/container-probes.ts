@@ -20,7 +20,9 @@ export interface ContainerProbesOptions {
   readonly containerId: string
   readonly podIP: string
   readonly startedAtMs: number
-  /** What was known before: a container adopted after a kubelet's restart stays ready until found otherwise. */
+  /**
+   * What was known before: a container adopted after a kubelet's restart stays ready until found otherwise.
+   */
   readonly wasReady: boolean
   readonly wasStarted: boolean
   readonly onChange: () => void

@@ -1,4 +1,6 @@
-/** gRPC over Unix sockets, by tables: how a node talks with storage drivers, device plugins and a CRI runtime. */
+/**
+ * gRPC over Unix sockets, by tables: how a node talks with storage drivers, device plugins and a CRI runtime.
+ */
 import { trusted } from '../../api/meta/json.ts'
 import { decodeMessage, encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 import { type GrpcChannel, grpcCodes, GrpcError, type GrpcHandler } from '../../platform/grpc.ts'
@@ -8,7 +10,10 @@ import type { MessageOf, Method } from './tables.ts'
 const connectTimeoutMs = 5000
 const callTimeoutMs = 120_000
 const messageBytesMax = 16 << 20
-/** Go's servers drop a client that pings more often than every five minutes. A socket tells of a dead peer anyway. */
+/**
+ * Go's servers drop a client that pings more often than every five minutes. A socket tells of a dead peer
+ * anyway.
+ */
 const keepAliveMs = 3_600_000
 /** `sun_path` of Linux without its closing zero. Node cuts a longer path off without a word. */
 const socketPathBytesMax = 107

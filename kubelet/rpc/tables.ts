@@ -1,4 +1,6 @@
-/** Builders for the tables of the gRPC interfaces that a node speaks, and the types that follow from a table. */
+/**
+ * Builders for the tables of the gRPC interfaces that a node speaks, and the types that follow from a table.
+ */
 import type { FieldType, MessageTable } from '../../api/meta/protobuf-table.ts'
 
 export interface Single<T> {

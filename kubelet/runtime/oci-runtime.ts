@@ -1,6 +1,7 @@
 /**
  * The runtime as the kubelet sees it: OCI's verbs over containers that outlive the kubelet. Bodies:
- * `runtime/oci` (runc or crun below a shim), `runtime/cri` (containerd or another daemon), `runtime/fake` (in memory).
+ * `runtime/oci` (runc or crun below a shim), `runtime/cri` (containerd or another daemon), `runtime/fake` (in
+ * memory).
  *
  * What is promised: `create` of an id that exists fails, so a container is never started twice; a
  * container that exits is announced to subscribers at once, and its exit code is known after any number
@@ -226,8 +227,8 @@ export interface RuntimeInfo {
 interface ContainerRuntime {
   info(): Promise<RuntimeInfo>
   /**
-   * Makes the container's root file system and all that its first process will see. Gives what the node cannot
-   * do as it was asked, in sentences for events. @throws RuntimeError; nothing is left then
+   * Makes the container's root file system and all that its first process will see. Gives what the node
+   * cannot do as it was asked, in sentences for events. @throws RuntimeError; nothing is left then
    */
   create(spec: ContainerSpec): Promise<readonly string[]>
   /** Runs its first process. @throws RuntimeError; the record then says that it has ended with 128 */
@@ -247,7 +248,10 @@ interface ContainerRuntime {
   closePidNamespace(podUid: string): Promise<void>
   /** Frees what the pod's containers shared: its cgroup, its log directory. Idempotent. */
   releasePod(podUid: string): Promise<void>
-  /** Runs a command in a running container to its end; past its time or aborted, the command ends too. @throws RuntimeError */
+  /**
+   * Runs a command in a running container to its end; past its time or aborted, the command ends too.
+   * @throws RuntimeError
+   */
   exec(
     id: string,
     command: readonly string[],
@@ -265,7 +269,9 @@ interface ContainerRuntime {
   writablePaths(id: string): readonly string[]
   /** The size of its layer, where that is not among those paths because the runtime measures it. */
   layerBytes?(id: string): Promise<number>
-  /** Hears of every container that changes by itself. `undefined`: something may have been missed, list again. */
+  /**
+   * Hears of every container that changes by itself. `undefined`: something may have been missed, list again.
+   */
   subscribe(onChange: (podUid: string | undefined) => void): { close(): void }
   /** Releases watches; containers go on. */
   close(): Promise<void>

@@ -1,6 +1,7 @@
 /**
- * Processes that run on the machine outside of any container, shown as pods of kube-system with their logs: the
- * control plane of `skedia up`. Whoever runs them lists them in a JSON file. The kubelet never starts or ends one.
+ * Processes that run on the machine outside of any container, shown as pods of kube-system with their logs:
+ * the control plane of `skedia up`. Whoever runs them lists them in a JSON file. The kubelet never starts or
+ * ends one.
  */
 import { setCondition } from '../../api/meta/conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
@@ -41,7 +42,10 @@ export class HostProcesses implements LogReader {
     this.#path = path
   }
 
-  /** Reads the file, reports what has changed, and gives a pod for each process. @throws FilesError, SyntaxError */
+  /**
+   * Reads the file, reports what has changed, and gives a pod for each process.
+   * @throws FilesError, SyntaxError
+   */
   async look(): Promise<readonly Pod[]> {
     const { powers, config, report } = this.#context
     const text = powers.files.exists(this.#path) ? powers.files.readText(this.#path) : '[]'

@@ -38,7 +38,9 @@ export function localPodOf(
   }
 }
 
-/** The file of a static pod. A pod of the API has a resourceVersion, and no annotation makes it a static one. */
+/**
+ * The file of a static pod. A pod of the API has a resourceVersion, and no annotation makes it a static one.
+ */
 export function manifestPathOf({ metadata }: Pod): string | undefined {
   return metadata.resourceVersion === undefined ? metadata.annotations?.[fileAnnotation] : undefined
 }

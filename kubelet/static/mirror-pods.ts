@@ -1,6 +1,6 @@
 /**
- * Keeps one mirror pod in the API for each pod that the node knows from its files, with that pod's status. A mirror
- * only shows: one that somebody deletes is made again, and its pod is not touched.
+ * Keeps one mirror pod in the API for each pod that the node knows from its files, with that pod's status. A
+ * mirror only shows: one that somebody deletes is made again, and its pod is not touched.
  */
 import { pods } from '../../api/core/pod.ts'
 import { isMirrorPod, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
@@ -54,7 +54,9 @@ export class MirrorPods {
     if (status !== undefined) this.#options.status.set(mirror, status, false)
   }
 
-  /** Deletes the mirrors that show no local pod and creates those that are missing. Needs a synced informer. */
+  /**
+   * Deletes the mirrors that show no local pod and creates those that are missing. Needs a synced informer.
+   */
   async sync(node: Node, signal: AbortSignal): Promise<void> {
     const { client, informer, powers } = this.#options
     for (const [uid, atMs] of this.#retryAtMs)

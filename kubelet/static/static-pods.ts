@@ -1,8 +1,8 @@
 /**
  * Runs the pods whose manifests lie in a folder, whether an apiserver answers or not.
  *
- * A changed file ends its pod, and the new pod starts when nothing of the old one is left: both may want the same
- * host port. A file that has become unreadable or invalid keeps the pod that it described last.
+ * A changed file ends its pod, and the new pod starts when nothing of the old one is left: both may want the
+ * same host port. A file that has become unreadable or invalid keeps the pod that it described last.
  * Source: kubelet `config/file.go`.
  */
 import type { Pod } from '../../api/types.ts'
@@ -45,7 +45,10 @@ export class StaticPods {
     }
   }
 
-  /** Reads the folder, starts and ends pods accordingly, and gives those that the node has now. @throws FilesError */
+  /**
+   * Reads the folder, starts and ends pods accordingly, and gives those that the node has now.
+   * @throws FilesError
+   */
   async look(): Promise<readonly Pod[]> {
     const wanted = await this.#read()
     for (const [key, { pod, isEnding }] of this.#given) {

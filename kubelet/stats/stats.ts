@@ -1,6 +1,6 @@
 /**
- * Reads what containers and the node use every ten seconds, so that each answer can tell a rate, and serves the three
- * forms of `summary`.
+ * Reads what containers and the node use every ten seconds, so that each answer can tell a rate, and serves
+ * the three forms of `summary`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -74,7 +74,9 @@ export class Stats {
     }
   }
 
-  /** The response to `/stats/summary`, `/metrics/resource`, `/metrics/cadvisor`; undefined for other paths. */
+  /**
+   * The response to `/stats/summary`, `/metrics/resource`, `/metrics/cadvisor`; undefined for other paths.
+   */
   async serve(path: string): Promise<HttpResponse | undefined> {
     switch (path) {
       case '/stats/summary': {

@@ -1,7 +1,8 @@
 /**
- * What pods use, in the three forms in which collectors ask a kubelet for it: the summary (JSON), resource metrics and
- * the container metrics that came from cAdvisor (both text). Pure.
- * Source: k8s.io/kubelet pkg/apis/stats/v1alpha1; Kubernetes pkg/kubelet/metrics/collectors/resource_metrics.go.
+ * What pods use, in the three forms in which collectors ask a kubelet for it: the summary (JSON), resource
+ * metrics and the container metrics that came from cAdvisor (both text). Pure.
+ * Source: k8s.io/kubelet pkg/apis/stats/v1alpha1; Kubernetes
+ * pkg/kubelet/metrics/collectors/resource_metrics.go.
  */
 import { formatTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/types.ts'

@@ -52,7 +52,9 @@ export function wantedStreams(query: URLSearchParams): WantedStreams {
   }
 }
 
-/** The ending as protocols from v4 on tell it: a Status; a non-zero exit is a failure that carries its code. */
+/**
+ * The ending as protocols from v4 on tell it: a Status; a non-zero exit is a failure that carries its code.
+ */
 export function endingAsStatus(ending: CommandEnding): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(statusOf(ending)))
 }

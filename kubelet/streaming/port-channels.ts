@@ -1,7 +1,8 @@
 /**
- * Port-forward in the older WebSocket form, which the clients in JavaScript and Python speak: `?ports=80&ports=443`,
- * and for the n-th of them channel 2n with its data and 2n + 1 with errors. Each channel begins with the port as
- * two bytes, low one first. One connection to a port, which lives as long as the WebSocket.
+ * Port-forward in the older WebSocket form, which the clients in JavaScript and Python speak:
+ * `?ports=80&ports=443`, and for the n-th of them channel 2n with its data and 2n + 1 with errors. Each
+ * channel begins with the port as two bytes, low one first. One connection to a port, which lives as long as
+ * the WebSocket.
  * Source: kubelet `portforward/websocket.go`.
  */
 import type { PodConnection } from '../network/pod-network.ts'

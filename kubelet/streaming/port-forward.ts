@@ -1,6 +1,7 @@
 /**
- * `kubectl port-forward` over SPDY, alone or inside of a WebSocket: two streams per connection that a user's program
- * makes: `error`, on which this side says what went wrong, and `data`, which is joined to the pod's port.
+ * `kubectl port-forward` over SPDY, alone or inside of a WebSocket: two streams per connection that a user's
+ * program makes: `error`, on which this side says what went wrong, and `data`, which is joined to the pod's
+ * port.
  * Source: KEP-4006 (tunnelled port-forward); kubelet `portforward/httpstream.go`.
  */
 import { messageOf } from '../../platform/assert.ts'

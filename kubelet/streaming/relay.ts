@@ -1,6 +1,7 @@
 /**
- * exec, attach and port-forward with a runtime that serves them itself: the client's upgrade goes on to it, and the two
- * connections are joined byte for byte. A protocol that the runtime lacks is refused, and kubectl then tries SPDY.
+ * exec, attach and port-forward with a runtime that serves them itself: the client's upgrade goes on to it,
+ * and the two connections are joined byte for byte. A protocol that the runtime lacks is refused, and kubectl
+ * then tries SPDY.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { joinConnections } from '../../platform/join-connections.ts'

@@ -1,6 +1,6 @@
 /**
- * The server's side of a SPDY/3.1 session: streams that the client opens, data both ways. It carries exec, attach
- * and port-forward for clients without WebSocket, and port-forward inside of one.
+ * The server's side of a SPDY/3.1 session: streams that the client opens, data both ways. It carries exec,
+ * attach and port-forward for clients without WebSocket, and port-forward inside of one.
  */
 import type { ByteConnection } from '../../platform/network.ts'
 import { type SpdyFrame, SpdyParser, SpdyWriter } from './spdy.ts'
@@ -43,7 +43,10 @@ export class SpdySession {
     this.#transport = transport
   }
 
-  /** The next event; undefined when the client is gone. Streams are accepted and pings answered here. One read at a time. */
+  /**
+   * The next event; undefined when the client is gone. Streams are accepted and pings answered here. One read
+   * at a time.
+   */
   async read(): Promise<SpdyEvent | undefined> {
     for (;;) {
       const event = this.#events.shift()

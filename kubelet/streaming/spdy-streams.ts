@@ -1,6 +1,7 @@
 /**
- * exec and attach over SPDY/3.1, as kubectl before 1.30 and client-go's SPDY executor speak them: one SPDY stream
- * each for error, stdin, stdout, stderr and resize, opened by the client, named by the header `streamType`.
+ * exec and attach over SPDY/3.1, as kubectl before 1.30 and client-go's SPDY executor speak them: one SPDY
+ * stream each for error, stdin, stdout, stderr and resize, opened by the client, named by the header
+ * `streamType`.
  * Source: kubelet `remotecommand/httpstream.go`.
  */
 import type { Clock } from '../../platform/clock.ts'
@@ -41,7 +42,10 @@ export class SpdyStreams implements CommandStreams {
     this.#hasStatus = protocol === 'v4.channel.k8s.io'
   }
 
-  /** Waits until the client has opened the streams that its request announced. @throws DeadlineExceeded, Error */
+  /**
+   * Waits until the client has opened the streams that its request announced.
+   * @throws DeadlineExceeded, Error
+   */
   static async open(
     session: SpdySession,
     options: { protocol: string; wanted: WantedStreams; clock: Clock; signal: AbortSignal },

@@ -1,4 +1,7 @@
-/** The client's half of what the tests of this folder speak: SPDY frames and masked WebSocket frames, over a pipe. */
+/**
+ * The client's half of what the tests of this folder speak: SPDY frames and masked WebSocket frames, over a
+ * pipe.
+ */
 import { constants, deflateRawSync, deflateSync } from 'node:zlib'
 import type { ByteConnection } from '../../platform/network.ts'
 import { headerDictionary } from './spdy.ts'
@@ -8,7 +11,9 @@ function word(value: number): readonly number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255]
 }
 
-/** A SYN_STREAM frame. Only a session's first header block has zlib's head; all are flushed, none is the last. */
+/**
+ * A SYN_STREAM frame. Only a session's first header block has zlib's head; all are flushed, none is the last.
+ */
 export function synStream(
   streamId: number,
   headers: Readonly<Record<string, string>>,
@@ -32,7 +37,9 @@ export function masked(opcode: number, payload: Uint8Array): Uint8Array {
   return formatFrame(opcode, payload, 'client')
 }
 
-/** A connection whose client sends what is given and then, when asked to, goes; `sent` is what it was sent. */
+/**
+ * A connection whose client sends what is given and then, when asked to, goes; `sent` is what it was sent.
+ */
 export class ScriptedConnection implements ByteConnection {
   readonly remote = { host: '127.0.0.1', port: 1 }
   readonly sent: Uint8Array[] = []

@@ -1,6 +1,6 @@
 /**
- * The requests that leave HTTP: exec, attach, port-forward and logs, each over the protocol that its client asks
- * for, SPDY/3.1 or WebSocket. This file agrees on the protocol; who serves it lies beside it.
+ * The requests that leave HTTP: exec, attach, port-forward and logs, each over the protocol that its client
+ * asks for, SPDY/3.1 or WebSocket. This file agrees on the protocol; who serves it lies beside it.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { ByteSource, HttpRequest, HttpUpgrade } from '../../platform/network.ts'

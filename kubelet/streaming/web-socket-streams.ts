@@ -1,8 +1,9 @@
 /**
  * exec and attach over WebSocket: one channel per stream in one connection.
  *
- * The first byte of a message is its channel: 0 stdin, 1 stdout, 2 stderr, 3 error (the ending), 4 resize; in v5
- * 255 closes the channel that follows. With the base64 protocols messages are text: the channel's digit, then base64.
+ * The first byte of a message is its channel: 0 stdin, 1 stdout, 2 stderr, 3 error (the ending), 4 resize; in
+ * v5 255 closes the channel that follows. With the base64 protocols messages are text: the channel's digit,
+ * then base64.
  */
 import { fromBase64, toBase64 } from './base64.ts'
 import {

@@ -1,4 +1,6 @@
-/** A containerd of a test's own: its root, state, socket and CNI configuration lie in the node's directory. */
+/**
+ * A containerd of a test's own: its root, state, socket and CNI configuration lie in the node's directory.
+ */
 import type { ChildProcess } from '../../platform/processes.ts'
 import { writeLayout } from '../images/image-build.ts'
 import { webImages } from '../images/web-image.ts'

@@ -1,6 +1,6 @@
 /**
- * A storage driver for tests, written against the CSI specification: volumes are folders, calls are kept for the test to
- * read. It registers by a socket as drivers do, and refuses what the specification has it refuse.
+ * A storage driver for tests, written against the CSI specification: volumes are folders, calls are kept for
+ * the test to read. It registers by a socket as drivers do, and refuses what the specification has it refuse.
  */
 import { trusted } from '../../api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'

@@ -1,6 +1,6 @@
 /**
- * `POST /storage`: the controller manager calls a storage driver of this node (`api/storage/csi-calls.ts`). Answers what the
- * driver answers, or a Status that says why not.
+ * `POST /storage`: the controller manager calls a storage driver of this node (`api/storage/csi-calls.ts`).
+ * Answers what the driver answers, or a Status that says why not.
  */
 import { fieldOf, isObject, trusted } from '../../api/meta/json.ts'
 import { ApiError, badRequest, internalError, notFound } from '../../api/meta/status.ts'

@@ -1,6 +1,7 @@
 /**
- * Claims' folders on Linux: `<rootDir>/volumes/<name>`, as local-path-provisioner makes them. They stay when kubelets, pods
- * and machines are started anew, and go when their volume is deleted, or with the node's directory.
+ * Claims' folders on Linux: `<rootDir>/volumes/<name>`, as local-path-provisioner makes them. They stay when
+ * kubelets, pods and machines are started anew, and go when their volume is deleted, or with the node's
+ * directory.
  */
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'

@@ -189,7 +189,10 @@ export class LinuxVolumeHost implements VolumeHost {
       .map((line) => line.split(' ')[4] ?? '')
   }
 
-  /** Nothing is mounted at or below `path` afterwards; what is removed there can be nobody else's. @throws Error */
+  /**
+   * Nothing is mounted at or below `path` afterwards; what is removed there can be nobody else's.
+   * @throws Error
+   */
   async #unmountBelow(path: string): Promise<void> {
     const find = () => this.#mounts().filter((mount) => mount === path || mount.startsWith(`${path}/`))
     const mounts = find()

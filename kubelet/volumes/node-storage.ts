@@ -1,7 +1,7 @@
 /**
- * Claims on this node: from the claim that a pod names to a host path, and the storage drivers that are called through
- * the kubelet. What cannot be mounted here is refused with the reason; nothing is mounted for a claim that is not
- * bound to its volume from both sides.
+ * Claims on this node: from the claim that a pod names to a host path, and the storage drivers that are
+ * called through the kubelet. What cannot be mounted here is refused with the reason; nothing is mounted for
+ * a claim that is not bound to its volume from both sides.
  *
  * Source: kubelet `volumemanager/populator`, `volume/local`, `volume/hostpath`.
  */
@@ -86,7 +86,8 @@ export class NodeStorage {
   }
 
   /**
-   * The host path of a pod's volume: of its claim, or of an inline CSI volume. Idempotent; called again while the pod runs.
+   * The host path of a pod's volume: of its claim, or of an inline CSI volume. Idempotent; called again while
+   * the pod runs.
    * @throws VolumeError, RpcError, ApiError, NetworkError
    */
   async mount(pod: Pod, volume: Volume, signal: AbortSignal): Promise<string> {

@@ -14,7 +14,10 @@ export function hostnameOf(pod: Pod, nodeName: string): string {
 
 const kernelNameMax = 64
 
-/** What the kernel calls the machine in there: the hostname, or with `setHostnameAsFQDN` the full name. @throws Error when it is too long */
+/**
+ * What the kernel calls the machine in there: the hostname, or with `setHostnameAsFQDN` the full name.
+ * @throws Error when it is too long
+ */
 export function kernelNameOf(pod: Pod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
   if (pod.spec?.setHostnameAsFQDN !== true || domain === '') return hostname
@@ -82,8 +85,9 @@ export interface ResolvConfOptions {
 }
 
 /**
- * By dnsPolicy and dnsConfig. Without a cluster DNS every policy is the node's. A name server on the machine's
- * loopback (systemd-resolved's 127.0.0.53) is out of a pod's reach: where there is no other, the cluster's is asked.
+ * By dnsPolicy and dnsConfig. Without a cluster DNS every policy is the node's. A name server on the
+ * machine's loopback (systemd-resolved's 127.0.0.53) is out of a pod's reach: where there is no other, the
+ * cluster's is asked.
  */
 export function resolvConf(options: ResolvConfOptions): string {
   const { pod, clusterDns, clusterDomain } = options

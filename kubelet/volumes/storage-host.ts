@@ -1,11 +1,16 @@
 /** The part of claims that touches the machine: folders that outlive pods, and who may write to them. */
 
 export interface StorageHost {
-  /** A folder of this name below the node's own directory, writable by all; made when missing. Gives its host path. */
+  /**
+   * A folder of this name below the node's own directory, writable by all; made when missing. Gives its host
+   * path.
+   */
   makeFolder(name: string): Promise<string>
   /** Removes such a folder with all in it. Idempotent. @throws Error when the path is none of them */
   removeFolder(path: string): Promise<void>
-  /** Gives all of a volume to a group, which may then write it; what is made there later belongs to it too. */
+  /**
+   * Gives all of a volume to a group, which may then write it; what is made there later belongs to it too.
+   */
   giveToGroup(path: string, group: number): Promise<void>
   /** Whether the volume's root belongs to the group already. */
   belongsToGroup(path: string, group: number): boolean

@@ -46,7 +46,8 @@ export interface VolumeHost {
   }
   /**
    * Gives a host path at which one container finds `subPath` of a volume, whatever others do to the volume
-   * meanwhile. A directory that is missing is made with the volume's mode; never anything outside. @throws Error
+   * meanwhile. A directory that is missing is made with the volume's mode; never anything outside. @throws
+   * Error
    */
   mountSubPath(options: {
     readonly podUid: string

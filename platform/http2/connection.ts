@@ -1,7 +1,7 @@
 /**
- * One HTTP/2 connection (RFC 9113), either role, over any byte stream: bytes in by `receive`, bytes out by the
- * transport. No I/O, no clock. Our own windows are wide and refilled by halves, so that a small call costs
- * no frame but its own.
+ * One HTTP/2 connection (RFC 9113), either role, over any byte stream: bytes in by `receive`, bytes out by
+ * the transport. No I/O, no clock. Our own windows are wide and refilled by halves, so that a small call
+ * costs no frame but its own.
  *
  * Not here: server push, priorities (both are allowed to be absent), the upgrade from HTTP/1.1.
  */

@@ -45,7 +45,10 @@ export interface ChannelOptions {
   /** `host:port`, as the server is called. */
   readonly authority: string
   readonly messageBytesMax: number
-  /** A connection that says nothing for so long while calls are open is asked, and after as long again given up. */
+  /**
+   * A connection that says nothing for so long while calls are open is asked, and after as long again given
+   * up.
+   */
   readonly keepAliveMs: number
 }
 

@@ -25,7 +25,10 @@ export function createPrefixer(): (length: number) => Uint8Array {
   }
 }
 
-/** The only message of `data`, which is not compressed and of a size that is taken; undefined: it is not so simple. */
+/**
+ * The only message of `data`, which is not compressed and of a size that is taken; undefined: it is not so
+ * simple.
+ */
 export function soleMessage(data: Buffer, messageBytesMax: number): Buffer | undefined {
   const length = data.length - prefixBytes
   const isSole = length >= 0 && data[0] === 0 && data.readUInt32BE(1) === length && length <= messageBytesMax

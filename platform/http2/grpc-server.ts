@@ -1,6 +1,6 @@
 /**
- * The server's side of gRPC and HTTP over one HTTP/2 connection: a stream whose type is `application/grpc` is a
- * call, every other is an HTTP request.
+ * The server's side of gRPC and HTTP over one HTTP/2 connection: a stream whose type is `application/grpc` is
+ * a call, every other is an HTTP request.
  */
 import {
   grpcCodes,

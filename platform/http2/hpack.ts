@@ -42,7 +42,9 @@ for (const [index, [name, value]] of staticTable.entries()) {
 const entryOverheadBytes = 32
 /** SETTINGS_HEADER_TABLE_SIZE where nothing else was said. */
 const defaultTableBytes = 4096
-/** A header block that unfolds to more than this ends the connection. Told in SETTINGS_MAX_HEADER_LIST_SIZE. */
+/**
+ * A header block that unfolds to more than this ends the connection. Told in SETTINGS_MAX_HEADER_LIST_SIZE.
+ */
 export const headerListBytesMax = 64 * 1024
 
 function malformed(what: string): Http2Error {
@@ -66,7 +68,10 @@ export class HpackDecoder {
     return this.#listBytes
   }
 
-  /** The fields of a whole block as name, value, name, value … @throws Http2Error, after which the connection is lost */
+  /**
+   * The fields of a whole block as name, value, name, value …
+   * @throws Http2Error, after which the connection is lost
+   */
   decode(block: Buffer): string[] {
     const fields: string[] = []
     this.#block = block

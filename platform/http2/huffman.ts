@@ -1,6 +1,7 @@
 /**
- * HPACK's Huffman code (RFC 7541, appendix B), for reading: what is sent from here is never compressed, because
- * what matters here (paths, types) is indexed after its first use. The code is canonical: its lengths say all.
+ * HPACK's Huffman code (RFC 7541, appendix B), for reading: what is sent from here is never compressed,
+ * because what matters here (paths, types) is indexed after its first use. The code is canonical: its lengths
+ * say all.
  */
 
 /** Bits of the code of each byte; the last is the end of string, which must not occur. */
@@ -57,7 +58,10 @@ function buildTree(): Int16Array {
 const tree = buildTree()
 
 const shortestCodeBits = 5
-/** Where a text is put together: strings that grow by a character take 32 bytes for each. As large as the largest. */
+/**
+ * Where a text is put together: strings that grow by a character take 32 bytes for each. As large as the
+ * largest.
+ */
 let text = Buffer.allocUnsafeSlow(1024)
 
 /** The text that `bytes[start, end)` stand for, a character a byte; undefined when they are no such code. */

@@ -1,4 +1,7 @@
-/** What a request's header fields must look like (RFC 9113, 8.2 and 8.3), so that nothing behind has to wonder. */
+/**
+ * What a request's header fields must look like (RFC 9113, 8.2 and 8.3), so that nothing behind has to
+ * wonder.
+ */
 
 const pseudoFields: readonly string[] = [':method', ':scheme', ':path', ':authority']
 /** A bit for each of the first three: all but the authority, which may be missing. */

@@ -28,7 +28,10 @@ export interface ByteTransport {
 
 /** While the transport holds more than this, data waits in its stream, where its writer sees it. */
 const transportBytesMax = 1024 * 1024
-/** What may wait in the streams of a connection beside the one that is being written: beyond, that one is given up. */
+/**
+ * What may wait in the streams of a connection beside the one that is being written: beyond, that one is
+ * given up.
+ */
 const queuedBytesMax = 256 * 1024 * 1024
 /** What may wait in a stream whatever the others hold: small answers are not to pay for large ones. */
 const queuedShareBytes = 16 * 1024
@@ -176,7 +179,10 @@ export class Http2Sender {
     this.#output.buffer.writeUInt32BE(bytes, at)
   }
 
-  /** The peer takes more, or less, of one stream, or of all together (`stream` undefined). `pump` then uses it. */
+  /**
+   * The peer takes more, or less, of one stream, or of all together (`stream` undefined). `pump` then uses
+   * it.
+   */
   addWindow(stream: Http2Stream | undefined, bytes: number): void {
     if (stream === undefined) this.#window += bytes
     else stream.sendWindow += bytes
@@ -187,7 +193,10 @@ export class Http2Sender {
     else this.#ready.delete(stream)
   }
 
-  /** Sends what waits, a frame a turn, as long as the connection takes it: the peer or the transport can take more. */
+  /**
+   * Sends what waits, a frame a turn, as long as the connection takes it: the peer or the transport can take
+   * more.
+   */
   pump(): void {
     for (const stream of this.#ready) {
       if (!this.#sendQueued(stream)) return

@@ -7,7 +7,8 @@ export function createNodeClock(): Clock {
     monotonicMs: () => performance.now(),
     setTimer: (delayMs, callback) => {
       if (delayMs <= 0) {
-        // `setTimeout` would wait a whole millisecond: the event loop's next turn is what "after the current event" means.
+        // `setTimeout` would wait a whole millisecond: the event loop's next turn is what "after the current
+        // event" means.
         const immediate = setImmediate(callback)
         return { cancel: () => clearImmediate(immediate) }
       }

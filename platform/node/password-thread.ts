@@ -1,6 +1,6 @@
 /**
- * bcrypt on a thread of its own: a hash takes some 80 ms of a processor, which would stall the event loop, and on
- * libuv's pool it would hold up fdatasync. One at a time, in order.
+ * bcrypt on a thread of its own: a hash takes some 80 ms of a processor, which would stall the event loop,
+ * and on libuv's pool it would hold up fdatasync. One at a time, in order.
  */
 import { PasswordError, passwordsMax } from '../crypto.ts'
 import { WorkerError, WorkerThread } from './worker-thread.ts'

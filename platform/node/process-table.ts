@@ -2,7 +2,10 @@
 import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
-/** When the process started, in a unit that serves only to compare; undefined when there is none or it is a zombie. */
+/**
+ * When the process started, in a unit that serves only to compare; undefined when there is none or it is a
+ * zombie.
+ */
 export function processStartTicks(pid: number, platform: string = process.platform): number | undefined {
   return platform === 'linux' ? startByProc(pid) : startByPs(pid)
 }

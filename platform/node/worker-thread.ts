@@ -1,7 +1,7 @@
 /**
- * Work on a thread of its own, for what would stall the event loop or hold up fdatasync on libuv's pool. The thread is
- * made when it is first needed, does not keep the process alive while it has nothing to do, and ends when it has had
- * nothing to do for long.
+ * Work on a thread of its own, for what would stall the event loop or hold up fdatasync on libuv's pool. The
+ * thread is made when it is first needed, does not keep the process alive while it has nothing to do, and
+ * ends when it has had nothing to do for long.
  *
  *     the caller                         the thread's module
  *     new WorkerThread({ module })       serveTasks((task) => …)
@@ -111,7 +111,10 @@ export class WorkerThread<Task, Answer> {
   }
 }
 
-/** Called once by a thread's module: answers each task. `signal` aborts when nobody waits for the answer any more. */
+/**
+ * Called once by a thread's module: answers each task. `signal` aborts when nobody waits for the answer any
+ * more.
+ */
 export function serveTasks<Task, Answer>(
   work: (task: Task, signal: AbortSignal) => Answer | Promise<Answer>,
 ): void {

@@ -1,7 +1,7 @@
 /**
- * Ends a run at its k-th effect. A scenario is run once to count its effects, then once more for each of them:
- * "the power fails just before effect k", for all k. What the dead process still does within the same event does
- * nothing any more, and no callback reaches it.
+ * Ends a run at its k-th effect. A scenario is run once to count its effects, then once more for each of
+ * them: "the power fails just before effect k", for all k. What the dead process still does within the same
+ * event does nothing any more, and no callback reaches it.
  *
  *   const count = run(undefined)         for (k = 1 … count) run(k), recover, check
  *

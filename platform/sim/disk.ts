@@ -1,7 +1,8 @@
 /**
  * A disk with a memory of what is durable. A process that dies leaves its writes behind (the OS has
- * them); a machine that loses power keeps what was synced and, of the rest, any subset of its sectors, torn at any byte.
- * Name changes (create, rename, remove) are journalled: a crash keeps a prefix of those not yet synced.
+ * them); a machine that loses power keeps what was synced and, of the rest, any subset of its sectors, torn
+ * at any byte. Name changes (create, rename, remove) are journalled: a crash keeps a prefix of those not yet
+ * synced.
  */
 import { type Disk, DiskError, type DiskFile } from '../disk.ts'
 import type { Random } from '../random.ts'
@@ -135,7 +136,9 @@ export class SimDisk {
     this.#journal = []
   }
 
-  /** Flips one bit of a file, on the platter and in what readers see. Returns the function that flips it back. */
+  /**
+   * Flips one bit of a file, on the platter and in what readers see. Returns the function that flips it back.
+   */
   flipBit(path: string, position: number): () => void {
     const inode = this.#inode(path, 'flip a bit of')
     const mask = 1 << this.#random.int(8)

@@ -84,14 +84,18 @@ class EventHeap {
 /** A real process would do so many turns in no time at all only if it were caught in a loop. */
 const eventsPerInstantMax = 200_000
 
-/** Between so many events the real event loop gets a turn, for its timers, its I/O and unhandled rejections. */
+/**
+ * Between so many events the real event loop gets a turn, for its timers, its I/O and unhandled rejections.
+ */
 const eventsPerTurn = 256
 
 function realTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/** A tick that a microtask asks for runs when no microtask is left. Unlike a turn, it costs no system call. */
+/**
+ * A tick that a microtask asks for runs when no microtask is left. Unlike a turn, it costs no system call.
+ */
 function microtasksDone(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve))
 }

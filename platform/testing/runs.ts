@@ -1,6 +1,6 @@
 /**
- * How often a property is tried. `npm test -- --times 30` looks thirty times as long for a counterexample: what
- * happens once in ten thousand runs would else turn up in somebody's unrelated change.
+ * How often a property is tried. `npm test -- --times 30` looks thirty times as long for a counterexample:
+ * what happens once in ten thousand runs would else turn up in somebody's unrelated change.
  */
 const times = Number(process.env['SKEDIA_TEST_TIMES'] ?? 1)
 

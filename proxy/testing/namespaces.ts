@@ -45,7 +45,8 @@ export class TestNode {
     )
     await this.sh('node', 'echo 1 > /proc/sys/net/ipv4/ip_forward')
     await this.#link('client', 'eth1', '')
-    // A default route by another interface: else the kernel sends redirects, and they use up its limit of refusals.
+    // A default route by another interface: else the kernel sends redirects, and they use up its limit of
+    // refusals.
     await this.sh(
       'node',
       'ip link add up0 type veth peer name up1 && ip link set up0 up && ip link set up1 up && ip route add default dev up0 && ip -6 route add default dev up0',
@@ -86,8 +87,8 @@ export class TestNode {
   }
 
   /**
-   * What the kernel says about a connection that nobody takes. Longer than the second after which a SYN is sent
-   * again: over a veth the first refusal comes back before the socket listens for it.
+   * What the kernel says about a connection that nobody takes. Longer than the second after which a SYN is
+   * sent again: over a veth the first refusal comes back before the socket listens for it.
    */
   async complaint(from: string, address: string): Promise<string> {
     return this.sh(from, `${request(address, 3)} 2>&1 >/dev/null || true`)
@@ -143,7 +144,10 @@ export class TestNode {
   }
 }
 
-/** A shell command that asks for `/name`. By nc: Debian's static busybox wget crashes where names are looked up. */
+/**
+ * A shell command that asks for `/name`. By nc: Debian's static busybox wget crashes where names are looked
+ * up.
+ */
 function request(address: string, seconds = 2): string {
   const [, ip = address, port = '80'] = /^\[?([^\]]+?)\]?(?::(\d+))?$/.exec(address) ?? []
   return `printf 'GET /name HTTP/1.0\\r\\n\\r\\n' | busybox nc -w ${seconds} ${ip} ${port}`

@@ -6,7 +6,8 @@
  *   applied         ▲ within: usual; the rest is applied as it is committed
  *   applied                         ··▲ beyond the end: entries that were acknowledged are missing → refuse
  *   applied   ▲ before the offset: the state machine went back in time → refuse
- *   applied = a marker: a snapshot was installed and the crash came before the log had begun anew → begin it there;
+ *   applied = a marker: a snapshot was installed and the crash came before the log had begun anew → begin it
+ *   there;
  *     another install may have been about to follow, so it need not be the last marker
  *
  * The hard state's commit index may lag behind `applied`: the higher one is right.
@@ -35,7 +36,8 @@ export function reconcile(options: {
   const { hardState, offset, entries, markers } = recovered
   const restored = { hardState, appliedIndex: applied.index, confState }
   if (termAt(recovered, applied) === applied.term) return { ...restored, offset, entries }
-  // Before the markers: an installed snapshot lies beyond the log's beginning, so an older one explains nothing.
+  // Before the markers: an installed snapshot lies beyond the log's beginning, so an older one explains
+  // nothing.
   if (applied.index < offset.index) {
     throw behind(
       directory,

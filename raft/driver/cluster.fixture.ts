@@ -179,7 +179,9 @@ export class SimCluster {
     return true
   }
 
-  /** An entry of the very term in which it was proposed is applied at its index: the client gets its answer. */
+  /**
+   * An entry of the very term in which it was proposed is applied at its index: the client gets its answer.
+   */
   applied(member: SimMember, entries: readonly AppliedEntry[]): void {
     if (!member.isLeader) return
     for (const { entry } of entries) {

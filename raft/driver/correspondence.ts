@@ -126,8 +126,8 @@ export class Correspondence {
   }
 
   /**
-   * Who asks waits, and the link may be gone for a moment only: the very change that was asked for may have moved the
-   * asker to another address.
+   * Who asks waits, and the link may be gone for a moment only: the very change that was asked for may have
+   * moved the asker to another address.
    */
   #answerLater(message: WireMessage): void {
     const tries = (this.#tries.get(message) ?? 0) + 1

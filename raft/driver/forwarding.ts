@@ -16,7 +16,10 @@ import type { MemberId, Term } from '../types.ts'
 /** Commands under way at most; further ones are refused as `busy`. */
 const commandsMax = 10_000
 const commandBytesMax = 64 * 1024 * 1024
-/** A leader that hands over takes no command; it is asked again after so long, unless another one leads before. */
+/**
+ * A leader that hands over takes no command; it is asked again after so long, unless another one leads
+ * before.
+ */
 const refusedMs = 10
 
 /** Where commands go now. `wait`: nobody can take them yet; `refuse`: the leader's release cannot. */

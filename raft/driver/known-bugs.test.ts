@@ -1,4 +1,7 @@
-/** Bugs that other implementations had around disks, snapshots and links, on whole members. The table is docs/bugs.md. */
+/**
+ * Bugs that other implementations had around disks, snapshots and links, on whole members. The table is
+ * docs/bugs.md.
+ */
 import t from 'tap'
 import { seededRandom } from '../../platform/random.ts'
 import { SimCluster, type SimMember } from './cluster.fixture.ts'
@@ -16,7 +19,9 @@ function leadsBegun(members: readonly SimMember[]): number {
   return members.flatMap(({ changes }) => changes.filter(({ role }) => role === 'leader')).length
 }
 
-/** Lets things settle under a partition; then for five seconds writes must go on, and the lead must not move. */
+/**
+ * Lets things settle under a partition; then for five seconds writes must go on, and the lead must not move.
+ */
 async function isCalm(cluster: SimCluster): Promise<string | undefined> {
   await cluster.load(3000, 10)
   const leads = leadsBegun(cluster.members)

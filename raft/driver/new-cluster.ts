@@ -8,8 +8,8 @@
  *                          acknowledged        │ (committed by decree)
  *
  * The removed ids can never come back, so members that were not lost after all are refused. Only safe when no
- * other member of the old cluster goes on. Source: etcd server.go, `--force-new-cluster`; unlike etcd, entries
- * after the commit index are kept.
+ * other member of the old cluster goes on. Source: etcd server.go, `--force-new-cluster`; unlike etcd,
+ * entries after the commit index are kept.
  */
 import { assert } from '../../platform/assert.ts'
 import type { ConfChange, SingleChange } from '../conf-change.ts'

@@ -184,8 +184,8 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
 }
 
 /**
- * Makes durable what the core starts from. A new WAL gets a first frame before the identity says that there is
- * one. With `newCluster`, entries follow that remove everyone else.
+ * Makes durable what the core starts from. A new WAL gets a first frame before the identity says that there
+ * is one. With `newCluster`, entries follow that remove everyone else.
  */
 async function prepare(
   { id, newCluster }: RaftNodeOptions,

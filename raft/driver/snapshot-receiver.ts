@@ -3,8 +3,8 @@
  *
  *   begin ─▶ chunks into a fresh place ─▶ end ─▶ core decides ─▶ marker in the WAL ─▶ switch over ─▶ installed
  *
- * A broken connection leaves what has come where it is for `resumableMs`: the same sender may go on with it on
- * another connection, from the first chunk that is missing.
+ * A broken connection leaves what has come where it is for `resumableMs`: the same sender may go on with it
+ * on another connection, from the first chunk that is missing.
  *
  * The old state stands until the switch; a crash anywhere before leaves it as it was, a crash after finds the
  * marker (see driver/boot).

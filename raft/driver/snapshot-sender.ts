@@ -1,6 +1,6 @@
 /**
- * The leader's side of a snapshot: which streams run, and how fast all of them together may be. What one stream
- * does is in `snapshot-outgoing`.
+ * The leader's side of a snapshot: which streams run, and how fast all of them together may be. What one
+ * stream does is in `snapshot-outgoing`.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'

@@ -1,6 +1,6 @@
 /**
- * Carries out what a Ready says about snapshots: streams them to peers, and installs one that has arrived whole.
- * `snapshot-sender.ts` and `snapshot-receiver.ts` move the chunks.
+ * Carries out what a Ready says about snapshots: streams them to peers, and installs one that has arrived
+ * whole. `snapshot-sender.ts` and `snapshot-receiver.ts` move the chunks.
  */
 import type { FrameConnection } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
@@ -81,7 +81,10 @@ export class Snapshots {
     this.#sender.begin({ to, term, confState, reader })
   }
 
-  /** The WAL's marker is durable before the state machine switches, so a crash leaves a log that fits the state. */
+  /**
+   * The WAL's marker is durable before the state machine switches, so a crash leaves a log that fits the
+   * state.
+   */
   install(meta: SnapshotMeta): void {
     const { core, wal, powers, run, onInstalled } = this.#parts
     const writer = this.#receiver.takeComplete(meta)

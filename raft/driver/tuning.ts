@@ -1,8 +1,8 @@
 /**
  * Times and bounds of a member, with what they were chosen for. A follower campaigns after a silence drawn
- * from [E, 1.5 E): with three members the first of two does so after about 1.17 E. The narrow spread keeps the
- * slowest failover (1.5 E and two round trips) below half a second, and "having granted, stand back" keeps
- * split votes as rare as a wider one would.
+ * from [E, 1.5 E): with three members the first of two does so after about 1.17 E. The narrow spread keeps
+ * the slowest failover (1.5 E and two round trips) below half a second, and "having granted, stand back"
+ * keeps split votes as rare as a wider one would.
  */
 import type { CoreOptions } from '../state.ts'
 
@@ -24,7 +24,9 @@ export interface RaftTuning {
   readonly snapshotEntries: number
   /** … or so many bytes of them: a member that was killed applies them again when it starts. */
   readonly snapshotBytes: number
-  /** Entries kept behind the durable index, so that a follower that was away for a while needs no snapshot, … */
+  /**
+   * Entries kept behind the durable index, so that a follower that was away for a while needs no snapshot, …
+   */
   readonly catchUpEntries: number
   /** … as long as they weigh no more than this. */
   readonly catchUpBytes: number

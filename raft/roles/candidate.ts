@@ -9,7 +9,10 @@ import { campaign, countVote, mayCampaign } from '../election.ts'
 import type { Message } from '../message.ts'
 import type { CandidateRole, RaftState } from '../state.ts'
 
-/** Handles a message of the own term, or a pre-vote's grant. A leader's messages never come here: see `raw-node`. */
+/**
+ * Handles a message of the own term, or a pre-vote's grant. A leader's messages never come here: see
+ * `raw-node`.
+ */
 export function stepCandidate(state: RaftState, role: CandidateRole, message: Message): void {
   if (message.type !== 'vote-response') return
   if (message.isPre !== (role.kind === 'pre-candidate')) return

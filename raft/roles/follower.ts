@@ -86,7 +86,9 @@ function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest
   })
 }
 
-/** The append without what is committed here already, which every leader's log contains (Leader Completeness). */
+/**
+ * The append without what is committed here already, which every leader's log contains (Leader Completeness).
+ */
 function afterCommit(
   state: RaftState,
   message: AppendRequest,

@@ -74,7 +74,8 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
 }
 
 function whyToStepDown(state: RaftState, leader: LeaderRole): string | undefined {
-  // Alone there is nobody who could do better. And one that was removed leads on until the others know; see `resignIfRemoved`.
+  // Alone there is nobody who could do better. And one that was removed leads on until the others know; see
+  // `resignIfRemoved`.
   if (isSoleVoter(state) || !joint.isVoter(state.confState, state.id)) return undefined
   const since = state.nowMs - longestElectionTimeoutMs(state.options)
   const isHeard = (id: MemberId) => id === state.id || (leader.progress.get(id)?.heardMs ?? since) > since

@@ -81,7 +81,10 @@ export class Progress {
     return this.#state === 'replicate' && this.sentCommitIndex < Math.min(commitIndex, this.#nextIndex - 1)
   }
 
-  /** The peer lags although it answers: let one append go, empty if need be; a gap will be rejected and repaired. */
+  /**
+   * The peer lags although it answers: let one append go, empty if need be; a gap will be rejected and
+   * repaired.
+   */
   nudge(): void {
     this.#isProbeSent = false
     this.#isNudged = true

@@ -1,7 +1,7 @@
 /**
  * The frame of appends of commands of one term, which is what nearly all bytes between members are: written
- * into one buffer of the right size, and only once where several peers are sent the same. `codec` reads it like
- * any other frame.
+ * into one buffer of the right size, and only once where several peers are sent the same. `codec` reads it
+ * like any other frame.
  *
  *   9m · (98 · 01 term prevIndex prevTerm commitIndex · term 00 · dd n · (c6 length bytes) × n) × m
  */
@@ -78,7 +78,10 @@ function putAppend(into: Cursor, message: AppendRequest): void {
   }
 }
 
-/** Whether two lists of messages have the same frame: appends of the same entries, not only equal ones, and numbers. */
+/**
+ * Whether two lists of messages have the same frame: appends of the same entries, not only equal ones, and
+ * numbers.
+ */
 export function areSameFrame(some: readonly WireMessage[], others: readonly WireMessage[]): boolean {
   if (some.length !== others.length) return false
   return some.every((one, i) => {

@@ -1,7 +1,8 @@
 /**
  * Messages as bytes. A frame is a msgpack array of messages, a message an array that begins with its type's
  * number and its term; sender and receiver are those of the connection. Field order is the format: it is
- * versioned by the handshake. Entries travel as columns, so that a batch costs three arrays, not one per entry.
+ * versioned by the handshake. Entries travel as columns, so that a batch costs three arrays, not one per
+ * entry.
  *
  * `useRecords: false`: a frame must be readable by itself, whatever was lost before it.
  */
@@ -109,8 +110,8 @@ export function decodeMessages(
 }
 
 /**
- * Each message is one literal. Put together by spreading, an object gets another hidden class each time, and V8 looks up
- * whatever is read of it anew: under load that was a tenth of a leader's time.
+ * Each message is one literal. Put together by spreading, an object gets another hidden class each time, and
+ * V8 looks up whatever is read of it anew: under load that was a tenth of a leader's time.
  */
 function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: MemberId }): WireMessage {
   const { from, to } = ends

@@ -1,7 +1,8 @@
 /**
  * Everything between this member and its peers: one listener, one outgoing link per peer (as many as the
- * membership of the moment has), and incoming connections by channel. Between two members each direction has a connection of its own for messages, and
- * snapshots have theirs, so that a heartbeat never waits behind a snapshot's bytes.
+ * membership of the moment has), and incoming connections by channel. Between two members each direction has
+ * a connection of its own for messages, and snapshots have theirs, so that a heartbeat never waits behind a
+ * snapshot's bytes.
  */
 import type { Timer } from '../../platform/clock.ts'
 import type { FrameConnection, Listener } from '../../platform/network.ts'

@@ -1,6 +1,7 @@
 /**
- * Where the WAL's frames lie, so that entries can be read back. Ordered by the first entry that each frame holds:
- * a frame takes the location of those whose entries it replaces, and of one that it replaces in part only the rest counts.
+ * Where the WAL's frames lie, so that entries can be read back. Ordered by the first entry that each frame
+ * holds: a frame takes the location of those whose entries it replaces, and of one that it replaces in part
+ * only the rest counts.
  *
  *   frame 1 [1 2 3]   frame 2 [4 5 6]   frame 3 [5' 6']      entry 4: frame 2 · entry 5: frame 3
  */

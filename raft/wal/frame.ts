@@ -1,14 +1,16 @@
 /**
- * The WAL's bytes. A segment is a header and then frames, each starting at a multiple of 8, then zeros or, in a file
- * that is used again, what it held before:
+ * The WAL's bytes. A segment is a header and then frames, each starting at a multiple of 8, then zeros or, in
+ * a file that is used again, what it held before:
  *
- *   segment  0 'SKEDIAWL' · 8 u16 version · 10 u16 size · 12 u32 salt · 16 f64 sequence · 24 u32 owner · 28 u32 crc
+ *   segment  0 'SKEDIAWL' · 8 u16 version · 10 u16 size · 12 u32 salt · 16 f64 sequence · 24 u32 owner · 28
+ *            u32 crc
  *   frame    0 u32 payload length · 4 u32 crc of the frame before · 8 u32 ordinal · 12 u32 crc · 16 payload
  *
- * All little-endian. The size is in units of 4 KiB, rounded down. A frame's crc covers its header and payload and
- * starts from the segment's random salt, so that neither a stored value nor a frame of the file's former life can pass
- * for one, and each frame can be verified by itself: that is how recovery tells a torn tail (nothing valid follows) from
- * damage in the middle. The crc of the frame before chains all frames, over segments too.
+ * All little-endian. The size is in units of 4 KiB, rounded down. A frame's crc covers its header and payload
+ * and starts from the segment's random salt, so that neither a stored value nor a frame of the file's former
+ * life can pass for one, and each frame can be verified by itself: that is how recovery tells a torn tail
+ * (nothing valid follows) from damage in the middle. The crc of the frame before chains all frames, over
+ * segments too.
  *
  * One frame is everything that one sync covers. A crash can therefore damage the last frame only.
  */
@@ -102,7 +104,10 @@ export function sealFrame(
   return crc
 }
 
-/** What a frame's header says, whether or not the frame is intact; undefined when no writer can have written that. */
+/**
+ * What a frame's header says, whether or not the frame is intact; undefined when no writer can have written
+ * that.
+ */
 export function frameHeaderAt(
   view: DataView,
   at: number,
@@ -132,8 +137,9 @@ function frameCrc(frame: Uint8Array, salt: number): number {
 }
 
 /**
- * Where the first intact frame at or after `from` starts, or undefined. `ordinal`: of the frame that would start at
- * `from`; the numbers that a later one can have are so few that hardly anything else is put to the checksum.
+ * Where the first intact frame at or after `from` starts, or undefined. `ordinal`: of the frame that would
+ * start at `from`; the numbers that a later one can have are so few that hardly anything else is put to the
+ * checksum.
  */
 export function findFrame(
   segment: Uint8Array,

@@ -2,7 +2,8 @@
  * What a frame's payload says: records, one after another.
  *
  *   1 hard state   f64 term · f64 commit index · u8 length · vote (ASCII, empty: none)
- *   2 entries      f64 first index · f64 term of the entry before · u32 count · count × (f64 term · u8 kind · u32 length · data)
+ *   2 entries      f64 first index · f64 term of the entry before · u32 count · count × (f64 term · u8 kind ·
+ *                  u32 length · data)
  *   3 marker       f64 index · f64 term: the log may begin anew after this snapshot
  *   4 position     f64 index · f64 term: the log's end when this segment was begun
  *

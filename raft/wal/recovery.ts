@@ -1,8 +1,8 @@
 /**
  * Reading a WAL after a crash. Every frame that a sync has confirmed is there and is believed; a frame that
- * no sync has confirmed may be torn, and the next one takes its place; anything else is damage, and a member with a
- * damaged log must not guess: it refuses, naming file, offset and remedy, for a vote given with a shortened log can
- * lose what others have acknowledged.
+ * no sync has confirmed may be torn, and the next one takes its place; anything else is damage, and a member
+ * with a damaged log must not guess: it refuses, naming file, offset and remedy, for a vote given with a
+ * shortened log can lose what others have acknowledged.
  *
  *   … frame frame ▒▒▒▒ ·········    nothing valid follows: a torn tail
  *   … frame ▒▒▒▒▒ frame ········    a later sync succeeded, so this one had too: damage, refuse

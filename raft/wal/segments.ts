@@ -1,14 +1,14 @@
 /**
- * The segment files of a WAL before and after their use. The next one is made ready while the current one is in
- * use: of its full size, so that a sync never has to move the file's end, and under its name only once header, size and
- * name are durable. Recovery may then take a segment without frames for unused, and damage in front of a used one for
- * damage.
+ * The segment files of a WAL before and after their use. The next one is made ready while the current one is
+ * in use: of its full size, so that a sync never has to move the file's end, and under its name only once
+ * header, size and name are durable. Recovery may then take a segment without frames for unused, and damage
+ * in front of a used one for damage.
  *
  *   new ─ zeros, sync ─▶ spare ─ header, sync ─▶ renamed: ready ─▶ in use ─▶ retired ─ renamed ─▶ spare
  *
- * Released segments are used again, with what they hold, which their new salt makes void: their blocks on the disk are
- * there, and making and removing files would hold up every sync of the journal. Nothing here waits for the disk on the
- * caller's thread, but the zeros' way into the page cache.
+ * Released segments are used again, with what they hold, which their new salt makes void: their blocks on the
+ * disk are there, and making and removing files would hold up every sync of the journal. Nothing here waits
+ * for the disk on the caller's thread, but the zeros' way into the page cache.
  */
 import type { Disk, DiskError, DiskFile } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
@@ -76,7 +76,9 @@ export class SegmentMaker {
     for (const name of disk.list(directory)) if (spareName.test(name)) disk.remove(`${directory}/${name}`)
   }
 
-  /** Begins to prepare the segment with this sequence number, in the background. No-op while one is prepared. */
+  /**
+   * Begins to prepare the segment with this sequence number, in the background. No-op while one is prepared.
+   */
   prepare(sequence: number, sizeBytesMin = 0): void {
     if (this.#next || this.#isClosed) return
     this.#guard(() => {
@@ -105,7 +107,9 @@ export class SegmentMaker {
     this.#retireNext()
   }
 
-  /** Ends. Resolves when no name changes any more; a segment that was not used stays, for recovery to remove. */
+  /**
+   * Ends. Resolves when no name changes any more; a segment that was not used stays, for recovery to remove.
+   */
   close(): Promise<void> {
     this.#isClosed = true
     return new Promise((resolve) => {
@@ -125,8 +129,8 @@ export class SegmentMaker {
   }
 
   /**
-   * One piece at a time, each of which must be on the disk before the next: a whole segment's zeros at once would hold up
-   * every other sync for many milliseconds.
+   * One piece at a time, each of which must be on the disk before the next: a whole segment's zeros at once
+   * would hold up every other sync for many milliseconds.
    */
   #fill(next: Preparation): void {
     const piece = zeros.subarray(0, Math.min(zeros.length, next.header.sizeBytes - next.filledBytes))

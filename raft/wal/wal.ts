@@ -130,11 +130,11 @@ export class Wal {
   }
 
   /**
-   * Makes durable what was found: a process that was killed may have written it without having synced it, and somebody
-   * may be told of it from now on. `done` comes when it is. To be called before anything is written.
+   * Makes durable what was found: a process that was killed may have written it without having synced it, and
+   * somebody may be told of it from now on. `done` comes when it is. To be called before anything is written.
    *
-   * The last frame is written again. If the last process ended because its sync had failed, Linux still shows the frame,
-   * takes it for written, and would not write it now (fsync(2): an error is told once).
+   * The last frame is written again. If the last process ended because its sync had failed, Linux still shows
+   * the frame, takes it for written, and would not write it now (fsync(2): an error is told once).
    */
   confirm(done: () => void): void {
     const { file } = defined(this.#current, 'a recovered WAL')
@@ -221,8 +221,9 @@ export class Wal {
   }
 
   /**
-   * Lets go of segments whose every entry is at or before `index`, oldest first, as long as what follows them stands
-   * alone. They lose their names soon after: a power cut may bring back the newest of them, which fit what is left.
+   * Lets go of segments whose every entry is at or before `index`, oldest first, as long as what follows them
+   * stands alone. They lose their names soon after: a power cut may bring back the newest of them, which fit
+   * what is left.
    */
   release(index: LogIndex): void {
     if (this.#state !== 'open') return
@@ -246,8 +247,8 @@ export class Wal {
   }
 
   /**
-   * Entries from `from` to `to`, about `bytesMax` in all but one at least, read back from the disk. They must be durable
-   * and not released. @throws WalError when they are not there as they were written; DiskError
+   * Entries from `from` to `to`, about `bytesMax` in all but one at least, read back from the disk. They must
+   * be durable and not released. @throws WalError when they are not there as they were written; DiskError
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     const entries: Entry[] = []
@@ -292,8 +293,8 @@ export class Wal {
   }
 
   /**
-   * Ends without writing what has only gathered: nobody was promised anything about it. Resolves when the directory does
-   * not change any more. Idempotent.
+   * Ends without writing what has only gathered: nobody was promised anything about it. Resolves when the
+   * directory does not change any more. Idempotent.
    */
   async close(): Promise<void> {
     if (this.#state === 'closed') return
@@ -390,8 +391,8 @@ export class Wal {
   }
 
   /**
-   * A small frame on a disk that has been fast for a while: nobody else writes, and a thread of its own would cost
-   * as much as the sync.
+   * A small frame on a disk that has been fast for a while: nobody else writes, and a thread of its own would
+   * cost as much as the sync.
    */
   #isBrief(frameBytes: number): boolean {
     return frameBytes <= briefFrameBytesMax && this.latencies.areBelow(briefSyncMs, briefSyncCount)

@@ -83,7 +83,9 @@ function parseTerm(term: PodAffinityTerm, pod: Pod): AffinityTerm {
   }
 }
 
-/** A selector that the apiserver should not have let in means nobody: one bad pod must not stop the others. */
+/**
+ * A selector that the apiserver should not have let in means nobody: one bad pod must not stop the others.
+ */
 function selectorOf(selector: LabelSelector | undefined): Selector {
   try {
     return labelSelectorFrom(selector)

@@ -85,8 +85,8 @@ export function podAmounts(pod: Pod): Amounts {
 }
 
 /**
- * While a pod is resized it holds the larger of what it asks for and what it runs with. When its node has called the
- * resize infeasible, it holds only the latter. Source: KEP-1287.
+ * While a pod is resized it holds the larger of what it asks for and what it runs with. When its node has
+ * called the resize infeasible, it holds only the latter. Source: KEP-1287.
  */
 function heldSpec({ spec, status }: Pod): PodSpec | undefined {
   if (spec === undefined || status?.containerStatuses === undefined) return spec

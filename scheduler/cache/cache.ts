@@ -42,7 +42,9 @@ export class SchedulerCache {
   readonly #imageNodes = new Map<string, number>()
   readonly #labels = new LabelIndex()
   readonly #expiring = new Set<string>()
-  /** The nodes in the order of snapshots, and where each stands; undefined when the order is to be found anew. */
+  /**
+   * The nodes in the order of snapshots, and where each stands; undefined when the order is to be found anew.
+   */
   #list: NodeInfo[] = []
   #positions: ReadonlyMap<string, number> | undefined
   #snapshot: Snapshot | undefined

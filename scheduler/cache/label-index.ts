@@ -1,9 +1,10 @@
 /**
  * Finds the nodes whose pods can matter to a selector, so that spreading and affinity cost by the size of the
- * workload and not of the cluster. Answers may hold too many nodes, never too few: callers still match each pod.
+ * workload and not of the cluster. Answers may hold too many nodes, never too few: callers still match each
+ * pod.
  *
- * A pod is listed under each of its labels (`app=web`). A pod with affinity terms is also listed under the labels
- * that its terms demand of others, or under `anyLabel` when a term demands no particular value.
+ * A pod is listed under each of its labels (`app=web`). A pod with affinity terms is also listed under the
+ * labels that its terms demand of others, or under `anyLabel` when a term demands no particular value.
  */
 import type { Requirement, Selector } from '../../api/meta/selector.ts'
 import type { PodInfo } from './pod-info.ts'
@@ -26,7 +27,10 @@ export class LabelIndex {
     }
   }
 
-  /** Nodes that may hold a pod which one of `selectors` matches, or a pod with an affinity term that matches `pod`. */
+  /**
+   * Nodes that may hold a pod which one of `selectors` matches, or a pod with an affinity term that matches
+   * `pod`.
+   */
   nodesFor(selectors: readonly Selector[], pod?: PodInfo): ReadonlySet<string> {
     const size = (labels: readonly string[]) =>
       labels.reduce((sum, label) => sum + (this.#having.get(label)?.size ?? 0), 0)

@@ -10,8 +10,8 @@ export interface Snapshot {
   /** On how many nodes an image lies. */
   nodesWithImage(image: string): number
   /**
-   * At least the nodes with a pod that one of `selectors` matches, or whose affinity terms match `pod`. A pod that has
-   * left since the snapshot was taken may be missed.
+   * At least the nodes with a pod that one of `selectors` matches, or whose affinity terms match `pod`. A pod
+   * that has left since the snapshot was taken may be missed.
    */
   nodesWithPods(selectors: readonly Selector[], pod?: PodInfo): readonly NodeInfo[]
 }

@@ -1,6 +1,6 @@
 /**
- * Reads a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). An unknown field, plugin or value is an
- * error that names its place in the file.
+ * Reads a KubeSchedulerConfiguration (kubescheduler.config.k8s.io/v1). An unknown field, plugin or value is
+ * an error that names its place in the file.
  */
 import { parseYaml } from '../../api/meta/yaml.ts'
 import { type LeaderElectionTimings, leaderElectionTimings, type RateLimit } from '../../client/index.ts'

@@ -1,5 +1,6 @@
 /**
- * Which plugins a profile runs: the catalogue, changed by `multiPoint`, changed again by each extension point.
+ * Which plugins a profile runs: the catalogue, changed by `multiPoint`, changed again by each extension
+ * point.
  *
  * Source: kubernetes.io/docs/reference/scheduling/config, "Plugins that apply to multiple extension points".
  */

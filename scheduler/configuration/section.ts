@@ -4,7 +4,10 @@ import { listAt, objectAt, textAt } from '../../api/meta/file-fields.ts'
 import type { JsonObject } from '../../api/meta/json.ts'
 import { parseDuration } from '../../api/meta/time.ts'
 
-/** A field that is absent, null or an empty text reads as undefined. Each reader throws Error for a wrong value. */
+/**
+ * A field that is absent, null or an empty text reads as undefined. Each reader throws Error for a wrong
+ * value.
+ */
 export class Section<Field extends string> {
   readonly #fields: JsonObject
   readonly #path: string

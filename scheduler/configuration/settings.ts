@@ -13,7 +13,9 @@ export interface SchedulerSettings {
 /** How the pods with one `spec.schedulerName` are placed. */
 export interface Profile {
   readonly schedulerName: string
-  /** The search ends when this share of all nodes has been found to fit. 0: it depends on the cluster's size. */
+  /**
+   * The search ends when this share of all nodes has been found to fit. 0: it depends on the cluster's size.
+   */
   readonly percentageOfNodesToScore: number
   readonly plugins: PluginSelection
   readonly args: PluginArguments

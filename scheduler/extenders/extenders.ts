@@ -1,6 +1,6 @@
 /**
- * Asks all extenders of a scheduler and decides what a failure means. A failed `filter` or `preempt` fails the
- * pod's attempt, unless the extender is ignorable. A failed `prioritize` only loses its scores.
+ * Asks all extenders of a scheduler and decides what a failure means. A failed `filter` or `preempt` fails
+ * the pod's attempt, unless the extender is ignorable. A failed `prioritize` only loses its scores.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Log } from '../../platform/log.ts'

@@ -1,6 +1,6 @@
 /**
- * The four calls of kube-scheduler's extender protocol: JSON by POST to `<urlPrefix>/<verb>`. Field names of answers
- * are matched without regard to case, as Go's decoder does and as extenders rely on.
+ * The four calls of kube-scheduler's extender protocol: JSON by POST to `<urlPrefix>/<verb>`. Field names of
+ * answers are matched without regard to case, as Go's decoder does and as extenders rely on.
  *
  * Source: k8s.io/kube-scheduler/extender/v1.
  */

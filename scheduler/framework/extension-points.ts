@@ -18,7 +18,9 @@ import type { CycleState } from './cycle-state.ts'
 import type { Diagnosis } from './diagnosis.ts'
 import type { Rejection } from './rejection.ts'
 
-/** The points at which a profile enables plugins. `preFilter` goes with `filter`, and `preScore` with `score`. */
+/**
+ * The points at which a profile enables plugins. `preFilter` goes with `filter`, and `preScore` with `score`.
+ */
 export const extensionPoints = [
   'preEnqueue',
   'queueSort',

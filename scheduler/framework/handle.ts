@@ -18,7 +18,10 @@ import type { FilterRunner } from './framework.ts'
 /** The API objects, besides pods and nodes, that plugins look at. Read from informers. */
 export interface Listers {
   disruptionBudgets(): readonly PodDisruptionBudget[]
-  /** What the Services and the owning controller of a pod select together; matches nothing when there are none. */
+  /**
+   * What the Services and the owning controller of a pod select together; matches nothing when there are
+   * none.
+   */
   defaultSelector(pod: PodInfo): Selector
   namespaceLabels(namespace: string): Readonly<Record<string, string>> | undefined
   readonly storage: StorageView

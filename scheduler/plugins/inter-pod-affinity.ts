@@ -1,6 +1,6 @@
 /**
- * Affinity and anti-affinity between pods. Required terms filter, the pod's own as well as the anti-affinity of
- * pods that are there already; preferences of both sides score.
+ * Affinity and anti-affinity between pods. Required terms filter, the pod's own as well as the anti-affinity
+ * of pods that are there already; preferences of both sides score.
  *
  * A domain is a topology key with a value, such as (zone, a). Counted are, per domain:
  *   wanted    pods that all required terms of the incoming pod mean
@@ -167,7 +167,9 @@ function spreadOut(list: readonly NodeScore[]): void {
   }
 }
 
-/** A pod that came or changed may be one that is wanted; one that went or changed may have been in the way. */
+/**
+ * A pod that came or changed may be one that is wanted; one that went or changed may have been in the way.
+ */
 function concerns(pod: PodInfo, change: ClusterChange, means: Means): boolean {
   if (change.resource !== 'assignedPod') return true
   const { required, requiredAnti } = pod.affinity

@@ -67,7 +67,9 @@ function findShortages(pod: PodInfo, node: NodeInfo, isIgnored: IsIgnored): read
   return shortages
 }
 
-/** A pod that went or shrank helps when it held something that the waiting pod wants; its slot always helps. */
+/**
+ * A pod that went or shrank helps when it held something that the waiting pod wants; its slot always helps.
+ */
 function isRoomMade(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'assignedPod' || change.previous === undefined) return true
   if (change.action === 'delete') return true

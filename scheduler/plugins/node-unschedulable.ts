@@ -1,4 +1,6 @@
-/** Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the taint that stands for it. */
+/**
+ * Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the taint that stands for it.
+ */
 import { isTaintTolerated } from '../../api/core/taints.ts'
 import type { Node } from '../../api/types.ts'
 import type { PodInfo } from '../cache/pod-info.ts'

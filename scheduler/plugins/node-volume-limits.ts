@@ -1,6 +1,6 @@
 /**
- * A node takes only as many volumes of a CSI driver as the driver says (CSINode, `allocatable.count`). A volume that
- * several pods of the node share counts once.
+ * A node takes only as many volumes of a CSI driver as the driver says (CSINode, `allocatable.count`). A
+ * volume that several pods of the node share counts once.
  *
  * Source: pkg/scheduler/framework/plugins/nodevolumelimits/csi.go.
  */

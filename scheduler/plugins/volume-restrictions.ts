@@ -1,6 +1,6 @@
 /**
- * A claim with access mode ReadWriteOncePod is used by one pod in the whole cluster. Taking that pod away may help,
- * so preemption is told of each that goes.
+ * A claim with access mode ReadWriteOncePod is used by one pod in the whole cluster. Taking that pod away may
+ * help, so preemption is told of each that goes.
  *
  * Source: pkg/scheduler/framework/plugins/volumerestrictions; KEP-2485.
  */

@@ -1,6 +1,6 @@
 /**
- * A volume that is labelled with a zone or region is used from there only. Nodes without such labels take part in
- * nothing of the kind, and fit.
+ * A volume that is labelled with a zone or region is used from there only. Nodes without such labels take
+ * part in nothing of the kind, and fit.
  *
  * Source: pkg/scheduler/framework/plugins/volumezone.
  */

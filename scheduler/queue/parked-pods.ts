@@ -1,4 +1,7 @@
-/** The unschedulable pods, found by the kinds of change that they wait for: a change costs nothing for the others. */
+/**
+ * The unschedulable pods, found by the kinds of change that they wait for: a change costs nothing for the
+ * others.
+ */
 import type { ClusterChange, QueueingHint } from '../framework/cluster-change.ts'
 import type { QueuedPod } from './queued-pod.ts'
 

@@ -14,8 +14,8 @@
  * change concerns; after five minutes there they are tried in any case, so that a wrong hint delays a pod
  * and never loses it.
  *
- * Invariants: each pod is in exactly one place, or in flight, or unknown; a gated pod is never active; a change
- * between pop and requeue is never missed (see in-flight.ts).
+ * Invariants: each pod is in exactly one place, or in flight, or unknown; a gated pod is never active; a
+ * change between pop and requeue is never missed (see in-flight.ts).
  *
  * Source: `pkg/scheduler/backend/queue`, KEP-4247.
  */

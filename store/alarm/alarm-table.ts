@@ -1,7 +1,8 @@
 /**
- * Alarms as replicated: which member raised which. `nospace` makes every member refuse puts and lease grants as
- * entries are applied; `corrupt` makes the member that it names refuse all service at its door (one that names
- * nobody: every member), while it goes on applying, so that its log stays short and its data can be looked at.
+ * Alarms as replicated: which member raised which. `nospace` makes every member refuse puts and lease grants
+ * as entries are applied; `corrupt` makes the member that it names refuse all service at its door (one that
+ * names nobody: every member), while it goes on applying, so that its log stays short and its data can be
+ * looked at.
  * Source: etcd `alarm/alarms.go`, apply.go `Alarm`; there `corrupt` stops the whole cluster.
  */
 

@@ -52,8 +52,8 @@ function checkOperation(state: CheckedState, caller: Caller | undefined, operati
 }
 
 /**
- * For attaching a key to a lease, and for renewing or revoking one: every key that hangs on it must be writable,
- * since it goes when the lease goes. @throws Refusal
+ * For attaching a key to a lease, and for renewing or revoking one: every key that hangs on it must be
+ * writable, since it goes when the lease goes. @throws Refusal
  */
 export function checkLeaseWrite(state: CheckedState, caller: Caller | undefined, lease: string): void {
   checkLeaseKeys(state, caller, { lease, access: 'write' })
@@ -76,7 +76,10 @@ function checkLeaseKeys(
   }
 }
 
-/** For ranges and watches: every key of the range, so a watch needs as much as a range does. @throws Refusal */
+/**
+ * For ranges and watches: every key of the range, so a watch needs as much as a range does.
+ * @throws Refusal
+ */
 export function checkRead(
   state: CheckedState,
   caller: Caller | undefined,

@@ -1,7 +1,10 @@
 /** Sets of keys as disjoint half-open ranges, for "may this user touch all of that". Pure. */
 import type { KeyRange } from '../mvcc/key.ts'
 
-/** Sorted, disjoint, never touching: neighbours are merged, so a range that is covered lies within one of them. */
+/**
+ * Sorted, disjoint, never touching: neighbours are merged, so a range that is covered lies within one of
+ * them.
+ */
 export type KeyRanges = readonly KeyRange[]
 
 const isBefore = (a: string | undefined, b: string | undefined): boolean =>

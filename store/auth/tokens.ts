@@ -1,8 +1,8 @@
 /**
  * Simple tokens, as one member holds them: who showed a right password may come back with the token for five
  * minutes after he last did. They are issued by a log entry, so every member knows each (`<random>.<log
- * index>`), but live in memory: a member that restarts, or was given a snapshot, knows the older ones no more,
- * and the client authenticates anew. Not replicated state: what runs out when differs between members.
+ * index>`), but live in memory: a member that restarts, or was given a snapshot, knows the older ones no
+ * more, and the client authenticates anew. Not replicated state: what runs out when differs between members.
  *
  * Source: etcd server/auth/simple_token.go.
  */

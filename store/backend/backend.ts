@@ -15,7 +15,10 @@ export interface BackendWrite {
   readonly value: Uint8Array | undefined
 }
 
-/** Bytes of a write. The entry itself counts as 256 of them: however short it is, it takes a call and some objects. */
+/**
+ * Bytes of a write. The entry itself counts as 256 of them: however short it is, it takes a call and some
+ * objects.
+ */
 export function weightOf({ key, value }: BackendWrite): number {
   return 256 + key.length + (value?.length ?? 0)
 }
@@ -53,7 +56,10 @@ export interface Backend {
    * its own; with an error nothing more is known to be durable than before.
    */
   checkpoint(done: (error: BackendError | undefined) => void): void
-  /** Rewrites the files of a range without what was removed from it, off the hot path. `done` as for checkpoints. */
+  /**
+   * Rewrites the files of a range without what was removed from it, off the hot path. `done` as for
+   * checkpoints.
+   */
   compactRange(range: BackendRange, done: (error: BackendError | undefined) => void): void
   openSnapshot(): BackendSnapshot
   /** All entries of a range in key order, batch by batch; sees all writes made before the call. */
@@ -63,7 +69,9 @@ export interface Backend {
   close(): Promise<void>
 }
 
-/** Opens the databases of one member's state. A database is a directory; a snapshot install makes a new one. */
+/**
+ * Opens the databases of one member's state. A database is a directory; a snapshot install makes a new one.
+ */
 export interface BackendHost {
   /** @throws BackendError `locked`, `corrupt`, `io` */
   open(database: string, events: BackendEvents): Promise<Backend>

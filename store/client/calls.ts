@@ -11,7 +11,10 @@ import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'
 
 export interface CallRequest {
-  /** Reads go to the leader when there is one, else anywhere; writes to the leader, or by another member to it. */
+  /**
+   * Reads go to the leader when there is one, else anywhere; writes to the leader, or by another member to
+   * it.
+   */
   readonly kind: 'read' | 'write'
   /** What is asked, in words: made only for an error. */
   readonly attempted: () => string

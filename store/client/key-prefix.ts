@@ -1,6 +1,6 @@
 /**
- * A store seen under another prefix: keys that begin with `from` lie in the store below `to`. Keys that do not
- * begin so are left alone. A range must not reach from one side of the prefix to the other.
+ * A store seen under another prefix: keys that begin with `from` lie in the store below `to`. Keys that do
+ * not begin so are left alone. A range must not reach from one side of the prefix to the other.
  */
 import type {
   Compare,

@@ -41,7 +41,9 @@ const statusTimeoutMs = 2_000
 /** Members beyond those that were given, at most. */
 const learnedMax = 16
 const attachRetryMs = 20
-/** After so long without a connection to the leader, which the others still follow, they are given its writes. */
+/**
+ * After so long without a connection to the leader, which the others still follow, they are given its writes.
+ */
 const detourAfterMs = 500
 /** Watches of one client at most. */
 const watchesMax = 10_000
@@ -138,7 +140,8 @@ class NativeClient implements StoreClient {
   #heardOfLeader(from: Endpoint, hint: LeaderHint): void {
     if (hint.term < this.#leader.term) return
     if (hint.leaderId === undefined) {
-      // Some other member may have lost a leader that is there: not so if that says it itself, or cannot be reached.
+      // Some other member may have lost a leader that is there: not so if that says it itself, or cannot be
+      // reached.
       const leader = this.#leaderEndpoint()
       if (!leader || leader === from) this.#leader = { ...this.#leader, leaderId: undefined }
       return

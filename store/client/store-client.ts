@@ -29,7 +29,9 @@ export interface RangeRequest {
   readonly countOnly?: boolean
   /** Answer from the asked member's own state, possibly stale. Default false: linearizable. */
   readonly serializable?: boolean
-  /** Undefined: by key, ascending. With one, and with the bounds below, `limit` cuts what is left after them. */
+  /**
+   * Undefined: by key, ascending. With one, and with the bounds below, `limit` cuts what is left after them.
+   */
   readonly sort?: RangeSort
   /** Keys whose revisions lie outside of these (inclusive) bounds are left out; `count` counts them still. */
   readonly minModRevision?: number
@@ -53,8 +55,8 @@ export interface RangeResponse {
 }
 
 /**
- * Holds when it holds for the key, or for every key of the range. Where there is none: numbers count as 0, the
- * lease as none, and a compare of the value does not hold, whatever the operator (etcd's `applyCompare`).
+ * Holds when it holds for the key, or for every key of the range. Where there is none: numbers count as 0,
+ * the lease as none, and a compare of the value does not hold, whatever the operator (etcd's `applyCompare`).
  */
 export type Compare = {
   readonly key: Uint8Array
@@ -215,7 +217,10 @@ export type AuthErrorCode =
 
 export class StoreError extends Error {
   readonly code: StoreErrorCode
-  /** For `compacted`: the compact revision; undefined where the store does not tell it (a read refused by an etcd). */
+  /**
+   * For `compacted`: the compact revision; undefined where the store does not tell it (a read refused by an
+   * etcd).
+   */
   readonly revision: number | undefined
   constructor(code: StoreErrorCode, message: string, options?: { revision?: number; cause?: unknown }) {
     super(message, { cause: options?.cause })
@@ -281,7 +286,9 @@ export interface StoreClient {
   close(): Promise<void>
 }
 
-/** The exclusive end of the range of all keys that start with `prefix`; `\0` (all keys from here) for 0xff…ff. */
+/**
+ * The exclusive end of the range of all keys that start with `prefix`; `\0` (all keys from here) for 0xff…ff.
+ */
 export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let length = prefix.length; length > 0; length -= 1) {
     const last = prefix[length - 1] ?? 0xff

@@ -1,6 +1,6 @@
 /**
- * What lies between the member that serves a watch and its reader: batches not read yet, up to a bound, and how
- * the watch ended. An error comes after what is unread; a cancel at once.
+ * What lies between the member that serves a watch and its reader: batches not read yet, up to a bound, and
+ * how the watch ended. An error comes after what is unread; a cancel at once.
  */
 import type { StoreError, WatchBatch } from './store-client.ts'
 

@@ -1,14 +1,16 @@
 /**
- * Compaction by the clock, decided on the leader. Pure but for its own memory: `tick` is told the time and the
- * revision and says what to compact.
+ * Compaction by the clock, decided on the leader. Pure but for its own memory: `tick` is told the time and
+ * the revision and says what to compact.
  *
- *   periodic  samples the revision ten times per interval; compacts, every min(period, 1 h), what was current a
- *             period ago
+ *   periodic  samples the revision ten times per interval; compacts, every min(period, 1 h), what was current
+ *             a period ago
  *   revision  every five minutes, all but the newest `retention` revisions
  *
  * Source: etcd `v3compactor/periodic.go`, `v3compactor/revision.go`.
  */
-/** `periodic`: history older than `retentionMs` goes; `revision`: all but the latest `retention` revisions. */
+/**
+ * `periodic`: history older than `retentionMs` goes; `revision`: all but the latest `retention` revisions.
+ */
 export type AutoCompaction =
   | { readonly mode: 'periodic'; readonly retentionMs: number }
   | { readonly mode: 'revision'; readonly retention: number }

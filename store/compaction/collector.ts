@@ -1,14 +1,14 @@
 /**
- * Removes from index and backend what compaction has made unreachable. Each member does so at its own pace, and
- * no reader can tell how far it is. One round covers one compact revision:
+ * Removes from index and backend what compaction has made unreachable. Each member does so at its own pace,
+ * and no reader can tell how far it is. One round covers one compact revision:
  *
  *   checkpoint ─▶ remove superseded puts ─▶ checkpoint ─▶ remove tombstones
  *
  * The two checkpoints make a crash harmless, whatever subset of the removals the backend keeps:
  *
  *  - The first covers the compaction's own log entry, so a replay never reads a record that is gone.
- *  - The second covers the removal of all that the tombstones hide. If a tombstone were gone and the put before it
- *    were still there, the key would come back.
+ *  - The second covers the removal of all that the tombstones hide. If a tombstone were gone and the put
+ *    before it were still there, the key would come back.
  */
 import type { Powers } from '../../platform/powers.ts'
 import type { StoreState } from '../machine/apply.ts'
@@ -109,7 +109,9 @@ export class GarbageCollector {
     }
   }
 
-  /** Ends when a checkpoint that began after this call has succeeded. A full disk may delay that for any time. */
+  /**
+   * Ends when a checkpoint that began after this call has succeeded. A full disk may delay that for any time.
+   */
   *#checkpoint(): Work {
     const { clock, log } = this.#powers
     for (;;) {

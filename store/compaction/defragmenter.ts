@@ -1,8 +1,8 @@
 /**
- * Gives room back to the disk while the member serves. LevelDB frees what was removed only when it rewrites the
- * tables that hold it, and has no reason of its own to rewrite old ones. So it is asked to, a range of revisions at
- * a time: for all records on request, and for the range of removed ones when they are many.
- * One run at a time; requests that come during a run share the next.
+ * Gives room back to the disk while the member serves. LevelDB frees what was removed only when it rewrites
+ * the tables that hold it, and has no reason of its own to rewrite old ones. So it is asked to, a range of
+ * revisions at a time: for all records on request, and for the range of removed ones when they are many. One
+ * run at a time; requests that come during a run share the next.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'

@@ -1,5 +1,6 @@
 /**
- * Services Lock and Election. Source: etcd `server/etcdserver/api/v3lock/v3lockpb`, `v3election/v3electionpb`.
+ * Services Lock and Election. Source: etcd `server/etcdserver/api/v3lock/v3lockpb`,
+ * `v3election/v3electionpb`.
  */
 import { header } from './header.ts'
 import { KeyValue } from './kv.ts'

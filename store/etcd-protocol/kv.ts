@@ -1,4 +1,6 @@
-/** Service KV, and the records of `mvccpb`. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`. */
+/**
+ * Service KV, and the records of `mvccpb`. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`.
+ */
 import { header, type ResponseHeader } from './header.ts'
 import { bytes, choice, enumKind, flag, int, repeated, signedId } from './proto-field.ts'
 import { type Message, message, nested, type Read, type Written } from './proto-message.ts'

@@ -1,6 +1,7 @@
 /**
- * Every method of etcd's API: its gRPC path, what goes in and out, what is a stream, and its paths on the JSON
- * gateway. Source: etcd `api/etcdserverpb/rpc.proto` and its siblings (their `google.api.http`), 3.4 to 3.7.
+ * Every method of etcd's API: its gRPC path, what goes in and out, what is a stream, and its paths on the
+ * JSON gateway. Source: etcd `api/etcdserverpb/rpc.proto` and its siblings (their `google.api.http`), 3.4 to
+ * 3.7.
  */
 import * as auth from './auth.ts'
 import * as cluster from './cluster.ts'

@@ -20,7 +20,10 @@ const two28 = 0x1000_0000
 const depthMax = 100
 
 export class ProtoReader {
-  /** Messages at any depth within the outermost one, at most; undefined: any number. Set there, before it is read. */
+  /**
+   * Messages at any depth within the outermost one, at most; undefined: any number. Set there, before it is
+   * read.
+   */
   nestedMax: number | undefined
   readonly #bytes: Uint8Array
   readonly #depth: number

@@ -1,6 +1,7 @@
 /**
  * Opens a member's state: back to the last checkpoint, the index rebuilt from the records in revision
- * order, every record's checksum verified. Later records are taken out: the replay of the log writes them again.
+ * order, every record's checksum verified. Later records are taken out: the replay of the log writes them
+ * again.
  */
 import { BackendError } from '../errors.ts'
 import { checkRecord, allRecordKeys, type RecordWithId, type RecordId } from '../mvcc/record.ts'
@@ -31,7 +32,8 @@ export async function openStoreMachine(
   options: MachineOptions,
 ): Promise<StoreMachine> {
   const file = readCheckpointFile(powers.disk, options.directory) ?? (await firstCheckpoint(powers, options))
-  // The process that wrote it may have been killed before its name was durable, and older states are removed because of it.
+  // The process that wrote it may have been killed before its name was durable, and older states are removed
+  // because of it.
   powers.disk.syncDirectory(options.directory)
   const path = `${options.directory}/${file.database}`
   const databases = await options.host.list()
@@ -71,7 +73,10 @@ interface Loading {
   readonly path: string
 }
 
-/** Loads the checkpoint; gives the index that earlier runs had applied, and notes it in case this run is short. */
+/**
+ * Loads the checkpoint; gives the index that earlier runs had applied, and notes it in case this run is
+ * short.
+ */
 async function loadState(into: StateOnBackend, loading: Loading): Promise<number> {
   const { records, state, backend } = into
   const { file, path } = loading

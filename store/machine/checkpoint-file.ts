@@ -1,11 +1,11 @@
 /**
- * The file `checkpoint` in the data directory: which database of the backend is current, up to which log entry
- * it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
- * atomically; a snapshot install switches databases by it. JSON with a checksum; the database is
- * its field `generation`, the metadata are its field `point`.
+ * The file `checkpoint` in the data directory: which database of the backend is current, up to which log
+ * entry it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
+ * atomically; a snapshot install switches databases by it. JSON with a checksum; the database is its field
+ * `generation`, the metadata are its field `point`.
  *
- * The metadata lie here and not in the backend. There they would be a key that is rewritten far from the newest
- * records: every table of LevelDB would overlap all others, and be merged with them instead of moved.
+ * The metadata lie here and not in the backend. There they would be a key that is rewritten far from the
+ * newest records: every table of LevelDB would overlap all others, and be merged with them instead of moved.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Disk, DiskError } from '../../platform/disk.ts'
@@ -78,8 +78,8 @@ export function writeCheckpointFile(disk: Disk, directory: string, file: Checkpo
 }
 
 /**
- * The same without holding up the caller while the disk is busy: even a rename waits for it, where the file system gives
- * the old file's blocks back at once. Nobody else may write the file before `done`.
+ * The same without holding up the caller while the disk is busy: even a rename waits for it, where the file
+ * system gives the old file's blocks back at once. Nobody else may write the file before `done`.
  */
 export function writeCheckpointFileSoon(
   disk: Disk,

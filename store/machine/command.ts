@@ -73,7 +73,9 @@ export function encodeFrame({ leaseClockMs, commands }: CommandFrame, sizeBytes 
 /** Bytes of a msgpack number by its first; of any other it is the number. */
 const numberBytes: Readonly<Record<number, number>> = { 0xcb: 9, 0xcc: 2, 0xcd: 3, 0xce: 5, 0xcf: 9 }
 
-/** The same frame with another lease clock, without decoding its commands: for frames that followers forward. */
+/**
+ * The same frame with another lease clock, without decoding its commands: for frames that followers forward.
+ */
 export function frameAt(bytes: Uint8Array, leaseClockMs: number): Uint8Array {
   const commands = bytes.subarray(2 + (numberBytes[bytes[2] ?? 0] ?? 1))
   const frame = new Uint8Array(11 + commands.length)
@@ -131,8 +133,8 @@ export function decodeFrame(bytes: Uint8Array): CommandFrame {
 }
 
 /**
- * Why a member could not read the command back from its log; undefined: it can. To be asked before proposing: an entry
- * that is committed and cannot be read ends every member, and again at each start.
+ * Why a member could not read the command back from its log; undefined: it can. To be asked before proposing:
+ * an entry that is committed and cannot be read ends every member, and again at each start.
  */
 export function whyUnreadable(command: Command): Refusal | undefined {
   try {

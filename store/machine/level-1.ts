@@ -1,14 +1,15 @@
 /**
- * Converts data of cluster level 1 when a member starts; no other file knows their layout. Release 0.1.0 began
- * each cluster at level 1 and raised it once all members had started, so any of its directories may hold some.
+ * Converts data of cluster level 1 when a member starts; no other file knows their layout. Release 0.1.0
+ * began each cluster at level 1 and raised it once all members had started, so any of its directories may
+ * hold some.
  *
  *                             level 1                          level 2
  *   records                   one per entry of the backend     in blocks
  *   a checkpoint's metadata   in the backend, key c‹index›     in the file `checkpoint`
  *   metadata                  format 1                         format 2: with level and alarms
  *
- * Each write replaces one value by another of the same meaning. A crash may therefore keep any subset of them,
- * and the next start converts the rest.
+ * Each write replaces one value by another of the same meaning. A crash may therefore keep any subset of
+ * them, and the next start converts the rest.
  */
 import type { Disk } from '../../platform/disk.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'

@@ -1,6 +1,6 @@
 /**
- * The metadata: all replicated state that does not lie in records. They are small and written whole, into each
- * checkpoint and at the head of each snapshot. A CRC32C, then msgpack:
+ * The metadata: all replicated state that does not lie in records. They are small and written whole, into
+ * each checkpoint and at the head of each snapshot. A CRC32C, then msgpack:
  *
  *   [2, index, term, revision, compactRevision, leaseClockMs, confState | nil, [] (unused), leases | nil,
  *    auth | nil, members | nil, level, alarms]

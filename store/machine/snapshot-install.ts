@@ -17,8 +17,8 @@ export interface InstallHost {
   readonly openFresh: () => Promise<Backend>
   readonly newState: (backend: Backend) => StateOnBackend
   /**
-   * Calls when no checkpoint of the current state is under way: its file would come after the one that names the new
-   * state.
+   * Calls when no checkpoint of the current state is under way: its file would come after the one that names
+   * the new state.
    */
   readonly afterCheckpoint: (install: () => void) => void
   /** Switches to the new state; `metadata` goes into the checkpoint file. @throws when the old state stays */

@@ -66,14 +66,19 @@ export interface CurrentState extends StateOnBackend {
 }
 
 export class StoreMachine implements StateMachine {
-  /** The index that this member had applied before it restarted. The state is older until the replay reaches it. */
+  /**
+   * The index that this member had applied before it restarted. The state is older until the replay reaches
+   * it.
+   */
   readonly appliedBeforeRestart: number
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
   readonly #changeLog: ChangeLog
   #listener: MachineListener | undefined
   #current: CurrentState
-  /** The highest number that a database ever had here. None is used twice: an older one may still be going. */
+  /**
+   * The highest number that a database ever had here. None is used twice: an older one may still be going.
+   */
   #lastDatabase: number
   #durableIndex: LogIndex
   /** The checkpoint under way. */
@@ -167,7 +172,9 @@ export class StoreMachine implements StateMachine {
     this.#listener?.onApplied(outcomes, revisions)
   }
 
-  /** Gives the bytes added. Until the batch is written, later commands read its records from the change log. */
+  /**
+   * Gives the bytes added. Until the batch is written, later commands read its records from the change log.
+   */
   #addToBatch(revision: RevisionChanges, batch: RecordWithId[]): number {
     let bytes = 0
     for (const change of revision.changes) {
@@ -185,7 +192,10 @@ export class StoreMachine implements StateMachine {
     this.#changeLog.stored()
   }
 
-  /** The changes of a revision that has not been compacted, from memory or the backend; of the compact one, what is left. */
+  /**
+   * The changes of a revision that has not been compacted, from memory or the backend; of the compact one,
+   * what is left.
+   */
   changesAt(revision: number): RevisionChanges {
     const held = this.#changeLog.get(revision)
     if (held) return held
@@ -294,8 +304,8 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * Names a new database in the checkpoint file. @returns false when it has the name, and the directory could not be
-   * synced: the next start may find either file, so both databases must stay, and the member ends.
+   * Names a new database in the checkpoint file. @returns false when it has the name, and the directory could
+   * not be synced: the next start may find either file, so both databases must stay, and the member ends.
    * @throws DiskError when the old file stands
    */
   #nameInFile(file: CheckpointFile): boolean {

@@ -44,7 +44,10 @@ export function furthestWrite(index: number): BackendWrite {
   return { key: furthestKey, value }
 }
 
-/** What `furthestWrite` noted last; 0 when it never did. `path`: the backend's. @throws BackendError `corrupt` */
+/**
+ * What `furthestWrite` noted last; 0 when it never did. `path`: the backend's.
+ * @throws BackendError `corrupt`
+ */
 export function furthestIndex(backend: Pick<Backend, 'get'>, path: string): number {
   const value = backend.get(furthestKey)
   if (value === undefined) return 0

@@ -27,7 +27,9 @@ export type MemberAction =
   /** A member says its name and where its clients find it. */
   | { readonly type: 'attributes'; readonly member: MemberRecord }
   | { readonly type: 'peer-urls'; readonly id: string; readonly peerUrls: readonly string[] }
-  /** Those who began the cluster, as its first leader was told of them; who is known already stays as it is. */
+  /**
+   * Those who began the cluster, as its first leader was told of them; who is known already stays as it is.
+   */
   | { readonly type: 'initial'; readonly members: readonly MemberRecord[] }
   /** `replaces`: takes that one's place as soon as it has caught up. */
   | { readonly type: 'add'; readonly member: MemberRecord; readonly replaces: string | undefined }

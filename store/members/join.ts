@@ -1,7 +1,7 @@
 /**
  * How a member with an empty directory joins a cluster that runs (`--initial-cluster-state existing`). It was
- * added there by its peer URL and has an id already; it asks the others, on their peers' port, who the members
- * are, and finds itself by that URL.
+ * added there by its peer URL and has an id already; it asks the others, on their peers' port, who the
+ * members are, and finds itself by that URL.
  *
  *   MemberAdd(url) ─▶ id ─▶ … new member: who are you all? ─▶ members, voters ─▶ mine is the one with my URL
  *

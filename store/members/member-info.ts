@@ -1,4 +1,6 @@
-/** The members as others are told of them: the replicated record, and what Raft's membership makes of each. */
+/**
+ * The members as others are told of them: the replicated record, and what Raft's membership makes of each.
+ */
 import type { ConfState } from '../../raft/types.ts'
 import { parseFlag, parseList } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'

@@ -1,6 +1,6 @@
 /**
- * Asks a member, over etcd's gRPC, to replace another: `MemberAdd` with a word in the metadata that only this store
- * knows: an etcd would add a learner and replace nobody.
+ * Asks a member, over etcd's gRPC, to replace another: `MemberAdd` with a word in the metadata that only this
+ * store knows: an etcd would add a learner and replace nobody.
  */
 import { GrpcError, type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
 import { MemberAddRequest, MemberAddResponse } from '../etcd-protocol/cluster.ts'

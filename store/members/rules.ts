@@ -44,8 +44,8 @@ export function checkUrls(peerUrls: readonly string[]): void {
 }
 
 /**
- * A new voter counts as one that never starts. A learner is no part of any quorum, so nobody's health speaks against it;
- * etcd looks at the connections then, too. @throws StoreError
+ * A new voter counts as one that never starts. A learner is no part of any quorum, so nobody's health speaks
+ * against it; etcd looks at the connections then, too. @throws StoreError
  */
 export function checkAdd(
   view: MembershipView,
@@ -78,8 +78,8 @@ export function checkAdd(
 }
 
 /**
- * Those who stay are counted. etcd counts all voters and takes one off, also when the one that goes was not among the
- * counted: it keeps a member whose connection comes and goes, and lets it go once it is dead.
+ * Those who stay are counted. etcd counts all voters and takes one off, also when the one that goes was not
+ * among the counted: it keeps a member whose connection comes and goes, and lets it go once it is dead.
  * @throws StoreError
  */
 export function checkRemove(view: MembershipView, id: string): void {

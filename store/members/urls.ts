@@ -6,7 +6,10 @@ export interface MemberUrl {
   readonly isTls: boolean
 }
 
-/** Undefined for what is no `http://host:port` or `https://host:port`. Port 0 is one: a lone member may listen anywhere. */
+/**
+ * Undefined for what is no `http://host:port` or `https://host:port`. Port 0 is one: a lone member may listen
+ * anywhere.
+ */
 export function parseMemberUrl(text: string): MemberUrl | undefined {
   const match = /^(https?):\/\/(?:\[([0-9a-fA-F:.]+)\]|([^/:[\]]+)):(\d{1,5})\/?$/.exec(text)
   const [, scheme, bracketed, plain, port] = match ?? []

@@ -29,8 +29,8 @@ export class BirthLog {
   }
 
   /**
-   * Births less deaths after `revision`, of the slots that `isCounted` takes; undefined when too many happened
-   * to be remembered, or more than `lookMax`.
+   * Births less deaths after `revision`, of the slots that `isCounted` takes; undefined when too many
+   * happened to be remembered, or more than `lookMax`.
    */
   growthSince(
     revision: number,

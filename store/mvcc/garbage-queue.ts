@@ -1,6 +1,6 @@
 /**
- * Records in the order in which they become garbage. Items are numbers in typed arrays, so that millions of them
- * cost V8's collector nothing. The queue has no bound of its own: compaction bounds it.
+ * Records in the order in which they become garbage. Items are numbers in typed arrays, so that millions of
+ * them cost V8's collector nothing. The queue has no bound of its own: compaction bounds it.
  *
  * Each item carries the sum of all hashes up to its own. What a compaction takes from the key space's hash is
  * then one difference, however many records it covers.

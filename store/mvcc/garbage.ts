@@ -1,8 +1,8 @@
 /**
  * Knows which records a compaction makes unreachable, and takes them out of the index when
- * `compaction/collector.ts` asks. A put is garbage when it was superseded at or before the compact revision. A
- * tombstone is garbage when it lies before it: a watch may start at the compact revision itself and must see the
- * delete (etcd 18089, 19179).
+ * `compaction/collector.ts` asks. A put is garbage when it was superseded at or before the compact revision.
+ * A tombstone is garbage when it lies before it: a watch may start at the compact revision itself and must
+ * see the delete (etcd 18089, 19179).
  *
  * A record leaves the key space's hash when it becomes garbage, not when it is removed: members remove at
  * different times, and their hashes must agree.

@@ -216,7 +216,9 @@ export class Mvcc {
     return keyRecord(fields, key)
   }
 
-  /** The keys of a range at an old revision, from those of now and the births since; undefined: to be walked. */
+  /**
+   * The keys of a range at an old revision, from those of now and the births since; undefined: to be walked.
+   */
   #countAt({ range, revision }: RangeQuery): number | undefined {
     const count = this.#index.countLive(range)
     const isCounted = (slot: number) => isInRange(range, this.#table.keyOf(slot))
@@ -247,7 +249,9 @@ export class Mvcc {
     return stored === undefined || stored.isTombstone ? undefined : { main: stored.main, sub: stored.sub }
   }
 
-  /** Puts a key at the next revision. Reads of the newest state see it at once; `commit` ends the revision. */
+  /**
+   * Puts a key at the next revision. Reads of the newest state see it at once; `commit` ends the revision.
+   */
   put(key: string, value: Uint8Array, lease: string | undefined): void {
     const slot = this.#index.find(key)
     const modRevision = this.#revision + 1
@@ -327,7 +331,9 @@ export class Mvcc {
     this.compact(options.compactRevision)
   }
 
-  /** Forgets history before `revision`. The caller has checked that it lies in (compactRevision, revision]. */
+  /**
+   * Forgets history before `revision`. The caller has checked that it lies in (compactRevision, revision].
+   */
   compact(revision: number): void {
     assert(revision <= this.#revision, () => `cannot compact ${revision}, now is ${this.#revision}`)
     this.#compactRevision = Math.max(this.#compactRevision, revision)
@@ -335,8 +341,8 @@ export class Mvcc {
   }
 
   /**
-   * The sub-revisions of the compact revision whose records are left, in order: those of keys that the same transaction
-   * changed again are not, and after a restore from a file there are none.
+   * The sub-revisions of the compact revision whose records are left, in order: those of keys that the same
+   * transaction changed again are not, and after a restore from a file there are none.
    */
   get survivingSubs(): readonly number[] {
     const revision = this.#compactRevision

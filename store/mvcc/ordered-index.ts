@@ -237,7 +237,8 @@ export class OrderedIndex {
 }
 
 function splitLeaf(leaf: Leaf): Split {
-  // Ascending inserts (revision-like and generated names) leave full leaves behind rather than half-full ones.
+  // Ascending inserts (revision-like and generated names) leave full leaves behind rather than half-full
+  // ones.
   const keep = leaf.keys.length - (leaf.keys.length >> 2)
   const right: Leaf = {
     kind: 'leaf',

@@ -169,8 +169,9 @@ const backendKeyPrefix = 0x72 // 'r'
 const backendKeyBytes = 13
 
 /**
- * The backend's key of a record: `r`, revision (u64), sub-revision (u32), so that keys sort by revision. Cut from Node's
- * pool: memory of its own for each would be several times as large, and the collector frees it piece by piece.
+ * The backend's key of a record: `r`, revision (u64), sub-revision (u32), so that keys sort by revision. Cut
+ * from Node's pool: memory of its own for each would be several times as large, and the collector frees it
+ * piece by piece.
  */
 export function backendKeyOf(recordId: RecordId): Uint8Array {
   assert(recordId.main > 0 && recordId.sub >= 0, () => `no record lies at ${recordId.main}/${recordId.sub}`)

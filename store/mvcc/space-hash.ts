@@ -1,9 +1,10 @@
 /**
  * A running hash of the key space: the sum, modulo 2^32, of a scrambled checksum of every record that
  * compaction has not made garbage. A record's checksum covers key, value, revisions, lease and id, so members
- * whose records differ have, but for one chance in 2^32, different sums; and as a sum has no order, a put adds
- * one number, a compaction takes some away, and nobody ever walks the keys. It is a definition of our own, the
- * same on all members; etcd's CRC over its bucket in file order would be a walk of all records at every check.
+ * whose records differ have, but for one chance in 2^32, different sums; and as a sum has no order, a put
+ * adds one number, a compaction takes some away, and nobody ever walks the keys. It is a definition of our
+ * own, the same on all members; etcd's CRC over its bucket in file order would be a walk of all records at
+ * every check.
  *
  *   sum(now)        = Σ of records that are not garbage at the compact revision
  *   sum(revision R) = sum(now) − Σ of records made after R          R in [compact revision, now]
@@ -15,7 +16,10 @@ import { assert, AssertionFailed } from '../../platform/assert.ts'
 /** Revisions whose sums are at hand: a power of two. */
 const recentCount = 65_536
 
-/** Scrambles a record's checksum (MurmurHash3's finalizer): checksums are linear, their plain sum would be weak. */
+/**
+ * Scrambles a record's checksum (MurmurHash3's finalizer): checksums are linear, their plain sum would be
+ * weak.
+ */
 export function scrambled(checksum: number): number {
   let hash = checksum
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)

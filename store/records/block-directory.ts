@@ -1,6 +1,6 @@
 /**
- * Which blocks there are, and which of their records are still wanted. Rows of sorted columns, 19 bytes each, so
- * that a million blocks are five buffers. Blocks are added in order; empty rows stay until `closeGaps`.
+ * Which blocks there are, and which of their records are still wanted. Rows of sorted columns, 19 bytes each,
+ * so that a million blocks are five buffers. Blocks are added in order; empty rows stay until `closeGaps`.
  */
 import { assert } from '../../platform/assert.ts'
 import type { RecordId } from '../mvcc/record.ts'
@@ -17,7 +17,9 @@ interface Columns {
   readonly sub: Uint32Array
   /** A bit per position whose record is wanted. */
   readonly wanted: Uint32Array
-  /** The span's count, and flags: within one revision; the backend holds a mark; `wanted` is not written yet. */
+  /**
+   * The span's count, and flags: within one revision; the backend holds a mark; `wanted` is not written yet.
+   */
   readonly shape: Uint16Array
   /** Records that the stored block holds, wanted or not. */
   readonly stored: Uint8Array
@@ -56,7 +58,9 @@ export class BlockDirectory {
     return new BlockDirectory({ columns, length: this.#length })
   }
 
-  /** Adds a block behind all others. `held` has a bit per record in it; `mark` is the mask stored beside it. */
+  /**
+   * Adds a block behind all others. `held` has a bit per record in it; `mark` is the mask stored beside it.
+   */
   add({ first, isWithinRevision, count }: BlockSpan, held: number, mark?: number): void {
     const row = this.#length
     const isLater = row === 0 || compare(this.#columns, row - 1, first) < 0
@@ -72,7 +76,10 @@ export class BlockDirectory {
     this.#length = row + 1
   }
 
-  /** The row of the block that holds a wanted record of `recordId`, or -1. Rows move when `closeGaps` is called. */
+  /**
+   * The row of the block that holds a wanted record of `recordId`, or -1. Rows move when `closeGaps` is
+   * called.
+   */
   find(recordId: RecordId): number {
     let low = 0
     let high = this.#length

@@ -1,6 +1,6 @@
 /**
- * A block: neighbouring records as one entry of the backend. LevelDB's work goes by the entry as well as by the byte
- * (a call, a memtable node, a table entry), so sixteen small records in one cost it a fraction.
+ * A block: neighbouring records as one entry of the backend. LevelDB's work goes by the entry as well as by
+ * the byte (a call, a memtable node, a table entry), so sixteen small records in one cost it a fraction.
  *
  *   offset 0   u32  CRC32C of the header after this field, continued from the first record's sub-revision
  *          4   u8   format (high nibble, 2) and flag: within one revision
@@ -10,8 +10,8 @@
  *         22   u32  per position: the record's length, 0 where there is none
  *              …    the records, back to back, each with its own checksum
  *
- * A block covers either so many revisions of one record each, or so many sub-revisions of one revision. So where a
- * record lies in it follows from its id alone, also after others have been taken out.
+ * A block covers either so many revisions of one record each, or so many sub-revisions of one revision. So
+ * where a record lies in it follows from its id alone, also after others have been taken out.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/record.ts'

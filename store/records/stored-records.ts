@@ -4,12 +4,12 @@
  *   r‹id of its first record›     a block
  *   r‹id of its first record›0    its mark, which says what is still wanted of it: u32 mask, u32 CRC32C
  *
- * A block that loses a few records gets a mark. One that has lost half of them is written again without them. So
- * garbage takes at most as much room as the rest, and a record is moved at most once on average.
+ * A block that loses a few records gets a mark. One that has lost half of them is written again without them.
+ * So garbage takes at most as much room as the rest, and a record is moved at most once on average.
  *
- * Batches that no checkpoint covers may be lost in any combination. A lost removal is harmless: the next start
- * finds the same garbage again. That start also removes the blocks after its checkpoint, because the replay of the
- * log may pack the same records into other blocks.
+ * Batches that no checkpoint covers may be lost in any combination. A lost removal is harmless: the next
+ * start finds the same garbage again. That start also removes the blocks after its checkpoint, because the
+ * replay of the log may pack the same records into other blocks.
  */
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
@@ -44,7 +44,9 @@ export class StoredRecords implements RecordReader {
     return this.#reader.read(recordId)
   }
 
-  /** Takes records that follow all others, and gives their blocks to write. `logIndex` is the applied index. */
+  /**
+   * Takes records that follow all others, and gives their blocks to write. `logIndex` is the applied index.
+   */
   append(records: readonly RecordWithId[], logIndex: number): readonly BackendWrite[] {
     return packBlocks(records, logIndex).map((block) => {
       this.#blocks.add(block, maskOf(block))
@@ -60,7 +62,8 @@ export class StoredRecords implements RecordReader {
   }
 
   /**
-   * One batch for each block that has lost records, in key order. Records may be added meanwhile, but not dropped.
+   * One batch for each block that has lost records, in key order. Records may be added meanwhile, but not
+   * dropped.
    * @throws BackendError when a block is missing or damaged
    */
   *sweep(): Generator<readonly BackendWrite[]> {
@@ -95,8 +98,9 @@ export class StoredRecords implements RecordReader {
   }
 
   /**
-   * Finds the records up to a checkpoint's revision, at the start, and gives them in order. `logIndex`: the highest
-   * that a block tells, 0 when none does. `later`: what to write so that nothing lies behind. @throws BackendError
+   * Finds the records up to a checkpoint's revision, at the start, and gives them in order. `logIndex`: the
+   * highest that a block tells, 0 when none does. `later`: what to write so that nothing lies behind. @throws
+   * BackendError
    */
   async load(
     scan: AsyncIterable<readonly BackendEntry[]>,
@@ -110,7 +114,8 @@ export class StoredRecords implements RecordReader {
       for (const [key, value] of entries) {
         const recordId = recordIdOf(key)
         if (recordId === undefined) {
-          // A mark lies right behind its block. One without is left over: its own removal was lost, its block's was not.
+          // A mark lies right behind its block. One without is left over: its own removal was lost, its
+          // block's was not.
           if (held && isSame(key, markKey(held.first)))
             this.#found(held, visit, this.#wantedBy(value, held.first))
           else {

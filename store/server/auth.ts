@@ -1,7 +1,7 @@
 /**
  * etcd's Auth service, one method per RPC, whatever protocol they come by; and who a request's credentials
- * stand for. Changes go through the log and are checked again there; questions are linearizable. Passwords are
- * hashed before a command is proposed, on a thread of their own.
+ * stand for. Changes go through the log and are checked again there; questions are linearizable. Passwords
+ * are hashed before a command is proposed, on a thread of their own.
  *
  *   authenticate   read index ─▶ password right at auth revision R? ─▶ log entry ─▶ still R? token
  *                                      ▲                                              │ no
@@ -26,7 +26,9 @@ import type { ReplicaWith } from './replica.ts'
 export interface Credentials {
   /** Of the metadata (`token`) or the header (`Authorization`); it counts before the certificate. */
   readonly token?: string | undefined
-  /** Of the client's verified certificate. Not for requests that another party passes on (a gateway's own). */
+  /**
+   * Of the client's verified certificate. Not for requests that another party passes on (a gateway's own).
+   */
   readonly commonName?: string | undefined
 }
 

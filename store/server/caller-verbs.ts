@@ -1,7 +1,7 @@
 /**
- * The verbs as one caller may use them while auth is on. Each is refused early where it must be. Rights may change
- * while a request is under way, so a read is checked again in the turn in which it is answered, and a write is
- * checked again where it is applied (`auth/check.ts`).
+ * The verbs as one caller may use them while auth is on. Each is refused early where it must be. Rights may
+ * change while a request is under way, so a read is checked again in the turn in which it is answered, and a
+ * write is checked again where it is applied (`auth/check.ts`).
  */
 import type { Caller } from '../auth/actions.ts'
 import {

@@ -1,6 +1,6 @@
 /**
- * The ports of a member: what listens for clients serves the native protocol, etcd's gRPC and HTTP alike, each on
- * every address; what listens for monitoring serves health and metrics only.
+ * The ports of a member: what listens for clients serves the native protocol, etcd's gRPC and HTTP alike,
+ * each on every address; what listens for monitoring serves health and metrics only.
  */
 import { grpcCodes, type GrpcHandler, type GrpcObserver, type GrpcServerCall } from '../../platform/grpc.ts'
 import {

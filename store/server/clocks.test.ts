@@ -1,4 +1,7 @@
-/** Clocks that jump and processes that stall: nothing in the store follows the wall clock, and a stall is nobody's death. */
+/**
+ * Clocks that jump and processes that stall: nothing in the store follows the wall clock, and a stall is
+ * nobody's death.
+ */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'

@@ -1,9 +1,9 @@
 /**
- * Whether members hold the same data. The leader asks every minute, after each compaction, and when a peer has
- * connected anew, as after a restart. Members compare the hash of the key space at one revision and
- * one compact revision; one that is behind gets a moment, one that cannot be compared is left out. A difference that is
- * there a second time is an alarm: about those who differ from what most of all members hold, or, when all were
- * compared and no majority agrees, about nobody in particular, which stops them all.
+ * Whether members hold the same data. The leader asks every minute, after each compaction, and when a peer
+ * has connected anew, as after a restart. Members compare the hash of the key space at one revision and one
+ * compact revision; one that is behind gets a moment, one that cannot be compared is left out. A difference
+ * that is there a second time is an alarm: about those who differ from what most of all members hold, or,
+ * when all were compared and no majority agrees, about nobody in particular, which stops them all.
  *
  * Source: etcd `corrupt.go` (there the checks are off by default, and an alarm always stops the cluster).
  */
@@ -36,8 +36,9 @@ export interface CorruptionOptions {
 export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' | 'compactRevision'>
 
 /**
- * Who has other data than most: ids, or `anyMember` when all `memberCount` were compared and no majority agrees;
- * empty: all that can be compared are the same; undefined: that cannot be told without the others. Pure.
+ * Who has other data than most: ids, or `anyMember` when all `memberCount` were compared and no majority
+ * agrees; empty: all that can be compared are the same; undefined: that cannot be told without the others.
+ * Pure.
  */
 export function whoDiffers(
   own: ComparedHash,

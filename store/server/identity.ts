@@ -1,7 +1,7 @@
 /**
  * The file `identity` in a data directory: whose data it is. Written once, at the first start; a directory
- * that is another member's, another cluster's, or no member's at all is refused rather than guessed about. (That
- * a directory was wiped is noticed by the peers: Raft's handshake carries a uuid of its own.)
+ * that is another member's, another cluster's, or no member's at all is refused rather than guessed about.
+ * (That a directory was wiped is noticed by the peers: Raft's handshake carries a uuid of its own.)
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
@@ -77,7 +77,10 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
   }
 }
 
-/** Reads the identity, or makes that of an initial member in an empty directory. @throws DataDirectoryError */
+/**
+ * Reads the identity, or makes that of an initial member in an empty directory.
+ * @throws DataDirectoryError
+ */
 export function openIdentity(powers: IdentityPowers, options: IdentityOptions): Identity {
   return findIdentity(powers, options) ?? createIdentity(powers, options)
 }
@@ -131,7 +134,10 @@ export function createIdentity(
   return writeIdentity(powers.disk, directory, { format: 1, name, memberId, clusterId, ...whom })
 }
 
-/** Says whose a directory is that holds all that it needs (a restored one). Its last file: without it, it is refused. */
+/**
+ * Says whose a directory is that holds all that it needs (a restored one). Its last file: without it, it is
+ * refused.
+ */
 export function writeIdentity(disk: Disk, directory: string, identity: Identity): Identity {
   disk.replaceFile(`${directory}/identity`, sealJson(identity))
   return identity

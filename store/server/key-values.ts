@@ -125,7 +125,9 @@ export class KeyValueVerbs {
     )
   }
 
-  /** A compaction went past the revision that a range of "now" was being read at: once more, from the start. */
+  /**
+   * A compaction went past the revision that a range of "now" was being read at: once more, from the start.
+   */
   #overtaken(whole: Whole, error: StoreError | NotLeader): void {
     const { request, first, restarts } = whole
     const mayRestart = first !== undefined && !request.revision && error.code === 'compacted'

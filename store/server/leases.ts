@@ -1,6 +1,6 @@
 /**
- * Lease verbs, on any member: writes go through the log, so a renewal and a revocation have one order and none
- * that is renewed after its end is told otherwise. Source: etcd v3rpc/lease.go, lease/lessor.go.
+ * Lease verbs, on any member: writes go through the log, so a renewal and a revocation have one order and
+ * none that is renewed after its end is told otherwise. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
 import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
@@ -139,7 +139,10 @@ export class LeaseVerbs {
     )
   }
 
-  /** On the leader: ends the leases that have run out, and keeps the lease clock going. Call a few times a second. */
+  /**
+   * On the leader: ends the leases that have run out, and keeps the lease clock going. Call a few times a
+   * second.
+   */
   tick(nowMs: number): void {
     const replica = this.#replica
     const { leases } = replica.machine.state

@@ -1,7 +1,8 @@
 /**
- * What a member does about the membership by itself. The leader of a new cluster writes the initial members into
- * the log. Each member publishes its name and client URLs. The leader swaps in a replacement that has caught up,
- * and raises the cluster level. All of it follows from the replicated state, so any leader can continue it.
+ * What a member does about the membership by itself. The leader of a new cluster writes the initial members
+ * into the log. Each member publishes its name and client URLs. The leader swaps in a replacement that has
+ * caught up, and raises the cluster level. All of it follows from the replicated state, so any leader can
+ * continue it.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'

@@ -117,8 +117,8 @@ export class MemberVerbs {
   }
 
   /**
-   * Puts a new member in the place of another: answered as soon as the new one may be started (it learns). When
-   * it has caught up, the leader of then swaps the two in one joint change.
+   * Puts a new member in the place of another: answered as soon as the new one may be started (it learns).
+   * When it has caught up, the leader of then swaps the two in one joint change.
    */
   replace(
     request: { readonly remove: string; readonly peerUrls: readonly string[] },
@@ -197,7 +197,9 @@ export class MemberVerbs {
     else this.#clock.setTimer(retryMs, () => this.#judgeUntil(deadlineMs, request, done))
   }
 
-  /** Undefined: proposed, `done` will hear; `notYet`: to be tried again, and what to say when that is in vain. */
+  /**
+   * Undefined: proposed, `done` will hear; `notYet`: to be tried again, and what to say when that is in vain.
+   */
   #propose(request: MembershipRequest, done: Done): StoreError | NotYet | undefined {
     const unready = this.#whyUnready()
     if (unready) return { notYet: unready }

@@ -1,4 +1,7 @@
-/** Who a member is and whom it knows when it starts: by its data directory, its flags, or the cluster it joins. */
+/**
+ * Who a member is and whom it knows when it starts: by its data directory, its flags, or the cluster it
+ * joins.
+ */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { askIntroduction, type RaftMember } from '../../raft/index.ts'

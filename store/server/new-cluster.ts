@@ -1,6 +1,6 @@
 /**
- * `--force-new-cluster`: what is kept and what is dropped, said before it is done. For a member whose fellows are
- * lost for good; everyone else's id is removed for ever, so that none of them can come back and disagree.
+ * `--force-new-cluster`: what is kept and what is dropped, said before it is done. For a member whose fellows
+ * are lost for good; everyone else's id is removed for ever, so that none of them can come back and disagree.
  */
 import type { Log } from '../../platform/log.ts'
 import type { NewClusterOptions, NewClusterPlan } from '../../raft/index.ts'

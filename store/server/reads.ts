@@ -5,8 +5,8 @@
  *
  *   asked ─▶ round confirmed ─▶ applied that far ─▶ answered, for `sliceMs` at a time
  *
- * Between two slices the event loop turns: hundreds of large lists that were asked for at once must not keep a leader from
- * its heartbeats.
+ * Between two slices the event loop turns: hundreds of large lists that were asked for at once must not keep
+ * a leader from its heartbeats.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { RaftNode, ReadIndexResult } from '../../raft/raft-node.ts'
@@ -100,7 +100,10 @@ export class Reads {
     })
   }
 
-  /** Calls `run` in one of the next turns, after those that were ready before: for the further pages of a long read. */
+  /**
+   * Calls `run` in one of the next turns, after those that were ready before: for the further pages of a long
+   * read.
+   */
   later(page: Ready): void {
     this.#ready.push(page)
     this.#answerLater()

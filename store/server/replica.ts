@@ -1,7 +1,7 @@
 /**
- * This member's access to the replicated state, on which all verbs are built. `propose` changes the state through
- * the log, from any member; `read` looks at it once it is fresh enough. Nothing here blocks: answers come by
- * callback. Proposals and reads are bounded, and a request beyond the bounds is refused, not queued.
+ * This member's access to the replicated state, on which all verbs are built. `propose` changes the state
+ * through the log, from any member; `read` looks at it once it is fresh enough. Nothing here blocks: answers
+ * come by callback. Proposals and reads are bounded, and a request beyond the bounds is refused, not queued.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Powers } from '../../platform/powers.ts'
@@ -236,7 +236,9 @@ export class Replica {
     return this.machine.state.members.clientEndpoints()
   }
 
-  /** Calls `listener` whenever the leader, the members or their addresses have changed. It must not propose. */
+  /**
+   * Calls `listener` whenever the leader, the members or their addresses have changed. It must not propose.
+   */
   onClusterChange(listener: () => void): void {
     this.#clusterListeners.push(listener)
   }

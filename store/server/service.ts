@@ -1,6 +1,6 @@
 /**
- * The verbs of one member, in groups, whatever protocol they come by: `service.kv.txn`, `service.leases.grant`.
- * Each group is a file of this folder and is built on `replica.ts`.
+ * The verbs of one member, in groups, whatever protocol they come by: `service.kv.txn`,
+ * `service.leases.grant`. Each group is a file of this folder and is built on `replica.ts`.
  */
 import type { Powers } from '../../platform/powers.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
@@ -42,7 +42,9 @@ export interface StoreService {
   readonly corruption: CorruptionCheck
   /** What members ask each other beside the log. */
   readonly questions: PeerQuestions
-  /** The verbs with a caller's rights. A protocol asks anew for each request, since auth may be switched on. */
+  /**
+   * The verbs with a caller's rights. A protocol asks anew for each request, since auth may be switched on.
+   */
   verbsOf(caller: Caller | undefined): ClientVerbs
   status(): MemberStatus
   /** Ends all requests and watches. */

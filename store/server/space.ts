@@ -1,9 +1,9 @@
 /**
  * Whether there is room for another put. The quota counts the bytes of records, not of files: what is deleted
  * and compacted counts no more at once, whatever LevelDB has freed. Deletes, compaction and the log's own
- * bookkeeping go on beyond it, in the headroom that the disk keeps (`backend/level`). An alarm that was raised
- * for want of room is taken back by itself below nine tenths of the quota, and not before something was freed: one
- * threshold would make it flap.
+ * bookkeeping go on beyond it, in the headroom that the disk keeps (`backend/level`). An alarm that was
+ * raised for want of room is taken back by itself below nine tenths of the quota, and not before something
+ * was freed: one threshold would make it flap.
  */
 import { StoreError } from '../client/store-client.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'

@@ -1,6 +1,6 @@
 /**
- * Runs a member's watch hub: catches up watchers that are behind, tells idle ones their progress, and ends all
- * watches on a member that cannot serve them, so that their clients go to another.
+ * Runs a member's watch hub: catches up watchers that are behind, tells idle ones their progress, and ends
+ * all watches on a member that cannot serve them, so that their clients go to another.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -55,7 +55,10 @@ export class Watches {
     this.hub.tellProgress()
   }
 
-  /** Call a few times a second. Time in which this process `hasStalled` does not count as time without a leader. */
+  /**
+   * Call a few times a second. Time in which this process `hasStalled` does not count as time without a
+   * leader.
+   */
   tick(nowMs: number, hasStalled: boolean): void {
     const { progressEveryMs, leaderlessMs } = this.#options
     if (hasStalled || this.#replica.hasLeader) this.#leaderSeenMs = nowMs

@@ -2,7 +2,8 @@
  * How bbolt lays out a file: pages of one size, two of them metas, the rest nodes of B+trees. Integers are in
  * the byte order of the machine that wrote it: little-endian wherever etcd runs.
  *
- *   page     id u64, flags u16, count u16, overflow u32 (further pages that belong to it), then `count` elements
+ *   page     id u64, flags u16, count u16, overflow u32 (further pages that belong to it), then `count`
+ *            elements
  *   branch   element: pos u32, key length u32, child page u64
  *   leaf     element: flags u32 (1: a bucket), pos u32, key length u32, value length u32
  *            `pos` counts from the element's own first byte to its key; the value follows the key

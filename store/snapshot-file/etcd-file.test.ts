@@ -1,6 +1,6 @@
 /**
- * A snapshot that etcd 3.4.23 made (`testdata/`), of: user root; put a 1; put b 2; del a; put a 3; put c 4 with
- * a lease of 1000 s; compact 4; role r, readwrite on [a, z); user joe with r; auth enable.
+ * A snapshot that etcd 3.4.23 made (`testdata/`), of: user root; put a 1; put b 2; del a; put a 3; put c 4
+ * with a lease of 1000 s; compact 4; role r, readwrite on [a, z); user joe with r; auth enable.
  */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'

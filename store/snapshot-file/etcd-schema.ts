@@ -9,8 +9,8 @@
  *   members          id in hex → JSON; members_removed: id in hex → `removed`
  *   cluster          clusterVersion → `3.4.0`
  *   meta             consistent_index, term → u64; scheduledCompactRev, finishedCompactRev → revision
- *   alarm            AlarmMember → nothing. Not written and not read: an alarm tells of a member, and a restored
- *                    cluster has others.
+ *   alarm            AlarmMember → nothing. Not written and not read: an alarm tells of a member, and a
+ *                    restored cluster has others.
  *
  * Integers are big-endian.
  */

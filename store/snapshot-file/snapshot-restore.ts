@@ -1,6 +1,6 @@
 /**
- * A snapshot file, of this store or of etcd, as the data directory of one member of a new cluster. Each member
- * of it is restored from the same file; they start as if all had been given one snapshot.
+ * A snapshot file, of this store or of etcd, as the data directory of one member of a new cluster. Each
+ * member of it is restored from the same file; they start as if all had been given one snapshot.
  *
  * Revisions are raised, and all history is marked compacted, so that a client of the old cluster whose cache
  * is ahead of the snapshot cannot take old revisions for new ones: its watches end with `compacted` and it

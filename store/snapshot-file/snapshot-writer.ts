@@ -32,7 +32,10 @@ const openMax = 2
 export interface SnapshotFile {
   /** With the trailer. */
   readonly sizeBytes: number
-  /** The next bytes, at most so many; undefined at the end. @throws DiskError; StoreError `closed` after `close` */
+  /**
+   * The next bytes, at most so many; undefined at the end.
+   * @throws DiskError; StoreError `closed` after `close`
+   */
   read(bytesMax: number): Uint8Array | undefined
   /** Removes the file. Idempotent. */
   close(): void

@@ -1,4 +1,6 @@
-/** Answers a range from the key space: revisions checked, sorted and bounded as etcd does (apply.go `Range`). */
+/**
+ * Answers a range from the key space: revisions checked, sorted and bounded as etcd does (apply.go `Range`).
+ */
 import { unreachable } from '../../platform/assert.ts'
 import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'

@@ -30,7 +30,9 @@ const operators = ['=', '!=', '<', '>'] as const
 const targets = ['mod', 'create', 'version', 'value', 'lease'] as const
 const sortOrders = ['ascend', 'descend'] as const
 const sortTargets = ['key', 'version', 'create', 'mod', 'value'] as const
-/** Transactions within transactions, at most; every level costs an operation, so no more can be said anyway. */
+/**
+ * Transactions within transactions, at most; every level costs an operation, so no more can be said anyway.
+ */
 const depthMax = 128
 
 /** Encodes a request. The bytes are the caller's. */

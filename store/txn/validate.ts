@@ -37,7 +37,10 @@ export function checkRequestSize(sizeBytes: number, bytesMax = requestBytesMax):
   }
 }
 
-/** @throws Refusal `too-many-operations`, `key-not-provided`, `value-provided`, `lease-provided`, `duplicate-key` */
+/**
+ * @throws Refusal `too-many-operations`, `key-not-provided`, `value-provided`, `lease-provided`,
+ * `duplicate-key`
+ */
 export function checkTxn(request: TxnRequest, limits = defaultTxnLimits): void {
   checkLists(request, limits.operationsMax, { left: limits.operationsInAllMax })
   if (mayWriteTwice(request.success)) checkWrites(request.success)

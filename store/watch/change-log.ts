@@ -1,6 +1,7 @@
 /**
  * The newest changes in memory, by revision, shared by all watchers: no copy per watcher. A watcher that
- * falls behind its start reads the backend instead. Revisions are dense: the oldest held and the newest say all.
+ * falls behind its start reads the backend instead. Revisions are dense: the oldest held and the newest say
+ * all.
  *
  * What the backend has not been given yet stays here, however much it is: the next command may read it.
  */
@@ -9,8 +10,8 @@ import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 
 /**
- * Bytes held at most of records that the backend has; the newest revision is always held. Under load so few die
- * young, which is cheap for V8's collector.
+ * Bytes held at most of records that the backend has; the newest revision is always held. Under load so few
+ * die young, which is cheap for V8's collector.
  */
 export const logBytesMax = 512 * 1024
 /** A power of two, as is all that the ring grows through. */
@@ -25,7 +26,9 @@ function sizeOf({ changes }: RevisionChanges): number {
 export class ChangeLog {
   /** A ring: a revision lies at its number modulo the length. */
   #held: (RevisionChanges | undefined)[] = emptyRing(revisionsAtFirst)
-  /** Of the revisions held, at the same places: what leaves need not be looked at, it has long left the cache. */
+  /**
+   * Of the revisions held, at the same places: what leaves need not be looked at, it has long left the cache.
+   */
   #sizes = new Float64Array(revisionsAtFirst)
   /** The oldest revision held; 0: none. */
   #first = 0

@@ -174,7 +174,10 @@ export class WatchHub {
     return watcher
   }
 
-  /** The first revision that `watcher`, which may have ended, was not told of: where another goes on in its place. */
+  /**
+   * The first revision that `watcher`, which may have ended, was not told of: where another goes on in its
+   * place.
+   */
   nextOf(watcher: Watcher): number {
     return watcher.isSynced ? Math.max(watcher.next, this.#revision + 1) : watcher.next
   }
@@ -228,7 +231,8 @@ export class WatchHub {
     if (previous === undefined) return undefined
     if (this.#lastShown?.change === change) return this.#lastShown.previous
     const source = this.#source()
-    // What is being published was applied in this turn: a compaction at its side has not removed anything yet.
+    // What is being published was applied in this turn: a compaction at its side has not removed anything
+    // yet.
     const isThere = revision > source.compactRevision || this.#isPublishing
     const shown = { change, previous: isThere ? source.recordAt(previous) : undefined }
     this.#lastShown = shown
@@ -249,8 +253,9 @@ export class WatchHub {
   }
 
   /**
-   * Gives watchers that are behind and ready one bounded piece each, until `isOver`: when a member dies, hundreds of its
-   * watchers may come at once, and each has thousands of revisions read for it, wanted or not.
+   * Gives watchers that are behind and ready one bounded piece each, until `isOver`: when a member dies,
+   * hundreds of its watchers may come at once, and each has thousands of revisions read for it, wanted or
+   * not.
    */
   pump(isOver: () => boolean = () => false): void {
     for (const watcher of [...this.#behind]) {

@@ -1,8 +1,8 @@
 /**
  * One command of a test run, which ends by its deadline whatever it does.
  *
- * Its output goes to a file, not to a pipe: a pipe stays open as long as any descendant holds it, and tests of
- * clusters have many descendants. It leads a process group of its own, which is killed when it has ended.
+ * Its output goes to a file, not to a pipe: a pipe stays open as long as any descendant holds it, and tests
+ * of clusters have many descendants. It leads a process group of its own, which is killed when it has ended.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'

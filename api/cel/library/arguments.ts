@@ -1,6 +1,6 @@
 /**
- * Reads a function's arguments. The evaluator has matched them with the declared types, so that only the items
- * of lists can still be of another one, which is CEL's `no such overload`.
+ * Reads a function's arguments. The evaluator has matched them with the declared types, so that only the
+ * items of lists can still be of another one, which is CEL's `no such overload`.
  */
 import { noSuchOverload } from '../errors.ts'
 import { CelList, Opaque } from '../values.ts'

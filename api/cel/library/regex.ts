@@ -12,7 +12,9 @@ import type { CelValue } from '../values.ts'
 import { intOf, textOf } from './arguments.ts'
 
 const patternsMax = 256
-/** Compiled patterns, the oldest first. Only a pattern's text decides what it means, so that all may share it. */
+/**
+ * Compiled patterns, the oldest first. Only a pattern's text decides what it means, so that all may share it.
+ */
 const patterns = new Map<string, RE2JS>()
 
 /**

@@ -1,7 +1,8 @@
 /**
  * The functions that every CEL has: sizes, conversions, string tests, parts of times, optional values.
  *
- * Source: cel-spec langdef.md (list of standard definitions); cel-go common/stdlib, common/types, cel/library.go.
+ * Source: cel-spec langdef.md (list of standard definitions); cel-go common/stdlib, common/types,
+ * cel/library.go.
  */
 import { CelError, noSuchOverload } from '../errors.ts'
 import { globalFunction, memberFunction } from '../function-table.ts'

@@ -134,8 +134,8 @@ function exceededText(
 }
 
 /**
- * What a write does to a quota of its namespace: nothing, a new status that has to be written before the object
- * is (by compare with the revision that was read), or a refusal in upstream's words.
+ * What a write does to a quota of its namespace: nothing, a new status that has to be written before the
+ * object is (by compare with the revision that was read), or a refusal in upstream's words.
  */
 export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult {
   const { subject, object } = charge

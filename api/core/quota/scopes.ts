@@ -1,6 +1,6 @@
 /**
- * Which objects a ResourceQuota with scopes is about. All scopes must hold; only pods have any, and claims the
- * class of their attributes.
+ * Which objects a ResourceQuota with scopes is about. All scopes must hold; only pods have any, and claims
+ * the class of their attributes.
  *
  * Source: kubernetes pkg/quota/v1/evaluator/core/pods.go (podMatchesScopeFunc), persistent_volume_claims.go.
  */

@@ -127,8 +127,8 @@ function lastAppliedOf(manager: string, live: KubeObject | undefined): string | 
 }
 
 /**
- * Fields that client-side apply set and nobody has changed since: kubectl may change them without a conflict, so that
- * `kubectl apply --server-side` follows `kubectl apply`.
+ * Fields that client-side apply set and nobody has changed since: kubectl may change them without a conflict,
+ * so that `kubectl apply --server-side` follows `kubectl apply`.
  * Source: apimachinery managedfields/internal/lastappliedmanager.go.
  */
 function lastAppliedFields(manager: string, live: KubeObject | undefined, typed: Typed): FieldSet {

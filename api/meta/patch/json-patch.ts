@@ -1,6 +1,6 @@
 /**
- * JSON Patch (RFC 6902) as the API takes it. Paths lead through own fields alone, and what all copies together add is
- * bounded: twenty operations of fifty bytes can otherwise double a document twenty times.
+ * JSON Patch (RFC 6902) as the API takes it. Paths lead through own fields alone, and what all copies
+ * together add is bounded: twenty operations of fifty bytes can otherwise double a document twenty times.
  *
  * Source: RFC 6902, RFC 6901; apiserver pkg/endpoints/handlers/patch.go (limits, error forms).
  */

@@ -1,7 +1,8 @@
 /**
  * A request as webhooks and expressions see it: the `request` of an AdmissionReview. Pure.
  *
- * Source: k8s.io/api admission/v1/types.go; k8s.io/apiserver pkg/admission/plugin/webhook/request/admissionreview.go.
+ * Source: k8s.io/api admission/v1/types.go; k8s.io/apiserver
+ * pkg/admission/plugin/webhook/request/admissionreview.go.
  */
 import type { Kind, KubeObject } from '../../../api/kind.ts'
 import type { JsonObject } from '../../../api/meta/json.ts'
@@ -72,7 +73,9 @@ function sentKind(kind: Kind, sent: KubeObject | undefined): GroupVersionKind {
   return { group: group ?? '', version, kind: sent.kind }
 }
 
-/** The request as it is told to who matched it as `kind`, which may be an equivalent of the one that was sent. */
+/**
+ * The request as it is told to who matched it as `kind`, which may be an equivalent of the one that was sent.
+ */
 export function admissionRequest(attributes: Attributes, kind: Kind = attributes.kind): AdmissionRequest {
   const { subresource, name, namespace, operation, user, dryRun } = attributes
   const requestKind = sentKind(attributes.kind, attributes.object ?? attributes.oldObject)

@@ -1,7 +1,8 @@
 /**
- * Expressions that ask the authorizer. CEL is evaluated at one go and an authorizer takes its time: a question
- * whose answer is not known yet ends the evaluation, is answered, and the evaluation begins anew. The same
- * expression asks the same questions, so that this ends; what a check costs allows two per expression.
+ * Expressions that ask the authorizer. CEL is evaluated at one go and an authorizer takes its time: a
+ * question whose answer is not known yet ends the evaluation, is answered, and the evaluation begins anew.
+ * The same expression asks the same questions, so that this ends; what a check costs allows two per
+ * expression.
  */
 import type { AccessAnswer, AccessQuestion, AskAccess } from '../../../api/cel/library/authorizer.ts'
 import { messageOf } from '../../../platform/assert.ts'

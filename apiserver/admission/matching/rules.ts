@@ -62,8 +62,8 @@ export interface RuleSet {
 export type EquivalentKinds = (kind: Kind) => readonly Kind[]
 
 /**
- * The kind in which the request matches: its own, or with `Equivalent` another one that serves the same objects
- * (a rule about autoscaling/v2 holds for a write through v1). Undefined where no rule is about it.
+ * The kind in which the request matches: its own, or with `Equivalent` another one that serves the same
+ * objects (a rule about autoscaling/v2 holds for a write through v1). Undefined where no rule is about it.
  */
 export function matchedKind(
   set: RuleSet,

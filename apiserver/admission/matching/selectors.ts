@@ -31,7 +31,9 @@ export function matchesObjects(
   )
 }
 
-/** The Namespace of a request: the one that a namespaced object lies in, or the one that is written itself. */
+/**
+ * The Namespace of a request: the one that a namespaced object lies in, or the one that is written itself.
+ */
 export async function namespaceOf(lookup: Lookup, attributes: Attributes): Promise<KubeObject | undefined> {
   const { kind, namespace, name, operation, object, oldObject } = attributes
   if (kind.namespaced) return await findObject(lookup, namespaceKind, '', namespace)

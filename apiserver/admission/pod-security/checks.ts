@@ -1,8 +1,9 @@
 /**
  * The controls of the Pod Security Standards as of Kubernetes 1.33: what a pod may not have, at which level.
  *
- * One function per control. It gives what is forbidden, in upstream's words, or undefined. A namespace that names
- * an older version is held to the same controls. Source: k8s.io/pod-security-admission policy/check_*.go.
+ * One function per control. It gives what is forbidden, in upstream's words, or undefined. A namespace that
+ * names an older version is held to the same controls. Source: k8s.io/pod-security-admission
+ * policy/check_*.go.
  */
 import type {
   Container,

@@ -1,6 +1,6 @@
 /**
- * PodSecurity: pods keep to the standard that their namespace names; workloads whose pods would not are warned
- * of, and so is whoever makes a namespace stricter than its pods are.
+ * PodSecurity: pods keep to the standard that their namespace names; workloads whose pods would not are
+ * warned of, and so is whoever makes a namespace stricter than its pods are.
  * Source: k8s.io/pod-security-admission admission/admission.go.
  */
 import { pods } from '../../../api/core/pod.ts'
@@ -130,7 +130,9 @@ function judgePod(
   log.info('PodSecurity notes', { ...object, violation: wouldViolate(audit, audited) })
 }
 
-/** Labels that cannot be read are refused where they are new; a stricter level is checked against what runs. */
+/**
+ * Labels that cannot be read are refused where they are new; a stricter level is checked against what runs.
+ */
 async function judgeNamespace(
   parts: Lookup,
   attributes: Attributes,

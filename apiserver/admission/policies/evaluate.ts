@@ -1,8 +1,10 @@
 /**
  * What an admission policy says of one request with one set of parameters.
  *
- * All expressions of a policy share a budget of cost; an expression that fails counts as `failurePolicy` says.
- * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/validator.go, pkg/admission/plugin/cel/condition.go.
+ * All expressions of a policy share a budget of cost; an expression that fails counts as `failurePolicy`
+ * says.
+ * Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/validator.go,
+ * pkg/admission/plugin/cel/condition.go.
  */
 import type {
   PolicyPreamble,

@@ -1,6 +1,6 @@
 /**
- * How often a policy is evaluated for a request, and with what: once for each parameter of each binding, where the
- * constraints of both policy and binding match. Validating and mutating policies share this.
+ * How often a policy is evaluated for a request, and with what: once for each parameter of each binding,
+ * where the constraints of both policy and binding match. Validating and mutating policies share this.
  * Source: k8s.io/apiserver pkg/admission/plugin/policy/generic/policy_dispatcher.go.
  */
 import { namespaceType } from '../../../api/admissionregistration/expressions.ts'
@@ -52,7 +52,10 @@ const codes: Readonly<Record<string, number>> = {
   RequestEntityTooLarge: 413,
 }
 
-/** The invocations of a policy; in their place an objection where one cannot be set up and the policy's failures deny. */
+/**
+ * The invocations of a policy; in their place an objection where one cannot be set up and the policy's
+ * failures deny.
+ */
 export async function* invocationsOf<B extends PolicyBinding, Compiled extends object>(
   parts: PolicyParts,
   { policy, program, bindings }: BoundPolicy<AdmissionPolicy, B, Compiled>,

@@ -1,6 +1,6 @@
 /**
- * MutatingAdmissionPolicy: expressions that change an object before the mutating webhooks see it. Each mutation sees what
- * the one before made, with defaults filled in again.
+ * MutatingAdmissionPolicy: expressions that change an object before the mutating webhooks see it. Each
+ * mutation sees what the one before made, with defaults filled in again.
  * Source: KEP-3962; k8s.io/apiserver pkg/admission/plugin/policy/mutating.
  */
 import { mutatingAdmissionPolicyBindings } from '../../../api/admissionregistration/mutating-admission-policy-binding.ts'

@@ -71,8 +71,8 @@ async function find(
 }
 
 /**
- * The parameters to evaluate with, one after the other; undefined stands for a policy without any. None at all:
- * nothing is evaluated.
+ * The parameters to evaluate with, one after the other; undefined stands for a policy without any. None at
+ * all: nothing is evaluated.
  * @throws ParameterError
  */
 export async function collectParameters(

@@ -1,6 +1,6 @@
 /**
- * ValidatingAdmissionPolicy: expressions that writes have to meet. What does not hold is denied, warned of or noted, as
- * the binding says. Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/dispatcher.go.
+ * ValidatingAdmissionPolicy: expressions that writes have to meet. What does not hold is denied, warned of or
+ * noted, as the binding says. Source: k8s.io/apiserver pkg/admission/plugin/policy/validating/dispatcher.go.
  */
 import { compilePolicy, type PolicyProgram } from '../../../api/admissionregistration/policy-program.ts'
 import type { AdmissionPolicy } from '../../../api/admissionregistration/policy-validation.ts'

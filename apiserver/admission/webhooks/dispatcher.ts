@@ -39,7 +39,10 @@ export interface Invocation {
   readonly oldObject: KubeObject | undefined
 }
 
-/** The call that a request means for a webhook; undefined for none. @throws ApiError 403 where that cannot be told */
+/**
+ * The call that a request means for a webhook; undefined for none.
+ * @throws ApiError 403 where that cannot be told
+ */
 export async function invocationOf(
   parts: WebhookParts,
   hook: Hook,

@@ -1,6 +1,6 @@
 /**
- * The webhooks that are configured, in the order in which they are asked: configurations by name, then as they
- * are written. What of a configuration has to be compiled is compiled once.
+ * The webhooks that are configured, in the order in which they are asked: configurations by name, then as
+ * they are written. What of a configuration has to be compiled is compiled once.
  */
 import { compileCondition } from '../../../api/admissionregistration/expressions.ts'
 import { mutatingWebhookConfigurations } from '../../../api/admissionregistration/mutating-webhook-configuration.ts'

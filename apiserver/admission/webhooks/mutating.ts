@@ -80,7 +80,9 @@ function isWhole({ kind, object }: Attributes): boolean {
   return object?.kind === kind.kind
 }
 
-/** The patched object read as if it had been sent: types checked, nothing there that its kind does not know. */
+/**
+ * The patched object read as if it had been sent: types checked, nothing there that its kind does not know.
+ */
 function normalized(patched: KubeObject): KubeObject {
   const [group = '', version = ''] = patched.apiVersion.includes('/')
     ? patched.apiVersion.split('/', 2)

@@ -1,6 +1,6 @@
 /**
- * From FlowSchemas and PriorityLevelConfigurations to what flow control works with: the schemas in the order in which
- * they are tried, and the seats of each level. Pure.
+ * From FlowSchemas and PriorityLevelConfigurations to what flow control works with: the schemas in the order
+ * in which they are tried, and the seats of each level. Pure.
  *
  *     nominal  a level's own: its share of all seats
  *     lower    what nobody can borrow of it

@@ -1,14 +1,14 @@
 /**
- * Priority and fairness: every request belongs to a priority level, which has seats of its own, and within it to a flow,
- * which has its turn beside the others. So no client can keep the others out, and none can keep the nodes and the control
- * plane out.
+ * Priority and fairness: every request belongs to a priority level, which has seats of its own, and within it
+ * to a flow, which has its turn beside the others. So no client can keep the others out, and none can keep
+ * the nodes and the control plane out.
  *
- * Borrowing. A level that is busy takes seats that others leave free, up to its `upperSeats`, and never of what they keep
- * for themselves (`lowerSeats`). A lender takes its own seats back at once: its requests start although the borrowed ones
- * go on, so there may for a moment be more under way than the server has seats.
+ * Borrowing. A level that is busy takes seats that others leave free, up to its `upperSeats`, and never of
+ * what they keep for themselves (`lowerSeats`). A lender takes its own seats back at once: its requests start
+ * although the borrowed ones go on, so there may for a moment be more under way than the server has seats.
  *
- * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040. Upstream moves seats between levels every ten
- * seconds; here they move with each request.
+ * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040. Upstream moves seats between levels every
+ * ten seconds; here they move with each request.
  */
 import { tooManyRequests } from '../../../api/meta/status.ts'
 import type { Clock } from '../../../platform/clock.ts'

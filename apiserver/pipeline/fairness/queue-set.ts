@@ -1,10 +1,11 @@
 /**
- * The waiting requests of one priority level, in fair queues. Pure but for its own state: no clock, no timers.
+ * The waiting requests of one priority level, in fair queues. Pure but for its own state: no clock, no
+ * timers.
  *
- * Start-time fair queueing. Each queue has a tag: how much service it has had, in seat-milliseconds. The queue with the
- * lowest tag is served next, and its tag grows by what the request is expected to take; when it has ended, by the
- * difference to what it took. `now` is the tag that was served last: a queue that was empty begins there, so nobody
- * saves up service by being silent.
+ * Start-time fair queueing. Each queue has a tag: how much service it has had, in seat-milliseconds. The
+ * queue with the lowest tag is served next, and its tag grows by what the request is expected to take; when
+ * it has ended, by the difference to what it took. `now` is the tag that was served last: a queue that was
+ * empty begins there, so nobody saves up service by being silent.
  *
  *     tag   120   80   95          the second is served, now = 80
  *           ▇▇▇   ▇    ▇▇▇▇▇▇
@@ -55,7 +56,10 @@ export class QueueSet<W extends Waiting> {
     return this.#length
   }
 
-  /** Puts a request into the shortest queue of its flow's hand. @returns that queue's length; undefined when it is full */
+  /**
+   * Puts a request into the shortest queue of its flow's hand.
+   * @returns that queue's length; undefined when it is full
+   */
   add(request: W): number | undefined {
     const { queues, handSize, queueLengthMax } = this.#queuing
     const hand = dealHand(request.flow, queues, handSize).map((number) => this.#queue(number))
@@ -110,7 +114,10 @@ export class QueueSet<W extends Waiting> {
     return all
   }
 
-  /** The queue with the lowest tag of those that have something to do; queues that are as if they had never been go. */
+  /**
+   * The queue with the lowest tag of those that have something to do; queues that are as if they had never
+   * been go.
+   */
   #next(): Queue<W> | undefined {
     let next: Queue<W> | undefined
     for (const queue of this.#queues.values()) {

@@ -1,6 +1,6 @@
 /**
- * What `Retry-After` says to whom there is no room for: one second, and more while many are refused, so that they do not
- * all come back at once. Pure but for its own state.
+ * What `Retry-After` says to whom there is no room for: one second, and more while many are refused, so that
+ * they do not all come back at once. Pure but for its own state.
  */
 
 /** Seconds. */

@@ -1,8 +1,9 @@
 /**
- * Shuffle sharding: each flow is dealt a small hand of queues, always the same, and uses the shortest of them. A flow
- * that fills its hand spoils few others, for two hands are rarely alike.
+ * Shuffle sharding: each flow is dealt a small hand of queues, always the same, and uses the shortest of
+ * them. A flow that fills its hand spoils few others, for two hands are rarely alike.
  *
- * Source: AWS Builders' Library, "Workload isolation using shuffle-sharding"; k8s.io/apiserver/pkg/util/shufflesharding.
+ * Source: AWS Builders' Library, "Workload isolation using shuffle-sharding";
+ * k8s.io/apiserver/pkg/util/shufflesharding.
  */
 
 /** FNV-1a, 32 bits, over UTF-16 units. */
@@ -12,7 +13,10 @@ function hash(text: string, seed: number): number {
   return value
 }
 
-/** `handSize` different numbers below `deckSize` that depend on the flow alone; all of them where there are no more. */
+/**
+ * `handSize` different numbers below `deckSize` that depend on the flow alone; all of them where there are no
+ * more.
+ */
 export function dealHand(flow: string, deckSize: number, handSize: number): readonly number[] {
   const hand: number[] = []
   for (let at = 0; at < Math.min(handSize, deckSize); at += 1) {

@@ -13,8 +13,8 @@ export const schemaKind = anyKind(flowSchemas)
 export const levelKind = anyKind(priorityLevelConfigurations)
 
 /**
- * What holds now: the same object while nothing has changed. Until the caches are loaded, the objects of a fresh cluster;
- * while they load anew, what held before.
+ * What holds now: the same object while nothing has changed. Until the caches are loaded, the objects of a
+ * fresh cluster; while they load anew, what held before.
  */
 export function followFlowConfig(cachers: CacherSet, seats: number): () => FlowConfig {
   const caches = { schemas: cachers.for(schemaKind), levels: cachers.for(levelKind) }

@@ -1,6 +1,7 @@
 /**
- * How many seats a request takes: one, and a list or a watch that begins with all objects one per hundred objects that
- * it must look at. Pure. Source: k8s.io/apiserver/pkg/util/flowcontrol/request/list_work_estimator.go.
+ * How many seats a request takes: one, and a list or a watch that begins with all objects one per hundred
+ * objects that it must look at. Pure. Source:
+ * k8s.io/apiserver/pkg/util/flowcontrol/request/list_work_estimator.go.
  */
 import { isTrue, type RequestInfo } from '../request-info.ts'
 

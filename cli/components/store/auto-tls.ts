@@ -1,4 +1,7 @@
-/** Self-signed certificates that a member makes for itself (`--auto-tls`, `--peer-auto-tls`): encryption, no proof. */
+/**
+ * Self-signed certificates that a member makes for itself (`--auto-tls`, `--peer-auto-tls`): encryption, no
+ * proof.
+ */
 import type { Files } from '../../../platform/files.ts'
 import type { IdentityFiles } from '../live-identity.ts'
 

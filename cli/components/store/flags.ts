@@ -1,4 +1,6 @@
-/** The flags of `skedia store`: etcd's own, with etcd's defaults, plus those that every component of ours has. */
+/**
+ * The flags of `skedia store`: etcd's own, with etcd's defaults, plus those that every component of ours has.
+ */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Address } from '../../../platform/network.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'

@@ -1,7 +1,7 @@
 /**
- * Flags of etcd 3.4 to 3.6 that change nothing here: taken, because what they tune does not exist or is always so; or
- * refused with the reason, because who sets them counts on something that would not happen. `docs/decisions/etcd-flags.md`
- * says the same. A flag that stands nowhere is unknown to etcd, too.
+ * Flags of etcd 3.4 to 3.6 that change nothing here: taken, because what they tune does not exist or is
+ * always so; or refused with the reason, because who sets them counts on something that would not happen.
+ * `docs/decisions/etcd-flags.md` says the same. A flag that stands nowhere is unknown to etcd, too.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 

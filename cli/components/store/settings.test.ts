@@ -275,7 +275,10 @@ void t.test('limits are those that were given', (t) => {
   t.end()
 })
 
-/** What etcd 3.4.23 says of itself (`etcd --help`), and what 3.5 and 3.6 have besides (their `embed.Config.AddFlags`). */
+/**
+ * What etcd 3.4.23 says of itself (`etcd --help`), and what 3.5 and 3.6 have besides (their
+ * `embed.Config.AddFlags`).
+ */
 const flagsOfEtcd = `
   name data-dir wal-dir snapshot-count heartbeat-interval election-timeout initial-election-tick-advance listen-peer-urls
   listen-client-urls max-snapshots max-wals quota-backend-bytes backend-batch-interval backend-batch-limit max-txn-ops

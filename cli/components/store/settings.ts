@@ -1,6 +1,6 @@
 /**
- * What `skedia store` is to do, from its flags: defaults, and the combinations that cannot work. Pure. What etcd
- * refuses is refused in etcd's words; where etcd would make a guess that nobody can reach, too.
+ * What `skedia store` is to do, from its flags: defaults, and the combinations that cannot work. Pure. What
+ * etcd refuses is refused in etcd's words; where etcd would make a guess that nobody can reach, too.
  */
 import { type Address, formatAddress, type TlsRules } from '../../../platform/network.ts'
 import { requestBytesLargest, type StoreMemberConfig } from '../../../store/index.ts'

@@ -1,7 +1,8 @@
 /**
- * What etcd's flags ask of TLS connections beside certificates: versions, cipher suites, names, lists of what was
- * taken back. None is ever ignored without a word: what cannot hold is refused. Source: etcd server/embed/config.go
- * (Validate), client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go (baseConfig).
+ * What etcd's flags ask of TLS connections beside certificates: versions, cipher suites, names, lists of what
+ * was taken back. None is ever ignored without a word: what cannot hold is refused. Source: etcd
+ * server/embed/config.go (Validate), client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go
+ * (baseConfig).
  */
 import type { TlsRules, TlsVersion } from '../../../platform/network.ts'
 import type { StoreFlags } from './flags.ts'

@@ -1,4 +1,7 @@
-/** `skedia store`: one member of the replicated store, with etcd's flags. Alone it serves on localhost:2379, as `etcd`. */
+/**
+ * `skedia store`: one member of the replicated store, with etcd's flags. Alone it serves on localhost:2379,
+ * as `etcd`.
+ */
 import {
   asServerTls,
   type FrameConnection,

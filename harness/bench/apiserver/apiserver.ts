@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- apiserver`: one API server over three store members, and, where one is named, a kube-apiserver over
- * three of etcd. Both run all the time and are measured in turns, row by row.
+ * `npm run bench -- apiserver`: one API server over three store members, and, where one is named, a
+ * kube-apiserver over three of etcd. Both run all the time and are measured in turns, row by row.
  */
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'

@@ -1,4 +1,7 @@
-/** The load of the API server's benchmark: requests for pods over one HTTP/2 connection, whose answers are not decoded. */
+/**
+ * The load of the API server's benchmark: requests for pods over one HTTP/2 connection, whose answers are not
+ * decoded.
+ */
 import { once } from 'node:events'
 import type { ClientHttp2Session, ClientHttp2Stream } from 'node:http2'
 import { encode } from '../../../api/meta/codec.ts'

@@ -1,6 +1,7 @@
 /**
- * Loaded into a member by `npm run profile` and the store's soak (`node --import`): notes how late its event loop was,
- * and what a stall was made of, and writes that to `SKEDIA_PROBE_DIR` when the process ends (see `delays`).
+ * Loaded into a member by `npm run profile` and the store's soak (`node --import`): notes how late its event
+ * loop was, and what a stall was made of, and writes that to `SKEDIA_PROBE_DIR` when the process ends (see
+ * `delays`).
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
@@ -25,8 +26,9 @@ new PerformanceObserver((list) => {
 const mainThread = `/proc/self/task/${process.pid}`
 
 /**
- * How long the main thread has run, and has been ready to run without a processor (kernel: sched-stats.rst); how often
- * it needed a page of memory that had to be read from the disk (proc(5): majflt, the tenth field after the name).
+ * How long the main thread has run, and has been ready to run without a processor (kernel: sched-stats.rst);
+ * how often it needed a page of memory that had to be read from the disk (proc(5): majflt, the tenth field
+ * after the name).
  */
 function scheduled(): Pick<Stall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
   if (process.platform !== 'linux') return { ranMs: 0, waitedMs: 0, pagesRead: 0 } // no other kernel tells

@@ -1,4 +1,7 @@
-/** The page of `npm run profile`: its figures, and a flame graph for each process. One file, without any script. */
+/**
+ * The page of `npm run profile`: its figures, and a flame graph for each process. One file, without any
+ * script.
+ */
 import { type CpuProfile, nameOf } from './cpu-profile.ts'
 
 interface Call {

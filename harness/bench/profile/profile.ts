@@ -1,7 +1,7 @@
 /**
- * `npm run profile -- --scenario put`: a cluster of three under a workload that ends by itself, each member under
- * `node --cpu-prof` (or a clinic tool), and what was found as text and as a page: the top functions of leader, follower
- * and client, the garbage collector's share, event-loop delay and fsyncs per request.
+ * `npm run profile -- --scenario put`: a cluster of three under a workload that ends by itself, each member
+ * under `node --cpu-prof` (or a clinic tool), and what was found as text and as a page: the top functions of
+ * leader, follower and client, the garbage collector's share, event-loop delay and fsyncs per request.
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'

@@ -1,7 +1,8 @@
 /**
- * Pods bound a second by a scheduler process, through a real API server and store. Nodes are objects without kubelets.
- * All pods wait before the scheduler starts, and the time runs from the first binding that a watch sees to the last.
- * Processor time includes the start, because a scheduler decides about many pods before the first binding is seen.
+ * Pods bound a second by a scheduler process, through a real API server and store. Nodes are objects without
+ * kubelets. All pods wait before the scheduler starts, and the time runs from the first binding that a watch
+ * sees to the last. Processor time includes the start, because a scheduler decides about many pods before the
+ * first binding is seen.
  */
 import { writeFileSync } from 'node:fs'
 import { nodes } from '../../../api/core/node.ts'
@@ -104,7 +105,9 @@ async function measure(powers: Powers, client: ApiClient, command: Command, coun
   return rate
 }
 
-/** Counts by an informer, because a bare watch is given up when the flood of bindings stalls the API server. */
+/**
+ * Counts by an informer, because a bare watch is given up when the flood of bindings stalls the API server.
+ */
 async function timeBindings(
   powers: Powers,
   client: ApiClient,

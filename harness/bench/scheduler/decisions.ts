@@ -1,4 +1,7 @@
-/** What the scheduler's own work costs: its queue, cache and plugins in this process, with an API that is a map. */
+/**
+ * What the scheduler's own work costs: its queue, cache and plugins in this process, with an API that is a
+ * map.
+ */
 import { selectorFromLabels } from '../../../api/meta/selector.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
 import { FakeCluster } from '../../../scheduler/testing/fake-cluster.ts'
@@ -6,7 +9,10 @@ import { benchNode, benchPod, type Workload } from './workloads.ts'
 
 const runningPerNode = 10
 
-/** Processor time per pod, in a cluster that runs ten pods of the workload on each node. @throws unless all are bound */
+/**
+ * Processor time per pod, in a cluster that runs ten pods of the workload on each node.
+ * @throws unless all are bound
+ */
 export async function decisionMicroseconds(
   workload: Workload,
   { nodes, pods }: { nodes: number; pods: number },

@@ -1,4 +1,6 @@
-/** `npm run bench -- scheduler`: prints two tables (see docs/scheduling.md), a row as soon as it is measured. */
+/**
+ * `npm run bench -- scheduler`: prints two tables (see docs/scheduling.md), a row as soon as it is measured.
+ */
 import { type BindingOptions, measureBindings } from './bindings.ts'
 import { decisionMicroseconds } from './decisions.ts'
 import { workloads } from './workloads.ts'

@@ -105,7 +105,10 @@ class Database {
   }
 }
 
-/** A process of the bare limit: `peers` are the followers' ports, none for a follower. Listens once it has them. */
+/**
+ * A process of the bare limit: `peers` are the followers' ports, none for a follower. Listens once it has
+ * them.
+ */
 export async function runBareMember(options: {
   readonly port: number
   readonly peers: readonly number[]

@@ -1,7 +1,7 @@
 /**
- * The load over etcd's v3 gRPC API: the same client for every server, the platform's own channel, which costs a
- * seventh of node:http2's and so leaves the two cores to the servers. Requests go to the first endpoint that
- * answers; a lost one is replaced by the next.
+ * The load over etcd's v3 gRPC API: the same client for every server, the platform's own channel, which costs
+ * a seventh of node:http2's and so leaves the two cores to the servers. Requests go to the first endpoint
+ * that answers; a lost one is replaced by the next.
  */
 import type { GrpcChannel, GrpcClientStream } from '../../../platform/grpc.ts'
 import { createNodeNetwork } from '../../../platform/node/network/index.ts'

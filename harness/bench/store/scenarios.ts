@@ -1,6 +1,6 @@
 /**
- * What is measured of each subject. A scenario's rows are measured in turns: subject after subject, round after
- * round, so that whatever else the machine does falls on all of them alike.
+ * What is measured of each subject. A scenario's rows are measured in turns: subject after subject, round
+ * after round, so that whatever else the machine does falls on all of them alike.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { memoryOf } from '../memory.ts'

@@ -1,6 +1,7 @@
 /**
- * Full load for many minutes, and what a short measurement does not show: elections, stalls of a member's event loop,
- * requests that fail, memory that grows. The history of a minute is kept: Kubernetes keeps five, of far fewer writes.
+ * Full load for many minutes, and what a short measurement does not show: elections, stalls of a member's
+ * event loop, requests that fail, memory that grows. The history of a minute is kept: Kubernetes keeps five,
+ * of far fewer writes.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -92,7 +93,9 @@ function stretchRows(which: string, stretch: Stretch | undefined, minutes: numbe
   ]
 }
 
-/** What a member's stalls come to; the worst are told, with how much of each the machine itself stood still. */
+/**
+ * What a member's stalls come to; the worst are told, with how much of each the machine itself stood still.
+ */
 function stallRows(
   name: string,
   stalls: readonly Stall[],
@@ -119,8 +122,8 @@ function longest(stalls: readonly Stall[]): number {
 }
 
 /**
- * Changes of role, term or leader that the members tell of, with their reasons; each is given once. A member remembers
- * its last sixteen.
+ * Changes of role, term or leader that the members tell of, with their reasons; each is given once. A member
+ * remembers its last sixteen.
  */
 function newsOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
   const known = new Set<string>()
@@ -137,7 +140,10 @@ function newsOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
   }
 }
 
-/** What a cluster does beside writing: some reads, and watches of all that is written. `end` gives how often one failed. */
+/**
+ * What a cluster does beside writing: some reads, and watches of all that is written. `end` gives how often
+ * one failed.
+ */
 function beside(client: StoreClient): { end(): Promise<number> } {
   const state = { isOver: false, failed: 0 }
   const prefix = Buffer.from(writtenPrefix)

@@ -182,8 +182,8 @@ async function benchLoad(
 }
 
 /**
- * Loads until a request costs no less than before, twice in a row: code that has not run yet is compiled while it runs,
- * and a server that has been up for minutes is what is measured.
+ * Loads until a request costs no less than before, twice in a row: code that has not run yet is compiled
+ * while it runs, and a server that has been up for minutes is what is measured.
  */
 async function settle(load: () => Promise<LoadResult>): Promise<void> {
   let least = Number.POSITIVE_INFINITY

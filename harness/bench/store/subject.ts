@@ -40,7 +40,10 @@ export interface Driver {
   put(key: string, value: Uint8Array): Promise<void>
   /** Up to 128 puts in one transaction. */
   putMany(puts: readonly KeyedValue[]): Promise<void>
-  /** Kubernetes' optimistic write: put if the modRevision still is this one, else read. Resolves with the new one. */
+  /**
+   * Kubernetes' optimistic write: put if the modRevision still is this one, else read. Resolves with the new
+   * one.
+   */
   update(key: string, value: Uint8Array, modRevision: number): Promise<number>
   get(key: string, isSerializable: boolean): Promise<void>
   /** Keys with a prefix, from one on, as a list that is continued. Resolves with how many were given. */

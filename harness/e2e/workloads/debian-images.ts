@@ -1,4 +1,7 @@
-/** Container images made of the programs of installed Debian packages and the libraries that they load. No registry is needed. */
+/**
+ * Container images made of the programs of installed Debian packages and the libraries that they load. No
+ * registry is needed.
+ */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { basename } from 'node:path'
@@ -14,7 +17,10 @@ export const imagePrograms = {
 
 export type ImageName = keyof typeof imagePrograms
 
-/** `skedia.local/<name>:1`: the programs on top of the busybox of the first images. @throws when one is not installed */
+/**
+ * `skedia.local/<name>:1`: the programs on top of the busybox of the first images.
+ * @throws when one is not installed
+ */
 export function debianImage(name: ImageName): ImageDescription {
   const architecture = process.arch === 'x64' ? 'amd64' : process.arch
   const base = webImages(readFileSync('/bin/busybox'), architecture)[0]?.layers ?? []

@@ -29,7 +29,9 @@ export class Scenario {
     this.#user = new User(cluster)
   }
 
-  /** The cluster goes when `t` ends. Undefined, with a line that says why, where the machine cannot run it. */
+  /**
+   * The cluster goes when `t` ends. Undefined, with a line that says why, where the machine cannot run it.
+   */
   static async start(
     t: Test,
     { name, basePort, nodes, image, flags = [] }: ScenarioOptions,
@@ -61,7 +63,10 @@ export class Scenario {
     return scenario
   }
 
-  /** `words` are split at spaces, `rest` is passed as it is. Gives the trimmed output. @throws unless it exits with 0 */
+  /**
+   * `words` are split at spaces, `rest` is passed as it is. Gives the trimmed output.
+   * @throws unless it exits with 0
+   */
   async kubectl(words: string, ...rest: readonly string[]): Promise<string> {
     return (await this.#user.kubectl(...words.split(' '), ...rest)).trim()
   }

@@ -91,7 +91,9 @@ function begin(fault: FaultEffect, aim: Aim): Undo {
   }
 }
 
-/** Between members, Raft's frames suffer. On other links TCP turns a loss into a delay and a cut into silence. */
+/**
+ * Between members, Raft's frames suffer. On other links TCP turns a loss into a delay and a cut into silence.
+ */
 function harmLink(fault: FaultEffect, [from, to]: Link, { simulation, store, overrides }: Aim): Undo {
   const { links } = simulation.world.network
   const stream = links.faults(from, to)

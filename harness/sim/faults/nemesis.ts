@@ -1,4 +1,7 @@
-/** Carries out a schedule in virtual time: it waits for each fault's time and trigger, finds its targets, and ends it. */
+/**
+ * Carries out a schedule in virtual time: it waits for each fault's time and trigger, finds its targets, and
+ * ends it.
+ */
 import type { Strike } from '../../history/run.ts'
 import type { Fault, Schedule, Target } from '../../schedule/fault.ts'
 import { injectorOf, type Victims } from './injectors.ts'
@@ -36,7 +39,9 @@ export class Nemesis {
     await simulation.sleep(endMs + 1)
   }
 
-  /** Begins a fault now; the result ends it, and is idempotent. `cause` is the process that fired its trigger. */
+  /**
+   * Begins a fault now; the result ends it, and is idempotent. `cause` is the process that fired its trigger.
+   */
   begin(fault: Fault, cause?: string): () => void {
     const { world, roles, slots } = this.#victims.simulation
     const resolve = (target: Target): readonly string[] =>

@@ -1,4 +1,7 @@
-/** Settings that several faults change at once. The newest one in force decides, whatever the order in which they end. */
+/**
+ * Settings that several faults change at once. The newest one in force decides, whatever the order in which
+ * they end.
+ */
 
 export class Overrides {
   /** By object and field: what writes the original value, then what writes each fault's. */

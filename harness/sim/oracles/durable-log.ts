@@ -1,6 +1,7 @@
 /**
- * What one member's disk would hold after the worst power cut: the WAL's synced frames, read as they become durable. It
- * shares the frame format with the WAL and nothing of its recovery, and it forgets nothing when the member compacts.
+ * What one member's disk would hold after the worst power cut: the WAL's synced frames, read as they become
+ * durable. It shares the frame format with the WAL and nothing of its recovery, and it forgets nothing when
+ * the member compacts.
  */
 import type { SimDisk } from '../../../platform/sim/index.ts'
 import {

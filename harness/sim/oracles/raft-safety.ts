@@ -1,12 +1,13 @@
 /**
- * Raft's five properties (Raft paper, Figure 3), and the rules that they rest on, judged after every event by what
- * members have on disk, what they say, and what they believe.
+ * Raft's five properties (Raft paper, Figure 3), and the rules that they rest on, judged after every event by
+ * what members have on disk, what they say, and what they believe.
  *
- * A broken rule needs a rare crash before a client can see it. Here it shows at once: a vote or an acknowledgement must be
- * on disk when it leaves, and an entry must be on a quorum of disks when it is committed. Quorums are counted in this file,
- * so that the code under test cannot vouch for itself.
+ * A broken rule needs a rare crash before a client can see it. Here it shows at once: a vote or an
+ * acknowledgement must be on disk when it leaves, and an entry must be on a quorum of disks when it is
+ * committed. Quorums are counted in this file, so that the code under test cannot vouch for itself.
  *
- * A log is an array of terms by index, with 0 at index 0. Log matching is what lets a term stand for its entry.
+ * A log is an array of terms by index, with 0 at index 0. Log matching is what lets a term stand for its
+ * entry.
  */
 import { crc32c } from '../../../platform/crc32c.ts'
 import type { ConfState, Entry, MemberId, RaftStatus } from '../../../raft/index.ts'
@@ -87,7 +88,10 @@ export class RaftSafety {
     for (const message of step.sent) this.#checkMessage(step.name, disk, message)
   }
 
-  /** Whether a member's disk matches the log of the leader of `term` up to `index`, or has moved on to a later term. */
+  /**
+   * Whether a member's disk matches the log of the leader of `term` up to `index`, or has moved on to a later
+   * term.
+   */
   holds(id: MemberId, { term, index }: { readonly term: number; readonly index: number }): boolean {
     const disk = this.#diskOf(id)
     return (

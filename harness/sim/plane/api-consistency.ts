@@ -1,7 +1,8 @@
 /**
- * Writes ConfigMaps at one apiserver and reads them at the other, and holds each answer against what the store applied.
- * A list is the state at its resourceVersion and as fresh as it was asked to be, an update replaces the very version that
- * it names, and a reflector gets every change once and in order. Source: Kubernetes' "API Concepts".
+ * Writes ConfigMaps at one apiserver and reads them at the other, and holds each answer against what the
+ * store applied. A list is the state at its resourceVersion and as fresh as it was asked to be, an update
+ * replaces the very version that it names, and a reflector gets every change once and in order. Source:
+ * Kubernetes' "API Concepts".
  */
 import { configMaps } from '../../../api/core/config-map.ts'
 import { ApiError } from '../../../api/meta/status.ts'

@@ -1,6 +1,7 @@
 /**
- * Volumes and claims that are made while everything is being broken. In the end each claim has a volume of its own, and
- * both sides say so: no change of leader in the middle of a binding has given one volume to two, or two to one.
+ * Volumes and claims that are made while everything is being broken. In the end each claim has a volume of
+ * its own, and both sides say so: no change of leader in the middle of a binding has given one volume to two,
+ * or two to one.
  */
 import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../../api/core/persistent-volume.ts'

@@ -1,6 +1,6 @@
 /**
- * The processes above the store: apiservers, controller-managers, schedulers, and kubelets on the fake OCI runtime. All
- * are production code, each on a machine of its own.
+ * The processes above the store: apiservers, controller-managers, schedulers, and kubelets on the fake OCI
+ * runtime. All are production code, each on a machine of its own.
  */
 import type { NodeHost } from '../../../kubelet/index.ts'
 import type { Component } from '../../../platform/powers.ts'

@@ -1,6 +1,6 @@
 /**
- * What the controllers promise while leaders change: a CronJob has one Job for each minute, and a quota is never
- * exceeded. Judged by everything that is ever written, not by how it ends.
+ * What the controllers promise while leaders change: a CronJob has one Job for each minute, and a quota is
+ * never exceeded. Judged by everything that is ever written, not by how it ends.
  */
 import { cronJobs } from '../../../api/batch/cron-job.ts'
 import { resourceQuotas } from '../../../api/core/resource-quota.ts'

@@ -1,7 +1,7 @@
 /**
- * No two processes lead by one Lease, and one that has lost it writes nothing while another leads. A process tells that it
- * leads by its metric, and its writes are seen as they leave it. Leader election cannot fence a process that is paused,
- * so that one is excused until it has had a moment to read its clock.
+ * No two processes lead by one Lease, and one that has lost it writes nothing while another leads. A process
+ * tells that it leads by its metric, and its writes are seen as they leave it. Leader election cannot fence a
+ * process that is paused, so that one is excused until it has had a moment to read its clock.
  */
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
@@ -24,7 +24,10 @@ export class LeaseHolders {
     simulation.roles.set('lease-holders', () => this.#leaders().map(({ name }) => name))
   }
 
-  /** Whether a Lease was won anew, or the outcome of a pod's creation was lost: then too many pods may be created. */
+  /**
+   * Whether a Lease was won anew, or the outcome of a pod's creation was lost: then too many pods may be
+   * created.
+   */
   get hasLostTrack(): boolean {
     return this.#hasLostTrack
   }

@@ -1,4 +1,7 @@
-/** Every change of every API object, as the store applies it, and the rules that hold for objects of all kinds. */
+/**
+ * Every change of every API object, as the store applies it, and the rules that hold for objects of all
+ * kinds.
+ */
 import { trusted } from '../../../api/meta/json.ts'
 import type { ApiObject } from '../../../client/index.ts'
 import type { Replicas } from '../oracles/replicas.ts'

@@ -1,6 +1,6 @@
 /**
- * An owner is deleted and created again under the same name, each time with a dependent. The garbage collector must take
- * the dependents of every former owner, and never that of the living one.
+ * An owner is deleted and created again under the same name, each time with a dependent. The garbage
+ * collector must take the dependents of every former owner, and never that of the living one.
  */
 import { configMaps } from '../../../api/core/config-map.ts'
 import { isConflict, isNotFound } from '../../../api/meta/status.ts'

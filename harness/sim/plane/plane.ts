@@ -1,4 +1,7 @@
-/** The control plane on top of a simulated store: its processes, what its users do during the faults, and how it must end. */
+/**
+ * The control plane on top of a simulated store: its processes, what its users do during the faults, and how
+ * it must end.
+ */
 import type { ApiClient } from '../../../client/index.ts'
 import type { Powers } from '../../../platform/powers.ts'
 import { adminIdentity, simApiClient } from '../components.ts'

@@ -1,6 +1,7 @@
 /**
- * A pod is bound once, even when a second scheduler tries. A StatefulSet's pod gives up its name only after its containers
- * have ended. A ReplicaSet whose controller knows what it has done creates no pod too many, however late it sees them.
+ * A pod is bound once, even when a second scheduler tries. A StatefulSet's pod gives up its name only after
+ * its containers have ended. A ReplicaSet whose controller knows what it has done creates no pod too many,
+ * however late it sees them.
  */
 import { statefulSets } from '../../../api/apps/stateful-set.ts'
 import { pods } from '../../../api/core/pod.ts'

@@ -1,4 +1,7 @@
-/** A Deployment is created, scaled and rolled over in the midst of the faults, and must come to rest after them. */
+/**
+ * A Deployment is created, scaled and rolled over in the midst of the faults, and must come to rest after
+ * them.
+ */
 import { deployments } from '../../../api/apps/deployment.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { isPodReady } from '../../../api/core/pod-conditions.ts'

@@ -1,4 +1,7 @@
-/** The store's members in one simulation: it starts them, also those that are added later, and fires their triggers. */
+/**
+ * The store's members in one simulation: it starts them, also those that are added later, and fires their
+ * triggers.
+ */
 import type { GrpcChannel } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
 import type { Powers } from '../../../platform/powers.ts'
@@ -103,7 +106,10 @@ export class StoreCluster {
     }
   }
 
-  /** What keeps the store from being whole: a leader, every member a voter, and all of them at `index` or beyond. */
+  /**
+   * What keeps the store from being whole: a leader, every member a voter, and all of them at `index` or
+   * beyond.
+   */
   findLag(index: number): Problem {
     const leader = this.leader?.status
     if (!leader) return 'no member leads'

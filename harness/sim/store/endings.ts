@@ -1,7 +1,7 @@
 /**
- * How a run of the store ends, after it has recovered from its schedule. Healing everything before asking for progress
- * would hide a cluster that works only when it is whole (TigerBeetle's liveness mode), so one last fault stays in force
- * until the store has served through it.
+ * How a run of the store ends, after it has recovered from its schedule. Healing everything before asking for
+ * progress would hide a cluster that works only when it is whole (TigerBeetle's liveness mode), so one last
+ * fault stays in force until the store has served through it.
  */
 import type { Nemesis } from '../faults/nemesis.ts'
 import { type Ending, endings } from '../scenario.ts'

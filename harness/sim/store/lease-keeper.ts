@@ -1,4 +1,7 @@
-/** Keeps a lease alive at changing members. An acknowledged renewal gives it its whole time again, whoever leads next. */
+/**
+ * Keeps a lease alive at changing members. An acknowledged renewal gives it its whole time again, whoever
+ * leads next.
+ */
 import { GrpcError } from '../../../platform/grpc.ts'
 import { pick } from '../../../platform/random.ts'
 import {
@@ -14,7 +17,10 @@ const ttlSeconds = 2
 /** The store counts whole milliseconds, and each new leader rounds again. */
 const roundingMs = 10
 
-/** Runs as long as the simulation. `clockRateMax`: how many times faster than true time a member's clock may run. */
+/**
+ * Runs as long as the simulation. `clockRateMax`: how many times faster than true time a member's clock may
+ * run.
+ */
 export async function keepLease(
   simulation: Simulation,
   store: StoreCluster,

@@ -1,4 +1,7 @@
-/** One store member in the simulation: production code on a machine of its own, shown to the oracles after each event. */
+/**
+ * One store member in the simulation: production code on a machine of its own, shown to the oracles after
+ * each event.
+ */
 import { defined, messageOf } from '../../../platform/assert.ts'
 import type { Clock } from '../../../platform/clock.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
@@ -165,7 +168,10 @@ export class SimMember {
     return member
   }
 
-  /** A read index covers all that was committed when it was asked for. A client sees this only if it races a write. */
+  /**
+   * A read index covers all that was committed when it was asked for. A client sees this only if it races a
+   * write.
+   */
   #read({ inspect }: StoreMember): void {
     const { commitIndex } = this.#options.safety
     inspect.raft.readIndex((result) => {

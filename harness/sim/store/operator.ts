@@ -1,4 +1,6 @@
-/** An operator who changes the store at the worst times, through etcd's API. The store may refuse any of it. */
+/**
+ * An operator who changes the store at the worst times, through etcd's API. The store may refuse any of it.
+ */
 import { type GrpcChannel, GrpcError } from '../../../platform/grpc.ts'
 import { formatAddress } from '../../../platform/network.ts'
 import { pick, type Random } from '../../../platform/random.ts'

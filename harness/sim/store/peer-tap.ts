@@ -1,6 +1,6 @@
 /**
- * Stands between a member and its peers. It shows the oracles every Raft message that leaves, and it loses, repeats and
- * reorders frames, which the simulated TCP below never does and Raft must bear all the same.
+ * Stands between a member and its peers. It shows the oracles every Raft message that leaves, and it loses,
+ * repeats and reorders frames, which the simulated TCP below never does and Raft must bear all the same.
  */
 import type { FrameConnection, Network } from '../../../platform/network.ts'
 import type { Powers } from '../../../platform/powers.ts'
@@ -21,7 +21,10 @@ export interface FrameFaults {
 interface TapOptions {
   readonly faultsTo: (host: string) => FrameFaults
   readonly onMessages: (messages: readonly WireMessage[]) => void
-  /** Whether the frames of this instant, from the one that carries `entry` on, wait so that a fault can still hit them. */
+  /**
+   * Whether the frames of this instant, from the one that carries `entry` on, wait so that a fault can still
+   * hit them.
+   */
   readonly holdsBack: (entry: Entry) => boolean
   readonly onSnapshotFrame: () => void
 }

@@ -1,6 +1,7 @@
 /**
- * A member brakes a watcher whose connection holds a megabyte unread, which is more than a whole run writes. So for a part
- * of each second the connections of native clients claim such a backlog, and their watchers fall behind and catch up.
+ * A member brakes a watcher whose connection holds a megabyte unread, which is more than a whole run writes.
+ * So for a part of each second the connections of native clients claim such a backlog, and their watchers
+ * fall behind and catch up.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import type { Network } from '../../../platform/network.ts'

@@ -1,6 +1,6 @@
 /**
- * Sandboxes and containers in the words of the CRI. Pure. Each carries its node in a label, and in an annotation what
- * the next kubelet needs to know it again.
+ * Sandboxes and containers in the words of the CRI. Pure. Each carries its node in a label, and in an
+ * annotation what the next kubelet needs to know it again.
  * Source: kubelet `kuberuntime_sandbox.go`, `kuberuntime_container.go`, `security_context.go`.
  */
 import { trusted } from '../../../api/meta/json.ts'

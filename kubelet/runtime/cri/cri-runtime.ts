@@ -1,7 +1,7 @@
 /**
- * The runtime's verbs by a daemon that speaks the CRI. The daemon keeps all state; this class keeps a copy of it, which
- * it renews after each of its own calls and by a list every second, as Kubernetes' kubelet does. While the daemon does
- * not answer, the copy stands and the node is not ready.
+ * The runtime's verbs by a daemon that speaks the CRI. The daemon keeps all state; this class keeps a copy of
+ * it, which it renews after each of its own calls and by a list every second, as Kubernetes' kubelet does.
+ * While the daemon does not answer, the copy stands and the node is not ready.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'
@@ -33,7 +33,10 @@ import type { CriSandboxes } from './cri-sandboxes.ts'
 import { cri, type CriStatus } from './messages.ts'
 
 const relistMs = 1000
-/** StopContainer sends SIGKILL after its timeout. The kubelet keeps the grace itself, so this one is out of reach. */
+/**
+ * StopContainer sends SIGKILL after its timeout. The kubelet keeps the grace itself, so this one is out of
+ * reach.
+ */
 const stopTimeoutSeconds = 7 * 86_400
 const stateOrder = ['created', 'running', 'exited'] as const
 

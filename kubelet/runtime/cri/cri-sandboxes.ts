@@ -1,8 +1,8 @@
 /**
  * Pods' sandboxes in a CRI runtime, which also gives them their network. A sandbox's id is the runtime's.
  *
- * Removing a sandbox removes its containers, whose exit codes and logs are still needed. So `tearDown` only stops one
- * that has containers, and it is removed with its pod.
+ * Removing a sandbox removes its containers, whose exit codes and logs are still needed. So `tearDown` only
+ * stops one that has containers, and it is removed with its pod.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import type { Clock } from '../../../platform/clock.ts'
@@ -49,7 +49,10 @@ export class CriSandboxes implements PodNetwork {
     this.#options = options
   }
 
-  /** Asks the runtime how it is. Gives the uids of the pods whose sandbox has died since the last time. @throws RpcError */
+  /**
+   * Asks the runtime how it is. Gives the uids of the pods whose sandbox has died since the last time.
+   * @throws RpcError
+   */
   async relist(): Promise<readonly string[]> {
     try {
       const { status } = await this.#options.client.call(cri.status, {}, { timeoutMs: statusTimeoutMs })

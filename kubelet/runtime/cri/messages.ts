@@ -1,4 +1,7 @@
-/** What the kubelet uses of the Container Runtime Interface, as tables. Source: k8s.io/cri-api, runtime/v1/api.proto. */
+/**
+ * What the kubelet uses of the Container Runtime Interface, as tables. Source: k8s.io/cri-api,
+ * runtime/v1/api.proto.
+ */
 import { field, flag, list, many, map, type MessageOf, method, one, text, whole } from '../../rpc/tables.ts'
 
 const runtime = 'runtime.v1.RuntimeService'

@@ -158,7 +158,9 @@ function openOrNothing(rootfs: string, path: string): OpenedPath | undefined {
   }
 }
 
-/** A small file of the image, its links followed as the container would follow them; empty when there is none. */
+/**
+ * A small file of the image, its links followed as the container would follow them; empty when there is none.
+ */
 function imageText(rootfs: string, path: string): string {
   const opened = openOrNothing(rootfs, path)
   try {

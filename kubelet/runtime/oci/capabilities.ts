@@ -35,7 +35,10 @@ export function nodeRights(files: Files): NodeRights {
   return { capabilities, oomScoreAdjMin: mayLowerScore ? -1000 : own }
 }
 
-/** The bounding set: the defaults, less what is dropped, plus what is added; `ALL` means all that the node has. */
+/**
+ * The bounding set: the defaults, less what is dropped, plus what is added; `ALL` means all that the node
+ * has.
+ */
 export function capabilitiesOf(
   security: ContainerSecurity,
   available: readonly string[],

@@ -62,7 +62,8 @@ export function openCgroups(files: Files): Cgroups {
     join: (path, pid) => {
       if (isV2) enableControllers(path)
       for (const root of isV2 ? [mountPoint] : controllers().map((name) => `${mountPoint}/${name}`)) {
-        // cpuset takes nobody before it has been told of processors; who is not in there is not limited by it.
+        // cpuset takes nobody before it has been told of processors; who is not in there is not limited by
+        // it.
         if (root.endsWith('/cpuset') || !existsSync(`${root}/cgroup.procs`)) continue
         mkdirSync(`${root}${path}`, { recursive: true })
         writeFileSync(`${root}${path}/cgroup.procs`, `${pid}`)
@@ -115,7 +116,8 @@ function enableControllers(path: string): void {
       try {
         if (name !== '') writeFileSync(`${parent}/cgroup.subtree_control`, `+${name}`)
       } catch {
-        // One that cannot be handed down here (real-time tasks hold cpu back) leaves its settings without effect.
+        // One that cannot be handed down here (real-time tasks hold cpu back) leaves its settings without
+        // effect.
       }
     }
   }

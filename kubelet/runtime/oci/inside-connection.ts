@@ -1,6 +1,6 @@
 /**
- * A connection to a program that listens on a pod's own loopback, which no address outside reaches: `nc` in the
- * pod's network namespace, its standard streams for the bytes. Each such connection costs a process.
+ * A connection to a program that listens on a pod's own loopback, which no address outside reaches: `nc` in
+ * the pod's network namespace, its standard streams for the bytes. Each such connection costs a process.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { PodConnection } from '../../network/pod-network.ts'
@@ -8,8 +8,8 @@ import type { PodConnection } from '../../network/pod-network.ts'
 const connectSeconds = 10
 
 /**
- * Connects to a port of 127.0.0.1 in the namespace that a file holds. Resolves at once: whether somebody listens
- * shows when reading. @throws Error from `read` when `nc` failed
+ * Connects to a port of 127.0.0.1 in the namespace that a file holds. Resolves at once: whether somebody
+ * listens shows when reading. @throws Error from `read` when `nc` failed
  */
 export function connectInside(networkPath: string, port: number): PodConnection {
   const args = [

@@ -515,7 +515,9 @@ class LinuxRuntime implements OciRuntime {
     await this.#conclude(id, { ...stored, startedAtMs, end })
   }
 
-  /** A container whose first process could not be started has ended all the same, as 128 (CRI's StartError). */
+  /**
+   * A container whose first process could not be started has ended all the same, as 128 (CRI's StartError).
+   */
   async #failStart(id: string, message: string): Promise<void> {
     await this.#settling.get(id)
     const end: StoredEnd = {

@@ -1,10 +1,11 @@
 /**
- * One PID namespace for all containers of a pod (`shareProcessNamespace`). Such a namespace lives as long as its
- * first process, which therefore belongs to no container: it does nothing but take in the orphans of the others.
+ * One PID namespace for all containers of a pod (`shareProcessNamespace`). Such a namespace lives as long as
+ * its first process, which therefore belongs to no container: it does nothing but take in the orphans of the
+ * others.
  *
- * Containers see it as process 1, and those that may trace processes can reach what it has: so it has nothing. It
- * is in the pod's network and IPC namespaces, its file system is empty, its program lies on a read-only mount, and
- * it is nobody.
+ * Containers see it as process 1, and those that may trace processes can reach what it has: so it has
+ * nothing. It is in the pod's network and IPC namespaces, its file system is empty, its program lies on a
+ * read-only mount, and it is nobody.
  *
  *     pause/<pod uid>    `<pid> <start ticks>`, so that any later kubelet finds it
  *     pause/root         where its empty file system is mounted, in its own namespace only
@@ -14,7 +15,10 @@ import type { Processes } from '../../../platform/processes.ts'
 import type { SandboxNamespaces } from '../oci-runtime.ts'
 
 export interface PidNamespaces {
-  /** The path of a pod's namespace, made when it has none. `join` moves a process into the pod's control group. */
+  /**
+   * The path of a pod's namespace, made when it has none. `join` moves a process into the pod's control
+   * group.
+   */
   open(
     podUid: string,
     namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath'>,
@@ -25,8 +29,8 @@ export interface PidNamespaces {
 }
 
 /**
- * Numbers of mount, pivot_root, umount2, setsid, setresgid, setresuid, close, unshare and setns, for which Perl has
- * no words.
+ * Numbers of mount, pivot_root, umount2, setsid, setresgid, setresuid, close, unshare and setns, for which
+ * Perl has no words.
  */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
   amd64: [165, 155, 166, 112, 119, 117, 3, 272, 308],

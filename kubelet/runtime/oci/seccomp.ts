@@ -1,9 +1,10 @@
 /**
  * Which system calls a container may make.
  *
- * `RuntimeDefault`: what nobody in a container needs and what has broken out of containers is refused, everything
- * else allowed. Smaller than containerd's, which lists what is allowed; as there, a capability brings the calls that
- * it is for. A name that the kernel or libseccomp does not know is ignored by the runtime.
+ * `RuntimeDefault`: what nobody in a container needs and what has broken out of containers is refused,
+ * everything else allowed. Smaller than containerd's, which lists what is allowed; as there, a capability
+ * brings the calls that it is for. A name that the kernel or libseccomp does not know is ignored by the
+ * runtime.
  *
  * `Localhost`: a file of the node, in OCI's form (`linux.seccomp`).
  *
@@ -110,7 +111,10 @@ const refused = [
   'vm86old',
 ] as const
 
-/** The `linux.seccomp` object, or none. `directories` hold the node's own profiles. @throws Error when one is missing or no JSON */
+/**
+ * The `linux.seccomp` object, or none. `directories` hold the node's own profiles.
+ * @throws Error when one is missing or no JSON
+ */
 export function seccompOf(
   files: Files,
   directories: readonly string[],
@@ -133,7 +137,10 @@ function runtimeDefault(capabilities: readonly string[]): object {
   return { defaultAction: 'SCMP_ACT_ALLOW', syscalls: [{ names, action: 'SCMP_ACT_ERRNO', errnoRet: 1 }] }
 }
 
-/** Where a node's own profiles are: in its directory, or where Kubernetes' documentation tells users to put them. */
+/**
+ * Where a node's own profiles are: in its directory, or where Kubernetes' documentation tells users to put
+ * them.
+ */
 export function seccompDirsOf(rootDir: string): readonly string[] {
   return [`${rootDir}/seccomp`, '/var/lib/kubelet/seccomp']
 }

@@ -1,6 +1,6 @@
 /**
- * Asks a node's containers to end after its kubelet has stopped, from what lies in its directory: the preStop command,
- * the stop signal, and the pod's grace. Sidecars come last. Whoever calls this kills what is left.
+ * Asks a node's containers to end after its kubelet has stopped, from what lies in its directory: the preStop
+ * command, the stop signal, and the pod's grace. Sidecars come last. Whoever calls this kills what is left.
  */
 import { constants } from 'node:os'
 import type { Pod } from '../../../api/types.ts'
@@ -70,7 +70,10 @@ async function ask(
   while (isAlive() && clock.monotonicMs() < endMs) await sleep(clock, pollMs)
 }
 
-/** By a handler, by blocking it (signalfd), or in sigtimedwait, where inits such as tini wait and no mask shows it. */
+/**
+ * By a handler, by blocking it (signalfd), or in sigtimedwait, where inits such as tini wait and no mask
+ * shows it.
+ */
 function listensFor(files: Files, pid: number, signal: number): boolean {
   try {
     const masks = files.readText(`/proc/${pid}/status`).matchAll(/^Sig(?:Cgt|Blk):\s*(\w+)$/gm)

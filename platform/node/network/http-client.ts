@@ -101,7 +101,10 @@ function send(pool: Pool, call: Call): Promise<Answer> {
   })
 }
 
-/** A pooled connection that the server closed meanwhile fails a request that it never saw: safe to repeat for reads. */
+/**
+ * A pooled connection that the server closed meanwhile fails a request that it never saw: safe to repeat for
+ * reads.
+ */
 async function sendOnce(pool: Pool, call: Call): Promise<Answer> {
   try {
     return await send(pool, call)

@@ -153,8 +153,8 @@ async function answer(
 }
 
 /**
- * Answers a request as if it had not asked for an upgrade (RFC 9110, 7.8). Node takes every such request out of HTTP once
- * anybody listens for upgrades, so it goes back in, without its wish.
+ * Answers a request as if it had not asked for an upgrade (RFC 9110, 7.8). Node takes every such request out
+ * of HTTP once anybody listens for upgrades, so it goes back in, without its wish.
  */
 function decline(server: Server, message: IncomingMessage, socket: Socket, head: Uint8Array): void {
   const { method, url, httpVersion, rawHeaders } = message

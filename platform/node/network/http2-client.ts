@@ -1,6 +1,7 @@
 /**
- * Requests as streams of one HTTP/2 connection for each server. A controller-manager opens a hundred watches when
- * it takes the lead; with a TLS handshake for each, its Lease would run out behind them on a busy machine.
+ * Requests as streams of one HTTP/2 connection for each server. A controller-manager opens a hundred watches
+ * when it takes the lead; with a TLS handshake for each, its Lease would run out behind them on a busy
+ * machine.
  *
  * A connection is given up when a request on it was aborted unanswered and a ping then gets no answer either.
  */

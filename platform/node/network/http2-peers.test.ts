@@ -1,4 +1,6 @@
-/** Our HTTP/2 against Node's (nghttp2), both ways: two of our own ends would forgive each other's mistakes. */
+/**
+ * Our HTTP/2 against Node's (nghttp2), both ways: two of our own ends would forgive each other's mistakes.
+ */
 import { connect, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'

@@ -31,8 +31,8 @@ function identityOf(socket: TLSSocket, certificate: PeerCertificate): PeerIdenti
 }
 
 /**
- * Whether a chain that TLS has accepted ends at one of these authorities. Signatures tell: two authorities may have one
- * name, and Node then takes either for the issuer.
+ * Whether a chain that TLS has accepted ends at one of these authorities. Signatures tell: two authorities
+ * may have one name, and Node then takes either for the issuer.
  */
 function isIssued(leaf: DetailedPeerCertificate, authorities: string): boolean {
   const roots = (authorities.match(certificates) ?? []).map((pem) => new X509Certificate(pem))

@@ -33,7 +33,10 @@ function contextOf({ ca, cert, key }: Texts, { rules }: TlsIdentity): SecureCont
   return { ...authority, cert, key, ...contextRules(rules) }
 }
 
-/** TLS options of a server that shows `identity`. A plain `TlsIdentity` demands a certificate of its authority. */
+/**
+ * TLS options of a server that shows `identity`. A plain `TlsIdentity` demands a certificate of its
+ * authority.
+ */
 export function serverOptions(identity: TlsIdentity | ServerTls): TlsOptions & { noDelay: boolean } {
   const ofPlain = identity.isUnverified === true ? 'ignored' : 'required'
   const wish = 'clientCertificates' in identity ? identity.clientCertificates : ofPlain

@@ -1,4 +1,7 @@
-/** The rules of an identity (`TlsRules`) in OpenSSL's terms, and what OpenSSL does not look at: names and revocations. */
+/**
+ * The rules of an identity (`TlsRules`) in OpenSSL's terms, and what OpenSSL does not look at: names and
+ * revocations.
+ */
 import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import { type DetailedPeerCertificate, type SecureContextOptions, TLSSocket } from 'node:tls'
@@ -30,12 +33,15 @@ function hasRevokedCertificate(socket: Socket, { revocations }: TlsRules): boole
   try {
     return isRevoked(revocations, [...chain])
   } catch {
-    // OpenSSL takes some encodings that are not DER. Such a certificate cannot be looked up, so it is refused.
+    // OpenSSL takes some encodings that are not DER. Such a certificate cannot be looked up, so it is
+    // refused.
     return true
   }
 }
 
-/** Whether the other side's certificate has a name that the rules ask for. Without a certificate it has none. */
+/**
+ * Whether the other side's certificate has a name that the rules ask for. Without a certificate it has none.
+ */
 function hasAllowedName(socket: Socket, { commonNames, hostnames }: TlsRules): boolean {
   if (commonNames === undefined && hostnames === undefined) return true
   const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined

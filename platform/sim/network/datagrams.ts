@@ -1,4 +1,6 @@
-/** Simulated UDP: ports by host and number, of which several processes may hold one when all of them say so. */
+/**
+ * Simulated UDP: ports by host and number, of which several processes may hold one when all of them say so.
+ */
 import { type Address, type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
 import type { EventOwner } from '../event-loop.ts'
 import type { SimLinks } from './links.ts'

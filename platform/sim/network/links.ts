@@ -86,7 +86,10 @@ export class SimLinks {
     this.#loop.schedule({ delayUs: arrivalUs - this.#loop.nowUs, label, owner: to.owner, run })
   }
 
-  /** Runs `run` at `owner` once a datagram has travelled: never when it is lost or the link is cut, and in no order. */
+  /**
+   * Runs `run` at `owner` once a datagram has travelled: never when it is lost or the link is cut, and in no
+   * order.
+   */
   sendLoose(options: { from: string; to: string; owner: EventOwner; label: string; run: () => void }): void {
     const { faults } = this.#link(options.from, options.to)
     if (faults.isCut || (faults.lossProbability > 0 && this.#random.float() < faults.lossProbability)) return

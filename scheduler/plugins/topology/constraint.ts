@@ -36,8 +36,8 @@ const systemDefaults: readonly TopologySpreadConstraint[] = [
 ]
 
 /**
- * The pod's constraints of one strictness. A pod without any gets those of its profile, which count the pods of its
- * Services and its controller.
+ * The pod's constraints of one strictness. A pod without any gets those of its profile, which count the pods
+ * of its Services and its controller.
  */
 export function constraintsOf(
   pod: PodInfo,

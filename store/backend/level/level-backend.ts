@@ -43,7 +43,9 @@ const gatherBytesMax = 512 * 1024
 /** Bytes that may wait in memory while the disk is full; beyond, the member halts. */
 const pendingBytesMax = 256 * 1024 * 1024
 const fullRetryMs = 500
-/** The disk is asked for its room so often at most: in between, the reserve is there for what others write. */
+/**
+ * The disk is asked for its room so often at most: in between, the reserve is there for what others write.
+ */
 const roomAgeMs = 200
 const sizeAgeMs = 5_000
 /** What a directory without tables takes. */
@@ -223,7 +225,9 @@ class LevelBackend implements Backend {
   readonly #options: LevelHostOptions
   readonly #events: BackendEvents
   readonly #overlay = new Map<string, Overlaid>()
-  /** What is not in the overlay yet: it is put there when somebody reads, which is rare while much is written. */
+  /**
+   * What is not in the overlay yet: it is put there when somebody reads, which is rare while much is written.
+   */
   #notOverlaid: Queued[] = []
   #queue: Queued[] = []
   #underWay: readonly Queued[] = []
@@ -508,7 +512,10 @@ class LevelBackend implements Backend {
     return { sizeBytes: this.#sizeBytes, pendingBytes: this.#pendingBytes, isFull: this.#isFull }
   }
 
-  /** Asks LevelDB, which knows it of each table: to ask the file system for a thousand files holds up the event loop. */
+  /**
+   * Asks LevelDB, which knows it of each table: to ask the file system for a thousand files holds up the
+   * event loop.
+   */
   async measure(): Promise<void> {
     this.#measuredAtMs = this.#options.clock.monotonicMs()
     const tablesBytes = await this.#handle.approximateSize(new Uint8Array(1), Uint8Array.of(0xff))

@@ -1,10 +1,10 @@
 /**
- * Which table files belong to a LevelDB: its MANIFEST is a log of edits, and a table that no edit names is what a crash
- * left of one being written, which LevelDB removes. A MANIFEST that cannot be understood is LevelDB's to
- * refuse: it checks that one.
+ * Which table files belong to a LevelDB: its MANIFEST is a log of edits, and a table that no edit names is
+ * what a crash left of one being written, which LevelDB removes. A MANIFEST that cannot be understood is
+ * LevelDB's to refuse: it checks that one.
  *
- *   log: blocks of 32 KiB, of records: u32 checksum · u16 length · u8 type (1 whole, 2 first, 3 middle, 4 last)
- *   edit: fields, each a tag and its numbers or length-prefixed bytes
+ *   log: blocks of 32 KiB, of records: u32 checksum · u16 length · u8 type (1 whole, 2 first, 3 middle, 4
+ *   last) edit: fields, each a tag and its numbers or length-prefixed bytes
  *
  * Source: LevelDB doc/log_format.md, db/version_edit.cc.
  */
@@ -13,7 +13,10 @@ import { readdirSync, readFileSync } from 'node:fs'
 const blockBytes = 32 * 1024
 const headerBytes = 7
 
-/** The names of the live tables in `directory`; none when there is no database yet, or none that can be understood. */
+/**
+ * The names of the live tables in `directory`; none when there is no database yet, or none that can be
+ * understood.
+ */
 export function liveTables(directory: string): readonly string[] {
   const names = readdirSync(directory)
   if (!names.includes('CURRENT')) return []

@@ -1,4 +1,6 @@
-/** What every `StoreClient` must promise while members die: nothing lost, nothing twice, nothing pretended. */
+/**
+ * What every `StoreClient` must promise while members die: nothing lost, nothing twice, nothing pretended.
+ */
 import t, { type Test } from 'tap'
 import { sleep } from '../../../platform/clock.ts'
 import { StoreError } from '../store-client.ts'

@@ -1,6 +1,6 @@
 /**
- * Test-only: what the conformance of a `StoreClient` is run against. The store may be shared by many tests and
- * hold other keys: each test keeps to its own prefix and to revisions that it has seen.
+ * Test-only: what the conformance of a `StoreClient` is run against. The store may be shared by many tests
+ * and hold other keys: each test keeps to its own prefix and to revisions that it has seen.
  */
 import { defined } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'

@@ -70,8 +70,8 @@ export class EtcdCalls {
   }
 
   /**
-   * A member tells its raft term. A new one means a new leader: writes that went to a member before it are given up
-   * soon, since etcd lets what was passed to a dead leader hang for seconds.
+   * A member tells its raft term. A new one means a new leader: writes that went to a member before it are
+   * given up soon, since etcd lets what was passed to a dead leader hang for seconds.
    */
   sawTerm(term: number): void {
     if (term <= this.#term) return

@@ -1,6 +1,7 @@
 /**
- * A `StoreClient` over etcd's v3 gRPC API: any etcd from 3.4 on, or Skedia's own store by that door. One member is
- * asked until it fails, then the next; nothing is spread, so that one client's reads do not go back in time.
+ * A `StoreClient` over etcd's v3 gRPC API: any etcd from 3.4 on, or Skedia's own store by that door. One
+ * member is asked until it fails, then the next; nothing is spread, so that one client's reads do not go back
+ * in time.
  *
  * Source: etcd API reference v3 (`rpc.proto`), `clientv3`.
  */

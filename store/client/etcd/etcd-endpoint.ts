@@ -1,7 +1,8 @@
 /**
  * A client's connection to one member of an etcd. Before anything else it asks who the member is: its version
- * decides what may be asked of it, and a member of another cluster must not answer for this one. While calls are
- * under way and nothing is heard it is asked again, since a cut link or a stopped process is silence, not an error.
+ * decides what may be asked of it, and a member of another cluster must not answer for this one. While calls
+ * are under way and nothing is heard it is asked again, since a cut link or a stopped process is silence, not
+ * an error.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, type Timer, withDeadline } from '../../../platform/clock.ts'
@@ -32,7 +33,10 @@ export interface EtcdEndpointOptions {
 
 const connectTimeoutMs = 1_000
 const statusTimeoutMs = 1_500
-/** Silence after which the member is asked whether it lives and who leads: with calls under way, and with streams only. */
+/**
+ * Silence after which the member is asked whether it lives and who leads: with calls under way, and with
+ * streams only.
+ */
 const callSilenceMs = 300
 const streamSilenceMs = 1_000
 /** Answers of a watch's history may be large; etcd bounds them by what is in a thousand revisions. */
@@ -126,7 +130,10 @@ export class EtcdEndpoint {
     }
   }
 
-  /** Who the member is, asked once for each connection. @throws GrpcError that says that nothing else was sent */
+  /**
+   * Who the member is, asked once for each connection.
+   * @throws GrpcError that says that nothing else was sent
+   */
   identify(): Promise<EndpointStatus> {
     this.#identity ??= this.#askIdentity().catch((error: unknown) => {
       this.#identity = undefined

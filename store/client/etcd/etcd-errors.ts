@@ -1,10 +1,11 @@
 /**
- * What an etcd's refusal means to a caller, and whether the request may be sent again. A read may always be asked
- * again. A write may be only when it is certain that nothing was written: it never reached a handler, or the
- * member said so before it proposed anything. All else that is not a plain refusal is `unknown-outcome`.
+ * What an etcd's refusal means to a caller, and whether the request may be sent again. A read may always be
+ * asked again. A write may be only when it is certain that nothing was written: it never reached a handler,
+ * or the member said so before it proposed anything. All else that is not a plain refusal is
+ * `unknown-outcome`.
  *
- * Source: etcd `v3rpc/interceptor.go` (what is refused before the handler), `etcdserver/v3_server.go` (what is told
- * after a proposal), `clientv3/retry.go`.
+ * Source: etcd `v3rpc/interceptor.go` (what is refused before the handler), `etcdserver/v3_server.go` (what
+ * is told after a proposal), `clientv3/retry.go`.
  */
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import { codeOfText } from '../../etcd-protocol/statuses.ts'
@@ -36,7 +37,10 @@ const beforeProposal: ReadonlySet<StoreErrorCode> = new Set([
   'not-supported-for-learner',
 ])
 
-/** The code of an error that etcd tells by this text, some of which go on; undefined for a text that is not etcd's. */
+/**
+ * The code of an error that etcd tells by this text, some of which go on; undefined for a text that is not
+ * etcd's.
+ */
 export function codeOfRefusal(text: string): StoreErrorCode | undefined {
   const known = codeOfText(text)
   if (known !== undefined) return known

@@ -1,13 +1,13 @@
 /**
- * One watch as its reader sees it: one unbroken stream, whichever members serve it in turn. The cursor is the next
- * revision wanted: every member is asked from there, so nothing is missed, and what comes below it is dropped, so
- * nothing comes twice.
+ * One watch as its reader sees it: one unbroken stream, whichever members serve it in turn. The cursor is the
+ * next revision wanted: every member is asked from there, so nothing is missed, and what comes below it is
+ * dropped, so nothing comes twice.
  *
  *   detached ──attach──▶ asked ──created──▶ attached ──member gone, or queue full──▶ detached
  *
- * What etcd says about how far a watch has come is taken only where it means it: the header of a batch with events
- * may be ahead of them (a watch that catches up gets a thousand revisions at a time), so there the last event
- * counts; a batch without events is progress.
+ * What etcd says about how far a watch has come is taken only where it means it: the header of a batch with
+ * events may be ahead of them (a watch that catches up gets a thousand revisions at a time), so there the
+ * last event counts; a batch without events is progress.
  */
 import type { Read } from '../../etcd-protocol/proto-message.ts'
 import type { WatchResponse, WatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'

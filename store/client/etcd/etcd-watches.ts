@@ -1,6 +1,6 @@
 /**
- * All watches of a client: one stream to one member carries them. When it ends, all are asked for again at the next
- * member from where each of them was.
+ * All watches of a client: one stream to one member carries them. When it ends, all are asked for again at
+ * the next member from where each of them was.
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import type { GrpcClientStream } from '../../../platform/grpc.ts'

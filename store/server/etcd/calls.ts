@@ -81,8 +81,8 @@ function requiresLeader(call: GrpcServerCall): boolean {
 }
 
 /**
- * Finds out whose call it is (the token of its metadata, else the name in its certificate), then goes on. What
- * `run` throws is the call's status.
+ * Finds out whose call it is (the token of its metadata, else the name in its certificate), then goes on.
+ * What `run` throws is the call's status.
  */
 export function withCaller(
   { service }: EtcdContext,
@@ -110,8 +110,9 @@ export function withCaller(
 }
 
 /**
- * The token of the metadata (`authorization` is the gateway's name for it), and the name in the certificate. What
- * comes through a gateway comes with the gateway's certificate, which is nobody's user (etcd does the same).
+ * The token of the metadata (`authorization` is the gateway's name for it), and the name in the certificate.
+ * What comes through a gateway comes with the gateway's certificate, which is nobody's user (etcd does the
+ * same).
  */
 export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
   const isPassedOn = metadata['grpcgateway-accept'] !== undefined
@@ -197,7 +198,10 @@ export class LeaderGuard {
     this.#leaderlessMs = options.leaderlessMs
   }
 
-  /** Watches over a stream if it asked for that; `end` is called once, perhaps within this call. `remove` undoes. */
+  /**
+   * Watches over a stream if it asked for that; `end` is called once, perhaps within this call. `remove`
+   * undoes.
+   */
   add(call: GrpcServerCall, end: () => void): void {
     if (!requiresLeader(call)) return
     if (!this.#hasLeader()) {

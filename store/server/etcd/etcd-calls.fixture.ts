@@ -1,4 +1,6 @@
-/** Calls of etcd's API on a simulated member, without a wire between: what the handler does is what is seen. */
+/**
+ * Calls of etcd's API on a simulated member, without a wire between: what the handler does is what is seen.
+ */
 import { defined } from '../../../platform/assert.ts'
 import type { GrpcHandler, GrpcServerCall, GrpcStatus } from '../../../platform/grpc.ts'
 import type { Message } from '../../etcd-protocol/proto-message.ts'

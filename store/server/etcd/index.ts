@@ -59,7 +59,10 @@ export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
   }
 }
 
-/** What a learner answers; of Range only what may be stale (`kv.ts`). Source: etcd `v3rpc/util.go`, `interceptor.go`. */
+/**
+ * What a learner answers; of Range only what may be stale (`kv.ts`). Source: etcd `v3rpc/util.go`,
+ * `interceptor.go`.
+ */
 const learnerMethods: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
   '/etcdserverpb.Maintenance/Status',

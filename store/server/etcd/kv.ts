@@ -18,8 +18,8 @@ import { countOf, toDelete, toPut, toRange, toTxn } from './model.ts'
 const streamBrakeBytes = 1024 * 1024
 
 /**
- * A transaction with more messages in it is refused before it is read whole, which would take seconds. Far above
- * what the service takes, which counts exactly.
+ * A transaction with more messages in it is refused before it is read whole, which would take seconds. Far
+ * above what the service takes, which counts exactly.
  */
 const messagesPerOperation = 32
 const operationsLeast = 2048

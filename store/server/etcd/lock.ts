@@ -1,4 +1,7 @@
-/** Service Lock: a mutex by name, held by a session's lease. Source: etcd `v3lock/lock.go`, `concurrency/mutex.go`. */
+/**
+ * Service Lock: a mutex by name, held by a session's lease. Source: etcd `v3lock/lock.go`,
+ * `concurrency/mutex.go`.
+ */
 import { LockRequest, LockResponse, UnlockRequest } from '../../etcd-protocol/concurrency.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'

@@ -12,7 +12,9 @@ export function countOf(value: number): number {
   return value > 0 ? Math.min(value, never) : 0
 }
 
-/** A range that is answered whole, alone or in a transaction. Of one shape, without spreading: the hot path. */
+/**
+ * A range that is answered whole, alone or in a transaction. Of one shape, without spreading: the hot path.
+ */
 type WholeRange = Operation & { readonly type: 'range'; readonly isWhole: true }
 
 /** @throws EtcdRefusal for a sort order or target without meaning */

@@ -1,4 +1,7 @@
-/** What no sensible client sends is answered; above all it never gets into the log as something that members cannot read. */
+/**
+ * What no sensible client sends is answered; above all it never gets into the log as something that members
+ * cannot read.
+ */
 import t from 'tap'
 import * as auth from '../../etcd-protocol/auth.ts'
 import * as cluster from '../../etcd-protocol/cluster.ts'

@@ -34,7 +34,10 @@ export class CallGone extends Error {
   }
 }
 
-/** One call's view of the service. It may wait for long, and users change meanwhile: each verb asks anew whose it is. */
+/**
+ * One call's view of the service. It may wait for long, and users change meanwhile: each verb asks anew whose
+ * it is.
+ */
 export class Recipe {
   readonly #service: StoreService
   readonly #credentials: Credentials

@@ -1,4 +1,7 @@
-/** A gRPC call that no wire brought: the gateway makes it of an HTTP request and takes the answers out as they come. */
+/**
+ * A gRPC call that no wire brought: the gateway makes it of an HTTP request and takes the answers out as they
+ * come.
+ */
 import { type GrpcHandler, type GrpcServerCall, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
 

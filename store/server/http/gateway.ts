@@ -1,7 +1,7 @@
 /**
- * etcd's API as JSON over HTTP: `POST /v3/kv/range` and its siblings, as grpc-gateway maps them. Bytes are base64,
- * 64-bit numbers are texts, what is zero is left out. A stream takes JSON values one after the other and gives
- * a line per answer. The handlers are those of gRPC.
+ * etcd's API as JSON over HTTP: `POST /v3/kv/range` and its siblings, as grpc-gateway maps them. Bytes are
+ * base64, 64-bit numbers are texts, what is zero is left out. A stream takes JSON values one after the other
+ * and gives a line per answer. The handlers are those of gRPC.
  *
  * Source: grpc-gateway v1 `runtime`, as etcd 3.4 answers (errors, headers, what is tolerated).
  */
@@ -16,8 +16,8 @@ import { JsonBodyError, JsonValues } from './json-values.ts'
 const jsonPerMessage = 2
 
 /**
- * A longer range is refused: making JSON of it would hold up the member for longer than an election waits. Only a
- * range: whatever else answers at length may have written, and that must be told.
+ * A longer range is refused: making JSON of it would hold up the member for longer than an election waits.
+ * Only a range: whatever else answers at length may have written, and that must be told.
  */
 const rangeBytesMax = 4 * 1024 * 1024
 
@@ -93,7 +93,9 @@ export function createGateway(options: {
   }
 }
 
-/** A token goes by the name that etcd's gateway gives it; `Grpc-Metadata-` marks what is for the call itself. */
+/**
+ * A token goes by the name that etcd's gateway gives it; `Grpc-Metadata-` marks what is for the call itself.
+ */
 function metadataOf(headers: HttpRequest['headers']): Readonly<Record<string, string>> {
   const metadata: Record<string, string> = {}
   for (const [name, value] of Object.entries(headers)) {

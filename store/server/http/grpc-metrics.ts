@@ -1,6 +1,6 @@
 /**
- * Counts of gRPC calls under the names of go-grpc-prometheus and etcd. Calls are many, so they are counted in plain
- * numbers and told to the registry only when somebody looks.
+ * Counts of gRPC calls under the names of go-grpc-prometheus and etcd. Calls are many, so they are counted in
+ * plain numbers and told to the registry only when somebody looks.
  */
 import { grpcCodes, type GrpcObserver } from '../../../platform/grpc.ts'
 import type { Counter, Metrics } from '../../../platform/metrics.ts'

@@ -1,6 +1,6 @@
 /**
- * Health as etcd tells it. `/health`: one JSON word for the whole member. `/livez` and `/readyz`: named checks, each
- * with a path of its own; `?verbose` lists them, `?exclude=` leaves one out.
+ * Health as etcd tells it. `/health`: one JSON word for the whole member. `/livez` and `/readyz`: named
+ * checks, each with a path of its own; `?verbose` lists them, `?exclude=` leaves one out.
  *
  * Source: etcd `server/etcdserver/api/etcdhttp/health.go` (3.5.11, 3.6).
  */

@@ -1,6 +1,6 @@
 /**
- * What a member serves over HTTP beside its protocols: the JSON gateway, health, version, metrics. On the clients'
- * ports all of it; where only monitoring listens, health and metrics.
+ * What a member serves over HTTP beside its protocols: the JSON gateway, health, version, metrics. On the
+ * clients' ports all of it; where only monitoring listens, health and metrics.
  */
 import type { GrpcHandler } from '../../../platform/grpc.ts'
 import type { Metrics } from '../../../platform/metrics.ts'

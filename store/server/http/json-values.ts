@@ -29,7 +29,10 @@ function beginValue(first: string): Scan {
   return { depth: 0, isInText: false, isEscaped: false, isBare: /[\dtfn-]/.test(first) }
 }
 
-/** Where the value ends (exclusive) in `text`, its next piece; undefined: not in there. @throws JsonBodyError */
+/**
+ * Where the value ends (exclusive) in `text`, its next piece; undefined: not in there.
+ * @throws JsonBodyError
+ */
 function endOfValue(text: string, start: number, scan: Scan): number | undefined {
   for (let at = start; at < text.length; at += 1) {
     const char = text[at] ?? ''
@@ -55,7 +58,10 @@ export class JsonValues {
   #pieces: string[] = []
   #scan: Scan | undefined
 
-  /** Adds bytes of the body; undefined: it has ended. Gives the values that are whole now. @throws JsonBodyError */
+  /**
+   * Adds bytes of the body; undefined: it has ended. Gives the values that are whole now.
+   * @throws JsonBodyError
+   */
   read(bytes: Uint8Array | undefined): readonly unknown[] {
     const text = bytes === undefined ? this.#decoder.decode() : this.#decoder.decode(bytes, { stream: true })
     const values: unknown[] = []

@@ -1,7 +1,7 @@
 /**
  * One client connection of the native protocol. Requests are parsed at this door, answered in any order,
- * and the answers of one turn leave in one frame. A client that does not read stops its own watches (they fall
- * behind, at no cost in memory) and, when even answers pile up, loses the connection.
+ * and the answers of one turn leave in one frame. A client that does not read stops its own watches (they
+ * fall behind, at no cost in memory) and, when even answers pile up, loses the connection.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import type { FrameConnection } from '../../../platform/network.ts'
@@ -136,7 +136,9 @@ export class Session {
     }
   }
 
-  /** A follower sends a writing client to the leader, which saves a hop. With `pass-on` it forwards the write. */
+  /**
+   * A follower sends a writing client to the leader, which saves a hop. With `pass-on` it forwards the write.
+   */
   #redirectOrCarryOut(id: number, message: Message): void {
     const { service } = this.#options
     if (service.replica.isLeader || !isWrite(message)) this.#carryOut(id, message)
