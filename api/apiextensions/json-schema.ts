@@ -72,14 +72,6 @@ export function fieldSchema(schema: Schema | undefined, name: string): Schema | 
   return ownProperty(schema, name) ?? valueSchema(schema)
 }
 
-/** The schemas under `allOf`, `anyOf`, `oneOf` and `not`. */
-export function* junctorsOf(schema: Schema, path: string): Generator<readonly [part: Schema, path: string]> {
-  for (const junctor of ['allOf', 'anyOf', 'oneOf'] as const)
-    for (const [index, part] of (schema[junctor] ?? []).entries())
-      yield [part, `${path}.${junctor}[${index}]`]
-  if (schema.not !== undefined) yield [schema.not, `${path}.not`]
-}
-
 /** True for a value that may be a whole number or a text. */
 export function isIntOrString(schema: Schema): boolean {
   return schema['x-kubernetes-int-or-string'] === true

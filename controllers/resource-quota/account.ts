@@ -7,7 +7,7 @@
  *
  *   gone      an object left the cache (or ended): its share is given back, once            at once
  *   more      the cache has more than was charged (objects older than the quota)            at once
- *   recount   less is there than was charged: a charge whose write failed        after a quiet time, from live reads
+ *   recount   less is there than was charged: a charge whose write failed        when quiet, from live reads
  *
  * Invariant: `used` is never less than what is stored and on its way, if a write takes less than the quiet
  * time.
