@@ -89,7 +89,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost): Promise<C
     nodeName,
     client: simApiClient(placement, identity, 'kubelet'),
     rootDir: '/var/lib/kubelet',
-    address: nodeName,
+    address: `10.0.1.${nodeName.slice(1)}`,
     port: undefined,
     podCidr: podCidrOf(nodeName),
     clusterDomain: 'cluster.local',
