@@ -12,16 +12,36 @@ const path = '/api/v1/namespaces/default/secrets'
 
 for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
   t.test(provider, { timeout: 300_000 }, async (t) => {
-    if (upstream === undefined) return void t.pass('there is no kube-apiserver on this machine: nothing was run')
+    if (upstream === undefined)
+      return void t.pass('there is no kube-apiserver on this machine: nothing was run')
     const providers = [{ [provider]: { keys: [{ name: 'k', secret: btoa('k'.repeat(32)) }] } }]
     const resources = [{ resources: ['secrets'], providers }]
-    const config = JSON.stringify({ apiVersion: 'apiserver.config.k8s.io/v1', kind: 'EncryptionConfiguration', resources })
+    const config = JSON.stringify({
+      apiVersion: 'apiserver.config.k8s.io/v1',
+      kind: 'EncryptionConfiguration',
+      resources,
+    })
     const store = new StoreCluster({ dir: `${dir}-store`, basePort: 11_900 })
     const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
-    const both = { etcdUrls: [store.clientUrl(0)], flags: [`--encryption-provider-config=${t.testdir({ config })}/config`] }
+    const both = {
+      etcdUrls: [store.clientUrl(0)],
+      flags: [`--encryption-provider-config=${t.testdir({ config })}/config`],
+    }
     const servers = [
-      new KubeApiserver(powers, { ...both, flags: [...both.flags, '--storage-media-type=application/json'], binary: upstream, dir: `${dir}-upstream`, port: 11_910 }),
-      new KubeApiserver(powers, { ...both, binary: resolve('bin/skedia.js'), leadingArgs: ['apiserver'], dir, port: 11_911 }),
+      new KubeApiserver(powers, {
+        ...both,
+        flags: [...both.flags, '--storage-media-type=application/json'],
+        binary: upstream,
+        dir: `${dir}-upstream`,
+        port: 11_910,
+      }),
+      new KubeApiserver(powers, {
+        ...both,
+        binary: resolve('bin/skedia.js'),
+        leadingArgs: ['apiserver'],
+        dir,
+        port: 11_911,
+      }),
     ]
     t.teardown(() => Promise.all([...servers, store].map((one) => one.close())))
     await store.start(1)
@@ -30,6 +50,7 @@ for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
       await server.start()
       t.match(await server.request('POST', path, { metadata: { generateName: 's' }, data }), { status: 201 })
     }
-    for (const server of servers) t.match(await server.request('GET', path), { body: { items: [{ data }, { data }] } })
+    for (const server of servers)
+      t.match(await server.request('GET', path), { body: { items: [{ data }, { data }] } })
   })
 }
