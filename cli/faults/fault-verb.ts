@@ -3,15 +3,18 @@
  * type next.
  */
 import type { Command } from 'commander'
+import { type Clock, sleep } from '../../platform/clock.ts'
 import { CliError, exitCodes } from '../cli-error.ts'
 import { processNamed } from '../cluster/cluster-file.ts'
 import { addClusterFlags, type ClusterFlags, nameFlag, openCluster } from '../verbs/cluster-flags.ts'
 import type { Shell } from '../shell.ts'
 import type { ClusterStatus } from '../supervisor/cluster-status.ts'
-import { demandControl } from '../supervisor/control-client.ts'
+import { type ControlClient, demandControl } from '../supervisor/control-client.ts'
 import type { Acted, Action } from '../supervisor/supervisor.ts'
 import type { Verb } from '../verb.ts'
 import type { FaultReport } from './measured-fault.ts'
+
+const electionWaitMs = 3_000
 
 interface FaultFlags extends ClusterFlags {
   readonly json?: boolean
@@ -51,7 +54,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
   const control = demandControl(powers, found)
   const inject = () => control.act(run.action, run.target)
   try {
-    const before = await control.status()
+    const before = await statusAfterElection(powers.clock, control)
     const isFatal = endsQuorum(before, run.target)
     if (!run.flags.measure || !isMeasured(run.target) || !before.quorum || isFatal) {
       const acted = await inject()
@@ -86,6 +89,18 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
     return verdict(report)
   } finally {
     control.close()
+  }
+}
+
+/** A majority that runs without a leader is about to elect one. */
+async function statusAfterElection(clock: Clock, control: ControlClient): Promise<ClusterStatus> {
+  const deadlineMs = clock.monotonicMs() + electionWaitMs
+  for (;;) {
+    const status = await control.status()
+    const running = status.members.filter(({ pid, role, cut }) => pid !== null && role !== 'paused' && !cut)
+    const isElecting = !status.quorum && 2 * running.length > status.members.length
+    if (!isElecting || clock.monotonicMs() > deadlineMs) return status
+    await sleep(clock, 50)
   }
 }
 

@@ -5,8 +5,8 @@ import { portOf, type ProcessSpec } from '../cluster/cluster-file.ts'
 import type { HealthStatus } from './health-server.ts'
 import { fetchText } from './http-text.ts'
 
-/** A paused process does not answer: nobody waits for it longer than this. */
-export const healthTimeoutMs = 400
+/** A process is called silent after this. On a busy machine a healthy one can take half a second. */
+export const healthTimeoutMs = 2_000
 
 /** The process's own word; undefined when it does not answer. */
 export async function askHealth(

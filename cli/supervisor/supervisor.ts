@@ -22,7 +22,7 @@ import { hostProcessesOf } from '../cluster/host-processes.ts'
 import { commandLineOf } from '../cluster/process-arguments.ts'
 import { touches } from '../faults/impairment.ts'
 import { ImpairmentBoard } from '../faults/impairment-board.ts'
-import { actOn, askHealth, healthUrl } from '../health/health-client.ts'
+import { actOn, askHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { type ClusterStatus, clusterStatus, type Observation } from './cluster-status.ts'
 import { type RememberedChild, rememberChildren } from './leftovers.ts'
 import { type ProcessView, SupervisedProcess } from './supervised-process.ts'
@@ -89,7 +89,7 @@ export class Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options
-    this.#health = options.powers.network.httpClient({ connectTimeoutMs: 400 })
+    this.#health = options.powers.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.powers, etcd)
     const specs = options.cluster.processes
