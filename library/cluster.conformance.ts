@@ -48,6 +48,7 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   await write('healed')
   t.match(await maps.get('before'), configMap('before'))
 
+  await t.rejects(faults.start('leader'), /the name that kill or pause returned/)
   await t.rejects(faults.kill('m9'), /cannot kill m9: name the leader or one of m1, m2, m3, /)
   await t.rejects(faults.partition([['m1', 'm2', 'm3'], 'rest']), /two or more groups/)
   await cluster.close()

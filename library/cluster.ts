@@ -99,6 +99,8 @@ function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
     throw new Error(`cannot ${verb} ${target}: name the leader or one of ${known.join(', ')}`)
   }
   const act = async (action: ProcessAction, target: string): Promise<string> => {
+    if (target === 'leader' && (action === 'start' || action === 'resume'))
+      throw new Error(`cannot ${action} the leader, which runs: give the name that kill or pause returned`)
     const name = await resolve(action, target, await names())
     await open().act(action, name)
     return name
