@@ -2,7 +2,6 @@ import t from 'tap'
 import { StoreState } from '../machine/apply.ts'
 import { decodeMetadata, encodeMetadata, restoreMetadata } from '../machine/metadata.ts'
 import type { AuthAction } from './actions.ts'
-import type { TokenEvent } from './auth-state.ts'
 import { AuthFixture, permit } from './auth.fixture.ts'
 
 const refusedWith = (code: string) => ({ ok: false, refusal: { code } })
@@ -102,10 +101,8 @@ void t.test('a user without password keeps none and cannot be authenticated', (t
   t.end()
 })
 
-void t.test('tokens are issued, and those of a changed user are taken back, by log entries', (t) => {
+void t.test('an entry tells which auth actions it carried out, and leaves out a refused one', (t) => {
   const fixture = new AuthFixture()
-  const events: TokenEvent[] = []
-  fixture.auth.onTokenEvent = (event) => events.push(event)
   fixture.addUser('joe')
   fixture.enable()
   const issued = fixture.act({ type: 'authenticate', user: 'joe', tokenPrefix: 'abc' })
@@ -114,12 +111,12 @@ void t.test('tokens are issued, and those of a changed user are taken back, by l
     kind: 'auth',
     action: { type: 'user-change-password', user: 'joe', passwordHash: 'y' },
   })
+  fixture.act({ type: 'authenticate', user: 'nobody', tokenPrefix: 'def' })
   fixture.as('root', { kind: 'auth', action: { type: 'disable' } })
-  t.strictSame(events, [
-    { type: 'issued', user: 'joe', tokenPrefix: 'abc' },
-    { type: 'user-changed', user: 'joe' },
-    { type: 'disabled' },
-  ])
+  t.strictSame(
+    fixture.real.entries.slice(-4).map(({ authActions }) => authActions.map(({ type }) => type)),
+    [['authenticate'], ['user-change-password'], [], ['disable']],
+  )
   t.end()
 })
 

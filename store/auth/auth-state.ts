@@ -32,12 +32,6 @@ export interface Role {
 /** The user and the role that may do everything. */
 export const root = 'root'
 
-/** What a member must do to tokens after an entry. Not part of the state: tokens live in members' memory. */
-export type TokenEvent =
-  | { readonly type: 'issued'; readonly user: string; readonly tokenPrefix: string }
-  | { readonly type: 'user-changed'; readonly user: string }
-  | { readonly type: 'disabled' }
-
 /** All there is, for checkpoints and snapshots. */
 export interface AuthContents {
   readonly isEnabled: boolean
@@ -58,8 +52,6 @@ export class AuthState {
   readonly #rights = new Map<string, Rights>()
   #isEnabled = false
   #revision = 1
-  /** Called within `apply`. Set by whoever holds tokens. */
-  onTokenEvent: (event: TokenEvent) => void = () => {}
 
   get isEnabled(): boolean {
     return this.#isEnabled
@@ -189,8 +181,7 @@ export class AuthState {
         const user = this.#existing(action.user)
         // A user without password keeps none, as etcd has it.
         const passwordHash = user.passwordHash === undefined ? undefined : action.passwordHash
-        this.#change({ ...user, passwordHash })
-        return this.onTokenEvent({ type: 'user-changed', user: action.user })
+        return this.#change({ ...user, passwordHash })
       }
       case 'user-grant-role':
         return this.#grantRole(action)
@@ -233,14 +224,12 @@ export class AuthState {
     if (!this.#isEnabled) return
     this.#isEnabled = false
     this.#changed()
-    this.onTokenEvent({ type: 'disabled' })
   }
 
   #authenticate(action: Extract<AuthAction, { type: 'authenticate' }>): void {
     if (!this.#isEnabled) throw new Refusal('auth-not-enabled', 'auth is off: no token is needed')
     const user = this.#users.get(action.user)
     if (user?.passwordHash === undefined) throw authFailed(action.user)
-    this.onTokenEvent({ type: 'issued', user: action.user, tokenPrefix: action.tokenPrefix })
   }
 
   #existing(name: string): User {
@@ -260,7 +249,6 @@ export class AuthState {
     this.#existing(name)
     this.#users.delete(name)
     this.#changed()
-    this.onTokenEvent({ type: 'user-changed', user: name })
   }
 
   #grantRole({ user: name, role }: Extract<AuthAction, { type: 'user-grant-role' }>): void {

@@ -9,7 +9,7 @@ function make() {
 
 void t.test('a token lives for five minutes after its last use', (t) => {
   const { clock, tokens } = make()
-  tokens.take({ type: 'issued', user: 'joe', tokenPrefix: 'abc' }, 7)
+  tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'abc' }, 7)
   clock.nowMs = tokenTtlMs - 1
   t.equal(tokens.use('abc.7'), 'joe')
   clock.nowMs += tokenTtlMs - 1
@@ -22,11 +22,11 @@ void t.test('a token lives for five minutes after its last use', (t) => {
 
 void t.test('tokens of a changed user go, others stay; all go when auth is turned off', (t) => {
   const { tokens } = make()
-  tokens.take({ type: 'issued', user: 'joe', tokenPrefix: 'a' }, 1)
-  tokens.take({ type: 'issued', user: 'ann', tokenPrefix: 'b' }, 2)
-  tokens.take({ type: 'user-changed', user: 'joe' }, 3)
+  tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'a' }, 1)
+  tokens.applied({ type: 'authenticate', user: 'ann', tokenPrefix: 'b' }, 2)
+  tokens.applied({ type: 'user-delete', user: 'joe' }, 3)
   t.strictSame([tokens.use('a.1'), tokens.use('b.2')], [undefined, 'ann'])
-  tokens.take({ type: 'disabled' }, 4)
+  tokens.applied({ type: 'disable' }, 4)
   t.equal(tokens.use('b.2'), undefined)
   t.end()
 })
@@ -34,10 +34,10 @@ void t.test('tokens of a changed user go, others stay; all go when auth is turne
 void t.test('tokens that are over are let go of when others are issued', (t) => {
   const { clock, tokens } = make()
   for (let index = 0; index < 100; index += 1) {
-    tokens.take({ type: 'issued', user: 'joe', tokenPrefix: 'a' }, index)
+    tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'a' }, index)
   }
   clock.nowMs = tokenTtlMs
-  tokens.take({ type: 'issued', user: 'joe', tokenPrefix: 'a' }, 100)
+  tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'a' }, 100)
   t.equal(tokens.size, 1)
   t.end()
 })

@@ -6,7 +6,7 @@
  *
  * Source: etcd server/auth/simple_token.go.
  */
-import type { TokenEvent } from './auth-state.ts'
+import type { AuthAction } from './actions.ts'
 
 /** Life of a token after its last use. */
 export const tokenTtlMs = 300_000
@@ -34,19 +34,12 @@ export class SimpleTokens {
     return this.#tokens.size
   }
 
-  /** Takes what an entry did; `index` is the entry's. */
-  take(event: TokenEvent, index: number): void {
-    switch (event.type) {
-      case 'issued':
-        this.#issue(tokenOf(event.tokenPrefix, index), event.user)
-        return
-      case 'user-changed':
-        for (const [token, { user }] of this.#tokens) if (user === event.user) this.#tokens.delete(token)
-        return
-      case 'disabled':
-        this.#tokens.clear()
-        return
-    }
+  /** Issues or revokes tokens for an action that the log entry `index` has carried out. */
+  applied(action: AuthAction, index: number): void {
+    if (action.type === 'authenticate') this.#issue(tokenOf(action.tokenPrefix, index), action.user)
+    else if (action.type === 'disable') this.#tokens.clear()
+    else if (action.type === 'user-change-password' || action.type === 'user-delete')
+      for (const [token, { user }] of this.#tokens) if (user === action.user) this.#tokens.delete(token)
   }
 
   #issue(token: string, user: string): void {

@@ -10,7 +10,7 @@ import { unreachable } from '../../platform/assert.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
 import { type ConfState, type LogIndex, type Term, toLogIndex, toTerm } from '../../raft/types.ts'
 import { type Alarm, AlarmTable } from '../alarm/alarm-table.ts'
-import type { Caller } from '../auth/actions.ts'
+import type { AuthAction, Caller } from '../auth/actions.ts'
 import { AuthState } from '../auth/auth-state.ts'
 import { checkCommand, checkTxnAccess } from '../auth/check.ts'
 import type { TxnRequest } from '../client/store-client.ts'
@@ -46,6 +46,8 @@ export interface EntryOutcome {
   readonly term: Term
   /** One per command of the entry, in order; none when nobody waits for them. */
   readonly outcomes: readonly CommandOutcome[]
+  /** Those that were carried out. Every member follows them with its tokens, which are not replicated. */
+  readonly authActions: readonly AuthAction[]
 }
 
 /** Takes a revision's changes before the next command is applied: that one may read them. */
@@ -55,6 +57,8 @@ interface ApplyOptions {
   readonly sink: ChangeSink
   /** True only on the member that proposed the entry. The others skip reads that only its answers need. */
   readonly wantsResults: boolean
+  /** Collects `EntryOutcome.authActions`. */
+  readonly authActions: AuthAction[]
 }
 
 export class StoreState {
@@ -87,10 +91,11 @@ export class StoreState {
     this.term = entry.term
     if (confState) this.confState = confState
     const data = entry.kind === 'normal' ? entry.data : context
-    const outcomes = data ? this.#applyFrame(data, { sink, wantsResults }) : []
+    const authActions: AuthAction[] = []
+    const outcomes = data ? this.#applyFrame(data, { sink, wantsResults, authActions }) : []
     // Raft gives no context with a change that no longer fitted the membership, and was not made.
     if (entry.kind === 'conf-change' && !context) outcomes.push({ ok: false, refusal: overtaken() })
-    return { index: entry.index, term: entry.term, outcomes }
+    return { index: entry.index, term: entry.term, outcomes, authActions }
   }
 
   #applyFrame(data: Uint8Array, options: ApplyOptions): CommandOutcome[] {
@@ -110,7 +115,7 @@ export class StoreState {
       const plain = command.kind === 'as' ? command.command : command
       if (plain.kind === 'txn') return this.#applyTxn(decodeTxn(plain.request), caller, options)
       checkCommand(this, caller, plain)
-      const effects = this.#execute(plain, options.sink)
+      const effects = this.#execute(plain, options)
       return { ok: true, revision: this.mvcc.revision, ...effects }
     } catch (error) {
       if (error instanceof Refusal) return { ok: false, refusal: error }
@@ -130,7 +135,7 @@ export class StoreState {
     return { ok: true, revision: txn.revision, txn }
   }
 
-  #execute(command: Exclude<PlainCommand, { kind: 'txn' }>, sink: ChangeSink): Effects {
+  #execute(command: Exclude<PlainCommand, { kind: 'txn' }>, { sink, authActions }: ApplyOptions): Effects {
     switch (command.kind) {
       case 'lease-grant':
         if (this.alarms.has('nospace')) throw noSpace()
@@ -151,6 +156,7 @@ export class StoreState {
         return nothing
       case 'auth':
         this.auth.apply(command.action)
+        authActions.push(command.action)
         return { auth: { index: this.index, revision: this.auth.revision } }
       case 'member':
         this.members.apply(command.action)

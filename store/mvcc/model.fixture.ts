@@ -5,7 +5,7 @@
 import { defined } from '../../platform/assert.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
 import type { Compare, KeyValue, Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
-import { type CommandOutcome, StoreState } from '../machine/apply.ts'
+import { type CommandOutcome, type EntryOutcome, StoreState } from '../machine/apply.ts'
 import { type Command, encodeFrame } from '../machine/command.ts'
 import { decodeTxn, encodeTxn } from '../txn/txn-codec.ts'
 import { isInRange, toKeyRange, toKeyText } from './key.ts'
@@ -191,6 +191,7 @@ export function showKeyValue(kv: KeyValue): string {
 
 /** The real key space over a map of records; removing one that is still read fails at once. */
 export class Real {
+  readonly entries: EntryOutcome[] = []
   readonly records = new Map<string, Uint8Array>()
   readonly changes: RevisionChanges[] = []
   state: StoreState
@@ -209,13 +210,14 @@ export class Real {
     const data = encodeFrame({ leaseClockMs: clockMs, commands: [command] })
     const index = toLogIndex(this.state.index + 1)
     const entry = { index, term: toTerm(1), kind: 'normal' as const, data }
-    const { outcomes } = this.state.apply({ entry }, true, ({ revision, changes }) => {
+    const applied = this.state.apply({ entry }, true, ({ revision, changes }) => {
       changes.forEach(({ record }, sub) => {
         this.records.set(toKeyText(backendKeyOf({ main: revision, sub })), record)
       })
       this.changes.push({ revision, changes })
     })
-    return defined(outcomes[0], 'outcome')
+    this.entries.push(applied)
+    return defined(applied.outcomes[0], 'outcome')
   }
 
   txn(request: TxnRequest): CommandOutcome {

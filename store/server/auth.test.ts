@@ -18,6 +18,7 @@ function make(options: { readonly isJwt?: boolean } = {}) {
     propose: (command, answer) => {
       gate.beforePropose()
       const outcome = real.command(command)
+      verbs.applied(real.entries.slice(-1))
       answer(outcome.ok ? outcome : outcome.refusal)
     },
     read: (_isSerializable, answer, read) => answer(guarded(read)),
@@ -131,6 +132,7 @@ void t.test('a token whose entry is not applied here yet waits for it', async (t
   })
   t.match([caller, made.gate.waits], ['none yet', [{ index: index + 1 }]])
   made.real.command({ kind: 'auth', action: { type: 'authenticate', user: 'joe', tokenPrefix: 'prefix' } })
+  made.verbs.applied(made.real.entries.slice(-1))
   for (const wait of made.gate.waits) wait.run()
   t.match(caller, { user: 'joe' })
 })

@@ -18,6 +18,7 @@ import type { Jwt } from '../auth/jwt.ts'
 import { PasswordCheck } from '../auth/password-check.ts'
 import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf } from '../auth/tokens.ts'
 import { StoreError } from '../client/store-client.ts'
+import type { EntryOutcome } from '../machine/apply.ts'
 import { commandAs } from '../machine/command.ts'
 import type { Answer } from './answer.ts'
 import type { ReplicaWith } from './replica.ts'
@@ -84,13 +85,12 @@ export class AuthVerbs {
       nowMs: () => powers.clock.monotonicMs(),
       ...(options.tokenTtlMs === undefined ? {} : { ttlMs: options.tokenTtlMs }),
     })
-    this.replaced()
   }
 
-  /** The machine has another state than before (at the start, and when a snapshot took its place). */
-  replaced(): void {
-    const { state } = this.#replica.machine
-    state.auth.onTokenEvent = (event) => this.#tokens.take(event, state.index)
+  /** Issues and revokes this member's tokens as the entries say. */
+  applied(entries: readonly EntryOutcome[]): void {
+    for (const { index, authActions } of entries)
+      for (const action of authActions) this.#tokens.applied(action, index)
   }
 
   get #state() {

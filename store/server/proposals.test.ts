@@ -18,7 +18,7 @@ function bench() {
       answers: [(result) => results.push(result)],
     })
   const applied = (index: number, term: number, outcome: CommandOutcome = done) =>
-    proposals.applied({ index: toLogIndex(index), term: toTerm(term), outcomes: [outcome] })
+    proposals.applied({ index: toLogIndex(index), term: toTerm(term), outcomes: [outcome], authActions: [] })
   return { proposals, results, add, applied }
 }
 

@@ -113,16 +113,16 @@ export function createService(
   return service
 }
 
-/** Watchers hear first: a read that is answered may start a watch, which relies on the hub's revision. */
+/** Requests are answered last: what a client does next relies on the tokens and on the hub's revision. */
 function listenerOf({ replica, watches, auth }: StoreService): MachineListener {
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),
     onApplied: (outcomes, changes) => {
+      auth.applied(outcomes)
       watches.applied(changes)
       replica.applied(outcomes)
     },
     onReplaced: () => {
-      auth.replaced()
       watches.hub.restart()
       replica.replaced()
     },
