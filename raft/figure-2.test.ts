@@ -241,7 +241,7 @@ void t.test('candidates: votes of a majority make a leader; the same voter twice
   answer('2', true)
   answer('3', true)
   const write = node.ready()?.write
-  node.appended(write?.sequence ?? 0, 0)
+  node.durable(write?.sequence ?? 0, 0)
   answer('2', false)
   answer('2', false)
   t.equal(node.status().role.kind, 'candidate')

@@ -132,8 +132,8 @@ export interface RaftNode {
   propose(data: Uint8Array): ProposeResult
   /**
    * The same from any member: a follower passes the command to the leader, and waits a while for one when
-   * there is none. `done` is called once, on the leader within this call. The entry's outcome is then to be
-   * had where it is applied, on this member as on the leader.
+   * there is none. `done` is called once, within this call on a leader that is not transferring leadership.
+   * The entry's outcome is known where it is applied, on this member as on the leader.
    */
   proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void
   /**

@@ -174,7 +174,7 @@ export class RawCluster {
     for (const write of done) applyWrite(member.disk, write)
     member.durableSequence = last.sequence
     this.#trace(`${member.id}  disk has ${describeDisk(member.disk)}`)
-    member.core.appended(last.sequence, this.nowMs)
+    member.core.durable(last.sequence, this.nowMs)
     const free = member.heldPromises.filter(({ after }) => after <= last.sequence)
     member.heldPromises = member.heldPromises.filter(({ after }) => after > last.sequence)
     for (const { messages } of free) this.#post(messages)

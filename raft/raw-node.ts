@@ -2,7 +2,7 @@
  * One member's consensus as a machine without I/O: inputs are method calls with the time, outputs are
  * collected by `ready()`. The driver calls it in a loop:
  *
- *   step / tick / propose / readIndex / appended …  ─▶  ready()  ─▶  do what it says  ─▶  appended(sequence)
+ *   step / tick / propose / readIndex / durable …  ─▶  ready()  ─▶  do what it says  ─▶  durable(sequence)
  *
  * Everything that happens is a function of the calls, their times and the `Random`: a run replays from them.
  *
@@ -74,21 +74,21 @@ export interface Ready {
   readonly messages: readonly Message[]
   /**
    * Write this to the WAL as one unit, after everything before it, and sync. Entries replace whatever
-   * the WAL holds from the first one's index on. When it is durable, call `appended(sequence)`.
+   * the WAL holds from the first one's index on. When it is durable, call `durable(sequence)`.
    * Undefined: nothing to write.
    */
   readonly write: DiskWrite | undefined
+  /**
+   * Apply these, in order, before the promises of this Ready leave and before the next `ready()`. They are
+   * committed and on this member's own disk. A `conf-change` comes with the membership that it results in.
+   */
+  readonly committed: readonly AppliedEntry[]
   /**
    * Promises (votes, acks). They may leave only when every write up to and including `promisedAfter` is
    * durable; at once when it already is. Within one peer keep the order.
    */
   readonly promises: readonly Message[]
   readonly promisedAfter: number
-  /**
-   * Apply these, in order, before the promises of this Ready leave and before the next `ready()`. They are
-   * committed and on this member's own disk. A `conf-change` comes with the membership that it results in.
-   */
-  readonly committed: readonly AppliedEntry[]
   /** Reads that may be served as soon as `index` is applied; `contexts` are those given to `readIndex`. */
   readonly readStates: readonly { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   /**
@@ -282,7 +282,7 @@ export class RawNode {
   }
 
   /** Every write up to `sequence` is durable. */
-  appended(sequence: number, nowMs: number): void {
+  durable(sequence: number, nowMs: number): void {
     this.#observe(nowMs)
     const state = this.#state
     const moved = state.log.stableTo(sequence)

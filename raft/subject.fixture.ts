@@ -73,7 +73,7 @@ export class Subject {
     this.settle()
     for (let last = this.#writes.at(-1); last !== undefined; last = this.#writes.at(-1)) {
       this.#writes = []
-      this.node.appended(last, this.nowMs)
+      this.node.durable(last, this.nowMs)
       const done = last
       for (const { messages } of this.#held.filter(({ after }) => after <= done)) this.said.push(...messages)
       this.#held = this.#held.filter(({ after }) => after > done)

@@ -160,6 +160,6 @@ export class CoreMember {
     this.#disk = { ...this.#disk, hardState, entries: [...kept, ...entries] }
     this.#synced.push(oldest.write)
     this.#sent.push(...oldest.promises)
-    this.#node.appended(sequence, 0)
+    this.#node.durable(sequence, 0)
   }
 }

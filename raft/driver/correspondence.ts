@@ -95,7 +95,7 @@ export class Correspondence {
     }
   }
 
-  /** The answer leaves before the entry does, so that the asker knows its index when it is applied there. */
+  /** The answer precedes the entry, so the asker knows the index in time. A resent answer may be late. */
   #takeForward({ from: to, requestId, data }: Forward): void {
     const { self, term, propose, onAppendedFor } = this.#options
     const result = propose(data)

@@ -333,7 +333,7 @@ export class Driver implements RaftNode {
   durable(sequence: number): void {
     this.#parts.metrics.fsyncSeconds.observe(this.#parts.wal.latencies.last / 1000)
     this.#run(() => {
-      this.#core.appended(sequence, this.#nowMs())
+      this.#core.durable(sequence, this.#nowMs())
       this.#send(this.#promises.release(sequence))
     })
   }
@@ -367,6 +367,7 @@ export class Driver implements RaftNode {
       // Also after the end: who gathered something is told then that it cannot be taken.
       for (const work of works) work()
       this.#isPumpScheduled = false
+      if (this.#beforeTurn.length > 0) this.#schedulePump()
       this.#run(() => {})
     })
   }
@@ -425,7 +426,7 @@ export class Driver implements RaftNode {
     this.#checkpoints.applied(last.entry.index)
   }
 
-  /** One frame per peer for consecutive runs of messages; the core emits them peer by peer. */
+  /** Sends one frame per peer, and keeps the order of that peer's messages. */
   #send(messages: readonly WireMessage[]): void {
     const byPeer = new Map<MemberId, WireMessage[]>()
     for (const message of messages) {

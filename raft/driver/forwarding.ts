@@ -22,7 +22,7 @@ const commandBytesMax = 64 * 1024 * 1024
  */
 const refusedMs = 10
 
-/** Where commands go now. `wait`: nobody can take them yet; `refuse`: the leader's release cannot. */
+/** Where commands go now. `wait`: nobody can take them yet. */
 export type ForwardRoute =
   | { readonly to: 'self' }
   | { readonly to: 'leader'; readonly id: MemberId; readonly term: Term }

@@ -276,3 +276,17 @@ void t.test('a WAL that is gone, behind or foreign is refused with a remedy', as
   await cluster.world.run(50)
   t.match(b.refusal, { code: 'E_WAL_BEHIND', message: /has applied only entry 0, but the WAL begins after/ })
 })
+
+void t.test('work that is asked for within the work before a turn gets a turn of its own', async (t) => {
+  const cluster = new SimCluster({ seed: 2n, size: 1 })
+  const { node } = await cluster.awaitLeader()
+  await cluster.world.run(500)
+  let hasRun = false
+  node?.beforeTurn(() =>
+    node.beforeTurn(() => {
+      hasRun = true
+    }),
+  )
+  await cluster.world.run(5)
+  t.ok(hasRun)
+})

@@ -8,7 +8,7 @@ import type { CoreOptions } from '../state.ts'
 
 export interface RaftTuning {
   readonly heartbeatMs: number
-  /** E above: at least four heartbeats, so that no single lost one matters. */
+  /** E above: at least three heartbeats, so that no single lost one matters. */
   readonly electionTimeoutMs: number
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number

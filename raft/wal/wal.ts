@@ -201,7 +201,7 @@ export class Wal {
     this.flush()
   }
 
-  /** The state machine has switched to the marked snapshot. */
+  /** Sets where the log ends and clears the marker: at the start, and after a snapshot is installed. */
   resetTo(position: LogPosition): void {
     this.#latest = { ...this.#latest, logEnd: position, marker: undefined }
     this.#gathering.before = { ...this.#gathering.before, logEnd: position, marker: undefined }

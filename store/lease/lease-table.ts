@@ -1,7 +1,7 @@
 /**
  * Leases as replicated. Expiry is counted on the lease clock, not on anyone's wall clock: the sum of the
  * time that leaders have led, in milliseconds. Every log entry carries its leader's reading of it, also when
- * another member passed the commands on (`frameAt`), and applying the entry moves the clock forward on all
+ * another member passed the commands on (`withLeaseClock`), and applying the entry moves the clock forward on all
  * members alike.
  *
  *   leader m1        |---- 4 s ----|             m1 dies; the last entry it sent said 4,000

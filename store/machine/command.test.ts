@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Command, decodeFrame, encodeFrame, frameAt, whyUnreadable } from './command.ts'
+import { type Command, decodeFrame, encodeFrame, withLeaseClock, whyUnreadable } from './command.ts'
 
 /** As another member, or this one after a restart, reads what was proposed. */
 function readBack(commands: readonly Command[]): readonly Command[] {
@@ -29,7 +29,7 @@ void t.test('a frame gets another reading of the lease clock, whatever it said a
   const txn: Command = { kind: 'txn', request: new Uint8Array([1, 2, 3]) }
   for (const leaseClockMs of [0, 127, 128, 255, 256, 65_535, 65_536, 2 ** 32 - 1, 2 ** 32, 2 ** 50, 12.5]) {
     for (const commands of [[keepAlive], [txn], [txn, keepAlive, txn]]) {
-      const frame = frameAt(encodeFrame({ leaseClockMs, commands }), 345.25)
+      const frame = withLeaseClock(encodeFrame({ leaseClockMs, commands }), 345.25)
       t.same(decodeFrame(frame), { leaseClockMs: 345.25, commands }, `from ${leaseClockMs}`)
     }
   }

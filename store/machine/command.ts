@@ -76,7 +76,7 @@ const numberBytes: Readonly<Record<number, number>> = { 0xcb: 9, 0xcc: 2, 0xcd: 
 /**
  * The same frame with another lease clock, without decoding its commands: for frames that followers forward.
  */
-export function frameAt(bytes: Uint8Array, leaseClockMs: number): Uint8Array {
+export function withLeaseClock(bytes: Uint8Array, leaseClockMs: number): Uint8Array {
   const commands = bytes.subarray(2 + (numberBytes[bytes[2] ?? 0] ?? 1))
   const frame = new Uint8Array(11 + commands.length)
   frame.set(bytes.subarray(0, 2))

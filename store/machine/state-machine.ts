@@ -66,10 +66,7 @@ export interface CurrentState extends StateOnBackend {
 }
 
 export class StoreMachine implements StateMachine {
-  /**
-   * The index that this member had applied before it restarted. The state is older until the replay reaches
-   * it.
-   */
+  /** The highest index that the backend held at the start. The state is older until replay reaches it. */
   readonly appliedBeforeRestart: number
   readonly #powers: MachinePowers
   readonly #options: MachineOptions
@@ -111,7 +108,7 @@ export class StoreMachine implements StateMachine {
     this.appliedBeforeRestart = opened.appliedBeforeRestart
   }
 
-  /** A machine that serves clients has one listener. One that restores a snapshot file has none. */
+  /** `createService` subscribes before Raft starts. A restore from a snapshot file has no listener. */
   listen(listener: MachineListener): void {
     assert(this.#listener === undefined, 'the state machine has a listener already')
     this.#listener = listener

@@ -46,6 +46,8 @@ export class CommandBatcher {
   readonly #onRefused: (refused: RefusedCommands) => void
   #gathered: GatheredCommand[] = []
   #bytes = 0
+  /** Handed to Raft, which has not answered: a follower waits for its leader. */
+  readonly #forwarded = { count: 0, bytes: 0 }
 
   constructor(options: {
     readonly raft: Pick<RaftNode, 'beforeTurn' | 'proposeOrForward'>
@@ -59,13 +61,13 @@ export class CommandBatcher {
     this.#onRefused = options.onRefused
   }
 
-  /** Gathered and not yet proposed. */
+  /** Commands that are neither appended nor refused yet. */
   get count(): number {
-    return this.#gathered.length
+    return this.#gathered.length + this.#forwarded.count
   }
 
   get sizeBytes(): number {
-    return this.#bytes
+    return this.#bytes + this.#forwarded.bytes
   }
 
   add(gathered: GatheredCommand): void {
@@ -83,7 +85,11 @@ export class CommandBatcher {
     const data = encodeFrame({ leaseClockMs, commands: gathered.map(({ command }) => command) }, this.#bytes)
     this.#gathered = []
     this.#bytes = 0
+    this.#forwarded.count += gathered.length
+    this.#forwarded.bytes += data.length
     this.#raft.proposeOrForward(data, (result) => {
+      this.#forwarded.count -= gathered.length
+      this.#forwarded.bytes -= data.length
       const answers = gathered.map(({ answer }) => answer)
       if (result.accepted)
         this.#onAppended({ index: result.index, term: result.term, sizeBytes: data.length, answers })

@@ -164,8 +164,8 @@ export class KeyValueVerbs {
   }
 
   /**
-   * Checks a request and encodes it. The log never gets a client's own bytes: cells that no reader looks at
-   * could be decoded by one member and overflow the stack of another.
+   * Checks a request and encodes it anew, which drops unknown fields. A deeply nested one might decode here,
+   * yet overflow the stack of another member that applies the entry.
    * @throws StoreError for what must not enter the log
    */
   #admit(request: TxnRequest): Uint8Array {

@@ -14,7 +14,7 @@ import type { BackendHost } from '../backend/backend.ts'
 import { createLevelHost } from '../backend/level/level-backend.ts'
 import type { MemberStatus } from '../client/store-client.ts'
 import { openStoreMachine } from '../machine/boot.ts'
-import { frameAt } from '../machine/command.ts'
+import { withLeaseClock } from '../machine/command.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { formatUrl } from '../members/urls.ts'
@@ -176,7 +176,7 @@ function raftHandlers({ replica, questions }: StoreService, onRemoved: (how: str
     onLeadershipChange: () => replica.leadershipChanged(),
     onQuestion: (_from, data, answer) => questions.asked(data, answer),
     // A follower's lease clock stands still between entries: a lease granted by it could be over at once.
-    onForwarded: (data) => frameAt(data, replica.leaseClock.nowMs()),
+    onForwarded: (data) => withLeaseClock(data, replica.leaseClock.nowMs()),
     onRemoved,
   }
 }

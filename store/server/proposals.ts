@@ -75,6 +75,14 @@ export class Proposals {
     )
   }
 
+  /** The entry at `index` was applied before the leader's answer said that it might be ours. */
+  missed(index: LogIndex): void {
+    this.#endWhere(
+      (at) => at === index,
+      () => unknown("the leader's answer came too late"),
+    )
+  }
+
   /** Ends those whose time is over. */
   expire(nowMs: number): void {
     this.#endWhere(

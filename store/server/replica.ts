@@ -109,6 +109,7 @@ export class Replica {
   #awaitOutcomes({ index, term, sizeBytes, answers }: AppendedCommands): void {
     this.#lastProposalMs = this.#powers.clock.monotonicMs()
     this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), answers })
+    if (index <= this.machine.state.index) this.proposals.missed(index)
   }
 
   #refusal(reason: RefusedCommands['reason']): StoreError | NotLeader {
@@ -142,7 +143,7 @@ export class Replica {
   /** Answers with what `read` gives: linearizable, or else from this member's state as it is. */
   read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void {
     const run = () => answer(this.guard(read))
-    // A restarted member first replays what it had applied before: its revision must never seem to go back.
+    // A restarted member goes back to its checkpoint; clients must not see that older state.
     if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, answer)
     else this.#reads.linearizable(this.#deadlineMs(), run, answer)
   }

@@ -144,6 +144,7 @@ function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>):
       return { type: 'delete', deleted: keys.length, previous }
     }
     case 'range': {
+      // Unlike `readTxn` this has no byte limit: only the proposer reads, so only it would refuse.
       const skip = { records: [], more: false, count: 0 }
       const revision = mvcc.hasUncommitted ? mvcc.revision + 1 : mvcc.revision
       return { type: 'range', revision, ...(wantsResults ? readRange(mvcc, operation) : skip) }

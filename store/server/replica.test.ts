@@ -1,0 +1,40 @@
+import t from 'tap'
+import { defined } from '../../platform/assert.ts'
+import type { ForwardResult } from '../../raft/raft-node.ts'
+import { ClusterFixture } from '../cluster.fixture.ts'
+
+/** A member whose forwarded entries wait until the test answers for the leader. */
+async function waitingForLeader() {
+  const cluster = new ClusterFixture({ seed: 1n, members: 1 })
+  await cluster.start()
+  await cluster.waitUntilFormed()
+  const { raft, service } = defined(cluster.leader()?.member, 'member').inspect
+  const forwarded: ((result: ForwardResult) => void)[] = []
+  raft.proposeOrForward = (_data, done) => void forwarded.push(done)
+  const answers: unknown[] = []
+  const propose = async (count: number) => {
+    for (let i = 0; i < count; i += 1)
+      service.replica.propose({ kind: 'tick' }, (answer) => answers.push(answer))
+    await cluster.world.run(1)
+  }
+  return { replica: service.replica, forwarded, answers, propose }
+}
+
+void t.test('writes on their way to the leader count against the limit, until it answers', async (t) => {
+  const { replica, forwarded, answers, propose } = await waitingForLeader()
+  await propose(replica.limits.proposalsMax)
+  t.equal(answers.length, 0)
+  await propose(1)
+  t.match(answers, [{ code: 'too-many-requests' }])
+  for (const done of forwarded.splice(0)) done({ accepted: false, reason: 'timeout', leaderId: undefined })
+  await propose(1)
+  t.equal(forwarded.length, 1)
+})
+
+void t.test('a write whose index is learned after it was applied is answered at once', async (t) => {
+  const { replica, forwarded, answers, propose } = await waitingForLeader()
+  await propose(1)
+  const { index, term } = replica.machine.state
+  forwarded[0]?.({ accepted: true, index, term })
+  t.match(answers, [{ code: 'unknown-outcome' }])
+})
