@@ -12,7 +12,14 @@ import { findDuplicateFields, isNestedDeeper } from './duplicate-fields.ts'
 import { FieldTypeError, decodeFields, decodePart } from './field-decoding.ts'
 import { isObject, trusted } from './json.ts'
 import { parseApiVersion } from './owner.ts'
-import { ProtobufError, decodeMessage, encodeMessage, openEnvelope, sealEnvelope } from './protobuf.ts'
+import {
+  ProtobufError,
+  decodeMessage,
+  encodeMessage,
+  type Envelope,
+  openEnvelope,
+  sealEnvelope,
+} from './protobuf.ts'
 import type { Definition, GroupVersionKind } from './schema.ts'
 import { definitionByGvk, definitionOf, listMetaName, objectMetaName } from './schema.ts'
 import { badRequest, notAcceptable, unsupportedMediaType } from './status.ts'
@@ -267,13 +274,18 @@ export function decode(
   return judged(object, expected, problems, fieldValidation)
 }
 
-function encodeProtobuf(value: unknown): Uint8Array {
+function envelopeOf(value: unknown): Omit<Envelope, 'contentType'> {
   const body = isObject(value) ? value : {}
   const apiVersion = textOf(body['apiVersion'])
   const kind = textOf(body['kind'])
   const definition = definitionByGvk({ ...parseApiVersion(apiVersion), kind })
   if (definition === undefined) throw notAcceptable([jsonMediaType, yamlMediaType])
-  return sealEnvelope({ apiVersion, kind, raw: encodeMessage(body, definition) })
+  return { apiVersion, kind, raw: encodeMessage(body, definition) }
+}
+
+/** An object in protobuf, without its envelope. @throws ApiError 406 for a kind that has no message */
+export function protobufMessage(value: unknown): Uint8Array {
+  return envelopeOf(value).raw
 }
 
 /**
@@ -287,7 +299,7 @@ export function encode(value: unknown, mediaType: string): Uint8Array {
     case yamlMediaType:
       return encoder.encode(formatYaml(value))
     case protobufMediaType:
-      return encodeProtobuf(value)
+      return sealEnvelope(envelopeOf(value))
     default:
       throw notAcceptable(mediaTypes)
   }

@@ -516,23 +516,26 @@ export function openEnvelope(bytes: Uint8Array): Envelope {
   return { apiVersion, kind, raw, contentType }
 }
 
-/** Puts a message into an envelope. */
-export function sealEnvelope({
-  apiVersion,
-  kind,
-  raw,
-}: Pick<Envelope, 'apiVersion' | 'kind' | 'raw'>): Uint8Array {
+/** In every list the metadata is field 1, and the items are field 2. */
+const itemsNumber = 2
+
+/** Puts a message into an envelope. `items`, each encoded already, are appended to the message of a list. */
+export function sealEnvelope(
+  { apiVersion, kind, raw }: Omit<Envelope, 'contentType'>,
+  items: readonly Uint8Array[] = [],
+): Uint8Array {
   const writer = protobuf.Writer.create()
+  // A varint below 128 is that one byte.
+  for (const byte of magic) writer.uint32(byte)
   writeDelimited(writer, 1, () => {
     tag(writer, 1, wireBytes).string(apiVersion)
     tag(writer, 2, wireBytes).string(kind)
   })
-  tag(writer, 2, wireBytes).bytes(raw)
+  writeDelimited(writer, 2, () => {
+    writer.raw(raw)
+    for (const item of items) tag(writer, itemsNumber, wireBytes).bytes(item)
+  })
   tag(writer, 3, wireBytes).string('')
   tag(writer, 4, wireBytes).string('')
-  const body = writer.finish()
-  const sealed = new Uint8Array(magic.length + body.length)
-  sealed.set(magic)
-  sealed.set(body, magic.length)
-  return sealed
+  return writer.finish()
 }

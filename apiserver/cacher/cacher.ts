@@ -157,8 +157,7 @@ export class Cacher {
   /**
    * Resolves when the cache is ready and has reached `revision`.
    * @throws DeadlineExceeded after `timeoutMs`; CannotCatchUp soon, where the store does not tell progress;
-   *   the
-   * signal's reason
+   *   the signal's reason
    */
   async waitFor(revision: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options

@@ -103,6 +103,16 @@ void t.test('open watches and their events are counted until they end', async (t
   t.notMatch(text, open)
 })
 
+void t.test('events in protobuf are counted by their frames, whatever bytes they hold', async (t) => {
+  const body = sourceOf(Uint8Array.of(0, 0, 0, 3, 10, 10, 10, 0, 0, 0, 1, 7))
+  const headers = { 'content-type': 'application/vnd.kubernetes.protobuf;stream=watch' }
+  const { metrics, send } = setUp({ route: () => Promise.resolve({ status: 200, headers, body }) })
+  const { body: stream } = await send('GET', '/api/v1/configmaps?watch=1')
+  if (typeof stream !== 'object' || !('read' in stream)) throw new Error('no stream')
+  while (await stream.read());
+  t.match(await metrics.expose(), /^apiserver_watch_events_total{.*} 2$/m)
+})
+
 void t.test('warnings are cut at 4,096 characters in all, and are bytes that a header can hold', (t) => {
   const many = Array.from({ length: 45_000 }, (_, at) => `unknown field "f${at}"`)
   const sent = warningHeaders(many)['warning'] ?? []

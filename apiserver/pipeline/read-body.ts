@@ -21,8 +21,6 @@ export async function readBody(body: ByteSource, bytesMax = bodyBytesMax): Promi
     if (length > drainBytesMax) body.cancel()
   }
   if (length > bytesMax) throw requestEntityTooLarge(bytesMax)
-  const [first] = chunks
-  if (chunks.length === 1 && first) return first
   return concatBytes(chunks)
 }
 
@@ -41,15 +39,8 @@ export function sourceOf(bytes: Uint8Array): ByteSource {
   }
 }
 
-/** One array of all chunks in order. */
+/** One array of all chunks in order. A single chunk is not copied. */
 export function concatBytes(chunks: readonly Uint8Array[]): Uint8Array {
-  let length = 0
-  for (const chunk of chunks) length += chunk.length
-  const whole = new Uint8Array(length)
-  let at = 0
-  for (const chunk of chunks) {
-    whole.set(chunk, at)
-    at += chunk.length
-  }
-  return whole
+  const [first] = chunks
+  return chunks.length === 1 && first ? first : Buffer.concat(chunks)
 }

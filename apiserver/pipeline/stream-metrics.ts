@@ -1,4 +1,5 @@
 /** What is counted of watches, logs and connections while they are open, under upstream's names. */
+import { protobufMediaType } from '../../api/meta/codec.ts'
 import type { Labels, Metrics } from '../../platform/metrics.ts'
 import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 import { followBody } from './follow-body.ts'
@@ -6,11 +7,17 @@ import { followBody } from './follow-body.ts'
 const newline = 0x0a
 const kilobyte = 1024
 
+/** The open streams that have the same labels. */
+interface Streams {
+  count: number
+  readonly labels: Labels
+  readonly eventLabels: Labels
+}
+
 export class StreamMetrics {
   readonly #events
   readonly #sizes
-  /** How many are open, by their labels. */
-  readonly #open = new Map<string, { count: number; readonly labels: Labels }>()
+  readonly #open = new Map<string, Streams>()
 
   constructor(metrics: Metrics) {
     const labels = ['group', 'version', 'resource']
@@ -38,33 +45,41 @@ export class StreamMetrics {
 
   /** The response, counted until its last byte. */
   follow<R extends HttpResponse | HttpUpgrade>(response: R, labels: Labels): R {
-    const { group = '', version = '', resource = '' } = labels
-    const of = { group, version, resource }
-    const isWatch = labels['verb'] === 'WATCH'
-    return followBody(response, {
-      ...(isWatch ? { onChunk: (chunk) => this.#countEvents(chunk, of) } : {}),
-      onEnd: this.#begin(labels),
-    })
-  }
-
-  /** One event a line; a chunk holds whole lines. */
-  #countEvents(chunk: Uint8Array, of: Labels): void {
-    let start = 0
-    for (let end = chunk.indexOf(newline); end >= 0; end = chunk.indexOf(newline, start)) {
-      this.#events.add(1, of)
-      this.#sizes.observe(end + 1 - start, of)
-      start = end + 1
+    const streams = this.#streamsOf(labels)
+    streams.count += 1
+    const onEnd = (): void => {
+      streams.count -= 1
     }
+    if (labels['verb'] !== 'WATCH' || 'serve' in response) return followBody(response, { onEnd })
+    const endOfEvent = String(response.headers['content-type']).startsWith(protobufMediaType)
+      ? endOfFrame
+      : endOfLine
+    // A chunk holds whole events.
+    const onChunk = (chunk: Uint8Array): void => {
+      for (let start = 0; start < chunk.length; ) {
+        const end = endOfEvent(chunk, start)
+        this.#events.add(1, streams.eventLabels)
+        this.#sizes.observe(end - start, streams.eventLabels)
+        start = end
+      }
+    }
+    return followBody(response, { onChunk, onEnd })
   }
 
-  /** @returns to be called at the end */
-  #begin(labels: Labels): () => void {
+  #streamsOf(labels: Labels): Streams {
     const key = JSON.stringify(labels)
-    const open = this.#open.get(key) ?? { count: 0, labels }
-    this.#open.set(key, open)
-    open.count += 1
-    return () => {
-      open.count -= 1
-    }
+    const { group = '', version = '', resource = '' } = labels
+    const streams = this.#open.get(key) ?? { count: 0, labels, eventLabels: { group, version, resource } }
+    this.#open.set(key, streams)
+    return streams
   }
+}
+
+function endOfLine(chunk: Uint8Array, start: number): number {
+  return chunk.indexOf(newline, start) + 1 || chunk.length
+}
+
+/** A frame begins with its length in four bytes. */
+function endOfFrame(chunk: Uint8Array, start: number): number {
+  return start + 4 + chunk.subarray(start, start + 4).reduce((length, byte) => length * 256 + byte, 0)
 }

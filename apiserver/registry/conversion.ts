@@ -42,14 +42,14 @@ function readForm(form: StoredForm, stored: StoredObject): KubeObject {
   return form.read(stored.object())
 }
 
-/** JSON bytes of the stored object in the version of `kind`. */
-export function jsonFromStorage(kind: Kind, stored: StoredObject): Uint8Array {
+/** JSON of the stored object in the version of `kind`, in pieces to be joined. */
+export function jsonFromStorage(kind: Kind, stored: StoredObject): readonly Uint8Array[] {
   if (kind.storedForm) {
     const object = fromStorage(kind, stored)
-    return object === stored.object() ? stored.json() : encoder.encode(JSON.stringify(object))
+    return object === stored.object() ? stored.json() : [encoder.encode(JSON.stringify(object))]
   }
   if (stored.apiVersion === apiVersionOf(kind)) return stored.json()
-  return encoder.encode(JSON.stringify(fromStorage(kind, stored)))
+  return [encoder.encode(JSON.stringify(fromStorage(kind, stored)))]
 }
 
 /** Has these objects converted where that takes time; `fromStorage` then knows them. @throws ApiError 500 */

@@ -58,11 +58,11 @@ void t.test('the resourceVersion is spliced into stored bytes as decoding and en
     spec: { text: 'ü"\\' },
   })
   const stored = new StoredObject(key, 42, encodeForStore(object))
-  const text = new TextDecoder().decode(stored.json())
+  const text = new TextDecoder().decode(Buffer.concat(stored.json()))
   t.same(JSON.parse(text), { ...object, metadata: { ...object.metadata, resourceVersion: '42' } })
   t.equal(stored.apiVersion, 'v1')
   const foreign = new StoredObject(key, 7, bytes('{"metadata":{},"kind":"Pod","apiVersion":"v1"}'))
-  t.equal(JSON.parse(new TextDecoder().decode(foreign.json())).metadata.resourceVersion, '7')
+  t.equal(JSON.parse(new TextDecoder().decode(Buffer.concat(foreign.json()))).metadata.resourceVersion, '7')
   t.equal(foreign.apiVersion, 'v1')
   t.end()
 })

@@ -57,6 +57,9 @@ export class StoredObject {
   #object: KubeObject | undefined
   #apiVersion: string | undefined
   #view: View | undefined
+  #message: { readonly kind: unknown; readonly bytes: Uint8Array } | undefined
+  /** Where the resourceVersion is spliced in; 0 where the head is not canonical. */
+  #headBytes: number | undefined
 
   constructor(key: string, revision: number, value: Uint8Array, isStale = false) {
     this.key = key
@@ -97,15 +100,32 @@ export class StoredObject {
     return this.#apiVersion
   }
 
-  /** JSON with the resourceVersion, made anew each time: a copy costs less than keeping it. */
-  json(): Uint8Array {
-    return this.#splice() ?? encoder.encode(JSON.stringify(this.object()))
+  /** JSON with the resourceVersion, in pieces to be joined: the stored bytes are not copied. */
+  json(): readonly Uint8Array[] {
+    this.#headBytes ??= Buffer.byteLength(this.#head()?.[0] ?? '')
+    const at = this.#headBytes
+    if (at === 0) return [encoder.encode(JSON.stringify(this.object()))]
+    const version = Buffer.from(`"resourceVersion":"${this.revision}",`)
+    return [this.value.subarray(0, at), version, this.value.subarray(at)]
   }
 
-  /** Lets go of the decoded form; the next `object()` decodes again. */
+  /** The protobuf message, made once for the kind that asked last. What only `make` decoded is not kept. */
+  message(kind: unknown, make: () => Uint8Array): Uint8Array {
+    const known = this.#message
+    if (known && known.kind === kind) return known.bytes
+    const decoded = this.#object
+    // A copy: a slice of Node's buffer pool would keep all of the pool alive.
+    const bytes = new Uint8Array(make())
+    this.#object = decoded
+    this.#message = { kind, bytes }
+    return bytes
+  }
+
+  /** Lets go of the derived forms; the next `object()` decodes again. */
   forget(): void {
     this.#object = undefined
     this.#view = undefined
+    this.#message = undefined
   }
 
   /** The same state at a later revision: what a DELETED event carries. */
@@ -120,18 +140,6 @@ export class StoredObject {
 
   #head(): RegExpExecArray | null {
     return canonicalHead.exec(decoder.decode(this.value.subarray(0, headBytesMax)))
-  }
-
-  #splice(): Uint8Array | undefined {
-    const head = this.#head()
-    if (!head) return undefined
-    const insertion = encoder.encode(`"resourceVersion":"${this.revision}",`)
-    const at = encoder.encode(head[0]).length
-    const bytes = new Uint8Array(this.value.length + insertion.length)
-    bytes.set(this.value.subarray(0, at))
-    bytes.set(insertion, at)
-    bytes.set(this.value.subarray(at), at + insertion.length)
-    return bytes
   }
 }
 

@@ -5,7 +5,8 @@ import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'
 import { deleteObject, type DeleteOutcome } from '../registry/deletion.ts'
 import { fromStorage } from '../registry/conversion.ts'
-import { encodedResponse, listResponse, valueResponse } from './encode.ts'
+import { encodedResponse, valueResponse } from './encode.ts'
+import { listResponse } from './encode-list.ts'
 import { listObjects } from './list.ts'
 import { parseListOptions, parseSelection } from './list-options.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
@@ -55,5 +56,5 @@ export async function deleteCollectionVerb(parts: Parts, request: ResourceExchan
       if (!isNotFound(error)) throw error
     }
   }
-  return listResponse(context, list)
+  return await listResponse(parts.powers.clock, context, list)
 }

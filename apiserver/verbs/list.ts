@@ -20,7 +20,7 @@ import { prepare } from '../registry/conversion.ts'
 import { type ContinueToken, decodeContinue, encodeContinue } from '../storage/continue-token.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import type { ListPayload } from './encode.ts'
+import type { ListPayload } from './encode-list.ts'
 import { type ListOptions, parseRevision, type Selection } from './list-options.ts'
 
 /** Keys read at once from the store while objects are picked by selectors. */

@@ -17,7 +17,7 @@ import { deleteCollectionVerb, deleteVerb } from './delete.ts'
 import { getVerb } from './get.ts'
 import { listObjects } from './list.ts'
 import { parseListOptions, parseSelection } from './list-options.ts'
-import { listResponse } from './encode.ts'
+import { bytesAtOnce, listResponse } from './encode-list.ts'
 import { patchVerb } from './patch.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
 import { updateVerb } from './update.ts'
@@ -144,12 +144,8 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const options = parseListOptions(info.query, false)
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
-  weighAnswer(request, context.representation, bytesOf(list.objects))
-  return listResponse(context, list)
-}
-
-function bytesOf(objects: readonly { readonly value: Uint8Array }[]): number {
-  return objects.reduce((sum, { value }) => sum + value.length, 0)
+  weighAnswer(request, context.representation, bytesAtOnce(context.representation, list))
+  return await listResponse(parts.powers.clock, context, list)
 }
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {

@@ -28,7 +28,7 @@ const json: WatchFraming = {
   contentType: jsonMediaType,
   ofValue: (type, object) => encoder.encode(`${JSON.stringify({ type, object })}\n`),
   ofStored: (type, kind, stored) =>
-    concatBytes([encoder.encode(`{"type":"${type}","object":`), jsonFromStorage(kind, stored), lineEnd]),
+    concatBytes([encoder.encode(`{"type":"${type}","object":`), ...jsonFromStorage(kind, stored), lineEnd]),
 }
 
 const protobuf: WatchFraming = {

@@ -15,6 +15,8 @@ interface Family {
   readonly instrument: Instrument
   readonly buckets: readonly number[]
   readonly series: Map<string, Series>
+  /** The labels that were used last, rendered: one event to many watches brings the same ones for each. */
+  last: { readonly labels: Labels | undefined; readonly key: string }
 }
 
 /** A counter's or gauge's value; a histogram's sum, and its observations per bucket, not cumulated. */
@@ -31,7 +33,13 @@ export function createNodeMetrics(): Metrics {
   const family = (kind: Kind, instrument: Instrument, buckets: readonly number[] = []): Family => {
     const known = families.get(instrument.name)
     if (known !== undefined) return known
-    const made: Family = { kind, instrument, buckets, series: new Map() }
+    const made: Family = {
+      kind,
+      instrument,
+      buckets,
+      series: new Map(),
+      last: { labels: undefined, key: '' },
+    }
     families.set(instrument.name, made)
     // What has no labels is there from the start: a reader can tell zero from absent.
     if (instrument.labels === undefined || instrument.labels.length === 0) seriesOf(made, undefined)
@@ -76,7 +84,8 @@ export function createNodeMetrics(): Metrics {
 }
 
 function seriesOf(family: Family, labels: Labels | undefined): Series {
-  const key = labels === undefined ? '' : renderLabels(labels)
+  if (labels !== family.last.labels) family.last = { labels, key: renderLabels(labels ?? {}) }
+  const { key } = family.last
   const known = family.series.get(key)
   if (known !== undefined) return known
   const made: Series = { value: 0, count: 0, inBucket: family.buckets.map(() => 0) }

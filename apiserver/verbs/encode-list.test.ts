@@ -1,0 +1,64 @@
+import t from 'tap'
+import { catalog } from '../../api/catalog.ts'
+import type { Kind } from '../../api/kind.ts'
+import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
+import { apiVersionOf } from '../../api/meta/owner.ts'
+import { defined } from '../../platform/assert.ts'
+import type { MediaType } from '../pipeline/negotiation.ts'
+import { encodeForStore, StoredObject } from '../storage/stored-object.ts'
+import { listResponse } from './encode-list.ts'
+
+const listed = catalog.filter(({ verbs }) => verbs.includes('list'))
+
+function objectsOf(kind: Kind, count: number) {
+  const type = { apiVersion: apiVersionOf(kind), kind: kind.kind }
+  return Array.from(
+    { length: count },
+    (_, n) => new StoredObject(`/${n}`, n + 1, encodeForStore({ ...type, metadata: { name: `ä${n}` } })),
+  )
+}
+
+/** On a clock that advances by a millisecond whenever it is read. */
+async function list(kind: Kind, mediaType: MediaType, objects: readonly StoredObject[]) {
+  let [nowMs, pauses] = [0, 0]
+  const clock = {
+    wallMs: () => 0,
+    monotonicMs: () => nowMs++,
+    setTimer: (_delayMs: number, callback: () => void) => {
+      pauses += 1
+      queueMicrotask(callback)
+      return { cancel: () => {} }
+    },
+  }
+  const representation = { mediaType, as: 'none', asVersion: '' } as const
+  const context = { kind, representation, query: new URLSearchParams(), nowMs: 0 }
+  const { body } = await listResponse(clock, context, {
+    objects,
+    resourceVersion: '9',
+    continueToken: 'c',
+    remaining: 4,
+  })
+  if (!(body instanceof Uint8Array)) throw new Error('no bytes')
+  return { body: Buffer.from(body), pauses }
+}
+
+void t.test('a protobuf list joined from its items equals the JSON list encoded as a whole', async (t) => {
+  for (const kind of listed) {
+    const objects = objectsOf(kind, 2)
+    const whole = encode(
+      JSON.parse((await list(kind, jsonMediaType, objects)).body.toString()),
+      protobufMediaType,
+    )
+    const [first, again] = [
+      await list(kind, protobufMediaType, objects),
+      await list(kind, protobufMediaType, objects),
+    ]
+    t.ok(first.body.equals(whole) && again.body.equals(whole), kind.kind)
+  }
+})
+
+void t.test('a long list lets the event loop turn every 10 ms', async (t) => {
+  const kind = defined(listed[0], 'a kind')
+  for (const mediaType of [jsonMediaType, protobufMediaType] as const)
+    t.equal((await list(kind, mediaType, objectsOf(kind, 100))).pauses, 10)
+})
