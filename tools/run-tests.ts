@@ -90,7 +90,7 @@ function printSummary(results: readonly Result[]): void {
     const tests = sum(own, 'passed') > 0 ? `, ${counts(own)}` : ''
     console.log(`${sum(own, 'failed') > 0 ? '✗' : '✓'} ${step.padEnd(13)} ${time}${tests}`)
   }
-  console.log(`\n${results.length} jobs in ${Math.round(process.uptime())} s\ntests: ${counts(results)}`)
+  console.log(`\nall steps took ${(process.uptime() / 60).toFixed(1)} minutes\n${counts(results)}`)
 }
 
 /** Jobs have process groups of their own, so the terminal's Ctrl-C does not reach them by itself. */
