@@ -7,20 +7,20 @@ import { podIn } from './core/pod-warnings.ts'
 import { volumeGaps } from './core/volume-gaps.ts'
 import type { Gap } from './gap.ts'
 import type { KubeObject } from './kind.ts'
-import { fieldOf, isArray } from './meta/json.ts'
+import { deepEqual, fieldOf, isArray } from './meta/json.ts'
 
 /**
  * A field of pods and of everything that holds a template of one. `*` in its path stands for any item, or at
- * the start for any container.
+ * the start for any container. With `only`, no other value counts.
  */
-function ofPods(path: string, instead: string): Gap {
+function ofPods(path: string, instead: string, only?: string | boolean): Gap {
   const steps = path.split('.')
   return {
-    what: `pods: ${steps.at(-1)}`,
+    what: `${steps[0] === '*' ? 'containers' : 'pods'}: ${steps.at(-1)}${only === undefined ? '' : ` ${only}`}`,
     instead,
     fieldIn: (object) => {
       const pod = podIn(object)
-      return pod && findField(pod.spec, steps, `${pod.path}spec`)
+      return pod && findField(pod.spec, steps, `${pod.path}spec`, only)
     },
   }
 }
@@ -33,18 +33,21 @@ function ofSpecs(kinds: readonly string[], name: string, instead: string): Gap {
   }
 }
 
-function findField(value: unknown, steps: readonly string[], at: string): string | undefined {
+function findField(value: unknown, steps: readonly string[], at: string, only: unknown): string | undefined {
   const [step] = steps
   if (value === undefined) return undefined
-  if (step === undefined) return at
+  if (step === undefined)
+    return (only === undefined ? !deepEqual(value, {}) : value === only) ? at : undefined
   const rest = steps.slice(1)
-  if (step !== '*') return findField(fieldOf(value, step), rest, `${at}.${step}`)
+  if (step !== '*') return findField(fieldOf(value, step), rest, `${at}.${step}`, only)
   if (isArray(value))
-    return value.map((item, index) => findField(item, rest, `${at}[${index}]`)).find(Boolean)
+    return value.map((item, index) => findField(item, rest, `${at}[${index}]`, only)).find(Boolean)
   return ['containers', 'initContainers']
-    .map((list) => findField(fieldOf(value, list), steps, `${at}.${list}`))
+    .map((list) => findField(fieldOf(value, list), steps, `${at}.${list}`, only))
     .find(Boolean)
 }
+
+const noSeLinux = 'no SELinux label is set; confine the container by seccomp and capabilities'
 
 export const gaps: readonly Gap[] = [
   ofPods(
@@ -55,6 +58,14 @@ export const gaps: readonly Gap[] = [
     'hostnameOverride',
     'it is newer than Kubernetes 1.33 and has no effect; use hostname and subdomain',
   ),
+  ofPods('hostUsers', 'no node makes user namespaces, so the pod will not start; use runAsNonRoot', false),
+  ofPods(
+    '*.volumeMounts.*.recursiveReadOnly',
+    'no node can mount so, and the pod will not start; use IfPossible',
+    'Enabled',
+  ),
+  ofPods('securityContext.seLinuxOptions', noSeLinux),
+  ofPods('*.securityContext.seLinuxOptions', noSeLinux),
   ofPods('workloadRef', 'pods are scheduled one by one; use schedulingGates to hold a group back'),
   ofPods(
     '*.restartPolicyRules',
@@ -75,6 +86,17 @@ export const gaps: readonly Gap[] = [
     'VolumeAttributesClasses are not served; use the parameters of a StorageClass',
   ),
   ofSpecs(['Lease'], 'preferredHolder', 'elections are not coordinated; have the holder give the Lease up'),
+  ofSpecs(['CSIDriver'], 'seLinuxMount', 'volumes are mounted without an SELinux context; use mountOptions'),
+  ofSpecs(
+    ['CSIDriver'],
+    'serviceAccountTokenInSecrets',
+    'it is newer than Kubernetes 1.33 and has no effect',
+  ),
+  ofSpecs(
+    ['CSIDriver'],
+    'nodeAllocatableUpdatePeriodSeconds',
+    'the limit is read when the driver registers; restart the driver',
+  ),
   ...volumeGaps,
 ]
 

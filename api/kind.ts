@@ -79,8 +79,12 @@ export type StatusKept = 'labels' | 'annotations' | 'finalizers' | 'ownerReferen
 /** For `statusKeeps`: `/status` changes nothing of the metadata. */
 export const allMetadata: readonly StatusKept[] = ['labels', 'annotations', 'finalizers', 'ownerReferences']
 
+/** Hears the cost of each step of CEL. What it throws ends the evaluation and reaches the caller. */
+export type CostListener = (cost: number) => void
+
 export interface Kind<T = KubeObject> extends Resource<T> {
   readonly singular: string
+  readonly listKind: string
   readonly shortNames: readonly string[]
   readonly categories: readonly string[]
   readonly verbs: readonly Verb[]
@@ -107,6 +111,8 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly statusKeeps?: readonly StatusKept[]
   /** `metadata.generation` counts changes of `spec`. */
   readonly hasGeneration: boolean
+  /** A part of the metadata whose changes count as well. */
+  readonly generationCounts?: 'annotations' | 'labels'
   readonly scale?: ScalePaths
   readonly subresources: readonly Subresource[]
   /** PUT of a missing object creates it (few kinds). */
@@ -117,6 +123,14 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   readonly isAction?: boolean
   /** DELETE answers with the object's last state instead of a Status. */
   readonly deletionReturnsObject?: boolean
+  /** A DELETE without a propagation policy leaves the dependents behind, perhaps with a warning. */
+  readonly orphansByDefault?: { readonly warning?: string }
+  /** How long the object gets to end unless the DELETE says otherwise; undefined: it has nothing to end. */
+  readonly gracePeriodSeconds?: (object: T) => number | undefined
+  /** Finalizers outside of the metadata hold the object. */
+  readonly hasOwnFinalizers?: (object: T) => boolean
+  /** What else changes when the object gets its deletionTimestamp. */
+  readonly prepareForDeletion?: (object: T) => T
   /** What to use instead, for a `Warning` on every request. */
   readonly deprecation?: string
   /** Objects vanish this long after their last write (Events). */
@@ -133,7 +147,7 @@ export interface Kind<T = KubeObject> extends Resource<T> {
    */
   readonly prepareForUpdate: (next: T, previous: T) => T
   /** Problems of a new object; metadata is validated by the registry. */
-  readonly validate: (object: T) => readonly FieldError[]
+  readonly validate: (object: T, onCost?: CostListener) => readonly FieldError[]
   /** Further problems, of what an object may come to have but not begin with. */
   readonly validateCreate?: (object: T) => readonly FieldError[]
   /** What the author of a valid object should hear; each text begins with its field. */
@@ -141,11 +155,11 @@ export interface Kind<T = KubeObject> extends Resource<T> {
   /** Finalizers need a domain, as in `example.com/hold`. */
   readonly hasStrictFinalizers?: boolean
   /** Problems of a change (immutable fields…); `validate(next)` is run as well. */
-  readonly validateUpdate: (next: T, previous: T) => readonly FieldError[]
+  readonly validateUpdate: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
   /** `validateUpdate` tells all problems of a change by itself: `validate` is for new objects only. */
   readonly judgesChanges?: boolean
   /** Problems of a change through /status. */
-  readonly validateStatusUpdate?: (next: T, previous: T) => readonly FieldError[]
+  readonly validateStatusUpdate?: (next: T, previous: T, onCost?: CostListener) => readonly FieldError[]
   readonly columns: readonly Column<T>[]
   /** Field selectors beyond metadata.name and metadata.namespace: label -> its text in the object. */
   readonly selectableFields: Readonly<Record<string, (object: T) => string>>

@@ -135,6 +135,12 @@ export class ServerWorld {
     return response.body
   }
 
+  /** Asks to leave HTTP for a WebSocket. */
+  upgrade(path: string): ReturnType<HttpClient['upgrade']> {
+    const headers = { connection: 'Upgrade', upgrade: 'websocket' }
+    return this.settle(this.#client({}).upgrade({ method: 'GET', url: `https://a1:6443${path}`, headers }))
+  }
+
   /** One request, answered. Objects are sent as JSON. */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Answer> {
     const text = typeof body === 'string' ? body : JSON.stringify(body)

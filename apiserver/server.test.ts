@@ -332,10 +332,10 @@ void t.test('pages of a list are of one revision, whatever is written between th
   await world.close()
 })
 
-void t.test('patches that lose a race are applied again, up to five times', async (t) => {
+void t.test('patches that lose a race are applied again, up to thirty times', async (t) => {
   const world = await started()
   await world.call('POST', configMaps, configMap('a', { n: '0' }))
-  let races = 4
+  let races = 29
   const key = '/registry/configmaps/default/a'
   world.store.beforeTxn = (request) => {
     const isOurs = new TextDecoder().decode(request.compare[0]?.key) === key
@@ -352,7 +352,7 @@ void t.test('patches that lose a race are applied again, up to five times', asyn
   const merge = { headers: { 'content-type': 'application/merge-patch+json' } }
   const won = await world.call('PATCH', `${configMaps}/a`, { data: { mine: '1' } }, merge)
   t.same([won.status, won.json['data']], [200, { race: '0', mine: '1' }])
-  races = 5
+  races = 30
   const lost = await world.call('PATCH', `${configMaps}/a`, { data: { mine: '2' } }, merge)
   t.same([lost.status, lost.json['reason']], [409, 'Conflict'])
   await world.close()

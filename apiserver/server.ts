@@ -52,7 +52,7 @@ import { ObjectStorage } from './storage/object-storage.ts'
 import { RevisionReader } from './storage/revision-reader.ts'
 import { createTransformer, type ValueTransformer } from './storage/value-transformer.ts'
 import { serveUpgrade } from './subresources/upgrade.ts'
-import { isInstalled, serveResource } from './verbs/resource.ts'
+import { isInstalled, serveResource } from './resource-route.ts'
 import { serviceResolver } from './webhooks/service-address.ts'
 import { WebhookClient } from './webhooks/webhook-client.ts'
 
@@ -91,7 +91,7 @@ export function routeOf(parts: Parts): Route {
   const { powers, config, kinds } = parts
   const documents: Documents = {
     discovery: new Discovery(powers.crypto, addressText(config), kinds, parts.aggregator),
-    openApi: new OpenApi(powers.crypto, kinds, config.descriptions && new Descriptions(config.descriptions)),
+    openApi: new OpenApi(powers.crypto, parts, config.descriptions && new Descriptions(config.descriptions)),
   }
   return (exchange) => {
     const remote = parts.aggregator.find(exchange.info.path)

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../platform/sim/index.ts'
 import type { SideServer } from './config.ts'
+import { definitionOf } from './custom-resources/definitions.fixture.ts'
 import { startSideServer } from './index.ts'
 import { ServerWorld } from './server.fixture.ts'
 
@@ -61,4 +62,63 @@ void t.test('what the side server does not know is served in place', async (t) =
   await world.world.runUntil(() => running.isReady(), 10_000)
   t.equal((await world.call('POST', configMaps, configMap('large', 100_000))).status, 201)
   await world.close()
+})
+
+void t.test('a small body that means much work is served aside: copies, YAML, aliases', async (t) => {
+  const { world, asked, close } = await started()
+  await world.call('POST', configMaps, configMap('a', 10_000))
+  const copies = Array.from({ length: 10 }, (_, n) => ({ op: 'copy', from: '/data/x', path: `/data/x${n}` }))
+  const as = (type: string) => ({ headers: { 'content-type': `application/${type}` } })
+  const rows = [
+    ['PATCH', '/a', copies, 'json-patch+json', 1],
+    ['POST', '', configMap('b', 20_000), 'yaml', 0],
+    ['POST', '', 'metadata: {name: c}', 'yaml', 0],
+    ['POST', '', `metadata: {name: d}\ndata: {x: ${'x'.repeat(20_000)}}`, 'yaml', 1],
+    ['POST', '', `metadata: {name: e}\ndata: {x: &x ${'x'.repeat(2_000)}, z: *x}`, 'yaml', 1],
+  ] as const
+  for (const [method, name, body, type, aside] of rows) {
+    t.ok((await world.call(method, configMaps + name, body, as(type))).status < 300)
+    t.equal(asked.splice(0).length, aside)
+  }
+  await close()
+})
+
+void t.test('CEL that runs long goes aside, of a definition and of a policy', async (t) => {
+  const { world, asked, close } = await started()
+  const pairs = (list: string) => `${list}.all(a, ${list}.all(b, a == b))`
+  const list = { type: 'array', maxItems: 200, items: { type: 'integer' } }
+  const properties = {
+    byRule: { ...list, 'x-kubernetes-validations': [{ rule: pairs('self') }] },
+    byPolicy: { ...list, default: [] },
+  }
+  await world.call(
+    'POST',
+    '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
+    definitionOf({ spec: { type: 'object', properties } }),
+  )
+  const resourceRules = [{ apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['widgets'] }]
+  const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
+  await world.call('POST', `${root}policies`, {
+    metadata,
+    spec: {
+      matchConstraints: { resourceRules },
+      validations: [{ expression: pairs('object.spec.byPolicy') }],
+    },
+  })
+  await world.call('POST', `${root}policybindings`, {
+    metadata,
+    spec: { policyName: 'p', validationActions: ['Deny'] },
+  })
+  await world.world.run(500)
+  for (const field of Object.keys(properties)) {
+    for (const [length, aside] of [
+      [10, 0],
+      [200, 1],
+    ] as const) {
+      const widget = { metadata: { generateName: 'w' }, spec: { [field]: Array.from({ length }, () => 1) } }
+      const { status } = await world.call('POST', '/apis/example.test/v1/namespaces/default/widgets', widget)
+      t.same([status, asked.splice(0).length], [201, aside], `${field}, ${length} items`)
+    }
+  }
+  await close()
 })

@@ -15,7 +15,7 @@ import type { Route } from './pipeline/exchange.ts'
 import { readBody, sourceOf } from './pipeline/read-body.ts'
 import { parseRequestInfo } from './pipeline/request-info.ts'
 import { buildParts, routeOf } from './server.ts'
-import { isInstalled } from './verbs/resource.ts'
+import { isInstalled } from './resource-route.ts'
 
 const encoder = new TextEncoder()
 const nowhere = { host: '', port: 0 }
@@ -33,6 +33,7 @@ export function startSideServer(powers: Powers, config: ApiserverConfig): SideSe
       parts.kubelets.close()
       parts.plain.close()
       parts.webhooks.close()
+      parts.aggregator.close()
     },
   }
 }

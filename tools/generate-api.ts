@@ -71,11 +71,23 @@ const pointerScalars = new Set([
   'JobStatus.terminating',
   'ReplicaSetStatus.terminatingReplicas',
 ])
-/** Texts where '' is a value of its own and not "absent". */
+/** Texts where '' is a value of its own and not "absent". Go writes '' for every text that is no pointer. */
 const emptyTexts = new Set(
   `*.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
   HostPathVolumeSource.type GRPCAction.service DiscoveryV1EndpointPort.name EndpointPort.name
-  Preconditions.uid Preconditions.resourceVersion EnvVar.value`.split(/\s+/),
+  Preconditions.uid Preconditions.resourceVersion EnvVar.value
+  *.preemptionPolicy RuleWithOperations.scope NamedRuleWithOperations.scope *.failurePolicy *.matchPolicy
+  WebhookClientConfig.url MutatingWebhook.reinvocationPolicy Validation.reason ValidationRule.reason
+  *.parameterNotFoundAction *.deprecationWarning *.x-kubernetes-map-type *.appProtocol *.internalTrafficPolicy
+  *.ipFamilyPolicy *.trafficDistribution *.loadBalancerClass *.ipMode EndpointAddress.nodeName
+  Endpoint.hostname Endpoint.nodeName IngressClassParametersReference.apiGroup
+  IngressClassParametersReference.scope NetworkPolicyPort.protocol *.fsGroupChangePolicy
+  *.supplementalGroupsPolicy *.seLinuxChangePolicy *.gmsaCredentialSpecName *.gmsaCredentialSpec
+  *.runAsUserName *.nodeAffinityPolicy *.nodeTaintsPolicy Container.restartPolicy *.procMount
+  *.recursiveReadOnly *.mountPropagation *.initiatorName AzureDiskVolumeSource.kind *.cachingMode *.volumeMode
+  *.volumeBindingMode *.fsGroupPolicy *.persistentVolumeName *.managedBy *.podReplacementPolicy
+  *.completionMode *.succeededIndexes PodFailurePolicyOnExitCodesRequirement.containerName *.timeZone
+  *.unhealthyPodEvictionPolicy *.selectPolicy`.split(/\s+/),
 )
 /** Go's embedded structs, by their protobuf field. */
 const embedded = new Set(

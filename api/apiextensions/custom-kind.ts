@@ -76,6 +76,7 @@ export function customKind(
       kind: names.kind,
       resource: names.plural,
       singular: names.singular ?? names.kind.toLowerCase(),
+      listKind: names.listKind ?? `${names.kind}List`,
       shortNames: names.shortNames ?? [],
       categories: names.categories ?? [],
       namespaced: scope === 'Namespaced',
@@ -93,11 +94,11 @@ export function customKind(
       ...deprecationOf(definition, version),
       setDefaults: (object) => trusted<KubeObject>(settle(object, schema, true)),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
-      validate: (object) => resourceProblems(object, problems),
+      validate: (object, onCost) => resourceProblems(object, { ...problems, onCost }),
       judgesChanges: true,
-      validateUpdate: (next, previous) => updateProblems(next, previous, problems),
-      validateStatusUpdate: (next, previous) =>
-        updateProblems(next, previous, { ...problems, part: 'status' }),
+      validateUpdate: (next, previous, onCost) => updateProblems(next, previous, { ...problems, onCost }),
+      validateStatusUpdate: (next, previous, onCost) =>
+        updateProblems(next, previous, { ...problems, onCost, part: 'status' }),
       columns: printerColumns(version.additionalPrinterColumns),
       selectableFields: selectableFields(version),
     }),

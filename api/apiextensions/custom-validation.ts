@@ -5,7 +5,7 @@
  * rules. Rules are left out when a value has not the form that they are written for.
  * Source: apiextensions-apiserver pkg/registry/customresource/{strategy,status_strategy,validator}.go.
  */
-import type { KubeObject } from '../kind.ts'
+import type { CostListener, KubeObject } from '../kind.ts'
 import type { FieldError, FieldErrorType } from '../meta/field-error.ts'
 import { invalidValue } from '../meta/field-error.ts'
 import { valueAt } from '../meta/json.ts'
@@ -21,6 +21,7 @@ export interface CustomRules {
   readonly scale: CustomResourceSubresourceScale | undefined
   /** Only this part was changed, and only it is held against the schema. */
   readonly part?: 'status'
+  readonly onCost?: CostListener | undefined
 }
 
 /** Problems of a new object. */
@@ -32,7 +33,7 @@ export function resourceProblems(object: KubeObject, rules: CustomRules): readon
     ...embeddedProblems(object, schema, ''),
     ...listProblems(object, schema, ''),
   ]
-  return withRules(problems, schema, () => ruleProblems(object, schema))
+  return withRules(problems, schema, () => ruleProblems(object, schema, undefined, rules.onCost))
 }
 
 /** Problems of a change; what did not change is no problem. */
@@ -55,7 +56,7 @@ export function updateProblems(
     ...(part === undefined ? embeddedProblems(next, schema, '') : []),
     ...(lists.length > 0 && listProblems(previous, schema, '').length > 0 ? [] : lists),
   ]
-  return withRules(problems, schema, () => ruleProblems(next, schema, previous))
+  return withRules(problems, schema, () => ruleProblems(next, schema, previous, rules.onCost))
 }
 
 function partProblems(

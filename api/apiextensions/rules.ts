@@ -13,6 +13,7 @@ import { compile, costPerCallMax, costPerObjectMax, type Program } from '../cel/
 import { schemaType } from '../cel/schema-type.ts'
 import { bool, type CelType, optionalOf, string } from '../cel/types.ts'
 import { type CelValue, fromJson, Optional } from '../cel/values.ts'
+import type { CostListener } from '../kind.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { duplicate, forbiddenField, invalidValue, required } from '../meta/field-error.ts'
 import { deepEqual, isArray, isObject, trusted } from '../meta/json.ts'
@@ -117,7 +118,12 @@ class BudgetSpent extends Error {}
 
 class Run {
   readonly problems: FieldError[] = []
+  readonly #onCost: CostListener | undefined
   #budget = costPerObjectMax
+
+  constructor(onCost: CostListener | undefined) {
+    this.#onCost = onCost
+  }
 
   /** Every rule at or below a value. */
   walk(value: unknown, schema: Schema, place: Place): void {
@@ -196,7 +202,7 @@ class Run {
     { what, say }: { readonly what: string; readonly say: (text: string) => void },
   ): CelValue | undefined {
     const limit = Math.min(costPerCallMax, this.#budget)
-    const meter = new CostMeter(limit)
+    const meter = new CostMeter(limit, this.#onCost)
     try {
       return program.evaluate(variables, meter)
     } catch (error) {
@@ -276,9 +282,14 @@ function problemFor(
 }
 
 /** What the rules of a schema say of an object; with `previous`, of its change. */
-export function ruleProblems(object: unknown, schema: Schema, previous?: unknown): readonly FieldError[] {
+export function ruleProblems(
+  object: unknown,
+  schema: Schema,
+  previous?: unknown,
+  onCost?: CostListener,
+): readonly FieldError[] {
   if (!reachesRules(schema)) return []
-  const run = new Run()
+  const run = new Run(onCost)
   const old = previous === undefined ? undefined : { value: previous }
   const isUnchanged = () => old !== undefined && deepEqual(old.value, object)
   try {

@@ -6,7 +6,7 @@
 import { setPodTemplateDefaults } from '../core/pod-spec-defaults.ts'
 import { ageColumn, column, formatLabels, nameColumn, workloadColumns } from '../meta/columns.ts'
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
-import { withDefaults, withFields } from '../meta/json.ts'
+import { deepEqual, withDefaults, withFields, withValueAt } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { validateCounts } from '../meta/status-validation.ts'
 import type { DaemonSet, DaemonSetSpec, DaemonSetUpdateStrategy } from '../types.ts'
@@ -71,6 +71,22 @@ function validate({ spec }: DaemonSet): readonly FieldError[] {
 
 const integer = { type: 'integer' } as const
 
+/** Counts the changes of the template, for clients that are older than ControllerRevisions. */
+const templateGeneration = 'deprecated.daemonset.template.generation'
+
+function templateGenerationOf({ metadata }: DaemonSet): number {
+  return Math.max(1, Number.parseInt(metadata.annotations?.[templateGeneration] ?? '', 10) || 1)
+}
+
+function withTemplateGeneration(set: DaemonSet, generation: number): DaemonSet {
+  return withValueAt(set, ['metadata', 'annotations', templateGeneration], String(generation))
+}
+
+function prepareForUpdate(next: DaemonSet, previous: DaemonSet): DaemonSet {
+  const isSame = deepEqual(next.spec?.template, previous.spec?.template)
+  return withTemplateGeneration(next, templateGenerationOf(previous) + (isSame ? 0 : 1))
+}
+
 /** The resource `daemonsets`. */
 export const daemonSets = defineKind<DaemonSet>({
   group: 'apps',
@@ -98,6 +114,11 @@ export const daemonSets = defineKind<DaemonSet>({
   }),
   hasGeneration: true,
   setDefaults,
+  prepareForCreate: (set) => ({
+    ...withTemplateGeneration(set, templateGenerationOf(set)),
+    status: undefined,
+  }),
+  prepareForUpdate,
   validate,
   validateUpdate: (next, previous) =>
     immutableProblems(next.spec?.selector, previous.spec?.selector, 'spec.selector'),

@@ -99,6 +99,7 @@ export const deployments = defineKind<Deployment>({
   resource: 'deployments',
   namespaced: true,
   definition: 'io.k8s.api.apps.v1.Deployment',
+  generationCounts: 'annotations',
   statusKeeps: ['labels'],
   shortNames: ['deploy'],
   categories: ['all'],

@@ -24,7 +24,7 @@ const updateText =
 
 function setStrategyDefaults(strategy: StatefulSetUpdateStrategy | undefined): StatefulSetUpdateStrategy {
   const typed = withDefaults(strategy ?? {}, { type: 'RollingUpdate' })
-  if (typed.type !== 'RollingUpdate') return typed
+  if (typed.type !== 'RollingUpdate' || (strategy?.type && !strategy.rollingUpdate)) return typed
   return withFields(typed, { rollingUpdate: withDefaults(typed.rollingUpdate ?? {}, { partition: 0 }) })
 }
 

@@ -3,6 +3,7 @@
  */
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { invalidValue, required } from '../meta/field-error.ts'
+import { validateLabelSelector } from '../meta/label-selector-validation.ts'
 import type { SubjectAccessReview } from '../types.ts'
 
 type Review = Pick<SubjectAccessReview, 'metadata' | 'spec'>
@@ -23,6 +24,13 @@ export function validateSelfReview({ metadata, spec }: Review): Problems {
         other,
         'cannot be specified in combination with resourceAttributes',
       ),
+    // An operator that is not known here may be a newer client's.
+    validateLabelSelector(
+      { matchExpressions: resource?.labelSelector?.requirements ?? [] },
+      `${at}.labelSelector`,
+    )
+      .filter(({ field }) => !field.endsWith('.operator'))
+      .map((problem) => ({ ...problem, field: problem.field.replace('matchExpressions', 'requirements') })),
     (['fieldSelector', 'labelSelector'] as const).flatMap((name) => {
       const selector = resource?.[name]
       return selector && !selector.rawSelector === !selector.requirements

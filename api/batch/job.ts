@@ -159,6 +159,10 @@ export const jobs = defineKind<Job>({
   definition: 'io.k8s.api.batch.v1.Job',
   categories: ['all'],
   hasStatus: true,
+  orphansByDefault: {
+    warning:
+      'child pods are preserved by default when jobs are deleted; set propagationPolicy=Background to remove them or set propagationPolicy=Orphan to suppress this warning',
+  },
   validateStatusUpdate: validateJobStatus,
   hasGeneration: true,
   setDefaults,

@@ -16,9 +16,11 @@ import type { CelValue, MapKey } from './values.ts'
 /** Counts what evaluations cost and ends the one that goes beyond `limit`. */
 export class CostMeter {
   readonly limit: number
+  readonly #onCost: ((cost: number) => void) | undefined
   #spent = 0
 
-  constructor(limit: number) {
+  constructor(limit: number, onCost?: (cost: number) => void) {
+    this.#onCost = onCost
     this.limit = limit
   }
 
@@ -30,6 +32,7 @@ export class CostMeter {
   charge(cost: number): void {
     this.#spent += cost
     if (this.#spent > this.limit) throw new CostError()
+    this.#onCost?.(cost)
   }
 }
 

@@ -59,6 +59,11 @@ export const namespaces = defineKind<Namespace>({
   prepareForCreate,
   // Finalizers change only through /finalize.
   prepareForUpdate: (next, previous) => withFields(next, { spec: previous.spec }),
+  hasOwnFinalizers: ({ spec }) => (spec?.finalizers ?? []).length > 0,
+  prepareForDeletion: (namespace) => ({
+    ...namespace,
+    status: { ...namespace.status, phase: 'Terminating' },
+  }),
   zeroStatus: { phase: 'Active' },
   validate: ({ spec }) =>
     checkEach('spec.finalizers', spec?.finalizers, (at, name) => checkText(at, name, finalizerProblems)),

@@ -63,6 +63,9 @@ export function operatingSystemProblems(spec: PodSpec, field: string): Problems 
 function windowsOptionProblems(at: string, options: WindowsSecurityContextOptions): Problems {
   return collect(
     checkText(`${at}.gmsaCredentialSpecName`, options.gmsaCredentialSpecName, dns1123SubdomainProblems),
+    checkText(`${at}.gmsaCredentialSpec`, options.gmsaCredentialSpec, (text) =>
+      text ? [] : ['cannot be empty'],
+    ),
     checkLength(`${at}.gmsaCredentialSpec`, options.gmsaCredentialSpec, 64 * 1024),
     checkText(`${at}.runAsUserName`, options.runAsUserName, (name) =>
       /^([^\\]{1,255}\\)?[^"/\\:;|=,+*?<>@[\]\p{Cc}]{1,104}$/u.test(name)

@@ -75,6 +75,12 @@ function validateCreate({ spec }: Pod): Problems {
   )
 }
 
+/** A pod that no kubelet runs goes at once. */
+function gracePeriodSeconds({ spec, status }: Pod): number | undefined {
+  if (!spec?.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return undefined
+  return spec.terminationGracePeriodSeconds ?? 30
+}
+
 function boolText(value: boolean | undefined): string {
   return value === true ? 'true' : 'false'
 }
@@ -116,6 +122,7 @@ export const pods = defineKind<Pod>({
     },
     { name: 'resize', verbs: ['get', 'patch', 'update'], group: '', version: 'v1', kind: 'Pod' },
   ],
+  gracePeriodSeconds,
   setDefaults,
   prepareForCreate,
   validate,

@@ -52,6 +52,7 @@ export const replicationControllers = defineKind<ReplicationController>({
   categories: ['all'],
   storagePath: 'controllers',
   hasStatus: true,
+  orphansByDefault: {},
   zeroStatus: { replicas: 0 },
   warnings: hostnameWarnings,
   validateStatusUpdate: validateCounts({

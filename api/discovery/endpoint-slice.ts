@@ -98,6 +98,7 @@ export const endpointSlices = defineKind<EndpointSlice>({
   namespaced: true,
   definition: 'io.k8s.api.discovery.v1.EndpointSlice',
   hasGeneration: true,
+  generationCounts: 'labels',
   setDefaults,
   validate,
   warnings: ({ addressType }) =>

@@ -111,7 +111,9 @@ export const eventsV1Events = defineKind<EventsV1Event>({
       .filter((field) => !deepEqual(event[field] ?? {}, {}))
       .map((field) => invalidValue(field, event[field], 'needs to be unset')),
   validateUpdate: (next, previous) =>
-    fixedFields.flatMap((field) => immutableProblems(next[field], previous[field] ?? undefined, field)),
+    fixedFields.flatMap((field) =>
+      immutableProblems(next[field] ?? undefined, previous[field] ?? undefined, field),
+    ),
   columns,
   selectableFields: {
     'regarding.kind': ({ regarding }) => regarding?.kind ?? '',

@@ -10,7 +10,7 @@ import { settle } from '../apiextensions/settle.ts'
 import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper } from './duplicate-fields.ts'
 import { FieldTypeError, decodeFields, decodePart } from './field-decoding.ts'
-import { isObject, trusted } from './json.ts'
+import { fieldOf, isObject, trusted } from './json.ts'
 import { parseApiVersion } from './owner.ts'
 import {
   ProtobufError,
@@ -83,6 +83,11 @@ function parseJsonInYaml(bytes: Uint8Array, wantsDuplicates: boolean): Parsed | 
   } catch {
     return undefined
   }
+}
+
+/** True for a body that is read as JSON whatever its media type says. */
+export function isJson(bytes: Uint8Array): boolean {
+  return parseJsonInYaml(bytes, false) !== undefined
 }
 
 function unrecognized(expected: GroupVersionKind, cause: string): Error {
@@ -272,6 +277,31 @@ export function decode(
   const { object, unknownFields } = decodeObject(parsed.value, expected)
   const problems = [...parsed.duplicates, ...unknownFieldTexts(unknownFields)]
   return judged(object, expected, problems, fieldValidation)
+}
+
+/**
+ * Reads the intent of a server-side apply. It must name its type, gets no defaults, and is refused for a field
+ * that its schema does not know, whatever `fieldValidation` says. @throws ApiError 400
+ */
+export function decodeIntent(
+  bytes: Uint8Array,
+  { schema, ...expected }: ExpectedKind,
+  fieldValidation: FieldValidation,
+): Decoded {
+  const { value, duplicates } = parseText(bytes, yamlMediaType, expected, fieldValidation !== 'Ignore')
+  if (!fieldOf(value, 'apiVersion') || !fieldOf(value, 'kind'))
+    throw badRequest(
+      `an apply patch must name its type: add apiVersion: ${apiVersionText(expected)} and kind: ${expected.kind}`,
+    )
+  const { object, unknownFields: found } = decodeObject(value, expected)
+  const unknownFields = [...found]
+  if (schema) settle(object, schema, true, { unknownFields, withoutDefaults: true })
+  if (unknownFields.length === 0) return judged(object, expected, duplicates, fieldValidation)
+  const { apiVersion, kind, metadata } = object
+  const subject = `${metadata.namespace ?? ''}/${metadata.name ?? ''}; ${apiVersion}, Kind=${kind}`
+  const problems = unknownFields.sort().map((path) => `.${path}: field not declared in schema`)
+  const list = problems.length === 1 ? problems.join('') : `errors:\n  ${problems.join('\n  ')}`
+  throw badRequest(`failed to create typed patch object (${subject}): ${list}`)
 }
 
 function envelopeOf(value: unknown): Omit<Envelope, 'contentType'> {

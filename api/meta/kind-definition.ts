@@ -47,6 +47,7 @@ export function defineKind<T>({
   const { setDefaults = same } = given
   return {
     singular: given.kind.toLowerCase(),
+    listKind: `${given.kind}List`,
     shortNames: [],
     categories: [],
     verbs: fullVerbs,

@@ -144,7 +144,7 @@ export interface Writer {
   readonly nowMs: number
 }
 
-/** True for the same owner: time and fields do not count. */
+/** True for the same owner: time and fields do not count, nor does the version in which one applies. */
 export function isSameManager(
   a: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
   b: Pick<Manager, 'manager' | 'operation' | 'apiVersion' | 'subresource'>,
@@ -152,7 +152,7 @@ export function isSameManager(
   return (
     a.manager === b.manager &&
     a.operation === b.operation &&
-    a.apiVersion === b.apiVersion &&
+    (a.operation === 'Apply' || a.apiVersion === b.apiVersion) &&
     a.subresource === b.subresource
   )
 }

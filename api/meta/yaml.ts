@@ -21,7 +21,8 @@ export interface ParsedYaml {
   readonly duplicates: readonly string[]
 }
 
-const aliasesMax = 100
+/** Aliases may repeat a part of a document about so often. */
+export const aliasesMax = 100
 const tooDeep = 'error converting YAML to JSON: yaml: exceeded max depth'
 const timestampTag = 'tag:yaml.org,2002:timestamp'
 

@@ -10,6 +10,8 @@ import {
   type Problems,
   requireText,
 } from '../meta/field-checks.ts'
+import { invalidValue } from '../meta/field-error.ts'
+import { deepEqual } from '../meta/json.ts'
 import { defineKind } from '../meta/kind-definition.ts'
 import { qualifiedNameProblems } from '../meta/names.ts'
 import type { CSINode } from '../types.ts'
@@ -32,6 +34,14 @@ function validate({ spec }: CSINode): Problems {
   )
 }
 
+/** A driver may come and go, but not change. */
+function validateUpdate(next: CSINode, previous: CSINode): Problems {
+  return checkEach('spec.drivers', next.spec?.drivers, (at, driver) => {
+    const before = previous.spec?.drivers?.find(({ name }) => name === driver.name)
+    return before && !deepEqual(before, driver) ? [invalidValue(at, driver, 'field is immutable')] : []
+  })
+}
+
 /** The resource `csinodes`. */
 export const csiNodes = defineKind<CSINode>({
   group: 'storage.k8s.io',
@@ -42,6 +52,7 @@ export const csiNodes = defineKind<CSINode>({
   definition: 'io.k8s.api.storage.v1.CSINode',
   updatesUnconditionally: false,
   validate,
+  validateUpdate,
   columns: [
     nameColumn(),
     column('Drivers', 'Number of drivers.', ({ spec }) => (spec?.drivers ?? []).length, { type: 'integer' }),

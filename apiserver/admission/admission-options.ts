@@ -51,6 +51,8 @@ export interface AdmissionOptions {
   readonly disabled?: readonly string[]
   /** The feature gate MutatingAdmissionPolicy: its kinds are served, and its plugin runs. */
   readonly hasMutatingPolicies?: boolean
+  /** Default: true. */
+  readonly allowsPrivileged?: boolean | undefined
   readonly podSecurity?: PodSecurityConfig | undefined
 }
 

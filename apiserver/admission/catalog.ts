@@ -17,6 +17,7 @@ import { certificateSubjectRestriction } from './certificate-subject-restriction
 import { defaultIngressClass } from './default-ingress-class.ts'
 import { defaultStorageClass } from './default-storage-class.ts'
 import { defaultTolerationSeconds } from './default-toleration-seconds.ts'
+import { denyPrivileged } from './deny-privileged.ts'
 import { denyServiceExternalIPs } from './deny-service-external-ips.ts'
 import { limitRanger } from './limit-ranger.ts'
 import { equivalentsIn } from './matching/equivalents.ts'
@@ -66,6 +67,7 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
     nodeRestriction(parts),
     taintNodesByCondition(),
     alwaysPullImages(),
+    ...(options.allowsPrivileged === false ? [denyPrivileged()] : []),
     podSecurity(parts, options.podSecurity),
     priority(parts),
     defaultTolerationSeconds(),

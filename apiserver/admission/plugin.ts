@@ -3,7 +3,8 @@
  * order, validating ones refuse. Nothing here may write, except through what the registry offers.
  * Order: upstream's `kubeapiserver/options/plugins.go`.
  */
-import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
+import type { JsonObject } from '../../api/meta/json.ts'
 import type { User } from '../authn/user.ts'
 
 export type Operation = 'CREATE' | 'UPDATE' | 'DELETE' | 'CONNECT'
@@ -24,6 +25,10 @@ export interface Attributes {
   /** The object as it is; undefined for CREATE. */
   readonly oldObject: KubeObject | undefined
   readonly fieldManager?: string
+  /** Of a DELETE: the fields of its DeleteOptions. */
+  readonly deleteOptions?: JsonObject
+  /** Hears what expressions about the request cost. */
+  readonly onCost?: CostListener | undefined
   /** Texts for the client's `Warning` headers are added here. */
   readonly warnings?: string[]
   /** What the audit log will say of the request; absent: nothing is written down. */

@@ -10,7 +10,7 @@
 import { chargeQuota, type Charge } from '../../api/core/quota/quota.ts'
 import { resourceQuotas } from '../../api/core/resource-quota.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import { trusted } from '../../api/meta/json.ts'
+import { trusted, valueAt } from '../../api/meta/json.ts'
 import { conflict, forbidden } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { ResourceQuota } from '../../api/types.ts'
@@ -72,7 +72,15 @@ function chargeOf(attributes: Attributes, nowMs: number): Charge | undefined {
   if (object === undefined || !subject.namespaced || uncounted.has(subject.resource)) return undefined
   if (operation === 'CREATE' && subresource === '') return { subject, object, nowMs }
   const path = subject.group === '' ? `${subject.resource}/${subresource}` : ''
-  return operation === 'UPDATE' && growing.has(path) ? { subject, object, oldObject, nowMs } : undefined
+  const entersScope = path === 'pods/' && hasDeadline(object) && !hasDeadline(oldObject)
+  return operation === 'UPDATE' && (growing.has(path) || entersScope)
+    ? { subject, object, oldObject, nowMs }
+    : undefined
+}
+
+/** A pod with a deadline is in the scope Terminating. */
+function hasDeadline(pod: KubeObject | undefined): boolean {
+  return valueAt(pod, ['spec', 'activeDeadlineSeconds']) !== undefined
 }
 
 /**

@@ -64,7 +64,7 @@ async function answerFor(world: ServerWorld, asked: HttpRequest[], told: object 
         request: async (http) => {
           asked.push(http)
           const body =
-            http.url === path
+            http.url === path || http.url === '/openapi/v2'
               ? JSON.stringify(told)
               : `${http.method} ${http.url} ${new TextDecoder().decode(await readBody(http.body))}`
           return { status: 200, headers: { 'content-type': 'application/json' }, body }
@@ -154,5 +154,25 @@ void t.test('a server that answers with something else does not break discovery 
   t.match(await condition(world), { status: 'False', message: /the answer is no APIResourceList/ })
   const accept = 'application/json;g=apidiscovery.k8s.io;v=v2;as=APIGroupDiscoveryList'
   t.equal((await world.call('GET', '/apis', undefined, { headers: { accept } })).status, 200)
+  await world.close()
+})
+
+void t.test('OpenAPI has its paths and types, which replace none of ours', async (t) => {
+  const world = await started()
+  const pod = 'io.k8s.api.core.v1.Pod'
+  const own = {
+    paths: { [`${path}/meters`]: {}, '/elsewhere': {} },
+    definitions: { Meter: { type: 'object' }, [pod]: { type: 'string' } },
+  }
+  await answerFor(world, [], { ...resources, ...own })
+  await world.world.run(2_000)
+  const { paths = {}, definitions } = (await world.call('GET', '/openapi/v2')).json
+  t.match(definitions, { Meter: { type: 'object' }, [pod]: { type: 'object' } })
+  t.same([`${path}/meters` in paths, '/elsewhere' in paths], [true, false])
+  const index = (await world.call('GET', '/openapi/v3')).json['paths']
+  t.equal(
+    (await world.call('GET', String(index?.[path.slice(1)]?.['serverRelativeURL']))).text,
+    `GET /openapi/v3${path} `,
+  )
   await world.close()
 })

@@ -34,12 +34,14 @@ import type { RegistryParts } from '../registry/registry-parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { type ResolveService, ServiceUnreachable } from '../webhooks/service-address.ts'
-import { headersBack, headersOn } from './forwarded-headers.ts'
+import { headersBack, headersOn } from '../forwarded-headers.ts'
 import {
   availability,
   type Finding,
+  parseOpenApi,
   parseResources,
   type RemoteApi,
+  type RemoteOpenApi,
   remoteApiOf,
   serverNameOf,
 } from './remote-api.ts'
@@ -73,6 +75,7 @@ interface Known {
   /** Undefined until the server has answered. */
   resources: APIResourceList | undefined
   checkedAtMs: number
+  openApi?: { readonly askedAtMs: number; readonly document: Promise<RemoteOpenApi | undefined> }
 }
 
 export class Aggregator {
@@ -94,6 +97,19 @@ export class Aggregator {
   /** The resources of the servers that have answered. */
   discovered(): readonly RemoteDiscovery[] {
     return [...this.#known.values()].flatMap(({ api, resources }) => (resources ? [{ api, resources }] : []))
+  }
+
+  /** The OpenAPI v2 of the servers that publish one. Each is asked on demand, once in thirty seconds. */
+  async openApiV2(signal: AbortSignal): Promise<readonly RemoteOpenApi[]> {
+    await this.#parts.cachers.for(kind).waitFor(0, checkTimeoutMs, signal)
+    this.#take()
+    const nowMs = this.#parts.powers.clock.monotonicMs()
+    const documents = [...this.#known.values()].map((known) => {
+      if (known.openApi === undefined || nowMs - known.openApi.askedAtMs >= recheckMs)
+        known.openApi = { askedAtMs: nowMs, document: this.#askOpenApi(known) }
+      return known.openApi.document
+    })
+    return (await Promise.all(documents)).flatMap((document) => document ?? [])
   }
 
   /** Who answers for a path; undefined: this server. */
@@ -224,10 +240,8 @@ export class Aggregator {
 
   /** Asks for the resources of the group version. Never rejects but for the signal. */
   async #ask(known: Known, signal: AbortSignal): Promise<Finding> {
-    const { clock } = this.#parts.powers
-    const { api, client } = known
+    const { api } = known
     const path = `/apis/${api.group}/${api.version}`
-    const deadline = { clock, timeoutMs: checkTimeoutMs, attempted: `GET ${path}`, parent: signal }
     let address: Address
     try {
       address = await this.#parts.resolve(api.service)
@@ -237,14 +251,7 @@ export class Aggregator {
     }
     const url = `https://${formatAddress(address)}${path}`
     try {
-      const text = await withDeadline(deadline, async (given) => {
-        const headers = headersOn({ accept: 'application/json' }, self, serverNameOf(api))
-        const response = await client.request({ method: 'GET', url, headers, signal: given })
-        const body = new TextDecoder().decode(await readBody(response.body))
-        if (response.status !== 200) throw new Error(`bad status from ${url}: ${response.status}`)
-        return body
-      })
-      known.resources = parseResources(text)
+      known.resources = parseResources(await this.#get(known, url, signal))
       return { isAvailable: true }
     } catch (error) {
       signal.throwIfAborted()
@@ -252,6 +259,34 @@ export class Aggregator {
       const message = `failing or missing response from ${url}: ${messageOf(error)}`
       return { isAvailable: false, reason: 'FailedDiscoveryCheck', message }
     }
+  }
+
+  async #askOpenApi(known: Known): Promise<RemoteOpenApi | undefined> {
+    const { api } = known
+    try {
+      const address = await this.#parts.resolve(api.service)
+      return parseOpenApi(api, await this.#get(known, `https://${formatAddress(address)}/openapi/v2`))
+    } catch (error) {
+      this.#parts.powers.log.info('OpenAPI v2 lacks an APIService', {
+        name: api.name,
+        error: messageOf(error),
+      })
+      return undefined
+    }
+  }
+
+  #get({ api, client }: Known, url: string, parent?: AbortSignal): Promise<string> {
+    const { clock } = this.#parts.powers
+    return withDeadline(
+      { clock, timeoutMs: checkTimeoutMs, attempted: `GET ${url}`, parent },
+      async (signal) => {
+        const headers = headersOn({ accept: 'application/json' }, self, serverNameOf(api))
+        const response = await client.request({ method: 'GET', url, headers, signal })
+        const body = new TextDecoder().decode(await readBody(response.body))
+        if (response.status !== 200) throw new Error(`bad status from ${url}: ${response.status}`)
+        return body
+      },
+    )
   }
 
   async #report(name: string, finding: Finding): Promise<void> {

@@ -2,7 +2,7 @@
  * APIServices that another server answers for, as data: which group version, where, and whether it can be
  * asked. Pure. Source: kube-aggregator pkg/controllers/status/remote (reasons and messages of the condition).
  */
-import { fieldOf, isArray, trusted } from '../../api/meta/json.ts'
+import { fieldOf, isArray, isObject, type JsonObject, trusted } from '../../api/meta/json.ts'
 import type { APIResourceList, APIService, APIServiceCondition } from '../../api/types.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 
@@ -66,6 +66,27 @@ export function parseResources(text: string): APIResourceList {
     resources.every((one) => typeof fieldOf(one, 'name') === 'string' && isArray(fieldOf(one, 'verbs')))
   if (!isWhole) throw new Error('the answer is no APIResourceList')
   return trusted<APIResourceList>(list)
+}
+
+/** Another server's part of the OpenAPI v2 document. */
+export interface RemoteOpenApi {
+  readonly paths: JsonObject
+  readonly definitions: Readonly<Record<string, JsonObject>>
+}
+
+/** Takes the paths of the group version, and all definitions. @throws SyntaxError */
+export function parseOpenApi({ group, version }: RemoteApi, text: string): RemoteOpenApi {
+  const document: unknown = JSON.parse(text)
+  const members = (field: string): readonly (readonly [string, JsonObject])[] =>
+    Object.entries(fieldOf(document, field) ?? {}).flatMap(([name, value]) =>
+      isObject(value) ? [[name, value] as const] : [],
+    )
+  return {
+    paths: Object.fromEntries(
+      members('paths').filter(([path]) => path.startsWith(`/apis/${group}/${version}/`)),
+    ),
+    definitions: Object.fromEntries(members('definitions')),
+  }
 }
 
 /** What asking a server for its resources came to. */

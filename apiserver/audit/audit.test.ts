@@ -70,6 +70,7 @@ async function audited(rules: string) {
   await world.settle(collector)
   const server = await world.settle(
     world.launch('a1', {
+      admission: { podSecurity: { exemptions: { runtimeClasses: ['free'] } } },
       audit: {
         policy: parseAuditPolicy(`${head}rules: ${rules}`),
         log: { path: '/log/audit.log', sizeMbMax: 100, backupsMax: 0, ageDaysMax: 0 },
@@ -170,3 +171,40 @@ void t.test('a full log is put aside, so many stay, and only a plain file is eve
   t.ok((files.stat(`${folder}/elsewhere`)?.sizeBytes ?? 0) > 1_400_000)
   t.end()
 })
+
+void t.test(
+  'what admission notes is in the event: PodSecurity unless exempt, a policy on a scale',
+  async (t) => {
+    const { world, logged } = await audited('[{level: Metadata}]')
+    await world.call('POST', '/api/v1/namespaces', {
+      metadata: { name: 'a', labels: { 'pod-security.kubernetes.io/audit': 'restricted' } },
+    })
+    const resourceRules = [
+      { apiGroups: ['*'], apiVersions: ['*'], operations: ['*'], resources: ['*/scale'] },
+    ]
+    const [root, metadata] = ['/apis/admissionregistration.k8s.io/v1/validatingadmission', { name: 'p' }]
+    const auditAnnotations = [{ key: 'count', valueExpression: 'string(object.spec.replicas)' }]
+    await world.call('POST', `${root}policies`, {
+      metadata,
+      spec: { matchConstraints: { resourceRules }, auditAnnotations },
+    })
+    await world.call('POST', `${root}policybindings`, {
+      metadata,
+      spec: { policyName: 'p', validationActions: ['Audit'] },
+    })
+    await world.world.run(100)
+    const path = '/api/v1/namespaces/a/replicationcontrollers'
+    const noted = (key: string) => logged().at(-1)?.['annotations']?.[key]
+    for (const name of ['free', 'held']) {
+      const template = {
+        metadata: { labels: { name } },
+        spec: { runtimeClassName: name, containers: [{ name: 'c', image: 'x' }] },
+      }
+      await world.call('POST', path, { metadata: { name }, spec: { template } })
+      t.equal(noted('pod-security.kubernetes.io/audit-violations') === undefined, name === 'free', name)
+    }
+    await world.call('PUT', `${path}/held/scale`, { spec: { replicas: 3 } })
+    t.equal(noted('p/count'), '3')
+    await world.close()
+  },
+)

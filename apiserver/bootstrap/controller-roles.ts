@@ -62,7 +62,8 @@ export const controllerRules: Readonly<Record<string, readonly PolicyRule[]>> = 
   'deployment-controller': [
     // Upstream's sends whole Deployments where this one patches their revision.
     rule('get list patch update watch', 'apps', 'deployments'),
-    rule('update', 'apps', 'deployments/finalizers deployments/status'),
+    rule('patch update', 'apps', 'deployments/status'),
+    rule('update', 'apps', 'deployments/finalizers'),
     rule('create delete get list patch update watch', 'apps', 'replicasets'),
     rule('get list update watch', 'core', 'pods'),
     events,

@@ -31,7 +31,7 @@ export async function serveNonResource(
   const response =
     (await serveHealth(parts, path, query)) ??
     documents.discovery.serve(path, headers) ??
-    documents.openApi.serve(path, headers) ??
+    (await documents.openApi.serve(path, headers, signal)) ??
     serveOpenId(parts, path)
   if (!response) throw pageNotFound()
   return response

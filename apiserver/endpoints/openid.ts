@@ -10,13 +10,15 @@ export function serveOpenId(parts: Parts, path: string): HttpResponse | undefine
   if (path === '/.well-known/openid-configuration')
     return json('application/json', {
       issuer,
-      jwks_uri: `${issuer}/openid/v1/jwks`,
+      jwks_uri: `${issuer.replace(/\/$/, '')}/openid/v1/jwks`,
       response_types_supported: ['id_token'],
       subject_types_supported: ['public'],
       id_token_signing_alg_values_supported: ['RS256'],
     })
   if (path !== '/openid/v1/jwks') return undefined
-  const keys = serviceAccountKey.publicKeys.map((pem) => ({
+  // A key file may also hold a certificate, as envtest's does, or the private key.
+  const publicKeys = serviceAccountKey.publicKeys.map((pem) => parts.powers.crypto.publicKeyOf(pem))
+  const keys = publicKeys.map((pem) => ({
     use: 'sig',
     kty: 'RSA',
     kid: keyIdOf(parts.powers.crypto, pem),

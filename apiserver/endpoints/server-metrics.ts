@@ -1,4 +1,6 @@
 /** What is read off the server's parts when somebody asks for metrics, under upstream's names. */
+import type { Kind } from '../../api/kind.ts'
+import type { Metrics } from '../../platform/metrics.ts'
 import type { Parts } from '../parts.ts'
 import { kindPrefix } from '../storage/keys.ts'
 import { versionInfo } from './version.ts'
@@ -54,4 +56,13 @@ export function exposeServer({ powers: { metrics }, cachers, kinds }: Parts): vo
       counted.set(prefix, cacher.changes)
     }
   })
+}
+
+export function noteDeprecatedUse(metrics: Metrics, { group, version, resource }: Kind): void {
+  const requested = metrics.gauge({
+    name: 'apiserver_requested_deprecated_apis',
+    help: 'Deprecated resources that have been asked for.',
+    labels: ['group', 'version', 'resource'],
+  })
+  requested.set(1, { group, version, resource })
 }

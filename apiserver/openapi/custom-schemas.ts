@@ -40,7 +40,10 @@ export function customDefinitionName({
 /** The definitions of a custom kind and of its list. */
 export function customSchemas(kind: Kind, dialect: SchemaDialect): Readonly<Record<string, Json>> {
   const name = customDefinitionName(kind)
-  return { [name]: ownSchema(kind, dialect), [`${name}List`]: listSchema(kind, name, dialect) }
+  return {
+    [name]: ownSchema(kind, dialect),
+    [customDefinitionName({ ...kind, kind: kind.listKind })]: listSchema(kind, name, dialect),
+  }
 }
 
 function gvkOf({ group, version }: Kind, kind: string): Json {
@@ -80,7 +83,7 @@ function listSchema(kind: Kind, name: string, dialect: SchemaDialect): Json {
       },
       metadata: reference(listMetaName, listMetaText, dialect),
     },
-    ...gvkOf(kind, `${kind.kind}List`),
+    ...gvkOf(kind, kind.listKind),
   }
 }
 

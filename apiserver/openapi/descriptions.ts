@@ -20,7 +20,7 @@ export class Descriptions {
     return this.#fields(definition)?.['']
   }
 
-  /** Undefined for fields whose type says it all: clients follow the reference. */
+  /** Undefined where there is none. */
   ofField(definition: string, field: string): string | undefined {
     return this.#fields(definition)?.[field]
   }

@@ -4,7 +4,8 @@
  * nothing.
  *
  * Custom resources come and go: a document of v3 is made again only when its own kinds changed, and the one
- * of v2 is put together from a part for all built-in kinds and one for each custom kind.
+ * of v2 is put together from a part for all built-in kinds, one for each custom kind and one for each
+ * aggregated API. The documents of v3 of aggregated APIs are in the index, and their own servers serve them.
  *
  * v2 comes as JSON and as gnostic's protobuf, which kubectl asks for.
  */
@@ -13,6 +14,8 @@ import { notAcceptable } from '../../api/meta/status.ts'
 import type { Kind } from '../../api/kind.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpResponse } from '../../platform/network.ts'
+import type { Aggregator } from '../aggregation/aggregator.ts'
+import type { RemoteOpenApi } from '../aggregation/remote-api.ts'
 import { type ServedVersion, servedGroups } from '../discovery/groups.ts'
 import { versionInfo } from '../endpoints/version.ts'
 import type { KindRegistry } from '../kind-registry.ts'
@@ -20,7 +23,7 @@ import { parseAccept } from '../pipeline/negotiation.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
 import { customSchemas } from './custom-schemas.ts'
 import type { Descriptions } from './descriptions.ts'
-import { encodeDocument } from './protobuf-v2.ts'
+import { type DocumentV2, encodeDocument } from './protobuf-v2.ts'
 import { pathsOf, rootPath } from './paths.ts'
 import { listDefinition, type SchemaDialect, schemasOf } from './schemas.ts'
 
@@ -49,11 +52,19 @@ interface Fragment {
   readonly paths: string
   readonly definitions: string
   readonly protobuf: Uint8Array
+  /** Of its paths and definitions. */
+  readonly names: readonly string[]
+}
+
+interface Sources {
+  readonly kinds: KindRegistry
+  readonly aggregator: Pick<Aggregator, 'discovered' | 'openApiV2'>
 }
 
 export class OpenApi {
   readonly #crypto: Pick<Crypto, 'digest'>
   readonly #kinds: KindRegistry
+  readonly #aggregator: Sources['aggregator']
   readonly #dialect: SchemaDialect
   /** By path; the hash tells whether it still holds. */
   readonly #documents = new Map<string, { readonly hash: string; readonly body: Uint8Array }>()
@@ -66,15 +77,20 @@ export class OpenApi {
    * Descriptions go into v3 alone: kubectl explains from it, and v2 stays small for those who only check
    * types.
    */
-  constructor(crypto: Pick<Crypto, 'digest'>, kinds: KindRegistry, descriptions?: Descriptions) {
+  constructor(crypto: Pick<Crypto, 'digest'>, { kinds, aggregator }: Sources, descriptions?: Descriptions) {
     this.#dialect = { refPrefix: v3Prefix, version: 3, ...(descriptions ? { descriptions } : {}) }
     this.#kinds = kinds
+    this.#aggregator = aggregator
     this.#crypto = crypto
   }
 
   /** The response to an OpenAPI path; undefined when the path is none. @throws ApiError 406 */
-  serve(path: string, headers: Readonly<Record<string, string>>): HttpResponse | undefined {
-    if (path === '/openapi/v2') return this.#v2(headers)
+  async serve(
+    path: string,
+    headers: Readonly<Record<string, string>>,
+    signal: AbortSignal,
+  ): Promise<HttpResponse | undefined> {
+    if (path === '/openapi/v2') return this.#v2(headers, await this.#aggregator.openApiV2(signal))
     if (path === '/openapi/v3' || path === '/openapi/v3/') return this.#index()
     if (!path.startsWith('/openapi/v3/')) return undefined
     const wanted = path.slice('/openapi/v3'.length)
@@ -106,6 +122,10 @@ export class OpenApi {
         { serverRelativeURL: `/openapi/v3${path}?hash=${hash}` },
       ]),
     )
+    for (const { api } of this.#aggregator.discovered()) {
+      const path = rootPath(api.group, api.version)
+      paths[path.slice(1)] = { serverRelativeURL: `/openapi/v3${path}` }
+    }
     return json(encoder.encode(JSON.stringify({ paths })), {})
   }
 
@@ -126,44 +146,51 @@ export class OpenApi {
     return json(body, { etag, 'cache-control': 'public, immutable', vary: 'Accept' })
   }
 
-  #v2(headers: Readonly<Record<string, string>>): HttpResponse {
+  #v2(headers: Readonly<Record<string, string>>, remotes: readonly RemoteOpenApi[]): HttpResponse {
     const range = parseAccept(headers['accept']).find(
       ({ type }) => jsonRanges.has(type) || protobufTypes.has(type),
     )
     if (!range) throw notAcceptable(['application/json', protobufV2Type])
     const isProtobuf = protobufTypes.has(range.type)
-    const hashes = this.#all().map((part) => part.hash)
+    const hashes = [...this.#all().map((part) => part.hash), JSON.stringify(remotes)]
     const hash = this.#digest(hashes.join(isProtobuf ? ' ' : ','))
     const etag = `"${hash}"`
     if (headers['if-none-match'] === etag) return { status: 304, headers: { etag, vary: 'Accept' } }
     if (isProtobuf) {
       // A message may be cut: readers put together what comes twice.
       const body = this.#document('/openapi/v2 protobuf', hash, () =>
-        concatBytes(this.#allFragments().map(({ protobuf }) => protobuf)),
+        concatBytes(this.#allFragments(remotes).map(({ protobuf }) => protobuf)),
       )
       return { status: 200, headers: { etag, vary: 'Accept', 'content-type': protobufV2AnswerType }, body }
     }
-    const body = this.#document('/openapi/v2', hash, () => this.#jsonV2())
+    const body = this.#document('/openapi/v2', hash, () => this.#jsonV2(remotes))
     return json(body, { etag, vary: 'Accept' })
   }
 
-  #jsonV2(): Uint8Array {
-    const fragments = this.#allFragments()
-    const paths = fragments.map((fragment) => fragment.paths).join(',')
-    const definitions = fragments.map((fragment) => fragment.definitions).join(',')
+  #jsonV2(remotes: readonly RemoteOpenApi[]): Uint8Array {
+    const fragments = this.#allFragments(remotes)
+    const paths = fragments.flatMap((fragment) => fragment.paths || []).join(',')
+    const definitions = fragments.flatMap((fragment) => fragment.definitions || []).join(',')
     const head = JSON.stringify({ swagger: '2.0', info }).slice(0, -1)
     return encoder.encode(`${head},"paths":{${paths}},"definitions":{${definitions}}}`)
   }
 
-  /** The pieces of the v2 document: one for what is always there, one for each custom kind. */
-  #allFragments(): readonly Fragment[] {
+  /** The pieces of the v2 document. Of two that have a name, the earlier keeps it. */
+  #allFragments(remotes: readonly RemoteOpenApi[]): readonly Fragment[] {
     const kinds = this.#kinds.all()
     this.#builtIn ??= fragmentOf(
       kinds.filter(({ schema }) => schema === undefined),
       { withInfo: true },
     )
     const custom = kinds.filter(({ schema }) => schema !== undefined)
-    return [this.#builtIn, ...custom.map((kind) => this.#fragment(kind))]
+    const fragments = [this.#builtIn, ...custom.map((kind) => this.#fragment(kind))]
+    for (const { paths, definitions } of remotes) {
+      const taken = new Set(fragments.flatMap(({ names }) => names))
+      fragments.push(
+        encodeFragment({ paths: without(paths, taken), definitions: without(definitions, taken) }),
+      )
+    }
+    return fragments
   }
 
   #fragment(kind: Kind): Fragment {
@@ -191,10 +218,20 @@ function nameOf(kind: Kind): string {
 function fragmentOf(kinds: readonly Kind[], { withInfo }: { readonly withInfo: boolean }): Fragment {
   const paths = pathsOf(kinds, v2Dialect)
   const definitions = withInfo ? definitionsOf(kinds, v2Dialect) : ownDefinitions(kinds, v2Dialect)
+  return encodeFragment({ ...(withInfo ? { info } : {}), paths, definitions })
+}
+
+function without<T>(members: Readonly<Record<string, T>>, names: ReadonlySet<string>): Record<string, T> {
+  return Object.fromEntries(Object.entries(members).filter(([name]) => !names.has(name)))
+}
+
+function encodeFragment(document: DocumentV2): Fragment {
+  const { paths, definitions } = document
   return {
+    names: [...Object.keys(paths), ...Object.keys(definitions)],
     paths: JSON.stringify(paths).slice(1, -1),
     definitions: JSON.stringify(definitions).slice(1, -1),
-    protobuf: encodeDocument({ ...(withInfo ? { info } : {}), paths, definitions }),
+    protobuf: encodeDocument(document),
   }
 }
 

@@ -76,7 +76,9 @@ function definitionSchema(definition: Definition, dialect: SchemaDialect): Json 
   const description = descriptions?.ofType(definition.name)
   const properties = Object.fromEntries(
     fields.map((field) => {
-      const text = descriptions?.ofField(definition.name, field.name)
+      const text =
+        descriptions?.ofField(definition.name, field.name) ??
+        (field.type.kind === 'struct' ? descriptions?.ofType(field.type.name) : undefined)
       const schema = fieldSchema(field, dialect)
       return [field.name, text === undefined ? schema : { description: text, ...schema }]
     }),

@@ -10,15 +10,15 @@ import { generateName } from '../../api/meta/names.ts'
 import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
+import { costListener } from '../pipeline/weigh.ts'
 import { objectKey } from '../storage/keys.ts'
-import { OutcomeUnknown } from '../storage/object-storage.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
-import { hookKey, type Prepared, unprepared } from './hooks.ts'
+import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
 import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import type { WriteOutcome, WriteScope } from './scope.ts'
+import { attributesOf, type WriteOutcome, type WriteScope } from './scope.ts'
 
 /** Upstream's number of draws for a generated name. */
 const nameDrawsMax = 8
@@ -47,21 +47,14 @@ async function createOnce(
   scope: WriteScope,
   given: KubeObject,
 ): Promise<WriteOutcome | undefined> {
-  const object = await prepareCreate(parts, scope, given)
-  const prepared = await runCreateHook(parts, scope, object)
-  try {
-    if (scope.dryRun) {
-      await refuseTaken(parts, scope, prepared.object)
-      await prepared.rollback()
-      return { object: prepared.object, created: true }
-    }
-    const stored = await writeNew(parts, scope, prepared.object)
-    if (!stored) await prepared.rollback()
-    return stored && { object: await readStored(scope.kind, stored), created: true }
-  } catch (error) {
-    if (!(error instanceof OutcomeUnknown)) await prepared.rollback()
-    throw error
-  }
+  const prepared = await runCreateHook(parts, scope, await prepareCreate(parts, scope, given))
+  const { stored } = await withHook(prepared, async (object) => {
+    if (scope.dryRun) await refuseTaken(parts, scope, object)
+    const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
+    return { stored, isWritten: stored !== undefined }
+  })
+  if (scope.dryRun) return { object: prepared.object, created: true }
+  return stored && { object: await readStored(scope.kind, stored), created: true }
 }
 
 async function prepareCreate(
@@ -79,7 +72,7 @@ async function prepareCreate(
   const object = kind.setDefaults(kind.prepareForCreate(filled))
   const problems = [
     ...metadataProblems(kind, object),
-    ...kind.validate(object),
+    ...kind.validate(object, costListener(scope.weigh)),
     ...(kind.validateCreate?.(object) ?? []),
   ]
   if (problems.length > 0)
@@ -89,20 +82,12 @@ async function prepareCreate(
 }
 
 function createAttributes(scope: WriteScope, object: KubeObject): Attributes {
-  return {
+  return attributesOf(scope, {
     operation: 'CREATE',
-    kind: scope.kind,
-    subresource: scope.subresource,
-    namespace: scope.namespace,
     name: object.metadata.name ?? '',
-    user: scope.user,
-    dryRun: scope.dryRun,
-    fieldManager: scope.fieldManager,
-    warnings: scope.warnings,
-    annotations: scope.annotations,
     object,
     oldObject: undefined,
-  }
+  })
 }
 
 async function runCreateHook(parts: RegistryParts, scope: WriteScope, object: KubeObject): Promise<Prepared> {

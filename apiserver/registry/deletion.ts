@@ -11,17 +11,16 @@
  * pkg/registry/rest/delete.go.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
-import { fieldOf } from '../../api/meta/json.ts'
+import { deepClone, type JsonObject } from '../../api/meta/json.ts'
 import { conflict, notFound } from '../../api/meta/status.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { objectKey } from '../storage/keys.ts'
-import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { readStored, toStorage } from './conversion.ts'
 import { hookKey } from './hooks.ts'
 import { withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import type { WriteScope } from './scope.ts'
+import { attributesOf, type WriteScope } from './scope.ts'
 
 export type Propagation = 'Orphan' | 'Background' | 'Foreground'
 
@@ -39,7 +38,6 @@ export interface DeleteOutcome {
 
 const orphanFinalizer = 'orphan'
 const foregroundFinalizer = 'foregroundDeletion'
-const defaultGraceSeconds = 30
 const racesMax = 30
 
 /** What is to happen to an object that is to be deleted. */
@@ -56,13 +54,24 @@ export async function deleteObject(
   options: DeleteOptions,
 ): Promise<DeleteOutcome> {
   const key = objectKey(scope.kind, scope.namespace, name)
+  const warning = scope.kind.orphansByDefault?.warning
+  if (warning && options.propagationPolicy === undefined) scope.warnings.push(warning)
   let stored = await parts.storage.get(key)
   for (let race = 1; ; race += 1) {
     if (!stored) throw notFound(scope.kind, name)
     scope.weigh?.('write', stored.value.length)
     const object = await readStored(scope.kind, stored)
     checkPreconditions(scope.kind, name, object, options)
-    await admitDelete(parts, scope, name, object)
+    if (!scope.isAdmitted)
+      await parts.admission.validate(
+        attributesOf(scope, {
+          operation: 'DELETE',
+          name,
+          object: undefined,
+          oldObject: object,
+          deleteOptions: statedOptions(options),
+        }),
+      )
     const nowMs = parts.clock.wallMs()
     const shape = parts.hooks.get(hookKey(scope.kind))?.shapeDeletion
     const plan = planDeletion(scope.kind, shape?.(object, nowMs) ?? object, options, nowMs)
@@ -76,6 +85,12 @@ export async function deleteObject(
   }
 }
 
+/** The options without those that were left open. */
+function statedOptions({ preconditions, ...options }: DeleteOptions): JsonObject {
+  const hasPreconditions = preconditions.uid !== undefined || preconditions.resourceVersion !== undefined
+  return deepClone(hasPreconditions ? { ...options, preconditions } : options)
+}
+
 /**
  * Decides one step of a deletion. Pure.
  * @returns `remove`: nothing holds it; `keep`: already on its way; `mark`: write this state
@@ -86,9 +101,9 @@ export function planDeletion(
   options: DeleteOptions,
   nowMs: number,
 ): DeletionPlan {
-  const finalizers = plannedFinalizers(object, options.propagationPolicy)
+  const finalizers = plannedFinalizers(kind, object, options.propagationPolicy)
   const graceSeconds = gracePeriodOf(kind, object, options)
-  const isPending = finalizers.length > 0 || graceSeconds > 0 || namespaceFinalizers(kind, object).length > 0
+  const isPending = finalizers.length > 0 || graceSeconds > 0 || kind.hasOwnFinalizers?.(object) === true
   if (!isPending) return { action: 'remove' }
   const isMarked = object.metadata.deletionTimestamp !== undefined
   const marked = markDeleted(kind, object, { finalizers, graceSeconds, nowMs })
@@ -106,36 +121,32 @@ export function isDeletable(kind: Kind, object: KubeObject): boolean {
   return (
     (object.metadata.finalizers ?? []).length === 0 &&
     (object.metadata.deletionGracePeriodSeconds ?? 0) === 0 &&
-    namespaceFinalizers(kind, object).length === 0
+    kind.hasOwnFinalizers?.(object) !== true
   )
 }
 
-function plannedFinalizers(object: KubeObject, policy: Propagation | undefined): readonly string[] {
+function plannedFinalizers(
+  kind: Kind,
+  object: KubeObject,
+  asked: Propagation | undefined,
+): readonly string[] {
   const present = object.metadata.finalizers ?? []
-  if (policy === undefined) return present
   const others = present.filter((name) => name !== orphanFinalizer && name !== foregroundFinalizer)
+  const isOpen = others.length === present.length && object.metadata.deletionTimestamp === undefined
+  const policy = asked ?? (isOpen && kind.orphansByDefault ? 'Orphan' : undefined)
+  if (policy === undefined) return present
   if (policy === 'Orphan') return [...others, orphanFinalizer]
   if (policy === 'Foreground') return [...others, foregroundFinalizer]
   return others
 }
 
-/** Only pods are deleted gracefully; those that no kubelet runs go at once. */
 function gracePeriodOf(kind: Kind, object: KubeObject, options: DeleteOptions): number {
-  if (kind.group !== '' || kind.resource !== 'pods') return 0
-  const phase = fieldOf(object['status'], 'phase')
-  const node = fieldOf(object['spec'], 'nodeName')
-  if (!node || phase === 'Succeeded' || phase === 'Failed') return 0
-  const own = fieldOf(object['spec'], 'terminationGracePeriodSeconds')
-  const asked = options.gracePeriodSeconds ?? (typeof own === 'number' ? own : defaultGraceSeconds)
+  const own = kind.gracePeriodSeconds?.(object)
+  if (own === undefined) return 0
+  const asked = options.gracePeriodSeconds ?? own
   const wanted = asked < 0 ? 1 : asked
   if (object.metadata.deletionTimestamp === undefined) return wanted
   return Math.min(wanted, object.metadata.deletionGracePeriodSeconds ?? wanted)
-}
-
-function namespaceFinalizers(kind: Kind, object: KubeObject): readonly unknown[] {
-  if (kind.group !== '' || kind.resource !== 'namespaces') return []
-  const finalizers = fieldOf(object['spec'], 'finalizers')
-  return Array.isArray(finalizers) ? finalizers : []
 }
 
 function markDeleted(
@@ -153,12 +164,7 @@ function markDeleted(
     finalizers: mark.finalizers.length === 0 ? undefined : mark.finalizers,
     generation: generation === undefined ? undefined : generation + 1,
   })
-  if (kind.group !== '' || kind.resource !== 'namespaces') return marked
-  return asObject({ ...marked, status: { ...statusOf(marked), phase: 'Terminating' } })
-}
-
-function statusOf(object: KubeObject): Readonly<Record<string, unknown>> {
-  return Object.fromEntries(Object.entries(object['status'] ?? {}))
+  return kind.prepareForDeletion?.(marked) ?? marked
 }
 
 /** @throws ApiError 409 when the object is not the one that the options name */
@@ -181,29 +187,6 @@ export function checkPreconditions(
       name,
       `Precondition failed: ResourceVersion in precondition: ${resourceVersion}, ResourceVersion in object meta: ${object.metadata.resourceVersion ?? ''}`,
     )
-}
-
-async function admitDelete(
-  parts: RegistryParts,
-  scope: WriteScope,
-  name: string,
-  oldObject: KubeObject,
-): Promise<void> {
-  if (scope.isAdmitted) return
-  await parts.admission.validate({
-    operation: 'DELETE',
-    kind: scope.kind,
-    subresource: scope.subresource,
-    namespace: scope.namespace,
-    name,
-    user: scope.user,
-    dryRun: scope.dryRun,
-    fieldManager: scope.fieldManager,
-    warnings: scope.warnings,
-    annotations: scope.annotations,
-    object: undefined,
-    oldObject,
-  })
 }
 
 async function carryOut(

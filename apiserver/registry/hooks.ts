@@ -3,6 +3,7 @@
  * that allocates gives back how to undo it, for a write may still be refused.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { OutcomeUnknown } from '../storage/object-storage.ts'
 import type { WriteScope } from './scope.ts'
 
 /** An object prepared by a hook. */
@@ -37,4 +38,20 @@ export function hookKey(kind: { readonly group: string; readonly resource: strin
 /** A preparation that holds nothing. */
 export function unprepared(object: KubeObject): Prepared {
   return { object, commit: async () => {}, rollback: async () => {} }
+}
+
+/**
+ * Runs `write`, then commits or rolls back. After a write whose outcome is unknown it does neither: the
+ * object may be there and hold what was allocated.
+ */
+export async function withHook<R extends { readonly isWritten: boolean }>(
+  prepared: Prepared,
+  write: (object: KubeObject) => Promise<R>,
+): Promise<R> {
+  const result = await write(prepared.object).catch(async (error: unknown) => {
+    if (!(error instanceof OutcomeUnknown)) await prepared.rollback()
+    throw error
+  })
+  await (result.isWritten ? prepared.commit() : prepared.rollback())
+  return result
 }

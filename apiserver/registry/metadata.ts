@@ -125,12 +125,18 @@ function changedTimes(given: ObjectMeta, previous: ObjectMeta): readonly FieldEr
   })
 }
 
-/** Counts a change of anything but metadata and status. */
-export function bumpGeneration(kind: Kind, next: KubeObject, previous: KubeObject): KubeObject {
+/** Counts a change of anything but metadata and status, and of the metadata that the kind names. */
+export function bumpGeneration(
+  { kind, subresource }: WriteScope,
+  next: KubeObject,
+  previous: KubeObject,
+): KubeObject {
   if (!kind.hasGeneration) return next
   const restOf = ({ metadata: _metadata, status, ...rest }: KubeObject) =>
     kind.hasStatus ? rest : { ...rest, status }
-  if (deepEqual(restOf(next), restOf(previous))) return next
+  const counted = subresource === '' ? kind.generationCounts : undefined
+  const isSameMetadata = !counted || deepEqual(next.metadata[counted] ?? {}, previous.metadata[counted] ?? {})
+  if (isSameMetadata && deepEqual(restOf(next), restOf(previous))) return next
   return withMetadata(next, { generation: (previous.metadata.generation ?? 0) + 1 })
 }
 

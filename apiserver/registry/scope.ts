@@ -1,7 +1,8 @@
 /** What every write knows about its request. */
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
-import type { Weigh } from '../pipeline/weigh.ts'
+import { costListener, type Weigh } from '../pipeline/weigh.ts'
 
 /** One write request. */
 export interface WriteScope {
@@ -27,4 +28,13 @@ export interface WriteScope {
 export interface WriteOutcome {
   readonly object: KubeObject
   readonly created: boolean
+}
+
+/** A write as admission sees it. */
+export function attributesOf(
+  { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, weigh }: WriteScope,
+  write: Pick<Attributes, 'operation' | 'name' | 'object' | 'oldObject' | 'deleteOptions'>,
+): Attributes {
+  const onCost = costListener(weigh)
+  return { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost, ...write }
 }

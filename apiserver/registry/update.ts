@@ -10,16 +10,15 @@ import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { conflict, invalid, notFound } from '../../api/meta/status.ts'
-import type { Attributes } from '../admission/plugin.ts'
+import { costListener } from '../pipeline/weigh.ts'
 import { objectKey } from '../storage/keys.ts'
-import { OutcomeUnknown } from '../storage/object-storage.ts'
 import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
 import { createObject, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
 import { recordManager } from './field-managers.ts'
-import { hookKey, type Prepared, unprepared } from './hooks.ts'
+import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
 import {
   bumpGeneration,
   isSameState,
@@ -29,7 +28,7 @@ import {
 } from './metadata.ts'
 import { addedProblems } from './ratchet.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import type { WriteOutcome, WriteScope } from './scope.ts'
+import { attributesOf, type WriteOutcome, type WriteScope } from './scope.ts'
 
 /** Lost races before an update gives up; far above what a fair store lets one writer lose. */
 const racesMax = 30
@@ -38,9 +37,7 @@ const racesMax = 30
 export interface Change {
   readonly apply: (current: KubeObject) => KubeObject | Promise<KubeObject>
   /** The object to create when there is none; undefined: 404. */
-  readonly createIfMissing?: () => KubeObject | Promise<KubeObject>
-  /** Attempts on a lost race; a change that names a resourceVersion fails by itself. */
-  readonly racesMax?: number
+  readonly createIfMissing?: (() => KubeObject | Promise<KubeObject>) | undefined
 }
 
 /** @throws ApiError 404, 409, 422; StoreError; OutcomeUnknown */
@@ -60,7 +57,7 @@ export async function updateObject(
     scope.weigh?.('write', stored.value.length)
     const attempt = await updateOnce(parts, scope, { name, key, stored, change })
     if (attempt.outcome) return attempt.outcome
-    if (race >= (change.racesMax ?? racesMax)) throw conflict(scope.kind, name)
+    if (race >= racesMax) throw conflict(scope.kind, name)
     stored = attempt.found
   }
 }
@@ -79,21 +76,12 @@ type AttemptResult =
 async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Attempt): Promise<AttemptResult> {
   const current = await readStored(scope.kind, attempt.stored)
   const next = await prepareUpdate(parts, scope, attempt, current)
-  const prepared = await runUpdateHook(parts, scope, next, current)
-  try {
-    const { object } = prepared
-    if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored))) {
-      await prepared.rollback()
-      return { outcome: { object: scope.dryRun ? object : current, created: false } }
-    }
+  return await withHook(await runUpdateHook(parts, scope, next, current), async (object) => {
+    if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored)))
+      return { outcome: { object: scope.dryRun ? object : current, created: false }, isWritten: false }
     const result = await swap(parts, scope, attempt, object)
-    if (result.outcome) await prepared.commit()
-    else await prepared.rollback()
-    return result
-  } catch (error) {
-    if (!(error instanceof OutcomeUnknown)) await prepared.rollback()
-    throw error
-  }
+    return { ...result, isWritten: result.outcome !== undefined }
+  })
 }
 
 async function prepareUpdate(
@@ -108,18 +96,22 @@ async function prepareUpdate(
   const kept = keepSystemFields(scope, attempt.name, given, current)
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
   const asked = recordManager(parts, scope, current, kind.setDefaults(split))
-  const attributes = updateAttributes(scope, attempt.name, asked, current)
+  const attributes = attributesOf(scope, {
+    operation: 'UPDATE',
+    name: attempt.name,
+    object: asked,
+    oldObject: current,
+  })
   const admitted = scope.isAdmitted ? asked : ((await parts.admission.mutate(attributes)) ?? asked)
   const shaped = shapeOf(parts, scope, admitted, current)
-  const object = bumpGeneration(kind, kind.setDefaults(shaped), current)
+  const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
   const problems = [
     ...addedProblems(metadataProblems(kind, object), () => metadataProblems(kind, current)),
     ...metadataUpdateProblems(object, current),
     ...problemsOf(scope, object, current),
   ]
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
-  if (!scope.isAdmitted)
-    await parts.admission.validate(updateAttributes(scope, attempt.name, object, current))
+  if (!scope.isAdmitted) await parts.admission.validate({ ...attributes, object })
   return object
 }
 
@@ -151,10 +143,10 @@ function problemsOf(scope: WriteScope, next: KubeObject, current: KubeObject) {
   const mode = modeOf(scope.subresource)
   if (mode === 'status') {
     const validate = kind.validateStatusUpdate ?? (() => [])
-    if (kind.judgesChanges === true) return validate(next, current)
+    if (kind.judgesChanges === true) return validate(next, current, costListener(scope.weigh))
     return addedProblems(validate(next, current), () => validate(current, current))
   }
-  if (kind.judgesChanges === true) return kind.validateUpdate(next, current)
+  if (kind.judgesChanges === true) return kind.validateUpdate(next, current, costListener(scope.weigh))
   return [
     ...addedProblems(kind.validate(next), () => kind.validate(kind.setDefaults(current))),
     ...(mode === 'object' ? kind.validateUpdate(next, current) : []),
@@ -190,28 +182,6 @@ function splitStatus(scope: WriteScope, next: KubeObject, current: KubeObject): 
   if (!scope.kind.hasStatus || modeOf(scope.subresource) !== 'object') return next
   const { status: _status, ...rest } = next
   return asObject('status' in current ? { ...rest, status: current['status'] } : rest)
-}
-
-function updateAttributes(
-  scope: WriteScope,
-  name: string,
-  object: KubeObject,
-  oldObject: KubeObject,
-): Attributes {
-  return {
-    operation: 'UPDATE',
-    kind: scope.kind,
-    subresource: scope.subresource,
-    namespace: scope.namespace,
-    name,
-    user: scope.user,
-    dryRun: scope.dryRun,
-    fieldManager: scope.fieldManager,
-    warnings: scope.warnings,
-    annotations: scope.annotations,
-    object,
-    oldObject,
-  }
 }
 
 async function runUpdateHook(

@@ -17,10 +17,10 @@ export interface Sent {
 /** The object as plugins leave it. @throws ApiError 403 and whatever else a plugin refuses with */
 export async function admitted(
   parts: Pick<Parts, 'registry'>,
-  request: Pick<ResourceExchange, 'kind' | 'info' | 'user' | 'warnings'>,
+  request: Pick<ResourceExchange, 'kind' | 'info' | 'user' | 'warnings' | 'annotations'>,
   { object, oldObject, dryRun }: Sent,
 ): Promise<KubeObject> {
-  const { kind, info, user, warnings } = request
+  const { kind, info, user, warnings, annotations } = request
   const attributes = {
     operation: oldObject === undefined ? 'CREATE' : 'UPDATE',
     kind,
@@ -32,6 +32,7 @@ export async function admitted(
     object,
     oldObject,
     warnings,
+    annotations,
   } as const
   const { admission } = parts.registry
   const changed = (await admission.mutate(attributes)) ?? object

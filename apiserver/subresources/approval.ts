@@ -8,19 +8,17 @@ import { approvalProblems } from '../../api/certificates/request-status.ts'
 import { isObject, trusted } from '../../api/meta/json.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import { decodeValue, mediaTypeOf } from '../../api/meta/codec.ts'
 import type { CertificateSigningRequest } from '../../api/types.ts'
 import { formatTime } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { readBody } from '../pipeline/read-body.ts'
 import { withConditionTimes } from '../registry/csr-hook.ts'
 import { updateObject } from '../registry/update.ts'
 import { asObject } from '../storage/parse.ts'
 import { getVerb } from '../verbs/get.ts'
-import { parsePatch, patcherOf, patchRacesMax } from '../verbs/patch.ts'
+import { readChange } from '../verbs/change.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, readObject, writeCall, writeResponse } from '../verbs/write-scope.ts'
+import { writeCall, writeResponse } from '../verbs/write-scope.ts'
 
 /** @throws ApiError 400, 403, 404, 405, 409, 422 */
 export async function serveApproval(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
@@ -28,13 +26,12 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
   if (verb === 'get') return await getVerb(parts, request)
   if (verb !== 'update' && verb !== 'patch') throw methodNotSupported(request.kind, verb)
   encodeContext(parts, request)
-  const given = await readChange(request, verb)
-  const { scope } = writeCall(request, 'approval')
+  const call = writeCall(request, 'approval')
+  const change = await readChange(parts, request, call)
   const nowText = formatTime(parts.powers.clock.wallMs())
-  const outcome = await updateObject(parts.registry, scope, name, {
-    racesMax: patchRacesMax,
+  const outcome = await updateObject(parts.registry, call.scope, name, {
     apply: (current) => {
-      const next = decided(current, given(current), nowText)
+      const next = decided(current, change.apply(current), nowText)
       const problems = approvalProblems(
         trusted<CertificateSigningRequest>(next),
         trusted<CertificateSigningRequest>(current),
@@ -44,21 +41,6 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
     },
   })
   return writeResponse(parts, request, outcome)
-}
-
-async function readChange(
-  request: ResourceExchange,
-  verb: 'update' | 'patch',
-): Promise<(current: KubeObject) => KubeObject> {
-  const { kind, http } = request
-  if (verb === 'update') {
-    const object = await readObject(request, writeCall(request, 'approval').options)
-    checkPlace(request, object)
-    return () => object
-  }
-  const patch = parsePatch(await readBody(http.body))
-  const patched = patcherOf(mediaTypeOf(http.headers['content-type'] ?? ''), request, patch)
-  return (current) => decodeValue(patched(current), kind).object
 }
 
 /** The request with the given conditions and metadata, and nothing else of what was given. Pure. */

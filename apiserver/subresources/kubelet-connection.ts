@@ -5,7 +5,7 @@ import { badRequest, internalError, notFound, serviceUnavailable } from '../../a
 import type { KubeObject } from '../../api/kind.ts'
 import type { Node, Pod } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { formatAddress, NetworkError } from '../../platform/network.ts'
+import { type Address, formatAddress, NetworkError } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { objectKey } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
@@ -15,7 +15,10 @@ const kubeletPortDefault = 10_250
 const dialable = ['InternalIP', 'ExternalIP', 'Hostname', 'InternalDNS', 'ExternalDNS'] as const
 
 /** The object that a request is about, as it is now. @throws ApiError 404 */
-export async function findSubject(parts: Parts, request: ResourceExchange): Promise<KubeObject> {
+export async function findSubject(
+  parts: Pick<Parts, 'storage'>,
+  request: ResourceExchange,
+): Promise<KubeObject> {
   const { kind, info } = request
   const stored = await parts.storage.get(objectKey(kind, info.namespace, info.name))
   if (!stored) throw notFound(kind, info.name)
@@ -43,7 +46,7 @@ export function containerOf(pod: KubeObject, asked: string | null): string {
 }
 
 /** `https://10.64.0.2:10250` of the kubelet that runs a pod. @throws ApiError 400, 500 */
-export async function kubeletUrl(parts: Parts, pod: KubeObject): Promise<string> {
+export async function kubeletUrl(parts: Pick<Parts, 'storage'>, pod: KubeObject): Promise<string> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '')
     throw badRequest(`pod ${pod.metadata.name ?? ''} does not have a host assigned`)
@@ -51,7 +54,12 @@ export async function kubeletUrl(parts: Parts, pod: KubeObject): Promise<string>
 }
 
 /** The kubelet of a node. @throws ApiError 404, 500 */
-export async function nodeUrl(parts: Parts, name: string): Promise<string> {
+export async function nodeUrl(parts: Pick<Parts, 'storage'>, name: string): Promise<string> {
+  return `https://${formatAddress(await kubeletAddress(parts, name))}`
+}
+
+/** @throws ApiError 404, 500 */
+export async function kubeletAddress(parts: Pick<Parts, 'storage'>, name: string): Promise<Address> {
   const stored = await parts.storage.get(objectKey(nodes, '', name))
   if (!stored) throw notFound(nodes, name)
   const { status } = trusted<Node>(stored.object())
@@ -61,7 +69,7 @@ export async function nodeUrl(parts: Parts, name: string): Promise<string> {
     .find((candidate) => candidate !== undefined)
   if (address === undefined) throw internalError(`node ${name} has reported no address yet`)
   const port = status?.daemonEndpoints?.kubeletEndpoint?.Port || kubeletPortDefault
-  return `https://${formatAddress({ host: address, port })}`
+  return { host: address, port }
 }
 
 /** What a failed connection to a kubelet becomes. */

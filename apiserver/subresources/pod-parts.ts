@@ -4,7 +4,6 @@
  * Source: KEP-277, KEP-1287; k8s.io/kubernetes pkg/registry/core/pod/strategy.go.
  */
 import { ephemeralProblems, resizeProblems } from '../../api/core/pod-parts-validation.ts'
-import { decodeValue, mediaTypeOf } from '../../api/meta/codec.ts'
 import type { FieldError } from '../../api/meta/field-error.ts'
 import { trusted } from '../../api/meta/json.ts'
 import { invalid, methodNotSupported } from '../../api/meta/status.ts'
@@ -12,12 +11,11 @@ import type { KubeObject } from '../../api/kind.ts'
 import type { Container, Pod } from '../../api/types.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { readBody } from '../pipeline/read-body.ts'
 import { updateObject } from '../registry/update.ts'
 import { getVerb } from '../verbs/get.ts'
-import { parsePatch, patcherOf, patchRacesMax } from '../verbs/patch.ts'
+import { readChange } from '../verbs/change.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, readObject, writeCall, writeResponse } from '../verbs/write-scope.ts'
+import { writeCall, writeResponse } from '../verbs/write-scope.ts'
 
 /** One door: the part of a given pod that it takes, and what may be wrong with the change. */
 interface Door {
@@ -44,34 +42,24 @@ async function servePart(parts: Parts, request: ResourceExchange, door: Door): P
   if (info.verb === 'get') return await getVerb(parts, request)
   if (info.verb !== 'update' && info.verb !== 'patch') throw methodNotSupported(request.kind, info.verb)
   encodeContext(parts, request)
-  const change = info.verb === 'update' ? await readUpdate(request) : await readPatch(request)
-  const { scope } = writeCall(request, info.subresource)
-  const outcome = await updateObject(parts.registry, scope, info.name, {
-    racesMax: patchRacesMax,
+  const call = writeCall(request, info.subresource)
+  const change = await readChange(parts, request, call)
+  const outcome = await updateObject(parts.registry, call.scope, info.name, {
     apply: (current) => {
-      const given = change(current)
+      const given = request.kind.setDefaults(change.apply(current))
       const before = trusted<Pod>(current)
       const pod = door.takeOver(before, trusted<Pod>(given))
       const problems = door.problemsOf(pod, before)
       if (problems.length > 0) throw invalid({ group: '', resource: 'Pod' }, info.name, problems)
       const { resourceVersion } = given.metadata
-      return trusted<KubeObject>({ ...pod, metadata: { ...current.metadata, resourceVersion } })
+      const { managedFields } = (call.scope.isApply ? given : current).metadata
+      return trusted<KubeObject>({
+        ...pod,
+        metadata: { ...current.metadata, resourceVersion, managedFields },
+      })
     },
   })
   return writeResponse(parts, request, outcome)
-}
-
-async function readUpdate(request: ResourceExchange): Promise<(current: KubeObject) => KubeObject> {
-  const object = await readObject(request, writeCall(request, '').options)
-  checkPlace(request, object)
-  return () => request.kind.setDefaults(object)
-}
-
-async function readPatch(request: ResourceExchange): Promise<(current: KubeObject) => KubeObject> {
-  const { kind, http } = request
-  const patch = parsePatch(await readBody(http.body))
-  const patched = patcherOf(mediaTypeOf(http.headers['content-type'] ?? ''), request, patch)
-  return (current) => kind.setDefaults(decodeValue(patched(current), kind).object)
 }
 
 function withEphemeralContainers(current: Pod, given: Pod): Pod {

@@ -1,7 +1,10 @@
 import t from 'tap'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { headersBack } from '../forwarded-headers.ts'
+import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
-import { parsePlace } from './proxy.ts'
+import { withProxiedLinks } from './proxy-links.ts'
+import { parsePlace } from './proxy-target.ts'
 
 const core = '/api/v1/namespaces/default'
 const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
@@ -78,4 +81,77 @@ void t.test('a service is reached at its pods, not at whatever an endpoint says'
   t.equal((await world.call('GET', path)).text, 'asked for /x')
   t.equal((await world.call('GET', `${core}/services/web:81/proxy/x`)).status, 503)
   await world.close()
+})
+
+void t.test(
+  'an https port gets all headers but credentials, and its links lead through the proxy',
+  async (t) => {
+    const world = await started()
+    const asked: Readonly<Record<string, string>>[] = []
+    await world.settle(
+      world.powersOn('10.1.0.5').network.listenHttp({
+        address: { host: '10.1.0.5', port: 443 },
+        tls: simIdentity('an authority of its own', 'web'),
+        handler: {
+          request: async ({ headers }) => {
+            asked.push(headers)
+            return {
+              status: 302,
+              headers: { 'content-type': 'text/html', location: 'https://10.1.0.5/login', 'x-b': 'b' },
+              body: '<a href="/a">',
+            }
+          },
+          upgrade: async ({ url }) => ({ status: 101, headers: { 'x-url': url }, serve: async () => {} }),
+        },
+      }),
+    )
+    const prefix = `${core}/pods/https:web:443/proxy`
+    const headers = { cookie: ['a=1', 'b=2'], 'x-a': 'a', authorization: 'Bearer secret' }
+    t.match(await world.call('GET', `${prefix}/`, undefined, { headers }), {
+      status: 302,
+      headers: { location: `${prefix}/login`, 'x-b': 'b' },
+      text: `<a href="${prefix}/a">`,
+    })
+    t.match(asked, [{ cookie: 'a=1; b=2', 'x-a': 'a' }])
+    t.notMatch(JSON.stringify(asked), 'secret')
+    t.match(await world.upgrade(`${prefix}/socket?a=b`), { status: 101, headers: { 'x-url': '/socket?a=b' } })
+    await world.close()
+  },
+)
+
+void t.test("a node's other ports are reached as a pod's are", async (t) => {
+  const world = await started()
+  for (const [name, address] of [
+    ['n1', '10.1.0.5'],
+    ['n2', '127.0.0.1'],
+  ])
+    await world.call('POST', '/api/v1/nodes', {
+      metadata: { name },
+      status: { addresses: [{ type: 'InternalIP', address }] },
+    })
+  t.equal((await world.call('GET', '/api/v1/nodes/n1:8080/proxy/a%2Fb')).text, 'asked for /a%2Fb')
+  t.equal((await world.call('GET', '/api/v1/nodes/n2:8080/proxy/')).json['message'], 'address not allowed')
+  await world.close()
+})
+
+void t.test('a page is rewritten alike wherever its chunks end', async (t) => {
+  const page = Buffer.from(
+    `ä src="/text" <img src='/a'><a href=b><a href="//other/c"><form action=/p/d> 1 < 2`,
+  )
+  const results = new Set<string>()
+  for (let at = 0; at < page.length; at += 1) {
+    const chunks = [page.subarray(0, at), page.subarray(at)]
+    const source = { read: async () => chunks.shift(), cancel: () => {} }
+    results.add(
+      Buffer.from(
+        await readBody(withProxiedLinks(source, { base: 'http://pod:80', prefix: '/p' })),
+      ).toString(),
+    )
+  }
+  t.same([...results], [page.toString().replace("'/a'", "'/p/a'")])
+})
+
+void t.test('cookies go back one by one', async (t) => {
+  const cookies = ['a=1; Expires=Wed, 21 Oct 2026 07:28:00 GMT; Path=/', 'b=2']
+  t.same(headersBack({ 'set-cookie': cookies.join(', ') }), { 'set-cookie': cookies })
 })

@@ -1,167 +1,101 @@
 /**
- * nodes, pods and services `/proxy/…`: the request passed on and its answer passed back. A node is its
- * kubelet (over TLS), a pod its own address, a service one of its ready pods. `name`, `name:port` and
- * `scheme:name:port` say where; certificates of pods are not verified. `proxyable-address.ts` says which
- * addresses are out of reach.
- * Source: k8s.io/kubernetes pkg/registry/core/{pod,service}/…/ResourceLocation.
+ * nodes, pods and services `/proxy/…`: the request passed on without the caller's credentials, and its answer
+ * passed back with links that lead through the proxy again.
+ * Source: k8s.io/apimachinery pkg/util/proxy.
  */
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
-import { pods } from '../../api/core/pod.ts'
-import { trusted } from '../../api/meta/json.ts'
-import { badRequest, serviceUnavailable } from '../../api/meta/status.ts'
-import type { KubeObject } from '../../api/kind.ts'
-import type { EndpointSlice, Pod, Service } from '../../api/types.ts'
-import { formatAddress, type HttpClient, type HttpResponse } from '../../platform/network.ts'
+import { pageNotFound, serviceUnavailable } from '../../api/meta/status.ts'
+import { joinConnections } from '../../platform/join-connections.ts'
+import {
+  type HttpClientResponse,
+  type HttpResponse,
+  type HttpUpgrade,
+  NetworkError,
+} from '../../platform/network.ts'
 import { admitConnect } from '../admission/connect.ts'
+import { endToEndHeaders, headersBack, type SentHeaders } from '../forwarded-headers.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
-import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
-import { findSubject, kubeletError, nodeUrl } from './kubelet-connection.ts'
-import { addressProblem, demandProxyable } from './proxyable-address.ts'
+import { type Mount, withProxiedLinks, proxiedUrl } from './proxy-links.ts'
+import { type Target, targetOf } from './proxy-target.ts'
 
-const passedBack = ['content-type', 'content-encoding', 'location', 'cache-control', 'etag']
-const passedOn = ['accept', 'content-type', 'user-agent']
-const httpPort = 80
-const portMax = 65_535
+/** Cuts a URL behind `/proxy`. A namespace or an object may have that name, too. */
+const proxyUrl = /^(\/api\/v1\/(?:namespaces\/[^/]+\/)?[^/]+\/[^/]+\/proxy)(\/[^?]*)?(\?.*)?$/
 
-interface Target {
-  readonly client: HttpClient
-  readonly base: string
+interface Passage extends Target, Mount {
+  readonly call: {
+    readonly method: string
+    readonly url: string
+    readonly headers: SentHeaders
+    readonly signal: AbortSignal
+  }
 }
 
 /** @throws ApiError 400, 404, 503 */
 export async function serveProxy(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  const { info, http, signal } = request
-  await admitConnect(parts.registry.admission, request, request.kind)
-  const { client, base } = await targetOf(parts, request)
-  const mark = http.url.indexOf('?')
-  const query = mark < 0 ? '' : http.url.slice(mark)
-  const slash = info.path.endsWith('/') && info.rest.length > 0 ? '/' : ''
-  const body = await readBody(http.body)
-  const headers: Record<string, string> = {}
-  for (const name of passedOn) {
-    const value = http.headers[name]
-    if (value !== undefined) headers[name] = value
+  const passage = await open(parts, request)
+  const body = await readBody(request.http.body)
+  const call = { ...passage.call, ...(body.length === 0 ? {} : { body }) }
+  return passedBack(await passage.client.request(call).catch(unreachable(passage)), passage)
+}
+
+/** The same for a connection that leaves HTTP, such as a WebSocket. @throws ApiError 400, 404, 503 */
+export async function serveProxyUpgrade(
+  parts: Parts,
+  request: ResourceExchange,
+): Promise<HttpResponse | HttpUpgrade> {
+  const passage = await open(parts, request)
+  const headers = {
+    ...passage.call.headers,
+    connection: 'Upgrade',
+    upgrade: request.http.headers['upgrade'] ?? '',
   }
-  try {
-    const response = await client.request({
-      method: http.method,
-      url: `${base}/${info.rest.map(encodeURIComponent).join('/')}${slash}${query}`,
-      headers,
-      ...(body.length === 0 ? {} : { body }),
-      signal,
-    })
-    const back: Record<string, string> = {}
-    for (const name of passedBack) {
-      const value = response.headers[name]
-      if (value !== undefined) back[name] = value
-    }
-    return { status: response.status, headers: back, body: response.body }
-  } catch (error) {
-    throw kubeletError(error, base)
+  const response = await passage.client.upgrade({ ...passage.call, headers }).catch(unreachable(passage))
+  if (!('connection' in response)) return passedBack(response, passage)
+  return {
+    status: 101,
+    headers: response.headers,
+    serve: (client) => joinConnections(client, response.connection),
   }
 }
 
-async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target> {
-  const place = parsePlace(request.info.name)
-  switch (request.kind.resource) {
-    case 'nodes':
-      // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's
-      // own certificate towards kubelets opens nothing else.
-      return { client: parts.kubelets, base: await nodeUrl(parts, place.name) }
-    case 'pods':
-      return { client: parts.plain, base: await podUrl(parts, request, place) }
-    default:
-      return { client: parts.plain, base: await serviceUrl(parts, request, place) }
+async function open(parts: Parts, request: ResourceExchange): Promise<Passage> {
+  const { http, kind, signal } = request
+  const [, prefix, path = '/', query = ''] = proxyUrl.exec(http.url) ?? []
+  if (prefix === undefined) throw pageNotFound()
+  await admitConnect(parts.registry.admission, request, kind)
+  const target = await targetOf(parts, request)
+  // Links cannot be found in a compressed page.
+  const { 'accept-encoding': _encodings, ...passed } = endToEndHeaders(http)
+  const headers = {
+    ...passed,
+    'x-forwarded-for': [http.headers['x-forwarded-for'] ?? [], http.remote.host].flat().join(', '),
+    'x-forwarded-uri': `${prefix}${path}`,
+  }
+  return {
+    ...target,
+    prefix,
+    call: { method: http.method, url: `${target.base}${path}${query}`, headers, signal },
   }
 }
 
-interface Place {
-  readonly scheme: 'http' | 'https'
-  readonly name: string
-  /** A number, a Service port's name, or '' for the first. */
-  readonly port: string
-}
-
-/** `name`, `name:port`, `scheme:name:port`. @throws ApiError 400 */
-export function parsePlace(text: string): Place {
-  const parts = text.split(':')
-  const [scheme = '', name = '', port = ''] = parts.length === 3 ? parts : ['', ...parts]
-  if (parts.length > 3 || name === '' || !['', 'http', 'https'].includes(scheme))
-    throw badRequest(
-      `invalid proxy target ${JSON.stringify(text)}: use name, name:port or scheme:name:port, scheme http or https`,
-    )
-  return { scheme: scheme === 'https' ? 'https' : 'http', name, port }
-}
-
-async function podUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
-  const pod = trusted<Pod>(await findNamed(parts, request, place.name))
-  const host = pod.status?.podIP ?? ''
-  if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
-  demandProxyable(host)
-  const first = pod.spec?.containers.flatMap((container) => container.ports ?? [])[0]?.containerPort
-  const port = place.port === '' ? (first ?? httpPort) : portNumber(place.port)
-  return `${place.scheme}://${formatAddress({ host, port })}`
-}
-
-function portNumber(text: string): number {
-  const port = Number(text)
-  if (/^\d{1,5}$/.test(text) && port >= 1 && port <= portMax) return port
-  throw badRequest(`invalid port ${JSON.stringify(text)}: must be a number from 1 to ${portMax}`)
-}
-
-async function findNamed(parts: Parts, request: ResourceExchange, name: string): Promise<KubeObject> {
-  return await findSubject(parts, { ...request, info: { ...request.info, name } })
-}
-
-async function serviceUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
-  const { namespace } = request.info
-  const service = trusted<Service>(await findNamed(parts, request, place.name))
-  const wanted = (service.spec?.ports ?? []).find(
-    (port) => place.port === '' || [port.name, String(port.port)].includes(place.port),
-  )
-  if (wanted === undefined)
-    throw serviceUnavailable(
-      `no service port ${JSON.stringify(place.port)} found for service ${JSON.stringify(place.name)}`,
-    )
-  const { objects } = await parts.storage.list({ prefix: collectionPrefix(endpointSlices, namespace) })
-  const choices = objects
-    .map((stored) => trusted<EndpointSlice>(stored.object()))
-    .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === place.name)
-    .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
-  const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
-  for (const choice of [...choices.slice(start), ...choices.slice(0, start)]) {
-    if (await isPodAddress(parts, namespace, choice)) return `${place.scheme}://${formatAddress(choice)}`
+function passedBack({ status, headers, body }: HttpClientResponse, mount: Mount): HttpResponse {
+  const { location, 'content-type': type = '', 'content-encoding': encoding } = headers
+  const isPage = /^text\/html\b/i.test(type) && encoding === undefined && status !== 206
+  return {
+    status,
+    headers: {
+      ...headersBack(headers),
+      ...(location === undefined ? {} : { location: proxiedUrl(location, mount) }),
+    },
+    body: isPage ? withProxiedLinks(body, mount) : body,
   }
-  throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(place.name)}`)
 }
 
-interface Backend {
-  readonly host: string
-  readonly port: number
-  /** '' for an endpoint that is no pod. */
-  readonly pod: string
-}
-
-function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] {
-  const port = (slice.ports ?? []).find((candidate) => (candidate.name ?? '') === portName)?.port
-  if (port === undefined) return []
-  return (slice.endpoints ?? [])
-    .filter((endpoint) => endpoint.conditions?.ready !== false)
-    .flatMap(({ addresses, targetRef }) => {
-      const pod = targetRef?.kind === 'Pod' ? (targetRef.name ?? '') : ''
-      return addresses.map((host) => ({ host, port, pod }))
-    })
-}
-
-/**
- * Endpoints are whatever somebody wrote; only an address that one of the namespace's pods has is connected
- * to.
- */
-async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
-  if (pod === '' || addressProblem(host) !== undefined) return false
-  const found = await parts.storage.get(objectKey(pods, namespace, pod))
-  const { status } = found ? trusted<Pod>(found.object()) : { status: undefined }
-  return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
+function unreachable({ base }: Target): (error: unknown) => never {
+  return (error) => {
+    throw error instanceof NetworkError
+      ? serviceUnavailable(`error trying to reach ${base}: ${error.message}`)
+      : error
+  }
 }

@@ -2,7 +2,6 @@
  * GET, PUT, PATCH {resource}/{name}/scale: replicas of any workload through one small object, autoscaling/v1
  * Scale. A Scale's resourceVersion is its workload's.
  */
-import { decode, decodeValue, mediaTypeOf } from '../../api/meta/codec.ts'
 import { fieldOf, isObject, trusted, valueAt, withValueAt } from '../../api/meta/json.ts'
 import { labelSelectorFrom, formatSelector, selectorFromLabels } from '../../api/meta/selector.ts'
 import { invalid, methodNotSupported, notFound } from '../../api/meta/status.ts'
@@ -11,16 +10,17 @@ import type { LabelSelector } from '../../api/types.ts'
 import { defined } from '../../platform/assert.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { readBody } from '../pipeline/read-body.ts'
 import { readStored } from '../registry/conversion.ts'
+import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'
 import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { valueResponse } from '../verbs/encode.ts'
-import { parsePatch, patcherOf, patchRacesMax } from '../verbs/patch.ts'
+import { applyIntent, readIntent } from '../verbs/apply.ts'
+import { readChange } from '../verbs/change.ts'
 import { admitted } from './admitted.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, writeCall } from '../verbs/write-scope.ts'
+import { checkPlace, type WriteCall, writeCall } from '../verbs/write-scope.ts'
 
 const scaleDefinition = 'io.k8s.api.autoscaling.v1.Scale'
 const scaleGvk = { group: 'autoscaling', version: 'v1', kind: 'Scale' }
@@ -31,9 +31,8 @@ export async function serveScale(parts: Parts, request: ResourceExchange): Promi
     case 'get':
       return await getScale(parts, request)
     case 'update':
-      return await changeScale(parts, request, await readScale(request))
     case 'patch':
-      return await changeScale(parts, request, await readScalePatch(request))
+      return await changeScale(parts, request)
     default:
       throw methodNotSupported(request.kind, request.info.verb)
   }
@@ -47,45 +46,55 @@ async function getScale(parts: Parts, request: ResourceExchange): Promise<HttpRe
   return valueResponse(encodeContext(parts, request), 200, scale)
 }
 
-/** The new Scale from the present one. */
-type ScaleChange = (scale: KubeObject) => KubeObject
+/** From the present workload: the Scale that is asked for, and the workload that it is written into. */
+type ScaleChange = (current: KubeObject) => { readonly scale: KubeObject; readonly workload: KubeObject }
 
-async function readScale(request: ResourceExchange): Promise<ScaleChange> {
-  const bytes = await readBody(request.http.body)
-  const { object } = decode(bytes, request.http.headers['content-type'] ?? '', scaleGvk)
-  return () => object
-}
-
-async function readScalePatch(request: ResourceExchange): Promise<ScaleChange> {
-  const patch = parsePatch(await readBody(request.http.body))
-  const type = mediaTypeOf(request.http.headers['content-type'] ?? '')
-  const patched = patcherOf(type, { kind: { ...request.kind, definition: scaleDefinition } }, patch)
-  return (scale) => decodeValue(patched(scale), scaleGvk).object
+async function readScaleChange(
+  parts: Pick<Parts, 'registry'>,
+  request: ResourceExchange,
+  call: WriteCall,
+): Promise<ScaleChange> {
+  const paths = pathsOf(request)
+  const { schema: _schema, ...kind } = request.kind
+  const asScale = { ...request, kind: { ...kind, ...scaleGvk, definition: scaleDefinition } }
+  if (!call.scope.isApply) {
+    const { apply } = await readChange(parts, asScale, call)
+    return (workload) => ({ scale: apply(scaleOf(workload, paths)), workload })
+  }
+  // The field is owned in the workload, where its other managers are.
+  const { spec, metadata } = await readIntent(asScale, call)
+  const replicas = fieldOf(spec, 'replicas')
+  return (live) => {
+    const bare = { apiVersion: live.apiVersion, kind: live.kind, metadata: {} }
+    const intent = replicas === undefined ? bare : withValueAt(bare, paths.specReplicas, replicas)
+    const workload = applyIntent(parts, call, { intent, live })
+    const scale = scaleOf(replicas === undefined ? live : workload, paths)
+    return { scale: withMetadata(scale, metadata), workload }
+  }
 }
 
 async function changeScale(
-  parts: Parts,
+  parts: Pick<Parts, 'powers' | 'registry'>,
   request: ResourceExchange,
-  change: ScaleChange,
 ): Promise<HttpResponse> {
   const paths = pathsOf(request)
   const context = encodeContext(parts, request)
-  const scope = { ...writeCall(request, 'scale').scope, isAdmitted: true }
-  const outcome = await updateObject(parts.registry, scope, request.info.name, {
-    racesMax: patchRacesMax,
+  const call = writeCall(request, 'scale')
+  const change = await readScaleChange(parts, request, call)
+  const outcome = await updateObject(parts.registry, { ...call.scope, isAdmitted: true }, request.info.name, {
     apply: async (current) => {
-      const oldObject = scaleOf(current, paths)
+      const { scale: object, workload } = change(current)
       const scale = await admitted(parts, request, {
-        object: change(oldObject),
-        oldObject,
-        dryRun: scope.dryRun,
+        object,
+        oldObject: scaleOf(current, paths),
+        dryRun: call.scope.dryRun,
       })
-      const replicas = replicasOf(request, scale)
-      const versioned = {
-        ...current,
-        metadata: { ...current.metadata, resourceVersion: scale.metadata.resourceVersion },
-      }
-      return withValueAt(asObject(versioned), paths.specReplicas, replicas)
+      const resourceVersion = scale.metadata.resourceVersion ?? current.metadata.resourceVersion
+      return withValueAt(
+        withMetadata(workload, { resourceVersion }),
+        paths.specReplicas,
+        replicasOf(request, scale),
+      )
     },
   })
   return valueResponse(context, 200, scaleOf(outcome.object, paths))

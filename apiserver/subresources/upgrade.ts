@@ -11,6 +11,7 @@ import type { Exchange } from '../pipeline/exchange.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { logOptions } from './log-options.ts'
 import { containerOf, findSubject, kubeletError, kubeletUrl } from './kubelet-connection.ts'
+import { serveProxyUpgrade } from './proxy.ts'
 
 /** The subresources that leave HTTP, and the kubelet's names for them. */
 const streams: ReadonlyMap<string, string> = new Map([
@@ -34,6 +35,8 @@ export async function serveUpgrade(parts: Parts, exchange: Exchange): Promise<Ht
   const { info, http, signal } = exchange
   const kind = info.isResource ? parts.kinds.find(info.group, info.version, info.resource) : undefined
   if (!kind) throw pageNotFound()
+  if (info.subresource === 'proxy' && kind.subresources.some(({ name }) => name === 'proxy'))
+    return await serveProxyUpgrade(parts, { ...exchange, kind })
   const verb = streams.get(info.subresource)
   if (kind.group !== '' || kind.resource !== 'pods' || verb === undefined)
     throw methodNotSupported(kind, 'upgrade')

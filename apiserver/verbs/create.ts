@@ -3,12 +3,13 @@ import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { createObject } from '../registry/create.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
-import { actionOf } from '../subresources/catalog.ts'
 import { readObject, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 409, 413, 415, 422 */
-export async function createVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  if (request.kind.isAction === true) return await actionOf(request.kind)(parts, request)
+export async function createVerb(
+  parts: Pick<Parts, 'powers' | 'registry'>,
+  request: ResourceExchange,
+): Promise<HttpResponse> {
   encodeContext(parts, request)
   const { scope, options } = writeCall(request, '')
   const object = await readObject(request, options)

@@ -1,6 +1,7 @@
 /** DELETE of an object or of a selected collection. */
 import { isNotFound, success } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
+import type { ReadSources } from '../cacher/fresh-objects.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'
 import { deleteObject, type DeleteOutcome } from '../registry/deletion.ts'
@@ -14,14 +15,21 @@ import { parseDeleteOptions } from './write-options.ts'
 import { writeCall } from './write-scope.ts'
 
 /** @throws ApiError 400, 404, 409 */
-export async function deleteVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
+export async function deleteVerb(
+  parts: Pick<Parts, 'powers' | 'registry'>,
+  request: ResourceExchange,
+): Promise<HttpResponse> {
   const { kind, info, http } = request
   const context = encodeContext(parts, request)
   const body = await readBody(http.body)
-  const { options, dryRun } = parseDeleteOptions(body, http.headers['content-type'] ?? '', info.query)
+  const { options, dryRun, orphanDependents } = parseDeleteOptions(
+    body,
+    http.headers['content-type'] ?? '',
+    info.query,
+  )
   const scope = { ...writeCall(request, '').scope, dryRun }
   const outcome = await deleteObject(parts.registry, scope, info.name, options)
-  const isAccepted = !outcome.isGone && options.propagationPolicy === 'Foreground'
+  const isAccepted = !outcome.isGone && orphanDependents === false
   if (!outcome.isGone || kind.deletionReturnsObject === true)
     return valueResponse(context, isAccepted ? 202 : 200, outcome.object)
   return encodedResponse({ ...context.representation, as: 'none' }, 200, successOf(request, outcome))
@@ -38,7 +46,10 @@ function successOf(request: ResourceExchange, { object }: DeleteOutcome) {
 }
 
 /** Deletes what is selected now, one after the other. @throws ApiError 400 */
-export async function deleteCollectionVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
+export async function deleteCollectionVerb(
+  parts: ReadSources & Pick<Parts, 'powers' | 'registry'>,
+  request: ResourceExchange,
+): Promise<HttpResponse> {
   const { kind, info, http, signal } = request
   const context = encodeContext(parts, request)
   const body = await readBody(http.body)

@@ -6,10 +6,11 @@ import type { Kind, KubeObject } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType, protobufMessage } from '../../api/meta/codec.ts'
 import { sealEnvelope } from '../../api/meta/protobuf.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
-import { type Clock, sleep } from '../../platform/clock.ts'
+import type { Clock } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
+import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -32,8 +33,6 @@ interface ListHead {
 
 const encoder = new TextEncoder()
 const comma = encoder.encode(',')
-/** How long items are encoded before the event loop gets a turn. */
-const sliceMs = 10
 
 export async function listResponse(
   clock: Clock,
@@ -58,9 +57,12 @@ async function listBody(clock: Clock, context: EncodeContext, list: ListPayload)
   const { as, mediaType } = context.representation
   const head = headOf(kind, list)
   if (as === 'none' && mediaType === jsonMediaType)
-    return jsonList(head, await inSlices(clock, list.objects, (stored) => jsonFromStorage(kind, stored)))
+    return jsonList(
+      head,
+      await new Slicer(clock).map(list.objects, (stored) => jsonFromStorage(kind, stored)),
+    )
   if (as === 'none' && mediaType === protobufMediaType) {
-    const items = await inSlices(clock, list.objects, (stored) =>
+    const items = await new Slicer(clock).map(list.objects, (stored) =>
       stored.message(kind, () => protobufMessage(fromStorage(kind, stored))),
     )
     return sealEnvelope({ ...head, raw: protobufMessage(head) }, items)
@@ -75,23 +77,7 @@ function headOf(kind: Kind, { resourceVersion, continueToken, remaining }: ListP
     ...(continueToken === '' ? {} : { continue: continueToken }),
     ...(remaining === undefined ? {} : { remainingItemCount: remaining }),
   }
-  return { kind: `${kind.kind}List`, apiVersion: apiVersionOf(kind), metadata }
-}
-
-async function inSlices<T>(
-  clock: Clock,
-  objects: readonly StoredObject[],
-  encodeOne: (stored: StoredObject) => T,
-): Promise<readonly T[]> {
-  const items: T[] = []
-  let startMs = clock.monotonicMs()
-  for (const stored of objects) {
-    items.push(encodeOne(stored))
-    if (clock.monotonicMs() - startMs < sliceMs) continue
-    await sleep(clock, 0)
-    startMs = clock.monotonicMs()
-  }
-  return items
+  return { kind: kind.listKind, apiVersion: apiVersionOf(kind), metadata }
 }
 
 function jsonList(head: ListHead, items: readonly (readonly Uint8Array[])[]): Uint8Array {

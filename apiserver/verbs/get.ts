@@ -6,7 +6,7 @@ import { notFound } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { weighAnswer } from '../pipeline/weigh.ts'
-import { freshObjects } from '../cacher/fresh-objects.ts'
+import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import { prepare } from '../registry/conversion.ts'
 import { objectKey } from '../storage/keys.ts'
 import { objectResponse } from './encode.ts'
@@ -14,7 +14,10 @@ import { parseRevision } from './list-options.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
 
 /** @throws ApiError 404, 504 */
-export async function getVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
+export async function getVerb(
+  parts: ReadSources & Pick<Parts, 'powers'>,
+  request: ResourceExchange,
+): Promise<HttpResponse> {
   const { kind, info } = request
   const context = encodeContext(parts, request)
   const key = objectKey(kind, info.namespace, info.name)

@@ -1,29 +1,32 @@
-/** PUT to an object or its `/status`. */
+/** PUT and PATCH of an object or its `/status`. */
+import type { KubeObject } from '../../api/kind.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withMetadata } from '../registry/metadata.ts'
 import { updateObject } from '../registry/update.ts'
+import { readChange } from './change.ts'
 import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
-import { checkPlace, demandCreate, readObject, writeCall, writeResponse } from './write-scope.ts'
+import { demandCreate, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 404, 409, 413, 415, 422 */
 export async function updateVerb(
-  parts: Parts,
+  parts: Pick<Parts, 'authorizer' | 'powers' | 'registry'>,
   request: ResourceExchange,
-  subresource: string,
 ): Promise<HttpResponse> {
+  const { name, subresource } = request.info
   encodeContext(parts, request)
-  const { scope, options } = writeCall(request, subresource)
-  const object = await readObject(request, options)
-  checkPlace(request, object)
-  const mayCreate = request.kind.createsOnUpdate === true && subresource === ''
-  const create = async () => {
-    await demandCreate(parts, request)
-    return withMetadata(object, { name: request.info.name })
-  }
-  const outcome = await updateObject(parts.registry, scope, request.info.name, {
-    apply: () => object,
-    ...(mayCreate ? { createIfMissing: create } : {}),
-  })
-  return writeResponse(parts, request, outcome)
+  const call = writeCall(request, subresource)
+  const { apply, create } = await readChange(parts, request, call)
+  const createIfMissing =
+    create && subresource === ''
+      ? async (): Promise<KubeObject> => {
+          await demandCreate(parts, request)
+          return withMetadata(create(), { name })
+        }
+      : undefined
+  return writeResponse(
+    parts,
+    request,
+    await updateObject(parts.registry, call.scope, name, { apply, createIfMissing }),
+  )
 }

@@ -20,6 +20,7 @@ import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import type { Watcher, WatchItem } from '../cacher/watcher.ts'
 import { toApiError } from '../pipeline/error-response.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
+import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, prepare } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
@@ -148,6 +149,7 @@ class WatchBody implements ByteSource {
     readonly watcher: Watcher
     readonly request: WatchRequest
   }
+  readonly #slicer: Slicer
   readonly #timer: { cancel(): void }
   readonly #onAbort: () => void
   #hasSentDefinitions = false
@@ -160,6 +162,7 @@ class WatchBody implements ByteSource {
     timeoutMs: number
   }) {
     this.#options = options
+    this.#slicer = new Slicer(options.clock)
     this.#timer = options.clock.setTimer(options.timeoutMs, () => {
       options.watcher.bookmark(options.cacher.revision)
       options.watcher.close('expired')
@@ -178,7 +181,7 @@ class WatchBody implements ByteSource {
         return undefined
       }
       const items = isConvertedElsewhere(request.kind) ? await selectConverted(request, read) : read
-      const chunks = items.map((item) => this.#bytesOf(item))
+      const chunks = await this.#slicer.map(items, (item) => this.#bytesOf(item))
       const bytes = concatBytes(chunks)
       if (bytes.length > 0) return bytes
     }

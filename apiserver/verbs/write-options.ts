@@ -1,62 +1,72 @@
 /** The query of a write: dryRun, fieldManager, fieldValidation, force; and DeleteOptions. */
 import type { FieldValidation } from '../../api/meta/codec.ts'
-import { decode } from '../../api/meta/codec.ts'
+import { decode, mediaTypeOf } from '../../api/meta/codec.ts'
+import { checkEnum, checkLength, collect, type Problems } from '../../api/meta/field-checks.ts'
+import { forbiddenField, invalidValue, required } from '../../api/meta/field-error.ts'
 import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, invalid } from '../../api/meta/status.ts'
-import { isTrue } from '../pipeline/request-info.ts'
+import type { HttpRequest } from '../../platform/network.ts'
+import { isTrue, type RequestInfo } from '../pipeline/request-info.ts'
 import type { DeleteOptions, Propagation } from '../registry/deletion.ts'
 
+export const applyPatchType = 'application/apply-patch+yaml'
+
 const managerLengthMax = 128
+const fieldValidations = ['Ignore', 'Strict', 'Warn'] as const
+const policies = ['Foreground', 'Background', 'Orphan'] as const
+const optionsKinds: Readonly<Record<string, string>> = {
+  create: 'CreateOptions',
+  update: 'UpdateOptions',
+  patch: 'PatchOptions',
+}
 
 export interface WriteOptions {
   readonly dryRun: boolean
   readonly fieldManager: string
   readonly fieldValidation: FieldValidation
   readonly force: boolean
+  /** A server-side apply. */
+  readonly isApply: boolean
 }
 
-/** @throws ApiError 400, 422 */
-export function parseWriteOptions(query: URLSearchParams, userAgent: string | undefined): WriteOptions {
+/** @throws ApiError 422 */
+export function parseWriteOptions(
+  { verb, query }: RequestInfo,
+  headers: HttpRequest['headers'],
+): WriteOptions {
   const manager = query.get('fieldManager') ?? ''
-  if (manager.length > managerLengthMax)
-    throw invalid({ group: 'meta.k8s.io', resource: 'CreateOptions' }, '', [
-      {
-        type: 'FieldValueTooLong',
-        field: 'fieldManager',
-        message: `Too long: may not be more than ${managerLengthMax} bytes`,
-      },
-    ])
+  const validation = query.get('fieldValidation') || undefined
+  const dryRun = query.getAll('dryRun')
+  const isApply = verb === 'patch' && mediaTypeOf(headers['content-type'] ?? '') === applyPatchType
+  refuse(
+    optionsKinds[verb] ?? 'DeleteOptions',
+    collect(
+      checkLength('fieldManager', manager, managerLengthMax),
+      /\p{C}/u.test(manager) && invalidValue('fieldManager', manager, 'must consist of printable characters'),
+      isApply && manager === '' && required('fieldManager', 'is required for apply patch'),
+      verb === 'patch' &&
+        !isApply &&
+        query.has('force') &&
+        forbiddenField('force', 'may not be specified for non-apply patch'),
+      checkEnum('fieldValidation', validation, fieldValidations),
+      dryRunProblems(dryRun),
+    ),
+  )
   return {
-    dryRun: parseDryRun(query.getAll('dryRun')),
-    fieldManager: manager === '' ? managerOfAgent(userAgent) : manager,
-    fieldValidation: parseFieldValidation(query.get('fieldValidation') ?? ''),
+    dryRun: dryRun.includes('All'),
+    fieldManager: manager || managerOfAgent(headers['user-agent']),
+    fieldValidation: fieldValidations.find((known) => known === validation) ?? 'Warn',
     force: isTrue(query.get('force')),
+    isApply,
   }
 }
 
-function parseDryRun(values: readonly string[]): boolean {
-  const given = values.filter((value) => value !== '')
-  if (given.some((value) => value !== 'All'))
-    throw invalid({ group: 'meta.k8s.io', resource: 'CreateOptions' }, '', [
-      {
-        type: 'FieldValueNotSupported',
-        field: 'dryRun',
-        message: `Unsupported value: ${JSON.stringify(given[0])}: supported values: "All"`,
-      },
-    ])
-  return given.length > 0
+function refuse(kind: string, problems: Problems): void {
+  if (problems.length > 0) throw invalid({ group: 'meta.k8s.io', resource: kind }, '', problems)
 }
 
-function parseFieldValidation(text: string): FieldValidation {
-  if (text === '') return 'Warn'
-  if (text === 'Ignore' || text === 'Warn' || text === 'Strict') return text
-  throw invalid({ group: 'meta.k8s.io', resource: 'CreateOptions' }, '', [
-    {
-      type: 'FieldValueNotSupported',
-      field: 'fieldValidation',
-      message: `Unsupported value: ${JSON.stringify(text)}: supported values: "", "Ignore", "Strict", "Warn"`,
-    },
-  ])
+function dryRunProblems(values: readonly string[]): Problems {
+  return values.flatMap((value) => checkEnum('dryRun', value || undefined, ['All']))
 }
 
 /** `kubectl/v1.33.0 (linux/amd64)` manages fields as `kubectl`. */
@@ -70,25 +80,44 @@ export function parseDeleteOptions(
   body: Uint8Array,
   contentType: string,
   query: URLSearchParams,
-): { readonly options: DeleteOptions; readonly dryRun: boolean } {
+): {
+  readonly options: DeleteOptions
+  readonly dryRun: boolean
+  readonly orphanDependents: boolean | undefined
+} {
   const given: unknown =
     body.length === 0
       ? {}
       : decode(body, contentType, { group: 'meta.k8s.io', version: 'v1', kind: 'DeleteOptions' }).object
-  const policy = fieldOf(given, 'propagationPolicy') ?? query.get('propagationPolicy') ?? undefined
-  const orphan = fieldOf(given, 'orphanDependents')
-  if (policy !== undefined && orphan !== undefined)
-    throw badRequest('orphanDependents and propagationPolicy cannot be both set')
+  const read = (from: unknown, name: string): unknown => fieldOf(from, name) ?? query.get(name) ?? undefined
+  const policy = textOf(read(given, 'propagationPolicy'))
+  const orphan = read(given, 'orphanDependents')
+  const orphanDependents = orphan === undefined ? undefined : isTrue(String(orphan))
   const preconditions = fieldOf(given, 'preconditions')
   const bodyDryRun = fieldOf(given, 'dryRun')
   const dryRun = Array.isArray(bodyDryRun) ? bodyDryRun.map(String) : query.getAll('dryRun')
+  refuse(
+    'DeleteOptions',
+    collect(
+      checkEnum('propagationPolicy', policy, policies),
+      policy !== undefined &&
+        orphan !== undefined &&
+        invalidValue(
+          'propagationPolicy',
+          policy,
+          'orphanDependents and propagationPolicy cannot be both set',
+        ),
+      dryRunProblems(dryRun),
+    ),
+  )
   return {
-    dryRun: parseDryRun(dryRun),
+    dryRun: dryRun.includes('All'),
+    orphanDependents,
     options: {
-      gracePeriodSeconds: graceOf(fieldOf(given, 'gracePeriodSeconds') ?? query.get('gracePeriodSeconds')),
-      propagationPolicy: policyOf(policy, orphan),
+      gracePeriodSeconds: graceOf(read(given, 'gracePeriodSeconds')),
+      propagationPolicy: policyOf(policy, orphanDependents),
       preconditions: {
-        uid: textOf(fieldOf(preconditions, 'uid')),
+        uid: textOf(read(preconditions, 'uid')),
         resourceVersion: textOf(fieldOf(preconditions, 'resourceVersion')),
       },
     },
@@ -103,17 +132,12 @@ function graceOf(value: unknown): number | undefined {
   return seconds
 }
 
-function policyOf(policy: unknown, orphan: unknown): Propagation | undefined {
-  if (policy === undefined || policy === null || policy === '')
-    return orphan === undefined ? undefined : orphan === true ? 'Orphan' : 'Background'
-  if (policy === 'Orphan' || policy === 'Background' || policy === 'Foreground') return policy
-  throw invalid({ group: 'meta.k8s.io', resource: 'DeleteOptions' }, '', [
-    {
-      type: 'FieldValueNotSupported',
-      field: 'propagationPolicy',
-      message: `Unsupported value: ${JSON.stringify(policy)}: supported values: "Foreground", "Background", "Orphan", "nil"`,
-    },
-  ])
+function policyOf(
+  policy: string | undefined,
+  orphanDependents: boolean | undefined,
+): Propagation | undefined {
+  if (orphanDependents !== undefined) return orphanDependents ? 'Orphan' : 'Background'
+  return policies.find((known) => known === policy)
 }
 
 function textOf(value: unknown): string | undefined {

@@ -18,11 +18,11 @@ export interface WriteCall {
 }
 
 /** @throws ApiError 400, 422 */
-export function writeCall(request: ResourceExchange, subresource: string, isApply = false): WriteCall {
+export function writeCall(request: ResourceExchange, subresource: string): WriteCall {
   const { kind, info, user, warnings, annotations, weigh, http } = request
-  const options = parseWriteOptions(info.query, http.headers['user-agent'])
+  const options = parseWriteOptions(info, http.headers)
   const namespace = kind.namespaced ? info.namespace : ''
-  const { dryRun, fieldManager } = options
+  const { dryRun, fieldManager, isApply } = options
   return {
     options,
     scope: {

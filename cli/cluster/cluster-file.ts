@@ -105,6 +105,8 @@ export interface ClusterFile {
   readonly dnsUpstreams?: readonly string[] | undefined
   /** The absolute path of the schedulers' KubeSchedulerConfiguration. */
   readonly schedulerConfig?: string | undefined
+  /** Of the apiservers. */
+  readonly featureGates?: Readonly<Record<string, boolean>> | undefined
   readonly nodeSettings?: NodeSettings | undefined
   readonly processes: readonly ProcessSpec[]
 }

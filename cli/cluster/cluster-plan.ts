@@ -46,6 +46,7 @@ export interface PlanWish {
   /** The store, where it is not the cluster's own. */
   readonly etcd?: EtcdEngine | undefined
   readonly dnsUpstreams?: readonly string[] | undefined
+  readonly featureGates?: ClusterFile['featureGates']
   readonly schedulerConfig?: string | undefined
   readonly nodeSettings?: NodeSettings | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
@@ -68,6 +69,7 @@ export function planCluster(wish: PlanWish): ClusterFile {
     runtime: wish.runtime,
     network,
     ...(wish.etcd ? { etcd: wish.etcd } : {}),
+    ...(wish.featureGates ? { featureGates: wish.featureGates } : {}),
     ...(wish.schedulerConfig ? { schedulerConfig: wish.schedulerConfig } : {}),
     ...(wish.dnsUpstreams ? { dnsUpstreams: wish.dnsUpstreams } : {}),
     ...(wish.nodeSettings ? { nodeSettings: wish.nodeSettings } : {}),

@@ -129,6 +129,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
     `--requestheader-client-ca-file=${pki}/front-proxy-ca.crt`,
     '--requestheader-allowed-names=front-proxy-client',
     '--enable-bootstrap-token-auth=true',
+    ...Object.entries(cluster.featureGates ?? {}).map(([name, isOn]) => `--feature-gates=${name}=${isOn}`),
   ]
 }
 

@@ -25,6 +25,7 @@ export interface UpWish extends NodeSettings {
   readonly dnsUpstreams?: readonly string[] | undefined
   /** A path as it was typed; '' goes back to the defaults. */
   readonly schedulerConfig?: string | undefined
+  readonly featureGates?: ClusterFile['featureGates']
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
 }
 
@@ -76,6 +77,7 @@ export async function settleCluster(
     etcd: wish.etcd ?? existing?.etcd,
     dnsUpstreams: wish.dnsUpstreams ?? existing?.dnsUpstreams,
     schedulerConfig,
+    featureGates: wish.featureGates ?? existing?.featureGates,
     nodeSettings,
     isDualStack:
       wish.ipFamily === undefined ? existing?.network?.ipv6 !== undefined : wish.ipFamily === 'dual',

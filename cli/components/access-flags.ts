@@ -19,7 +19,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../cli-error.ts'
-import { parseBoolean, readFlagFile } from './component-flags.ts'
+import { parseBoolean, readFlagFile, wrong } from './component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]
@@ -333,14 +333,4 @@ export function parsed<T>(flag: string, read: () => T): T {
   } catch (error) {
     throw error instanceof CliError ? error : wrong(flag, messageOf(error))
   }
-}
-
-/** A flag that cannot be used, and why. */
-export function wrong(flag: string, found: string): CliError {
-  return new CliError({
-    code: 'E_COMPONENT',
-    message: `cannot use ${flag}`,
-    found,
-    fixes: [{ command: 'skedia apiserver --help', why: 'what each flag takes' }],
-  })
 }

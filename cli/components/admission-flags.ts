@@ -6,8 +6,8 @@ import {
   parseAdmissionConfiguration,
 } from '../../apiserver/index.ts'
 import type { Files } from '../../platform/files.ts'
-import { parsed, wrong } from './access-flags.ts'
-import { readFlagFile } from './component-flags.ts'
+import { parsed } from './access-flags.ts'
+import { readFlagFile, wrong } from './component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string

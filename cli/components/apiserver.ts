@@ -15,7 +15,13 @@ import type { Shell } from '../shell.ts'
 import type { Verb } from '../verb.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAccess } from './access-flags.ts'
 import { addAdmissionFlags, type AdmissionFlags, readAdmission } from './admission-flags.ts'
-import { addComponentFlags, type ComponentFlags, parsePort, readFlagFile } from './component-flags.ts'
+import {
+  addComponentFlags,
+  type ComponentFlags,
+  parseBoolean,
+  parsePort,
+  readFlagFile,
+} from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
 import { liveIdentity } from './live-identity.ts'
 import { runComponent, startError } from './run-component.ts'
@@ -37,6 +43,7 @@ export interface ApiserverFlags
   readonly clientCaFile: string
   readonly tlsCertFile?: string
   readonly tlsPrivateKeyFile?: string
+  readonly allowPrivileged?: boolean
   readonly certDir?: string
   readonly kubeletCertificateAuthority?: string
   readonly kubeletClientCertificate?: string
@@ -75,7 +82,11 @@ export const apiserver: Verb = {
       .option('--kubelet-certificate-authority <file>', "who issues kubelets' certificates")
       .option('--kubelet-client-certificate <file>', 'certificate towards kubelets (default: the own one)')
       .option('--kubelet-client-key <file>', 'its key')
-      .option('--allow-privileged [bool]', 'taken and always so: Pod Security decides about privileged pods')
+      .option(
+        '--allow-privileged [bool]',
+        'false refuses privileged containers (default: true)',
+        parseBoolean,
+      )
       .option('--proxy-client-cert-file <file>', 'certificate towards aggregated API servers')
       .option('--proxy-client-key-file <file>', 'its key')
       .requiredOption(
@@ -125,7 +136,11 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
   const flags = {
     ...given,
     access: await readAccess(files, given, given.serviceAccountIssuer),
-    admission: { ...readAdmission(files, given), hasMutatingPolicies: hasMutatingPolicies(given) },
+    admission: {
+      ...readAdmission(files, given),
+      hasMutatingPolicies: hasMutatingPolicies(given),
+      allowsPrivileged: given.allowPrivileged,
+    },
     encryption: readEncryption(given.encryptionProviderConfig),
     descriptionsFile: `${shell.root}/dist/descriptions.json`,
   }

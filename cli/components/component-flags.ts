@@ -69,3 +69,13 @@ export function readFlagFile(files: Files, flag: string, path: string): string {
     })
   }
 }
+
+/** A flag of the apiserver that cannot be used, and why. */
+export function wrong(flag: string, found: string): CliError {
+  return new CliError({
+    code: 'E_COMPONENT',
+    message: `cannot use ${flag}`,
+    found,
+    fixes: [{ command: 'skedia apiserver --help', why: 'what each flag takes' }],
+  })
+}

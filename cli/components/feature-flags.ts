@@ -3,10 +3,9 @@
  * refused.
  */
 import { type Command, InvalidArgumentError } from 'commander'
-import { wrong } from './access-flags.ts'
-import { parseBoolean } from './component-flags.ts'
+import { parseBoolean, wrong } from './component-flags.ts'
 
-type Switches = Readonly<Record<string, boolean>>
+export type Switches = Readonly<Record<string, boolean>>
 
 export interface FeatureFlags {
   readonly featureGates?: Switches
@@ -16,9 +15,11 @@ export interface FeatureFlags {
 const gate = 'MutatingAdmissionPolicy'
 const version = 'admissionregistration.k8s.io/v1alpha1'
 
+export const parseFeatureGates = switchesOf([gate])
+
 export function addFeatureFlags(command: Command): Command {
   return command
-    .option('--feature-gates <name=bool,…>', `${gate}, which is off by default`, switchesOf([gate]))
+    .option('--feature-gates <name=bool,…>', `${gate}, which is off by default`, parseFeatureGates)
     .option(
       '--runtime-config <version=bool,…>',
       `${version}, which follows its gate unless it is turned off here`,

@@ -4,8 +4,8 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
 import type { Files } from '../../platform/files.ts'
-import { duration, parsed, readWebhook, wrong } from './access-flags.ts'
-import { readFlagFile } from './component-flags.ts'
+import { duration, parsed, readWebhook } from './access-flags.ts'
+import { readFlagFile, wrong } from './component-flags.ts'
 
 export interface ServingFlags {
   readonly maxRequestsInflight: number

@@ -19,6 +19,7 @@ import { createNodeFiles } from '../../platform/node/files.ts'
 import { defaultName, dirForUp } from '../cluster/location.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
 import { outputForm, type OutputForm, renderNote, renderStep } from '../output/steps.ts'
+import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
 import type { Shell } from '../shell.ts'
 import { bringUp, type RunningCluster } from '../supervisor/bring-up.ts'
 import { detach } from '../supervisor/detach.ts'
@@ -40,6 +41,7 @@ interface UpFlags extends NodeSettings {
   readonly etcdCertfile?: string
   readonly etcdKeyfile?: string
   readonly dnsUpstream?: readonly Address[]
+  readonly featureGates?: Switches
   readonly schedulerConfig?: string
   readonly ipFamily?: 'ipv4' | 'dual'
   readonly runtime?: string
@@ -99,6 +101,11 @@ export const up: Verb = {
           'runc',
           'fake',
         ]),
+      )
+      .option(
+        '--feature-gates <name=bool,…>',
+        'of the apiservers: MutatingAdmissionPolicy (default: as before)',
+        parseFeatureGates,
       )
       .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
       .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
@@ -168,6 +175,7 @@ async function stayInForeground(
       ...flags,
       name: flags.name ?? defaultName,
       etcd: etcdOf(shell, flags),
+      featureGates: flags.featureGates,
       schedulerConfig: flags.schedulerConfig,
       dnsUpstreams: flags.dnsUpstream?.map(formatAddress),
     },

@@ -145,9 +145,12 @@ async function perform(
       return undefined
     }
     case 'annotate': {
+      // Through the status, where an annotation does not count as a new generation.
       const patch = { metadata: { uid: deployment.metadata.uid, annotations: action.annotations } }
       await ignoreNotFound(
-        context.client.resource(deployments, namespace).patch(name, patch, { type: 'strategic', signal }),
+        context.client
+          .resource(deployments, namespace)
+          .patch(name, patch, { type: 'strategic', subresource: 'status', signal }),
       )
       return undefined
     }

@@ -86,6 +86,30 @@ void t.test('each kubectl runs commands, copies files and forwards ports', async
   }
 })
 
+void t.test('each kubectl attaches to a running container', async (t) => {
+  if (isSimulated(t)) return
+  await cluster.run('kubectl', [
+    'run',
+    'ticker',
+    '--image=skedia.local/web:1',
+    '--command',
+    '--',
+    'sh',
+    '-c',
+    'while sleep 0.1; do echo tick; done',
+  ])
+  await cluster.run('kubectl', ['wait', '--for=condition=Ready', 'pod/ticker', '--timeout=60s'])
+  for (const kubectl of kubectls()) {
+    const child = await cluster.spawn(kubectl, ['attach', '--quiet', 'ticker'])
+    const line = new Promise<string>((resolve) => {
+      child.onLine = resolve
+    })
+    t.equal(await Promise.race([line, child.exited]), 'tick', kubectl)
+    child.kill('SIGKILL')
+    await child.exited
+  }
+})
+
 void t.test(
   'the client for JavaScript runs commands, forwards ports and reads logs by WebSocket',
   async (t) => {

@@ -158,14 +158,24 @@ export class KubeApiserver {
   }
 
   /** One request as the administrator. */
-  async request(method: string, path: string, body?: unknown): Promise<Answer> {
+  async request(
+    method: string,
+    path: string,
+    body?: unknown,
+    more: Readonly<Record<string, string>> = {},
+  ): Promise<Answer> {
+    const payload = JSON.stringify(body) ?? ''
     const response = await new Promise<IncomingMessage>((resolve, reject) => {
-      const headers = { 'content-type': 'application/json' }
+      const headers = {
+        'content-type': 'application/json',
+        'content-length': Buffer.byteLength(payload),
+        ...more,
+      }
       const options = { ...this.#tls, method, headers, timeout: commandTimeoutMs }
       const sent = request(`${this.#url}${path}`, options, resolve)
       sent.once('timeout', () => sent.destroy(new Error(`${method} ${path}: no answer`)))
       sent.once('error', reject)
-      sent.end(JSON.stringify(body))
+      sent.end(payload)
     })
     const answer = await text(response)
     const isJson = response.headers['content-type']?.startsWith('application/json') === true

@@ -4,12 +4,14 @@
  */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { formatAnswers, keyOf } from './answers.ts'
 import { outcomeOf } from './outcome.ts'
+import { requestOutcomes } from './requests.ts'
 import { answersPath, subjectsOf, topics } from './subjects.ts'
 import { type Send, trialsOf } from './trials.ts'
 
@@ -26,13 +28,18 @@ const flags = [
 ]
 const server = new KubeApiserver(powers, { binary, dir, port: 11_020, etcdUrls: [etcd.clientUrl(0)], flags })
 /** On a few invalid objects kube-apiserver drops the connection; that is recorded as status 0. */
-const send: Send = (method, path, body) =>
-  server.request(method, path, body).catch(() => ({ status: 0, body: undefined, warnings: [] }))
+const send: Send = (...request) =>
+  server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] }))
+/** Its admission plugins read from informers, and no request tells whether those have seen a write. */
+const sendPaced: Send = (...request) => sleep(powers.clock, 200).then(() => send(...request))
+const isWanted = (topic: string): boolean => process.argv.length === 2 || process.argv.includes(topic)
 
 try {
   await etcd.start(1)
   await server.start()
-  for (const topic of topics()) {
+  if (isWanted('requests'))
+    writeFileSync(answersPath('requests'), formatAnswers(await requestOutcomes(sendPaced)))
+  for (const topic of topics().filter(isWanted)) {
     const outcomes = new Map<string, string>()
     for (const subject of subjectsOf(topic))
       for await (const trial of trialsOf(send, subject)) outcomes.set(keyOf(subject, trial), outcomeOf(trial))

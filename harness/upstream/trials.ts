@@ -3,7 +3,7 @@
  * status.
  */
 import { catalog, mutatingPolicyKinds } from '../../api/catalog.ts'
-import type { Kind } from '../../api/kind.ts'
+import type { Kind, KubeObject } from '../../api/kind.ts'
 import { fieldOf, withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import type { Subject } from './subjects.ts'
@@ -15,7 +15,12 @@ export interface Reply {
   readonly warnings: readonly string[]
 }
 
-export type Send = (method: string, path: string, body?: unknown) => Promise<Reply>
+export type Send = (
+  method: string,
+  path: string,
+  body?: unknown,
+  headers?: Readonly<Record<string, string>>,
+) => Promise<Reply>
 
 export interface Trial {
   readonly verb: 'create' | 'update' | 'status'
@@ -34,16 +39,8 @@ const unchanged: Variation = { path: ['unchanged'], label: 'valid', value: undef
  * @throws when the subject is refused
  */
 export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Trial> {
-  const { status, ...given } = subject.object
-  const kind = comparedKinds.find(
-    (each) => each.kind === given.kind && apiVersionOf(each) === given.apiVersion,
-  )
-  if (!kind) throw new Error(`${subject.name}: ${given.apiVersion} has no kind ${given.kind}`)
-  const object = { ...given, metadata: kind.isAction ? {} : { name: subject.name, ...given.metadata } }
-  const root = given.apiVersion === 'v1' ? '/api/v1' : `/apis/${given.apiVersion}`
-  const collection = `${root}${kind.namespaced ? `/namespaces/${subject.name}` : ''}/${kind.resource}`
-  if (kind.namespaced)
-    accepted(await send('POST', '/api/v1/namespaces', { metadata: { name: subject.name } }))
+  const { status } = subject.object
+  const { object, collection } = await placeOf(send, subject)
 
   async function* attempt(
     verb: Trial['verb'],
@@ -84,6 +81,24 @@ export async function* trialsOf(send: Send, subject: Subject): AsyncGenerator<Tr
     withValueAt(stored, ['status'], status),
     all.filter(({ path }) => path[0] === 'status'),
   )
+}
+
+/** The subject's object without its status, and its collection. Creates its namespace. */
+export async function placeOf(
+  send: Send,
+  subject: Subject,
+): Promise<{ readonly kind: Kind; readonly object: KubeObject; readonly collection: string }> {
+  const { status: _status, ...given } = subject.object
+  const kind = comparedKinds.find(
+    (each) => each.kind === given.kind && apiVersionOf(each) === given.apiVersion,
+  )
+  if (!kind) throw new Error(`${subject.name}: ${given.apiVersion} has no kind ${given.kind}`)
+  const object = { ...given, metadata: kind.isAction ? {} : { name: subject.name, ...given.metadata } }
+  const root = given.apiVersion === 'v1' ? '/api/v1' : `/apis/${given.apiVersion}`
+  const collection = `${root}${kind.namespaced ? `/namespaces/${subject.name}` : ''}/${kind.resource}`
+  if (kind.namespaced)
+    accepted(await send('POST', '/api/v1/namespaces', { metadata: { name: subject.name } }))
+  return { kind, object, collection }
 }
 
 function accepted({ status, body }: Reply): unknown {

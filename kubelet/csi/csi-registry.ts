@@ -155,9 +155,12 @@ export class CsiRegistry {
     const drivers = all.map(({ info }) => info)
     const resource = client.resource(csiNodes)
     try {
-      const known = await resource.get(nodeName, { signal })
-      if (!deepEqual(known.spec?.drivers ?? [], drivers))
-        await resource.update({ ...known, spec: { drivers } }, { signal })
+      let known = await resource.get(nodeName, { signal })
+      // An entry cannot be changed: one that differs is taken out first.
+      const kept = (known.spec?.drivers ?? []).filter((entry) => drivers.some((one) => deepEqual(one, entry)))
+      for (const next of [kept, drivers])
+        if (!deepEqual(known.spec?.drivers ?? [], next))
+          known = await resource.update({ ...known, spec: { drivers: next } }, { signal })
     } catch (error) {
       if (!isNotFound(error)) throw error
       await resource.create(newCsiNode(node, drivers), { signal })
@@ -183,6 +186,7 @@ async function describe(name: string, driver: CsiDriver, signal: AbortSignal): P
   const info = await driver.call<NodeInfo>('NodeGetInfo', {}, signal)
   const answer = await driver.call<CapabilityList>('NodeGetCapabilities', {}, signal)
   const segments = info.accessibleTopology?.segments ?? {}
+  const topologyKeys = Object.keys(segments).sort()
   const count = info.maxVolumesPerNode ?? 0
   return {
     name,
@@ -192,7 +196,7 @@ async function describe(name: string, driver: CsiDriver, signal: AbortSignal): P
     info: {
       name,
       nodeID: info.nodeId ?? '',
-      topologyKeys: Object.keys(segments).sort(),
+      ...(topologyKeys.length === 0 ? {} : { topologyKeys }),
       ...(count > 0 ? { allocatable: { count } } : {}),
     },
   }

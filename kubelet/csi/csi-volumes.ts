@@ -160,6 +160,11 @@ export class CsiVolumes {
     const known = host.publications().find((one) => one.podUid === podUid && one.volume === volume)
     if (known !== undefined && this.#mounted.has(known.target)) return known.target
     const features = await this.#featuresOf(csi.driver, signal)
+    const mode = mount.isEphemeral ? 'Ephemeral' : 'Persistent'
+    if (!(features.volumeLifecycleModes ?? ['Persistent']).includes(mode))
+      throw new VolumeError(
+        `volume mode "${mode}" not supported by driver ${csi.driver}: its CSIDriver must name it in volumeLifecycleModes`,
+      )
     const isAttached = !mount.isEphemeral && features.attachRequired !== false
     const publishContext = isAttached ? await this.#attachment(mount, signal) : {}
     const isStaged = !mount.isEphemeral && capabilities.has('STAGE_UNSTAGE_VOLUME')

@@ -191,3 +191,14 @@ t.test('a driver gets the tokens that it asks for, and hears when a volume is a 
     volumeContext: { 'csi.storage.k8s.io/serviceAccount.tokens': /^{"vault":{"token":"token-/ },
   })
 })
+
+t.test('a pod mounts inline only what its driver offers for that', async (t) => {
+  const { client, volumes } = await nodeWithDriver(t)
+  const inline = { ...mountOf('a'), isEphemeral: true }
+  await t.rejects(volumes.mount(inline, signal), /"Ephemeral" not supported/)
+  await client
+    .resource(csiDrivers)
+    .create({ ...withoutAttaching, spec: { volumeLifecycleModes: ['Ephemeral'] } })
+  t.match(await volumes.mount(inline, signal), /mount$/)
+  await t.rejects(volumes.mount(mountOf('b'), signal), /"Persistent" not supported/)
+})

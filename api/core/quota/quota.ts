@@ -158,7 +158,9 @@ export function chargeQuota(quota: ResourceQuota, charge: Charge): ChargeResult 
     const text = `status unknown for quota: ${name}, resources: ${unknown.join(',')}`
     return { outcome: 'refused', message: text }
   }
-  const added = new Map([...addedUsage(charge)].filter(([each]) => names.includes(each)))
+  const wasCounted = charge.oldObject !== undefined && isInScopes(quota.spec, subject, charge.oldObject)
+  const usage = addedUsage(wasCounted ? charge : { ...charge, oldObject: undefined })
+  const added = new Map([...usage].filter(([each]) => names.includes(each)))
   if (added.size === 0) return { outcome: 'free' }
   const next = new Map(
     Array.from(added, ([each, quantity]) => [each, addQuantities(amountOf(used, each), quantity)] as const),

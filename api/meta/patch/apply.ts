@@ -21,7 +21,13 @@ import {
 import { deepEqual, trusted, withFields } from '../json.ts'
 import { annotationsMaxBytes } from '../labels.ts'
 import type { Manager, Writer } from '../managed-fields.ts'
-import { isSameManager, managersOf, withManagers, withoutUnmanaged } from '../managed-fields.ts'
+import {
+  isSameManager,
+  managersOf,
+  updateManagedFields,
+  withManagers,
+  withoutUnmanaged,
+} from '../managed-fields.ts'
 import { applyConflict, badRequest } from '../status.ts'
 import { formatTime } from '../time.ts'
 import type { Typed } from '../typed-value.ts'
@@ -121,6 +127,7 @@ function refuseAmbiguous(applied: KubeObject, typed: Typed): void {
 const lastAppliedAnnotation = 'kubectl.kubernetes.io/last-applied-configuration'
 /** Whose server-side apply takes over what `kubectl apply` without it has set. */
 const takingOver = 'kubectl'
+const clientSideManager = 'kubectl-client-side-apply'
 
 function lastAppliedOf(manager: string, live: KubeObject | undefined): string | undefined {
   return manager === takingOver ? live?.metadata.annotations?.[lastAppliedAnnotation] : undefined
@@ -143,7 +150,9 @@ function lastAppliedFields(manager: string, live: KubeObject | undefined, typed:
   if (typeof last !== 'object' || last === null) return emptySet
   const since = compareValues(last, live, typed)
   const changed = unionSets(unionSets(since.added, since.modified), since.removed)
-  return subtractSets(fieldsOf(last, typed), changed)
+  // Defaults make an atomic list differ from what was applied. While kubectl owns it, nobody has changed it.
+  const owned = (live ? managersOf(live) : []).find((known) => known.manager === clientSideManager)
+  return subtractSets(fieldsOf(last, typed), subtractSets(changed, owned?.fields ?? emptySet))
 }
 
 /** Keeps the annotation of client-side apply up to date where the object has one. */
@@ -161,6 +170,14 @@ function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
   }
 }
 
+/** The fields of an object that names no manager are somebody's all the same. */
+function managersBefore(options: ApplyOptions, live: KubeObject): readonly Manager[] {
+  const named = managersOf(live)
+  if (named.length > 0) return named
+  const next = withoutIgnored(live, options.ignoredFields ?? [])
+  return managersOf(updateManagedFields({ ...options, manager: 'before-first-apply', live: undefined, next }))
+}
+
 /**
  * The object after the intent was applied, its managed fields up to date. Gives `live` itself (the same
  * reference) when nothing changes.
@@ -173,9 +190,9 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const applied = withoutIgnored(options.applied, options.ignoredFields ?? [])
   refuseAmbiguous(applied, typed)
   const self = { manager, operation: 'Apply' as const, apiVersion, subresource }
-  const managers = live === undefined ? [] : managersOf(live)
+  const managers = live === undefined ? [] : managersBefore(options, live)
   const previous = managers.find((known) => isSameManager(known, self))
-  const others = managers.filter((known) => known !== previous)
+  const others = managers.filter((known) => !isSameManager(known, self))
   const fields = withoutUnmanaged(fieldsOf(applied, typed))
   const merged = mergeValues(live, applied, typed)
   const lost = subtractSets(previous?.fields ?? emptySet, fields)

@@ -124,7 +124,7 @@ function remove({ parent, key }: Place): boolean {
 /** Applies the operations one after the other to a document of its own. */
 class Application {
   readonly #root: Root
-  #copied = 0
+  copiedBytes = 0
 
   constructor(document: unknown) {
     this.#root = { '': document }
@@ -195,10 +195,10 @@ class Application {
 
   #copyOf(from: string): unknown {
     const text = JSON.stringify(this.#valueOf('copy', from))
-    this.#copied += text.length
-    if (this.#copied > jsonPatchCopiedMax)
+    this.copiedBytes += text.length
+    if (this.copiedBytes > jsonPatchCopiedMax)
       throw rejected(
-        `Unable to complete the copy, the accumulated size increase of copy is ${this.#copied}, exceeding the limit ${jsonPatchCopiedMax}`,
+        `Unable to complete the copy, the accumulated size increase of copy is ${this.copiedBytes}, exceeding the limit ${jsonPatchCopiedMax}`,
       )
     return JSON.parse(text)
   }
@@ -209,12 +209,16 @@ function missing(op: string, path: string): ApiError {
 }
 
 /**
- * A new document with the operations applied; the given one is not changed.
+ * A new document with the operations applied; the given one is not changed. `onCopied` hears after each
+ * operation how much has been copied in all.
  * @throws ApiError 400 for a malformed patch, 413 for too many operations, 422 when one cannot be applied
  */
-export function applyJsonPatch<T>(document: T, patch: unknown): T {
+export function applyJsonPatch<T>(document: T, patch: unknown, onCopied?: (bytes: number) => void): T {
   const application = new Application(deepClone(document))
-  for (const operation of parseOperations(patch)) application.apply(operation)
+  for (const operation of parseOperations(patch)) {
+    application.apply(operation)
+    onCopied?.(application.copiedBytes)
+  }
   return trusted<T>(application.document)
 }
 

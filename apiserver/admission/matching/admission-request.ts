@@ -42,12 +42,13 @@ const optionsKinds: Readonly<Partial<Record<Operation, string>>> = {
   DELETE: 'DeleteOptions',
 }
 
-function optionsOf({ operation, dryRun, fieldManager = '' }: Attributes): JsonObject | null {
+function optionsOf({ operation, dryRun, fieldManager = '', deleteOptions }: Attributes): JsonObject | null {
   const kind = optionsKinds[operation]
   if (kind === undefined) return null
   return {
     kind,
     apiVersion: 'meta.k8s.io/v1',
+    ...deleteOptions,
     ...(dryRun ? { dryRun: ['All'] } : {}),
     ...(fieldManager === '' || operation === 'DELETE' ? {} : { fieldManager }),
   }

@@ -13,7 +13,7 @@ import { costPerObjectMax } from '../../../api/cel/program.ts'
 import type { Program } from '../../../api/cel/program.ts'
 import { fromJson } from '../../../api/cel/values.ts'
 import type { CelValue } from '../../../api/cel/values.ts'
-import type { Kind } from '../../../api/kind.ts'
+import type { CostListener, Kind } from '../../../api/kind.ts'
 import type { Attributes } from '../plugin.ts'
 import { admissionRequest } from './admission-request.ts'
 import type { AccessAnswers } from './asking.ts'
@@ -60,10 +60,11 @@ export async function evaluateConditions(
   conditions: readonly CompiledCondition[],
   variables: Variables,
   answers: AccessAnswers,
+  onCost: CostListener | undefined,
 ): Promise<Matching> {
   if (conditions.length === 0) return { outcome: 'matches' }
   return await answers.settle((): Matching => {
-    const meter = new CostMeter(costPerObjectMax)
+    const meter = new CostMeter(costPerObjectMax, onCost)
     const failures: string[] = []
     for (const { program } of conditions) {
       try {

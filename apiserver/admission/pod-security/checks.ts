@@ -1,9 +1,10 @@
 /**
  * The controls of the Pod Security Standards as of Kubernetes 1.33: what a pod may not have, at which level.
  *
- * One function per control. It gives what is forbidden, in upstream's words, or undefined. A namespace that
- * names an older version is held to the same controls. Source: k8s.io/pod-security-admission
- * policy/check_*.go.
+ * One function per control. It gives what is forbidden, in upstream's words, or undefined. `minor` is
+ * the version that the namespace names: 29 for v1.29. Seccomp is read from its field in every version, because
+ * the annotations that counted before v1.19 have no effect.
+ * Source: k8s.io/pod-security-admission policy/check_*.go.
  */
 import type {
   Container,
@@ -12,7 +13,7 @@ import type {
   PodSpec,
   SecurityContext,
 } from '../../../api/types.ts'
-import type { Level } from './policy.ts'
+import type { Level, LevelVersion } from './policy.ts'
 
 /** A pod, or what a workload makes pods of. */
 export interface PodLike {
@@ -26,9 +27,11 @@ export interface Violation {
 }
 
 interface Control {
-  readonly check: (pod: PodLike) => Violation | undefined
-  /** A restricted control asks for more: with it, this one has nothing to add. */
-  readonly isImplied?: boolean
+  readonly check: (pod: PodLike, minor: number) => Violation | undefined
+  /** The minor version that brought it. */
+  readonly since?: number
+  /** A baseline control that asks for less, and has nothing to add beside this one. */
+  readonly replaces?: Control['check']
 }
 
 type AnyContainer = Pick<Container, 'name' | 'securityContext' | 'ports'>
@@ -157,10 +160,11 @@ function procMount(pod: PodLike): Violation | undefined {
   return { reason: 'procMount', detail: `${named(bad)} must not set securityContext.procMount to ${values}` }
 }
 
-const seLinuxTypes = ['', 'container_t', 'container_init_t', 'container_kvm_t', 'container_engine_t']
+const seLinuxTypes = ['', 'container_t', 'container_init_t', 'container_kvm_t']
 
-function seLinux(pod: PodLike): Violation | undefined {
-  const isBadType = (type: string | undefined): boolean => !seLinuxTypes.includes(type ?? '')
+function seLinux(pod: PodLike, minor: number): Violation | undefined {
+  const allowed = minor >= 31 ? [...seLinuxTypes, 'container_engine_t'] : seLinuxTypes
+  const isBadType = (type: string | undefined): boolean => !allowed.includes(type ?? '')
   const by = setters(pod, ({ seLinuxOptions: options }) => {
     if (options === undefined) return false
     return isBadType(options.type) || (options.user ?? '') !== '' || (options.role ?? '') !== ''
@@ -187,24 +191,25 @@ function badSeccomp(pod: PodLike): Violation | undefined {
   return { reason: 'seccompProfile', detail }
 }
 
-const safeSysctls = new Set([
-  'kernel.shm_rmid_forced',
-  'net.ipv4.ip_local_port_range',
-  'net.ipv4.tcp_syncookies',
-  'net.ipv4.ping_group_range',
-  'net.ipv4.ip_unprivileged_port_start',
-  'net.ipv4.ip_local_reserved_ports',
-  'net.ipv4.tcp_keepalive_time',
-  'net.ipv4.tcp_fin_timeout',
-  'net.ipv4.tcp_keepalive_intvl',
-  'net.ipv4.tcp_keepalive_probes',
-  'net.ipv4.tcp_rmem',
-  'net.ipv4.tcp_wmem',
+/** With the minor version since which each is safe. */
+const safeSysctls = new Map([
+  ['kernel.shm_rmid_forced', 0],
+  ['net.ipv4.ip_local_port_range', 0],
+  ['net.ipv4.tcp_syncookies', 0],
+  ['net.ipv4.ping_group_range', 0],
+  ['net.ipv4.ip_unprivileged_port_start', 0],
+  ['net.ipv4.ip_local_reserved_ports', 27],
+  ['net.ipv4.tcp_keepalive_time', 29],
+  ['net.ipv4.tcp_fin_timeout', 29],
+  ['net.ipv4.tcp_keepalive_intvl', 29],
+  ['net.ipv4.tcp_keepalive_probes', 29],
+  ['net.ipv4.tcp_rmem', 32],
+  ['net.ipv4.tcp_wmem', 32],
 ])
 
-function sysctls({ spec }: PodLike): Violation | undefined {
+function sysctls({ spec }: PodLike, minor: number): Violation | undefined {
   const names = (spec.securityContext?.sysctls ?? []).map(({ name }) => name)
-  const unsafe = names.filter((name) => !safeSysctls.has(name))
+  const unsafe = names.filter((name) => minor < (safeSysctls.get(name) ?? Infinity))
   return unsafe.length === 0 ? undefined : { reason: 'forbidden sysctls', detail: unsafe.join(', ') }
 }
 
@@ -220,21 +225,21 @@ function windowsHostProcess(pod: PodLike): Violation | undefined {
 /** In the order in which they are told. */
 const baseline: readonly Control[] = [
   { check: appArmor },
-  { check: baselineCapabilities, isImplied: true },
+  { check: baselineCapabilities },
   { check: hostNamespaces },
-  { check: hostPaths, isImplied: true },
+  { check: hostPaths },
   { check: hostPorts },
   { check: privileged },
   { check: procMount },
   { check: seLinux },
-  { check: badSeccomp, isImplied: true },
+  { check: badSeccomp },
   { check: sysctls },
   { check: windowsHostProcess },
 ]
 
 /** What Windows does not know is not asked of its pods. */
-function unlessWindows(check: Control['check']): Control {
-  return { check: (pod) => (pod.spec.os?.name === 'windows' ? undefined : check(pod)) }
+function unlessWindows(check: Control['check']): Control['check'] {
+  return (pod, minor) => (minor >= 25 && pod.spec.os?.name === 'windows' ? undefined : check(pod, minor))
 }
 
 function privilegeEscalation(pod: PodLike): Violation | undefined {
@@ -325,23 +330,30 @@ function seccomp(pod: PodLike): Violation | undefined {
 }
 
 const restricted: readonly Control[] = [
-  unlessWindows(privilegeEscalation),
-  unlessWindows(restrictedCapabilities),
-  { check: restrictedVolumes },
+  { check: unlessWindows(privilegeEscalation), since: 8 },
+  { check: unlessWindows(restrictedCapabilities), since: 22, replaces: baselineCapabilities },
+  { check: restrictedVolumes, replaces: hostPaths },
   { check: nonRoot },
-  { check: rootUser },
-  unlessWindows(seccomp),
+  { check: rootUser, since: 23 },
+  { check: unlessWindows(seccomp), since: 19, replaces: badSeccomp },
 ]
+
+const latestMinor = 33
 
 const controls: Readonly<Record<Level, readonly Control[]>> = {
   privileged: [],
   baseline,
-  restricted: [...baseline.filter(({ isImplied }) => isImplied !== true), ...restricted],
+  restricted: [...baseline, ...restricted],
 }
 
 /** What a pod has that its level forbids. */
-export function violationsOf(pod: PodLike, level: Level): readonly Violation[] {
-  return controls[level].flatMap(({ check }) => check(pod) ?? [])
+export function violationsOf(pod: PodLike, { level, version }: LevelVersion): readonly Violation[] {
+  const minor =
+    version === 'latest' ? latestMinor : Math.min(latestMinor, Number(version.slice('v1.'.length)))
+  const inForce = controls[level].filter(({ since = 0 }) => since <= minor)
+  return inForce
+    .filter(({ check }) => !inForce.some(({ replaces }) => replaces === check))
+    .flatMap(({ check }) => check(pod, minor) ?? [])
 }
 
 /** `host namespaces (hostPID=true), privileged (…)`. */

@@ -24,7 +24,7 @@ function text(
     { name: 'c', image: 'x', ...(securityContext === undefined ? {} : { securityContext }) },
   ]
   const pod = { metadata: { annotations }, spec: trusted<PodSpec>({ containers, ...spec }) }
-  return violationText(violationsOf(pod, level))
+  return violationText(violationsOf(pod, { level, version: 'latest' }))
 }
 
 void t.test('each control of baseline names what is wrong', async (t) => {

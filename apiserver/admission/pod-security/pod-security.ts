@@ -4,11 +4,12 @@
  * Source: k8s.io/pod-security-admission admission/admission.go.
  */
 import { pods } from '../../../api/core/pod.ts'
+import { podIn } from '../../../api/core/pod-warnings.ts'
 import type { KubeObject } from '../../../api/kind.ts'
 import { anyKind } from '../../../api/meta/kind-definition.ts'
-import { trusted, valueAt } from '../../../api/meta/json.ts'
+import { trusted } from '../../../api/meta/json.ts'
 import { forbidden, invalid } from '../../../api/meta/status.ts'
-import type { Pod, PodSpec, PodTemplateSpec } from '../../../api/types.ts'
+import type { Pod, PodSpec } from '../../../api/types.ts'
 import type { Log } from '../../../platform/log.ts'
 import { listObjectsOf, type Lookup } from '../lookup.ts'
 import { namespaceOf } from '../matching/selectors.ts'
@@ -30,18 +31,6 @@ export interface PodSecurityConfig {
 const podsMax = 3000
 /** None of them changes what a pod is made of. */
 const harmless = new Set(['exec', 'attach', 'binding', 'eviction', 'log', 'portforward', 'proxy', 'status'])
-
-/** Where workloads hold the template of their pods. */
-const templatePaths: Readonly<Record<string, readonly string[]>> = {
-  replicationcontrollers: ['spec', 'template'],
-  podtemplates: ['template'],
-  'replicasets.apps': ['spec', 'template'],
-  'deployments.apps': ['spec', 'template'],
-  'statefulsets.apps': ['spec', 'template'],
-  'daemonsets.apps': ['spec', 'template'],
-  'jobs.batch': ['spec', 'template'],
-  'cronjobs.batch': ['spec', 'jobTemplate', 'spec', 'template'],
-}
 
 export function podSecurity(
   parts: Lookup & { readonly log: Log },
@@ -83,10 +72,7 @@ function subjectOf(attributes: Attributes, object: KubeObject): PodLike | undefi
     }
     return { metadata: pod.metadata, spec: pod.spec }
   }
-  const path = templatePaths[kind.group === '' ? kind.resource : `${kind.resource}.${kind.group}`]
-  if (path === undefined || subresource !== '') return undefined
-  const template = trusted<PodTemplateSpec | undefined>(valueAt(object, path))
-  return template?.spec === undefined ? undefined : { metadata: template.metadata, spec: template.spec }
+  return kind.schema === undefined && subresource === '' ? podIn(object) : undefined
 }
 
 /** Of what a standard looks at, an update of a pod changes images and adds containers. */
@@ -110,7 +96,7 @@ function judgePod(
   const { kind, name, namespace, warnings, annotations = {} } = attributes
   if (isCore(attributes, 'pods')) {
     annotations[`${audits}/enforce-policy`] = policyText(enforce)
-    const found = violationsOf(subject, enforce.level)
+    const found = violationsOf(subject, enforce)
     if (found.length > 0) {
       throw forbidden(
         kind,
@@ -121,9 +107,9 @@ function judgePod(
   }
   const wouldViolate = (policy: LevelVersion, found: readonly Violation[]): string =>
     `would violate PodSecurity ${JSON.stringify(policyText(policy))}: ${violationText(found)}`
-  const warned = violationsOf(subject, warn.level)
+  const warned = violationsOf(subject, warn)
   if (warned.length > 0) warnings?.push(wouldViolate(warn, warned))
-  const audited = violationsOf(subject, audit.level)
+  const audited = violationsOf(subject, audit)
   if (audited.length === 0) return
   annotations[`${audits}/audit-violations`] = wouldViolate(audit, audited)
   const object = { resource: kind.resource, namespace, name }
@@ -170,7 +156,7 @@ export function namespaceWarnings(
   const checked = running.slice(0, podsMax)
   const names = new Map<string, string[]>()
   for (const { metadata, spec } of checked) {
-    const found = spec === undefined ? [] : violationsOf({ metadata, spec }, enforce.level)
+    const found = spec === undefined ? [] : violationsOf({ metadata, spec }, enforce)
     if (found.length === 0) continue
     const reasons = found.map(({ reason }) => reason).join(', ')
     names.set(reasons, [...(names.get(reasons) ?? []), metadata?.name ?? ''])

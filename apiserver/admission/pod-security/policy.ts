@@ -21,7 +21,6 @@ export interface LevelVersion {
 export type Policy = Readonly<Record<Mode, LevelVersion>>
 
 export const levels = ['privileged', 'baseline', 'restricted'] as const
-const modes = ['enforce', 'audit', 'warn'] as const
 const prefix = 'pod-security.kubernetes.io/'
 const privileged: LevelVersion = { level: 'privileged', version: 'latest' }
 
@@ -65,9 +64,15 @@ export function policyOf(
       version: isVersion ? (versionText ?? fallback.version) : 'latest',
     }
   }
-  const [enforce, audit, warn] = modes.map(read)
+  const [enforce, audit, warn] = [read('enforce'), read('audit'), read('warn')]
+  // Unless the namespace says otherwise, a workload is warned of what its pods would be refused for.
+  const followsEnforce =
+    labels[`${prefix}enforce`] === enforce.level &&
+    labels[`${prefix}warn`] === undefined &&
+    levels.indexOf(enforce.level) > levels.indexOf(warn.level)
+  const { version } = labels[`${prefix}warn-version`] === undefined ? enforce : warn
   return {
-    policy: { enforce: enforce ?? privileged, audit: audit ?? privileged, warn: warn ?? privileged },
+    policy: { enforce, audit, warn: followsEnforce ? { level: enforce.level, version } : warn },
     problems,
   }
 }

@@ -15,6 +15,7 @@ import { CelError, CostError } from '../../../api/cel/errors.ts'
 import { CostMeter, type Variables } from '../../../api/cel/evaluator.ts'
 import { costPerCallMax, costPerObjectMax, type Program } from '../../../api/cel/program.ts'
 import { CelMap, type CelValue, toJson } from '../../../api/cel/values.ts'
+import type { CostListener } from '../../../api/kind.ts'
 
 const messageBytesMax = 5 * 1024
 const spentText =
@@ -37,7 +38,12 @@ export interface PolicyOutcome {
 
 /** What the expressions of a policy may still cost together. */
 class Budget {
+  readonly #onCost: CostListener | undefined
   #left = costPerObjectMax
+
+  constructor(onCost: CostListener | undefined) {
+    this.#onCost = onCost
+  }
 
   /** The value, or why there is none. */
   evaluate(
@@ -45,7 +51,7 @@ class Budget {
     variables: Variables,
   ): { readonly value: CelValue } | { readonly failure: string } {
     if (this.#left <= 0) return { failure: spentText }
-    const meter = new CostMeter(Math.min(costPerCallMax, this.#left))
+    const meter = new CostMeter(Math.min(costPerCallMax, this.#left), this.#onCost)
     try {
       return { value: program.evaluate(variables, meter) }
     } catch (error) {
@@ -82,8 +88,12 @@ function messageOf({ validation, message }: ValidationProgram, variables: Variab
 }
 
 /** Evaluates all validations and annotations of a policy. */
-export function evaluatePolicy(policy: PolicyProgram, given: Variables): PolicyOutcome {
-  const budget = new Budget()
+export function evaluatePolicy(
+  policy: PolicyProgram,
+  given: Variables,
+  onCost?: CostListener,
+): PolicyOutcome {
+  const budget = new Budget(onCost)
   const variables = withPolicyVariables(policy, given, budget)
   const violations: Violation[] = []
   const failures: Violation[] = []
@@ -108,8 +118,13 @@ export function evaluatePolicy(policy: PolicyProgram, given: Variables): PolicyO
 }
 
 /** The patch that one mutation gives, as JSON. Each has a budget of its own. @throws CelError */
-export function evaluateMutation(policy: PolicyPreamble, program: Program, given: Variables): unknown {
-  const budget = new Budget()
+export function evaluateMutation(
+  policy: PolicyPreamble,
+  program: Program,
+  given: Variables,
+  onCost?: CostListener,
+): unknown {
+  const budget = new Budget(onCost)
   const result = budget.evaluate(program, withPolicyVariables(policy, given, budget))
   if ('failure' in result) throw new CelError(result.failure)
   return toJson(result.value)

@@ -84,14 +84,21 @@ async function invoke(
   }
   const answers = new AccessAnswers(parts.authorizer, attributes.user)
   const inputs = (object: KubeObject) => inputsOf(parts, invocation, { ...attributes, object }, answers)
-  const matching = await evaluateConditions(program.conditions, (await inputs(given)).variables, answers)
+  const matching = await evaluateConditions(
+    program.conditions,
+    (await inputs(given)).variables,
+    answers,
+    attributes.onCost,
+  )
   if (matching.outcome === 'failed') fail(matching.message)
   if (matching.outcome !== 'matches') return undefined
   let current = given
   for (const mutation of program.mutations) {
     const { object = current, variables } = await inputs(current)
     try {
-      const patch = await answers.settle(() => evaluateMutation(program, mutation.program, variables))
+      const patch = await answers.settle(() =>
+        evaluateMutation(program, mutation.program, variables, attributes.onCost),
+      )
       const next = patched(kind, object, mutation, patch)
       if (!deepEqual(next, object)) current = await parts.equivalents.convert(next, kind, attributes.kind)
     } catch (error) {

@@ -59,12 +59,12 @@ async function judge(
 ): Promise<readonly Objection[]> {
   const { policy, binding, program } = invocation
   const { variables } = await inputsOf(parts, invocation, attributes, answers)
-  const matching = await evaluateConditions(program.conditions, variables, answers)
+  const matching = await evaluateConditions(program.conditions, variables, answers, attributes.onCost)
   if (matching.outcome === 'excluded') return []
   const { violations, failures, annotations } =
     matching.outcome === 'failed'
       ? { violations: [], annotations: [], failures: [matching] }
-      : await answers.settle(() => evaluatePolicy(program, variables))
+      : await answers.settle(() => evaluatePolicy(program, variables, attributes.onCost))
   const names = { policy: policy.metadata.name ?? '', binding: binding.metadata.name ?? '' }
   const found = [
     ...violations.map(({ message, reason }) => ({ ...names, message, reason })),

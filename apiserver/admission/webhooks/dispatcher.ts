@@ -7,7 +7,9 @@
 import type { Kind, KubeObject } from '../../../api/kind.ts'
 import { badRequest, forbidden, internalError } from '../../../api/meta/status.ts'
 import { messageOf } from '../../../platform/assert.ts'
+import type { Clock } from '../../../platform/clock.ts'
 import type { Log } from '../../../platform/log.ts'
+import type { Metrics } from '../../../platform/metrics.ts'
 import { uuid, type Random } from '../../../platform/random.ts'
 import type { Authorizer } from '../../authz/authorizer.ts'
 import type { WebhookClient } from '../../webhooks/webhook-client.ts'
@@ -20,6 +22,7 @@ import { matchesNamespace, matchesObjects } from '../matching/selectors.ts'
 import type { Attributes } from '../plugin.ts'
 import type { Hook } from './hooks.ts'
 import { readReview, refusal, reviewOf, type ReviewAnswer, reviewVersion } from './review.ts'
+import { countCall, type WebhookCall } from './webhook-metrics.ts'
 
 const timeoutSecondsDefault = 10
 
@@ -29,6 +32,8 @@ export interface WebhookParts extends Lookup {
   readonly equivalents: Equivalents
   readonly random: Random
   readonly log: Log
+  readonly clock: Clock
+  readonly metrics: Metrics
 }
 
 /** A webhook that is to be asked, with the objects in the version in which its rule matched. */
@@ -59,7 +64,7 @@ export async function invocationOf(
   if (hook.conditions.length === 0) return invocation
   const answers = new AccessAnswers(parts.authorizer, attributes.user)
   const variables = requestVariables({ ...attributes, object, oldObject }, kind, answers)
-  const matching = await evaluateConditions(hook.conditions, variables, answers)
+  const matching = await evaluateConditions(hook.conditions, variables, answers, attributes.onCost)
   if (matching.outcome === 'matches') return invocation
   if (matching.outcome === 'excluded' || webhook.failurePolicy === 'Ignore') return undefined
   throw forbidden(attributes.kind, attributes.name, matching.message)
@@ -81,7 +86,15 @@ export async function ask(
   if (attributes.dryRun && sideEffects !== 'None' && sideEffects !== 'NoneOnDryRun') {
     throw badRequest(`admission webhook ${JSON.stringify(name)} does not support dry run`)
   }
+  const startMs = parts.clock.monotonicMs()
   const answer = await attempt(parts, invocation, attributes, isMutating)
+  countCall(parts.metrics, {
+    name,
+    type: isMutating ? 'admit' : 'validating',
+    operation: attributes.operation,
+    seconds: (parts.clock.monotonicMs() - startMs) / 1000,
+    outcome: outcomeOf(answer, invocation.hook),
+  })
   if (answer instanceof Error) {
     const message = `failed calling webhook ${JSON.stringify(name)}: ${answer.message}`
     if (webhook.failurePolicy !== 'Ignore') throw internalError(message)
@@ -96,6 +109,11 @@ export async function ask(
   for (const warning of answer.warnings) attributes.warnings?.push(warning)
   if (!answer.allowed) throw refusal(name, answer.status)
   return answer
+}
+
+function outcomeOf(answer: ReviewAnswer | Error, { webhook }: Hook): WebhookCall['outcome'] {
+  if (answer instanceof Error) return webhook.failurePolicy === 'Ignore' ? 'ignored' : 'failed'
+  return answer.allowed ? 'allowed' : 'denied'
 }
 
 async function attempt(

@@ -148,13 +148,19 @@ void t.test('a refusal is told in upstream’s words, for writes, deletions and 
   const refused = await world.call('POST', `${core}/configmaps`, configMap('bad'))
   t.equal(refused.status, 403)
   t.equal(refused.json['message'], 'admission webhook "gate.example.com" denied the request: not today')
-  t.equal((await world.call('DELETE', `${core}/configmaps/fine`)).status, 403)
+  t.equal(
+    (await world.call('DELETE', `${core}/configmaps/fine?propagationPolicy=Orphan&dryRun=All`)).status,
+    403,
+  )
+  t.match(asked.at(-1), { dryRun: true, options: { kind: 'DeleteOptions', propagationPolicy: 'Orphan' } })
   t.equal(asked.at(-1)?.['object'], null)
   t.equal(asked.at(-1)?.['oldObject']?.['metadata']?.['name'], 'fine')
   const connect = await world.call('GET', `${core}/pods/p/proxy/x/y`)
   t.match(connect.json['message'], /gate.example.com/)
   t.same(asked.at(-1)?.['object'], { kind: 'PodProxyOptions', apiVersion: 'v1', path: '/x/y' })
   t.equal(asked.at(-1)?.['operation'], 'CONNECT')
+  t.equal((await world.upgrade(`${core}/pods/p/attach?stdin=1`)).status, 403)
+  t.match(asked.at(-1)?.['object'], { kind: 'PodAttachOptions', stdin: true })
   await world.close()
 })
 

@@ -1,27 +1,27 @@
 /**
  * Requests for resources: finds the kind, checks that it knows the verb, and calls the verb's file.
  */
-import { subresourcesOf } from '../../api/meta/kind-definition.ts'
-import { methodNotSupported, pageNotFound } from '../../api/meta/status.ts'
-import type { Kind, Verb } from '../../api/kind.ts'
-import type { HttpResponse } from '../../platform/network.ts'
-import type { Exchange } from '../pipeline/exchange.ts'
-import type { RequestInfo } from '../pipeline/request-info.ts'
-import { weighAnswer } from '../pipeline/weigh.ts'
-import type { Parts } from '../parts.ts'
-import { metricsGroup } from '../resource-metrics/kinds.ts'
-import { serveResourceMetrics } from '../resource-metrics/resource-metrics.ts'
-import { findSubresource } from '../subresources/catalog.ts'
-import { createVerb } from './create.ts'
-import { deleteCollectionVerb, deleteVerb } from './delete.ts'
-import { getVerb } from './get.ts'
-import { listObjects } from './list.ts'
-import { parseListOptions, parseSelection } from './list-options.ts'
-import { bytesAtOnce, listResponse } from './encode-list.ts'
-import { patchVerb } from './patch.ts'
-import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
-import { updateVerb } from './update.ts'
-import { watchObjects } from './watch.ts'
+import { subresourcesOf } from '../api/meta/kind-definition.ts'
+import { methodNotSupported, pageNotFound } from '../api/meta/status.ts'
+import type { Kind, Verb } from '../api/kind.ts'
+import type { HttpResponse } from '../platform/network.ts'
+import { noteDeprecatedUse } from './endpoints/server-metrics.ts'
+import type { Exchange } from './pipeline/exchange.ts'
+import type { RequestInfo } from './pipeline/request-info.ts'
+import { weighAnswer } from './pipeline/weigh.ts'
+import type { Parts } from './parts.ts'
+import { metricsGroup } from './resource-metrics/kinds.ts'
+import { serveResourceMetrics } from './resource-metrics/resource-metrics.ts'
+import { actionOf, findSubresource } from './subresources/catalog.ts'
+import { createVerb } from './verbs/create.ts'
+import { deleteCollectionVerb, deleteVerb } from './verbs/delete.ts'
+import { getVerb } from './verbs/get.ts'
+import { listObjects } from './verbs/list.ts'
+import { parseListOptions, parseSelection } from './verbs/list-options.ts'
+import { bytesAtOnce, listResponse } from './verbs/encode-list.ts'
+import { encodeContext, type ResourceExchange } from './verbs/resource-exchange.ts'
+import { updateVerb } from './verbs/update.ts'
+import { watchObjects } from './verbs/watch.ts'
 
 /** @throws ApiError 404, 405 and whatever the verb throws */
 export async function serveResource(parts: Parts, exchange: Exchange): Promise<HttpResponse> {
@@ -31,7 +31,10 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
     throw info.name === '' ? methodNotSupported(kind, info.verb) : pageNotFound()
   if (!kind.namespaced && info.namespace !== '' && !isNamespaceItself(info)) throw pageNotFound()
   const request = { ...exchange, kind }
-  if (kind.deprecation !== undefined) exchange.warnings.push(kind.deprecation)
+  if (kind.deprecation !== undefined) {
+    exchange.warnings.push(kind.deprecation)
+    noteDeprecatedUse(parts.powers.metrics, kind)
+  }
   if (info.subresource !== '') return await serveSubresource(parts, request)
   if (!kind.verbs.some((verb) => verb === info.verb) || isMisplaced(info))
     throw methodNotSupported(kind, info.verb)
@@ -107,11 +110,10 @@ async function serveVerb(parts: Parts, request: ResourceExchange, verb: Verb): P
     case 'watch':
       return await watchVerb(parts, request)
     case 'create':
-      return await createVerb(parts, request)
+      return await (request.kind.isAction ? actionOf(request.kind) : createVerb)(parts, request)
     case 'update':
-      return await updateVerb(parts, request, '')
     case 'patch':
-      return await patchVerb(parts, request, '')
+      return await updateVerb(parts, request)
     case 'delete':
       return await deleteVerb(parts, request)
     case 'deletecollection':
@@ -130,9 +132,8 @@ async function serveSubresource(parts: Parts, request: ResourceExchange): Promis
     case 'get':
       return await getVerb(parts, request)
     case 'update':
-      return await updateVerb(parts, request, info.subresource)
     case 'patch':
-      return await patchVerb(parts, request, info.subresource)
+      return await updateVerb(parts, request)
     default:
       throw methodNotSupported(kind, info.verb)
   }

@@ -1,0 +1,38 @@
+/** Calls of admission webhooks, under upstream's names (k8s.io/apiserver pkg/admission/metrics). */
+import type { Metrics } from '../../../platform/metrics.ts'
+import type { Operation } from '../plugin.ts'
+
+export interface WebhookCall {
+  readonly name: string
+  readonly type: 'admit' | 'validating'
+  readonly operation: Operation
+  readonly seconds: number
+  /** `ignored`: it failed, and its failure policy let the request pass. */
+  readonly outcome: 'allowed' | 'denied' | 'failed' | 'ignored'
+}
+
+export function countCall(metrics: Metrics, { name, type, operation, seconds, outcome }: WebhookCall): void {
+  const prefix = 'apiserver_admission_webhook'
+  const count = (suffix: string, help: string, labels: Readonly<Record<string, string>>): void =>
+    metrics.counter({ name: `${prefix}_${suffix}`, help, labels: Object.keys(labels) }).add(1, labels)
+  const isRejected = outcome === 'denied' || outcome === 'failed'
+  const labels = { name, type, operation, rejected: String(isRejected) }
+  const durations = metrics.histogram({
+    name: `${prefix}_admission_duration_seconds`,
+    help: 'Time that each webhook takes.',
+    labels: Object.keys(labels),
+    buckets: [0.005, 0.025, 0.1, 0.5, 1, 2.5, 10, 25],
+  })
+  durations.observe(seconds, labels)
+  count('request_total', 'Calls of each webhook.', labels)
+  if (outcome === 'ignored')
+    count('fail_open_count', 'Failed calls that let their request pass.', { name, type })
+  if (!isRejected) return
+  const errorType = outcome === 'failed' ? 'calling_webhook_error' : 'no_error'
+  count('rejection_count', 'Requests that a webhook, or its failure, refused.', {
+    name,
+    type,
+    operation,
+    error_type: errorType,
+  })
+}

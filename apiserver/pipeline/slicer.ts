@@ -1,0 +1,27 @@
+/** Long work on many small things, cut into slices between which the event loop serves others. */
+import { type Clock, sleep } from '../../platform/clock.ts'
+
+const sliceMs = 10
+
+/** One for each response: a slice may span several calls. */
+export class Slicer {
+  readonly #clock: Clock
+  #spentMs = 0
+
+  constructor(clock: Clock) {
+    this.#clock = clock
+  }
+
+  async map<T, R>(items: readonly T[], work: (item: T) => R): Promise<readonly R[]> {
+    const results: R[] = []
+    for (const item of items) {
+      const startMs = this.#clock.monotonicMs()
+      results.push(work(item))
+      this.#spentMs += this.#clock.monotonicMs() - startMs
+      if (this.#spentMs < sliceMs) continue
+      this.#spentMs = 0
+      await sleep(this.#clock, 0)
+    }
+    return results
+  }
+}

@@ -1,0 +1,139 @@
+/**
+ * Where `/proxy/…` of a node, a pod or a service leads. A node is its
+ * kubelet (over TLS), a pod its own address, a service one of its ready pods. `name`, `name:port` and
+ * `scheme:name:port` say where; certificates of pods are not verified. `proxyable-address.ts` says which
+ * addresses are out of reach.
+ * Source: k8s.io/kubernetes pkg/registry/core/{pod,service}/…/ResourceLocation.
+ */
+import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
+import { pods } from '../../api/core/pod.ts'
+import { trusted } from '../../api/meta/json.ts'
+import { badRequest, serviceUnavailable } from '../../api/meta/status.ts'
+import type { KubeObject } from '../../api/kind.ts'
+import type { EndpointSlice, Pod, Service } from '../../api/types.ts'
+import { formatAddress, type HttpClient } from '../../platform/network.ts'
+import type { Parts } from '../parts.ts'
+import { collectionPrefix, objectKey } from '../storage/keys.ts'
+import type { ResourceExchange } from '../verbs/resource-exchange.ts'
+import { findSubject, kubeletAddress } from './kubelet-connection.ts'
+import { addressProblem, demandProxyable } from './proxyable-address.ts'
+
+const httpPort = 80
+const portMax = 65_535
+
+export interface Target {
+  readonly client: HttpClient
+  readonly base: string
+}
+
+/** @throws ApiError 400, 404, 503 */
+export async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target> {
+  const place = parsePlace(request.info.name)
+  switch (request.kind.resource) {
+    case 'nodes':
+      return await nodeTarget(parts, place)
+    case 'pods':
+      return { client: parts.plain, base: await podUrl(parts, request, place) }
+    default:
+      return { client: parts.plain, base: await serviceUrl(parts, request, place) }
+  }
+}
+
+interface Place {
+  readonly scheme: 'http' | 'https'
+  readonly name: string
+  /** A number, a Service port's name, or '' for the first. */
+  readonly port: string
+}
+
+/** `name`, `name:port`, `scheme:name:port`. @throws ApiError 400 */
+export function parsePlace(text: string): Place {
+  const parts = text.split(':')
+  const [scheme = '', name = '', port = ''] = parts.length === 3 ? parts : ['', ...parts]
+  if (parts.length > 3 || name === '' || !['', 'http', 'https'].includes(scheme))
+    throw badRequest(
+      `invalid proxy target ${JSON.stringify(text)}: use name, name:port or scheme:name:port, scheme http or https`,
+    )
+  return { scheme: scheme === 'https' ? 'https' : 'http', name, port }
+}
+
+async function nodeTarget(parts: Parts, { scheme, name, port }: Place): Promise<Target> {
+  const kubelet = await kubeletAddress(parts, name)
+  // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's
+  // own certificate towards kubelets opens nothing else.
+  if (port === '' || portNumber(port) === kubelet.port)
+    return { client: parts.kubelets, base: `https://${formatAddress(kubelet)}` }
+  demandProxyable(kubelet.host)
+  return { client: parts.plain, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
+}
+
+async function podUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
+  const pod = trusted<Pod>(await findNamed(parts, request, place.name))
+  const host = pod.status?.podIP ?? ''
+  if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
+  demandProxyable(host)
+  const first = pod.spec?.containers.flatMap((container) => container.ports ?? [])[0]?.containerPort
+  const port = place.port === '' ? (first ?? httpPort) : portNumber(place.port)
+  return `${place.scheme}://${formatAddress({ host, port })}`
+}
+
+function portNumber(text: string): number {
+  const port = Number(text)
+  if (/^\d{1,5}$/.test(text) && port >= 1 && port <= portMax) return port
+  throw badRequest(`invalid port ${JSON.stringify(text)}: must be a number from 1 to ${portMax}`)
+}
+
+async function findNamed(parts: Parts, request: ResourceExchange, name: string): Promise<KubeObject> {
+  return await findSubject(parts, { ...request, info: { ...request.info, name } })
+}
+
+async function serviceUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
+  const { namespace } = request.info
+  const service = trusted<Service>(await findNamed(parts, request, place.name))
+  const wanted = (service.spec?.ports ?? []).find(
+    (port) => place.port === '' || [port.name, String(port.port)].includes(place.port),
+  )
+  if (wanted === undefined)
+    throw serviceUnavailable(
+      `no service port ${JSON.stringify(place.port)} found for service ${JSON.stringify(place.name)}`,
+    )
+  const { objects } = await parts.storage.list({ prefix: collectionPrefix(endpointSlices, namespace) })
+  const choices = objects
+    .map((stored) => trusted<EndpointSlice>(stored.object()))
+    .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === place.name)
+    .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
+  const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
+  for (const choice of [...choices.slice(start), ...choices.slice(0, start)]) {
+    if (await isPodAddress(parts, namespace, choice)) return `${place.scheme}://${formatAddress(choice)}`
+  }
+  throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(place.name)}`)
+}
+
+interface Backend {
+  readonly host: string
+  readonly port: number
+  /** '' for an endpoint that is no pod. */
+  readonly pod: string
+}
+
+function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] {
+  const port = (slice.ports ?? []).find((candidate) => (candidate.name ?? '') === portName)?.port
+  if (port === undefined) return []
+  return (slice.endpoints ?? [])
+    .filter((endpoint) => endpoint.conditions?.ready !== false)
+    .flatMap(({ addresses, targetRef }) => {
+      const pod = targetRef?.kind === 'Pod' ? (targetRef.name ?? '') : ''
+      return addresses.map((host) => ({ host, port, pod }))
+    })
+}
+
+/**
+ * Endpoints are whatever somebody wrote; only an address that one of the namespace's pods has is connected
+ * to.
+ */
+async function isPodAddress(parts: Parts, namespace: string, { host, pod }: Backend): Promise<boolean> {
+  if (pod === '' || addressProblem(host) !== undefined) return false
+  const found = await parts.storage.get(objectKey(pods, namespace, pod))
+  const { status } = found ? trusted<Pod>(found.object()) : { status: undefined }
+  return status?.podIP === host || (status?.podIPs ?? []).some(({ ip }) => ip === host)
+}

@@ -1,0 +1,95 @@
+/**
+ * What a PUT or a PATCH asks for, as a function of the present object: for objects and for every subresource
+ * that can be changed. Source: k8s.io/apiserver pkg/endpoints/handlers/{update,patch}.go.
+ */
+import type { KubeObject } from '../../api/kind.ts'
+import { decodeValue, mediaTypeOf, parseJson } from '../../api/meta/codec.ts'
+import { invalidValue } from '../../api/meta/field-error.ts'
+import { deepClone } from '../../api/meta/json.ts'
+import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
+import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
+import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
+import { findDefinition } from '../../api/meta/schema.ts'
+import { ApiError, badRequest, invalid, unsupportedMediaType } from '../../api/meta/status.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { Parts } from '../parts.ts'
+import { readBody } from '../pipeline/read-body.ts'
+import { applyIntent, readIntent } from './apply.ts'
+import { bodyKind, type ResourceExchange } from './resource-exchange.ts'
+import { applyPatchType } from './write-options.ts'
+import { checkPlace, readObject, type WriteCall } from './write-scope.ts'
+
+export interface RequestedChange {
+  /** Called again after a lost race. @throws ApiError 400, 409, 422 */
+  readonly apply: (current: KubeObject) => KubeObject
+  /** The object where there is none yet; absent for a request that cannot create. */
+  readonly create?: () => KubeObject
+}
+
+const jsonPatchType = 'application/json-patch+json'
+const mergePatchType = 'application/merge-patch+json'
+const strategicPatchType = 'application/strategic-merge-patch+json'
+
+/** @throws ApiError 400, 413, 415 */
+export async function readChange(
+  parts: Pick<Parts, 'registry'>,
+  request: ResourceExchange,
+  call: WriteCall,
+): Promise<RequestedChange> {
+  if (request.info.verb === 'update') {
+    const object = await readObject(request, call.options)
+    checkPlace(request, object)
+    return { apply: () => object, ...(request.kind.createsOnUpdate ? { create: () => object } : {}) }
+  }
+  if (call.scope.isApply) {
+    const intent = await readIntent(request, call)
+    const apply = (live?: KubeObject): KubeObject => applyIntent(parts, call, { intent, live })
+    return { apply, create: apply }
+  }
+  const patched = patcherOf(request, parsePatch(await readBody(request.http.body)))
+  return { apply: (current) => decodePatched(request, call, patched(current)) }
+}
+
+function patcherOf(
+  { kind, http, weigh }: ResourceExchange,
+  patch: unknown,
+): (current: KubeObject) => unknown {
+  switch (mediaTypeOf(http.headers['content-type'] ?? '')) {
+    case jsonPatchType:
+      return (current) => applyJsonPatch(current, patch, (bytes) => weigh?.('write', bytes))
+    case mergePatchType:
+      return (current) => applyMergePatch(deepClone(current), patch)
+    case strategicPatchType: {
+      const definition = findDefinition(kind.definition)
+      if (!definition) throw unsupportedMediaType([jsonPatchType, mergePatchType, applyPatchType])
+      return (current) => applyStrategicMergePatch(deepClone(current), patch, definition)
+    }
+    default:
+      throw unsupportedMediaType([jsonPatchType, mergePatchType, strategicPatchType, applyPatchType])
+  }
+}
+
+function parsePatch(bytes: Uint8Array): unknown {
+  try {
+    return parseJson(bytes)
+  } catch (error) {
+    throw badRequest(`error decoding patch: ${messageOf(error)}`)
+  }
+}
+
+function decodePatched(
+  { kind, info, warnings }: ResourceExchange,
+  call: WriteCall,
+  value: unknown,
+): KubeObject {
+  try {
+    const decoded = decodeValue(deepClone(value), bodyKind(kind), call.options.fieldValidation)
+    warnings.push(...decoded.warnings)
+    return decoded.object
+  } catch (error) {
+    if (!(error instanceof ApiError)) throw error
+    throw invalid({ group: kind.group, resource: kind.kind }, info.name, [
+      invalidValue('patch', '', error.message),
+    ])
+  }
+}

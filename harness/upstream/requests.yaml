@@ -1,0 +1,239 @@
+# Stories of requests, by name. `requests.ts` says what a step consists of.
+applying:
+  creates:
+    send: apply /apis/apps/v1/~/deployments/web?fieldManager=author
+    body: &deployment
+      apiVersion: apps/v1
+      kind: Deployment
+      metadata: {name: web}
+      spec:
+        replicas: 2
+        selector: {matchLabels: {a: b}}
+        template: {metadata: {labels: {a: b}}, spec: &pod {containers: [{name: c, image: x}]}}
+    show: &owners [spec.replicas, metadata.managedFields.*.manager, metadata.managedFields.*.fieldsV1]
+  needs a manager: {send: apply /apis/apps/v1/~/deployments/web, body: *deployment}
+  needs an apiVersion: {send: apply /api/v1/~/configmaps/a?fieldManager=m, body: {kind: ConfigMap, metadata: {name: a}}}
+  needs a kind: {send: apply /api/v1/~/configmaps/a?fieldManager=m, body: {apiVersion: v1, metadata: {name: a}}}
+  refuses an unknown field: {send: apply /apis/apps/v1/~/deployments/web?fieldManager=author, body: {<<: *deployment, odd: 1}}
+  refuses an old resourceVersion:
+    send: apply /apis/apps/v1/~/deployments/web?fieldManager=author
+    body: {<<: *deployment, metadata: {name: web, resourceVersion: "1"}}
+  does not create what has a uid:
+    send: apply /apis/apps/v1/~/deployments/gone?fieldManager=author
+    body: {<<: *deployment, metadata: {name: gone, uid: a}}
+  alone takes force: {send: merge /apis/apps/v1/~/deployments/web?force=true, body: {}}
+  a status owns no spec:
+    send: apply /apis/apps/v1/~/deployments/web/status?fieldManager=operator
+    body: {<<: *deployment, spec: {replicas: 9}, status: {replicas: 1}}
+    show: *owners
+  a scale conflicts:
+    send: apply /apis/apps/v1/~/deployments/web/scale?fieldManager=scaler
+    body: &scale {apiVersion: autoscaling/v1, kind: Scale, metadata: {name: web}, spec: {replicas: 5}}
+    show: [message]
+  a scale by force: {send: apply /apis/apps/v1/~/deployments/web/scale?fieldManager=scaler&force=true, body: *scale, show: [kind, spec]}
+  the scaler owns the replicas: {send: GET /apis/apps/v1/~/deployments/web, show: *owners}
+  the author conflicts: {send: apply /apis/apps/v1/~/deployments/web?fieldManager=author, body: *deployment, show: [message]}
+  a strict scale: {send: PUT /apis/apps/v1/~/deployments/web/scale?fieldValidation=Strict, body: {<<: *scale, odd: 1}}
+  a scale warns: {send: merge /apis/apps/v1/~/deployments/web/scale, body: {odd: 1}}
+  an object without managers: {send: POST /api/v1/~/configmaps, body: {metadata: {name: old}, data: {a: b}}}
+  has them removed: {send: merge /api/v1/~/configmaps/old, body: {metadata: {managedFields: [{}]}}, show: *owners}
+  and keeps its fields:
+    send: apply /api/v1/~/configmaps/old?fieldManager=m
+    body: {apiVersion: v1, kind: ConfigMap, metadata: {name: old}, data: {c: d}}
+    show: *owners
+
+patching:
+  a map: {send: POST /api/v1/~/configmaps, body: {metadata: {name: a}, data: {a: b}}}
+  an unknown field: {send: strategic /api/v1/~/configmaps/a, body: {odd: 1}}
+  an unknown field, strictly: {send: merge /api/v1/~/configmaps/a?fieldValidation=Strict, body: {odd: 1}}
+  a wrong type: {send: merge /api/v1/~/configmaps/a, body: {data: {a: 1}}}
+  another name: {send: merge /api/v1/~/configmaps/a, body: {metadata: {name: b}}}
+  an old resourceVersion: {send: merge /api/v1/~/configmaps/a, body: {metadata: {resourceVersion: "1"}}}
+  a failed test: {send: json /api/v1/~/configmaps/a, body: [{op: test, path: /data/a, value: c}]}
+  what is missing: {send: merge /api/v1/~/configmaps/b, body: {}}
+  no type of patch: {send: PATCH /api/v1/~/configmaps/a, body: {}}
+  a manager that cannot be printed: {send: merge /api/v1/~/configmaps/a?fieldManager=%07, body: {}}
+  an ingress:
+    send: POST /apis/networking.k8s.io/v1/~/ingresses
+    body: {metadata: {name: a}, spec: {defaultBackend: {service: {name: s, port: {number: 80}}}}}
+  its status takes metadata:
+    send: merge /apis/networking.k8s.io/v1/~/ingresses/a/status
+    body: {metadata: {annotations: {a: b}, labels: {c: d}}}
+    show: [metadata.annotations, metadata.labels]
+
+pod-parts:
+  a quota:
+    send: POST /api/v1/~/resourcequotas
+    body: {metadata: {name: q}, spec: {hard: {requests.cpu: "1"}, scopes: [NotBestEffort]}}
+  is counted: {send: merge /api/v1/~/resourcequotas/q/status, body: {status: {hard: {requests.cpu: "1"}, used: {requests.cpu: "0"}}}}
+  a pod:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: a}, spec: {containers: [{name: c, image: x, resources: {requests: {cpu: 100m}}}]}}
+  is resized by apply:
+    send: apply /api/v1/~/pods/a/resize?fieldManager=m&force=true
+    body: {apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {containers: [{name: c, resources: {requests: {cpu: 200m}}}]}}
+    show: [spec.containers.0.resources, metadata.managedFields.*.manager]
+  not beyond the quota:
+    send: strategic /api/v1/~/pods/a/resize
+    body: {spec: {containers: [{name: c, resources: {requests: {cpu: "2"}}}]}}
+    show: [message]
+  strictly: {send: merge /api/v1/~/pods/a/resize?fieldValidation=Strict, body: {odd: 1}}
+  is debugged by apply:
+    send: apply /api/v1/~/pods/a/ephemeralcontainers?fieldManager=m
+    body: {apiVersion: v1, kind: Pod, metadata: {name: a}, spec: {ephemeralContainers: [{name: e, image: x}]}}
+    show: [spec.ephemeralContainers]
+
+scoped-quota:
+  a quota: {send: POST /api/v1/~/resourcequotas, body: {metadata: {name: q}, spec: {hard: {pods: "1"}, scopes: [Terminating]}}}
+  is counted: {send: merge /api/v1/~/resourcequotas/q/status, body: {status: {hard: {pods: "1"}, used: {pods: "0"}}}}
+  a pod outside of it: {send: POST /api/v1/~/pods, body: {metadata: {name: a}, spec: *pod}}
+  one within: {send: POST /api/v1/~/pods, body: {metadata: {name: b}, spec: {<<: *pod, activeDeadlineSeconds: 9}}}
+  is charged: {send: GET /api/v1/~/resourcequotas/q, show: [status.used]}
+  a second within: {send: POST /api/v1/~/pods, body: {metadata: {name: c}, spec: {<<: *pod, activeDeadlineSeconds: 9}}, show: [message]}
+  one that enters: {send: merge /api/v1/~/pods/a, body: {spec: {activeDeadlineSeconds: 9}}, show: [message]}
+
+deleting:
+  a map: {send: POST /api/v1/~/configmaps, body: {metadata: {name: a}}}
+  orphans by the query: {send: DELETE /api/v1/~/configmaps/a?dryRun=All&orphanDependents=true, show: &held [kind, metadata.finalizers]}
+  orphans not: {send: DELETE /api/v1/~/configmaps/a?dryRun=All&orphanDependents=false, show: *held}
+  in the foreground: {send: DELETE /api/v1/~/configmaps/a?dryRun=All&propagationPolicy=Foreground, show: *held}
+  in two ways: {send: DELETE /api/v1/~/configmaps/a?orphanDependents=true&propagationPolicy=Orphan}
+  another uid: {send: DELETE /api/v1/~/configmaps/a, body: {preconditions: {uid: b}}}
+  another uid by the query: {send: DELETE /api/v1/~/configmaps/a?dryRun=All&uid=b}
+  a finalizer: {send: merge /api/v1/~/configmaps/a, body: {metadata: {finalizers: [example.test/a]}}}
+  holds it: {send: DELETE /api/v1/~/configmaps/a?orphanDependents=false, show: *held}
+  a collection: {send: DELETE /api/v1/~/configmaps?labelSelector=a, show: [kind, items]}
+  a job: {send: POST /apis/batch/v1/~/jobs, body: {metadata: {name: a}, spec: {template: {spec: {<<: *pod, restartPolicy: Never}}}}}
+  orphans its pods: {send: DELETE /apis/batch/v1/~/jobs/a, show: *held}
+  a replication controller:
+    send: POST /api/v1/~/replicationcontrollers
+    body: {metadata: {name: a}, spec: {template: {metadata: {labels: {a: b}}, spec: *pod}}}
+  does so too: {send: DELETE /api/v1/~/replicationcontrollers/a, show: *held}
+  the namespace: {send: DELETE /api/v1/~, show: [status.phase]}
+  a second time: {send: DELETE /api/v1/~}
+  a system namespace: {send: DELETE /api/v1/namespaces/kube-public?dryRun=All}
+
+reading:
+  a map: {send: POST /api/v1/~/configmaps, body: {metadata: {name: a, labels: {n: "1"}}}}
+  another: {send: POST /api/v1/~/configmaps, body: {metadata: {name: b, labels: {n: "5"}}}}
+  a page: {send: GET /api/v1/~/configmaps?limit=1, show: [items.*.metadata.name, metadata.remainingItemCount]}
+  by a comparison: {send: GET /api/v1/~/configmaps?labelSelector=n%3E2, show: [items.*.metadata.name]}
+  by an unknown field: {send: GET /api/v1/~/configmaps?fieldSelector=a%3Db, show: [message]}
+  with a bad limit: {send: GET /api/v1/~/configmaps?limit=a}
+  with a bad token: {send: GET /api/v1/~/configmaps?continue=a}
+  with a match but no version: {send: GET /api/v1/~/configmaps?resourceVersionMatch=Exact}
+  as metadata:
+    send: GET /api/v1/~/configmaps
+    headers: {accept: application/json;as=PartialObjectMetadataList;v=v1;g=meta.k8s.io}
+    show: [kind, items.0.kind]
+  as text: {send: GET /api/v1/~/configmaps, headers: {accept: text/plain}}
+  an unknown subresource: {send: GET /api/v1/~/configmaps/a/status}
+  as somebody else:
+    send: POST /apis/authentication.k8s.io/v1/selfsubjectreviews
+    body: {}
+    headers: {impersonate-user: ann, impersonate-extra-a%2fb: c}
+    show: [status.userInfo]
+  with a key that is not escaped well:
+    send: POST /apis/authentication.k8s.io/v1/selfsubjectreviews
+    body: {}
+    headers: {impersonate-user: ann, impersonate-extra-%zz: c}
+  the issuer of tokens: {send: GET /.well-known/openid-configuration, show: [issuer, response_types_supported, subject_types_supported]}
+
+pod-security-levels:
+  restricted: {send: merge /api/v1/~, body: {metadata: {labels: {pod-security.kubernetes.io/enforce: restricted}}}}
+  refuses a pod: &plain {send: POST /api/v1/~/pods?dryRun=All, body: {metadata: {name: a}, spec: *pod}, show: [message]}
+  warns of a workload: {send: POST /apis/apps/v1/~/deployments?dryRun=All, body: *deployment}
+  as of 1.21: {send: merge /api/v1/~, body: {metadata: {labels: {pod-security.kubernetes.io/enforce-version: v1.21}}}}
+  asks for less: *plain
+  has older rules: &odd
+    <<: *plain
+    body:
+      metadata: {name: a}
+      spec:
+        securityContext:
+          runAsUser: 0
+          seLinuxOptions: {type: container_engine_t}
+          sysctls:
+          - {name: net.ipv4.ip_local_reserved_ports, value: "1"}
+          - {name: net.ipv4.tcp_fin_timeout, value: "1"}
+          - {name: net.ipv4.tcp_rmem, value: "1"}
+        containers: [{name: c, image: x, securityContext: {capabilities: {add: [SYS_ADMIN]}}}]
+  spares no Windows pod: &windows {<<: *plain, body: {metadata: {name: a}, spec: {<<: *pod, os: {name: windows}}}}
+  as of 1.29: {send: merge /api/v1/~, body: {metadata: {labels: {pod-security.kubernetes.io/enforce-version: v1.29}}}}
+  has newer rules: *odd
+  spares a Windows pod: *windows
+  as of 1.7: {send: merge /api/v1/~, body: {metadata: {labels: {pod-security.kubernetes.io/enforce-version: v1.7}}}}
+  asks for least: *plain
+
+admitting:
+  a default priority: {send: POST /apis/scheduling.k8s.io/v1/priorityclasses, body: {metadata: {name: usual}, value: 7, globalDefault: true}}
+  a runtime class:
+    send: POST /apis/node.k8s.io/v1/runtimeclasses
+    body: {metadata: {name: heavy}, handler: h, overhead: {podFixed: {cpu: 10m}}, scheduling: {nodeSelector: {a: b}}}
+  go into a pod:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: a}, spec: {<<: *pod, runtimeClassName: heavy}}
+    show: [spec.priority, spec.priorityClassName, spec.overhead, spec.nodeSelector, spec.tolerations]
+  the priority goes: {send: DELETE /apis/scheduling.k8s.io/v1/priorityclasses/usual}
+  a storage class: {send: POST /apis/storage.k8s.io/v1/storageclasses, body: {metadata: {name: fixed}, provisioner: example.test/a}}
+  a claim:
+    send: POST /api/v1/~/persistentvolumeclaims
+    body: {metadata: {name: a}, spec: {storageClassName: fixed, accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+    show: [metadata.finalizers]
+  is bound: {send: merge /api/v1/~/persistentvolumeclaims/a/status, body: {status: {phase: Bound}}}
+  cannot grow: &grow {send: merge /api/v1/~/persistentvolumeclaims/a, body: {spec: {resources: {requests: {storage: 2Gi}}}}}
+  until its class allows it: {send: merge /apis/storage.k8s.io/v1/storageclasses/fixed, body: {allowVolumeExpansion: true}}
+  grows: *grow
+
+defining:
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+    body:
+      metadata: {name: geese.farm.test}
+      spec:
+        group: farm.test
+        scope: Namespaced
+        names: {plural: geese, kind: Goose, listKind: Gaggle, categories: [birds]}
+        versions:
+        - &version
+          name: v1
+          served: true
+          storage: true
+          subresources: {status: {}, scale: {specReplicasPath: .spec.count, statusReplicasPath: .status.count}}
+          schema:
+            openAPIV3Schema:
+              type: object
+              properties:
+                status: {type: object, properties: {count: {type: integer}}}
+                spec:
+                  type: object
+                  properties: {count: {type: integer}}
+                  x-kubernetes-validations: [{rule: oldSelf.hasValue() || self.count == 1, optionalOldSelf: true}]
+        - {<<: *version, name: v1beta1, storage: false, deprecated: true, deprecationWarning: use v1}
+    show: [status.storedVersions]
+  is discovered: {send: GET /apis/farm.test/v1, show: [resources.*.name, resources.*.categories]}
+  a rule without an old value:
+    send: POST /apis/farm.test/v1/~/geese
+    body: &goose {apiVersion: farm.test/v1, kind: Goose, metadata: {name: web}, spec: {count: 2}}
+    show: [message]
+  an object: {send: apply /apis/farm.test/v1/~/geese/web?fieldManager=m, body: {<<: *goose, spec: {count: 1}}}
+  a rule with one: {send: apply /apis/farm.test/v1/~/geese/web?fieldManager=m, body: *goose, show: [metadata.generation]}
+  its status:
+    send: apply /apis/farm.test/v1/~/geese/web/status?fieldManager=operator
+    body: {<<: *goose, spec: {count: 7}, status: {count: 1}}
+    show: *owners
+  its scale: {send: apply /apis/farm.test/v1/~/geese/web/scale?fieldManager=scaler&force=true, body: *scale, show: [spec, status]}
+  its scale without a resourceVersion: {send: PUT /apis/farm.test/v1/~/geese/web/scale, body: {<<: *scale, spec: {replicas: 3}}, show: [spec]}
+  applied in another version:
+    send: apply /apis/farm.test/v1beta1/~/geese/web?fieldManager=m
+    body: {apiVersion: farm.test/v1beta1, kind: Goose, metadata: {name: web, labels: {a: b}}}
+  by the same manager:
+    send: apply /apis/farm.test/v1/~/geese/web?fieldManager=m
+    body: {apiVersion: farm.test/v1, kind: Goose, metadata: {name: web, labels: {a: c}}}
+    show: [metadata.labels, metadata.managedFields.*.manager]
+  a deprecated list: {send: GET /apis/farm.test/v1beta1/~/geese, show: [kind, items.0.apiVersion]}
+  no strategic patch: {send: strategic /apis/farm.test/v1/~/geese/web, body: {}}
+  no update without a resourceVersion: {send: PUT /apis/farm.test/v1/~/geese/web, body: *goose}
+  its stored version stays:
+    send: merge /apis/apiextensions.k8s.io/v1/customresourcedefinitions/geese.farm.test
+    body: {spec: {versions: [{<<: *version, name: v2}]}}
