@@ -10,7 +10,7 @@ import type { Processes } from '../../platform/processes.ts'
 import { type Image, ImageError } from './image-service.ts'
 import { type ImageStore } from './image-store.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
-import { type Descriptor, parseConfigFile, parseManifest, pickPlatform } from './manifest.ts'
+import { type Descriptor, parseManifest, pickPlatform } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
 
 export interface LoadOptions {
@@ -141,13 +141,12 @@ async function loadDocker(
         `cannot load ${options.path}: an image in it has no name; give one with --tag`,
       )
     const config = powers.files.readBytes(inside(source, entry.Config ?? ''))
-    const { diffIds } = parseConfigFile(config)
     const layers: LayerArchive[] = []
-    for (const [index, path] of (entry.Layers ?? []).entries()) {
+    for (const path of entry.Layers ?? []) {
       const archive = inside(source, path)
-      const digest = await archiveDigest(powers, archive)
-      if (digest !== diffIds[index] && powers.files.stat(archive) === undefined)
+      if (powers.files.stat(archive) === undefined)
         throw new ImageError('ErrImagePull', `cannot load ${options.path}: layer ${path} is missing`)
+      const digest = await archiveDigest(powers, archive)
       layers.push(await copied(powers, store, { digest, path: archive }, directory))
     }
     images.push(
@@ -173,7 +172,7 @@ function inside(source: string, path: string): string {
   return `${source}/${path}`
 }
 
-/** The store takes the archive away once it is unpacked; what is not ours is copied first. */
+/** The store removes a layer's file once it is unpacked, and the next image may have that layer, too. */
 async function copied(
   powers: LoadPowers,
   store: ImageStore,
@@ -182,9 +181,9 @@ async function copied(
 ): Promise<LayerArchive> {
   const stat = powers.files.stat(layer.path)
   if (stat === undefined) throw new ImageError('ErrImagePull', `the archive lacks the layer ${layer.digest}`)
-  if (layer.path.startsWith(directory)) return { ...layer, sizeBytes: stat.sizeBytes }
+  const flags = layer.path.startsWith(directory) ? ['--link', '--dereference'] : []
   const path = store.temporaryPath()
-  await powers.processes.run({ command: 'cp', args: ['--', layer.path, path], timeoutMs: 600_000 })
+  await powers.processes.run({ command: 'cp', args: [...flags, '--', layer.path, path], timeoutMs: 600_000 })
   return { digest: layer.digest, path, sizeBytes: stat.sizeBytes }
 }
 

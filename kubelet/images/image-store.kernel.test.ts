@@ -94,6 +94,19 @@ t.test('a tar of a layout loads, under another name if wanted', async (t) => {
   t.same((await openImageStore(powers, config).find('b:2'))?.names, ['docker.io/library/b:2'])
 })
 
+t.test('images of one tar may share a layer', async (t) => {
+  const { directory, config } = place(t)
+  await writeLayout(powers, `${directory}/layout`, [description('a:1', [hello]), description('b:1', [hello])])
+  const path = `${directory}/both.tar`
+  await processes.run({
+    command: 'tar',
+    args: ['-cf', path, '-C', `${directory}/layout`, '.'],
+    timeoutMs: 10_000,
+  })
+  t.equal((await loadImages(powers, config, { path })).length, 2)
+  t.same(files.list(`${config.directory}/tmp`), [])
+})
+
 t.test('a removed image takes the layers that only it had', async (t) => {
   const { directory, config } = place(t)
   const other: RootfsEntry = { type: 'file', path: 'other', content: 'x', mode: 0o644 }
