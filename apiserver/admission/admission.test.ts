@@ -4,8 +4,10 @@ import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Node, Pod } from '../../api/types.ts'
 import { defined } from '../../platform/assert.ts'
+import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
 import { KindRegistry } from '../kind-registry.ts'
+import { ServerWorld } from '../server.fixture.ts'
 import { asObject } from '../storage/parse.ts'
 import { admissionPluginNames } from './admission-options.ts'
 import { alwaysPullImages } from './always-pull-images.ts'
@@ -150,4 +152,27 @@ void t.test('an administrator can name every plugin that upstream has', async (t
   t.same(names.filter((name) => !own.includes(name)).sort(), admissionPluginNames)
   const without = { ...parts, options: { hasMutatingPolicies: true, disabled: ['Priority'] } }
   t.same(admissionPlugins(without).length, names.length - 3)
+})
+
+void t.test('a pod waits a moment for the default account of its namespace', async (t) => {
+  const world = await new ServerWorld({
+    world: new SimWorld(1n),
+    identity: simIdentity,
+    tokenKey: simTokenKey,
+  }).start()
+  const pod = { metadata: { name: 'a' }, spec: { containers: [{ name: 'c', image: 'x' }] } }
+  const create = async () => (await world.call('POST', '/api/v1/namespaces/default/pods', pod)).status
+  t.equal(await create(), 403)
+  const account = {
+    apiVersion: 'v1',
+    kind: 'ServiceAccount',
+    metadata: { name: 'default', namespace: 'default' },
+  }
+  world
+    .powersOn('controller')
+    .clock.setTimer(500, () =>
+      world.store.put('/registry/serviceaccounts/default/default', JSON.stringify(account)),
+    )
+  t.equal(await create(), 201)
+  await world.close()
 })

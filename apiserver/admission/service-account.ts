@@ -10,11 +10,15 @@ import { forbidden } from '../../api/meta/status.ts'
 import { nameSuffix } from '../../api/meta/names.ts'
 import type { KubeObject } from '../../api/kind.ts'
 import type { Container, Pod, PodSpec, ServiceAccount, Volume } from '../../api/types.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
 import { type Names, secretNames } from '../authz/pod-references.ts'
 import { findObject, type Lookup } from './lookup.ts'
 import { type AdmissionPlugin, type Attributes, isCore } from './plugin.ts'
 
 const defaultAccount = 'default'
+/** A controller makes it a moment after its namespace, and one manifest may bring namespace and pod. */
+const defaultAccountLooks = 15
+const lookEveryMs = 100
 const tokenMountPath = '/var/run/secrets/kubernetes.io/serviceaccount'
 const tokenVolumePrefix = 'kube-api-access-'
 const mountableAnnotation = 'kubernetes.io/enforce-mountable-secrets'
@@ -23,6 +27,7 @@ const tokenExpirationSeconds = 3_607
 const volumeMode = 0o644
 
 export interface ServiceAccountParts extends Lookup {
+  readonly clock: Clock
   /** Draws the suffix of the token volume's name. */
   readonly random: { int(bound: number): number }
 }
@@ -105,8 +110,12 @@ async function findAccount(
   attributes: Attributes,
   name: string,
 ): Promise<ServiceAccount> {
-  const found = await findObject(parts, serviceAccounts, attributes.namespace, name)
-  if (found) return trusted<ServiceAccount>(found)
+  const looks = name === defaultAccount ? defaultAccountLooks : 1
+  for (let look = 0; look < looks; look += 1) {
+    if (look > 0) await sleep(parts.clock, lookEveryMs)
+    const found = await findObject(parts, serviceAccounts, attributes.namespace, name)
+    if (found) return trusted<ServiceAccount>(found)
+  }
   throw forbidden(
     attributes.kind,
     attributes.name,
