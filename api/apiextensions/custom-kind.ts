@@ -152,8 +152,8 @@ function deprecationOf(
 }
 
 /**
- * Reading: defaults of the stored version, then the other version's name, and what that one does not know
- * goes. Writing is the way back.
+ * Reading: defaults of the version that the object was stored in, which need not be today's storage version;
+ * then the other version's name, and what that one does not know goes. Writing is the way back.
  */
 function storedFormOf(
   definition: CustomResourceDefinition,
@@ -165,7 +165,14 @@ function storedFormOf(
   const storedSchema = schemaOfVersion(definition, stored)
   const own = `${definition.spec.group}/${version.name}`
   const apiVersion = `${definition.spec.group}/${stored.name}`
-  const filled = (object: KubeObject) => trusted<KubeObject>(settle(object, storedSchema, true))
+  const schemas = new Map(
+    definition.spec.versions.map((each) => [
+      `${definition.spec.group}/${each.name}`,
+      schemaOfVersion(definition, each),
+    ]),
+  )
+  const filled = (object: KubeObject) =>
+    trusted<KubeObject>(settle(object, schemas.get(object.apiVersion) ?? everything, true))
   const pruned = (object: KubeObject, to: Schema) =>
     trusted<KubeObject>(settle(object, to, true, { withoutDefaults: true }))
   const read = (object: KubeObject) => {

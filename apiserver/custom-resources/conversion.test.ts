@@ -133,3 +133,14 @@ void t.test(
     await world.close()
   },
 )
+
+void t.test('an object keeps its fields when another version becomes the stored one', async (t) => {
+  const { world } = await started()
+  await world.call('POST', pathOf('v1'), widget('v1', 'a', { size: 1 }))
+  const versions = converted.spec.versions.map((version) => ({ ...version, storage: !version['storage'] }))
+  await world.call('PATCH', `${definitions}/${converted.metadata.name}`, { spec: { versions } }, merge)
+  await world.world.run(500)
+  t.same((await world.call('GET', `${pathOf('v1')}/a`)).json['spec'], { size: 1 })
+  t.same((await world.call('GET', `${pathOf('v2')}/a`)).json['spec'], { length: 1 })
+  await world.close()
+})
