@@ -22,8 +22,8 @@ import { isFinished, type JobPlan, planJob } from './plan.ts'
 interface JobState {
   readonly context: ControllerContext
   readonly expectations: Expectations
-  /** Pods whose finalizer this process took off and whose cache entry does not show it yet. */
-  readonly released: Set<string>
+  /** By a pod's uid: the revision at which this process took its finalizer off, until the cache is there. */
+  readonly released: Map<string, number>
 }
 
 /** The controller. */
@@ -36,7 +36,7 @@ export const jobController: Controller = {
     const state: JobState = {
       context,
       expectations: new Expectations(context.powers.clock),
-      released: new Set(),
+      released: new Map(),
     }
     const queue = context.reconciler('job', { reconcile: (key, signal) => reconcile(state, key, signal) })
     const orphans = context.reconciler('job-orphan-pods', {
@@ -68,14 +68,16 @@ function selectorOf(job: Job) {
   return labelSelectorFrom(job.spec?.selector)
 }
 
-/** Forgets releases that the cache shows by now. */
-function watchReleases({ context, released }: JobState): void {
-  const settle = (pod: Pod) => {
-    if (!isTracked(pod)) released.delete(pod.metadata.uid ?? '')
-  }
+/** Forgets a release that the cache has reached. An adoption may have brought the finalizer back since. */
+function settleRelease({ released }: JobState, { metadata: { uid = '', resourceVersion } }: Pod): void {
+  if (Number(resourceVersion) >= (released.get(uid) ?? Infinity)) released.delete(uid)
+}
+
+function watchReleases(state: JobState): void {
+  const { context, released } = state
   context.informer(podResource).onChange({
-    add: settle,
-    update: (_, pod) => settle(pod),
+    add: (pod) => settleRelease(state, pod),
+    update: (_, pod) => settleRelease(state, pod),
     delete: (pod) => released.delete(pod.metadata.uid ?? ''),
   })
 }
@@ -177,10 +179,14 @@ async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<
     metadata: { uid, '$deleteFromPrimitiveList/finalizers': [trackingFinalizer] },
   }
   try {
-    await state.context.client
+    const { metadata } = await state.context.client
       .resource(podResource, namespace)
       .patch(name, patch, { type: 'strategic', signal })
-    state.released.add(uid)
+    // The watch may have been faster than the answer.
+    const cached = state.context.informer(podResource).get(namespace, name)
+    if (cached?.metadata.uid !== uid) return
+    state.released.set(uid, Number(metadata.resourceVersion))
+    settleRelease(state, cached)
   } catch (error) {
     if (!isNotFound(error) && !isInvalid(error)) throw error
   }
