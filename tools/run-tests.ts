@@ -18,7 +18,7 @@ import { messageOf } from '../platform/assert.ts'
 import { runCommand } from './runner/command.ts'
 import { type Job, missingForKernelTests, nightlyJobs, quickJobs } from './runner/jobs.ts'
 import { runPool } from './runner/pool.ts'
-import { type Verdict, withoutPasses } from './runner/tap-output.ts'
+import { notesOf, type Verdict, withoutPasses } from './runner/tap-output.ts'
 
 interface Plan {
   readonly jobs: readonly Job[]
@@ -72,7 +72,7 @@ async function runJob(job: Job, times: number, signal: AbortSignal): Promise<Res
     console.log(withoutPasses(output).split('\n').slice(0, failureLinesMax).join('\n'))
   } else if (step !== 'unit' || seconds >= quietSeconds) {
     console.log(`✓ ${line}`)
-    for (const [, note] of output.matchAll(/^ *# note: (.*)$/gm)) console.log(`            ${note}`)
+    for (const note of notesOf(output)) console.log(`            ${note}`)
   }
   const failed = failure === undefined ? 0 : Math.max(1, verdict.failed)
   return { step, seconds, failure, failed, passed: verdict.passed }

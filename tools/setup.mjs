@@ -32,6 +32,8 @@ const testPackages = [
   { program: 'etcd', package: 'etcd-server', why: 'is what the store is compared with' },
   { program: 'etcdctl', package: 'etcd-client', why: 'is the client that the store must serve' },
   { program: 'containerd', package: 'containerd', why: 'is the CRI runtime that the kubelet is tested with' },
+  { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'is another client of the store' },
+  { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'is another client of the API' },
   { program: 'redis-check-rdb', package: 'redis-tools', why: 'is the database in the images of the workload tests' },
 ]
 

@@ -31,7 +31,7 @@ function kubectls(): readonly string[] {
 /** Nobody can speak with simulated pods: the test then says so. */
 function isSimulated(t: Test): boolean {
   if (cluster.hasRealPods) return false
-  t.pass('pods are simulated on this machine: there is nothing to speak with')
+  t.pass('left out: pods are simulated on this machine')
   return true
 }
 
@@ -172,7 +172,7 @@ print('done')
 void t.test('the client for Python, where it is installed, sends input and forwards ports', async (t) => {
   const { code } = await cluster.run('/usr/bin/python3', ['-c', 'import kubernetes'])
   if (code !== 0) {
-    t.pass('Debian package python3-kubernetes is not installed: nothing was run')
+    t.pass('left out: Debian package python3-kubernetes is not installed')
     return
   }
   if (isSimulated(t)) return

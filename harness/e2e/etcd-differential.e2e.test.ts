@@ -369,7 +369,7 @@ class Draw {
 }
 
 if (!hasEtcd()) {
-  t.pass('there is no etcd on this machine (Debian package etcd-server): nothing was compared with it')
+  t.pass('left out: there is no etcd on this machine (Debian package etcd-server)')
 } else {
   const directory = `${tmpdir()}/skedia-e2e-differential`
   const open = (port: number) =>

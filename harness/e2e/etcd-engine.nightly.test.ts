@@ -165,7 +165,7 @@ t.teardown(async () => {
 
 conformance("the etcd client on Skedia's store", await started({ basePort: 21_840 }, 'store'))
 if (!hasEtcd()) {
-  t.pass('there is no etcd on this machine (Debian package etcd-server): nothing was run against one')
+  t.pass('left out: there is no etcd on this machine (Debian package etcd-server)')
 } else {
   const { files, identity } = await makeTls(`${tmpdir()}/skedia-e2e-etcd-pki`)
   const etcd = await started({ program: 'etcd', basePort: 21_850, tls: files }, 'etcd')

@@ -96,5 +96,5 @@ if (hasClient()) {
     t.equal(said, 'done\n')
   })
 } else {
-  t.pass('Python has no etcd3 on this machine (Debian package python3-etcd3): nothing was run')
+  t.pass('left out: Python has no etcd3 on this machine (Debian package python3-etcd3)')
 }

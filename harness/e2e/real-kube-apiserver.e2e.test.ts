@@ -183,7 +183,7 @@ function tests(kube: KubeApiserver): void {
 const binary = findKubeApiserver()
 if (binary === undefined || !hasKubectl()) {
   const missing = binary === undefined ? 'kube-apiserver' : 'kubectl'
-  t.pass(`there is no ${missing} on this machine: nothing was run`)
+  t.pass(`left out: there is no ${missing} on this machine`)
 } else {
   const kube = new KubeApiserver(powers, {
     binary,

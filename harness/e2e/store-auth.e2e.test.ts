@@ -59,7 +59,7 @@ void t.test('a JSON web token is taken until its time is over, then refused as e
 })
 
 if (!hasEtcd()) {
-  t.pass('there is no etcdctl on this machine (Debian package etcd-client): no session was held')
+  t.pass('left out: there is no etcdctl on this machine (Debian package etcd-client)')
 } else {
   void t.test(
     'a session of etcdctl: users, roles, auth on, what is refused and what is not, auth off',

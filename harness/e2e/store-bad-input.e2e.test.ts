@@ -242,7 +242,7 @@ void t.test('a full disk refuses writes, keeps reads, and is well again when the
   mkdirSync(place, { recursive: true })
   const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
   if (mounted.status !== 0) {
-    t.pass('this machine lacks the right to mount: the full disk was left out')
+    t.pass('left out: this machine lacks the right to mount a small disk')
     return
   }
   const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })

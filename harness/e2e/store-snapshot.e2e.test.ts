@@ -32,7 +32,7 @@ async function fill(store: StoreProcesses, endpoint: string): Promise<void> {
 }
 
 if (!hasEtcd()) {
-  t.pass('there is no etcd on this machine (Debian packages etcd-server and etcd-client): nothing was moved')
+  t.pass('left out: there is no etcd on this machine (Debian packages etcd-server and etcd-client)')
 } else {
   void t.test(
     "etcd's snapshot, restored, is served by three members with the same keys and users",

@@ -12,8 +12,7 @@ const path = '/api/v1/namespaces/default/secrets'
 
 for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
   t.test(provider, { timeout: 300_000 }, async (t) => {
-    if (upstream === undefined)
-      return void t.pass('there is no kube-apiserver on this machine: nothing was run')
+    if (upstream === undefined) return void t.pass('left out: there is no kube-apiserver on this machine')
     const providers = [{ [provider]: { keys: [{ name: 'k', secret: btoa('k'.repeat(32)) }] } }]
     const resources = [{ resources: ['secrets'], providers }]
     const config = JSON.stringify({

@@ -81,7 +81,7 @@ t.setTimeout(timeout)
 
 void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (t) => {
   if (binary === undefined || !existsSync(binary)) {
-    t.pass('there is no kube-scheduler beside a kube-apiserver on this machine: nothing was run')
+    t.pass('left out: there is no kube-scheduler beside a kube-apiserver on this machine')
     return
   }
   const cluster = new E2eCluster('kube-scheduler', 13_480)

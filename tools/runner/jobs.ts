@@ -16,22 +16,28 @@ export interface Job extends PoolJob {
   readonly read?: (output: string) => Verdict
 }
 
-/** Clusters of real processes keep real timeouts: nothing else runs beside them. */
+/** Heavy clusters of real processes keep real timeouts: nothing else runs beside them. */
 const alone = Number.POSITIVE_INFINITY
 
 /** `times` multiplies the seeds of the simulations and the runs of every property. */
 export function quickJobs(times: number): readonly Job[] {
-  const kernel = testFiles('kernel', { cores: 1, lane: 'kernel', timeoutSeconds: 400 })
+  // These share ports and addresses. They wait much of their time, so unit tests run beside them.
+  const onThisMachine = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
   return [
     ...staticChecks(),
-    ...(missingForKernelTests().length === 0 ? kernel : []),
-    ...searches(times),
-    ...testFiles('e2e', { cores: alone, timeoutSeconds: 400 }),
+    ...simulations(times),
+    ...(missingForKernelTests().length === 0 ? testFiles('kernel', onThisMachine) : []),
+    ...testFiles('e2e', onThisMachine),
+    ...unitTests(times),
   ]
 }
 
 export function nightlyJobs(times: number): readonly Job[] {
-  return [...searches(times), ...testFiles('nightly', { cores: alone, timeoutSeconds: 3600 })]
+  return [
+    ...unitTests(times),
+    ...simulations(times),
+    ...testFiles('nightly', { cores: alone, timeoutSeconds: 3600 }),
+  ]
 }
 
 function staticChecks(): readonly Job[] {
@@ -57,7 +63,11 @@ function readModuleCount(output: string): Verdict {
   return { passed: 0, failed: 0, failure: modules < 50 ? `it saw only ${modules} modules` : undefined }
 }
 
-function searches(times: number): readonly Job[] {
+function unitTests(times: number): readonly Job[] {
+  return testFiles('unit', { cores: 1, timeoutSeconds: 300 * times })
+}
+
+function simulations(times: number): readonly Job[] {
   const simulation = (name: string, seeds: number, ...flags: readonly string[]): Job => ({
     step: 'sim',
     name,
@@ -70,11 +80,7 @@ function searches(times: number): readonly Job[] {
       return { passed: held, failed: seeds - held, failure }
     },
   })
-  return [
-    ...testFiles('unit', { cores: 1, timeoutSeconds: 300 * times }),
-    simulation('sim-store', 32 * times, '--store'),
-    simulation('sim-control-plane', 2 * times),
-  ]
+  return [simulation('sim-store', 32 * times, '--store'), simulation('sim-control-plane', 2 * times)]
 }
 
 /** One job for each test file of a kind. The kind stands in the file's name; without one it is `unit`. */

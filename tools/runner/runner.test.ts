@@ -1,7 +1,7 @@
 import t from 'tap'
 import { runCommand } from './command.ts'
 import { runPool } from './pool.ts'
-import { readTap, withoutPasses } from './tap-output.ts'
+import { notesOf, readTap, withoutPasses } from './tap-output.ts'
 
 t.test('a command has ended although a descendant still holds its output', async (t) => {
   const args = ['-c', 'sleep 3600 & echo done']
@@ -30,6 +30,11 @@ t.test('only a file that counted passes and nothing else has passed', async (t) 
   for (const other of ['fail', 'skip', 'todo']) t.ok(readTap(`# { total: 2, pass: 1, ${other}: 1 }`).failure)
   t.ok(readTap('# { total: 0, pass: 0 }').failure)
   t.ok(readTap('ok 1\n').failure)
+})
+
+t.test('what a machine cannot test is shown, and not counted', async (t) => {
+  const output = 'ok 1\n    ok 1 - left out: no etcd\n# { total: 2, pass: 2 }\n'
+  t.same([readTap(output).passed, notesOf(output)], [1, ['left out: no etcd']])
 })
 
 t.test('of a failed file the failures are shown', async (t) => {

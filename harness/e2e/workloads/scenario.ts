@@ -39,7 +39,7 @@ export class Scenario {
     const cluster = new E2eCluster(name, basePort)
     const programs = ['kubectl', ...Object.values(imagePrograms[image])]
     if ((await cluster.run('which', programs)).code !== 0) {
-      t.pass(`not run: it needs ${programs.join(', ')}`)
+      t.pass(`left out: it needs ${programs.join(', ')}`)
       return undefined
     }
     t.teardown(() => cluster.purge())
@@ -53,7 +53,7 @@ export class Scenario {
       ...flags,
     )
     if (!cluster.hasRealPods) {
-      t.pass(`not run: pods are simulated here: ${cluster.file.runtime.reason}`)
+      t.pass(`left out: pods are simulated here: ${cluster.file.runtime.reason}`)
       return undefined
     }
     await writeLayout(cluster.powers, `${cluster.dir}/layout`, [debianImage(image)])
