@@ -203,7 +203,11 @@ function settleCustom(body: Record<string, unknown>, schema: Schema, unknownOfMe
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
 }
 
-function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
+function decodeObject(
+  value: unknown,
+  expected: ExpectedKind,
+  options: { readonly isIntent?: boolean } = {},
+): FieldsResult {
   if (!isObject(value)) {
     throw unrecognized(expected, "couldn't get version/kind; json parse error: the body is not an object")
   }
@@ -212,7 +216,8 @@ function decodeObject(value: unknown, expected: ExpectedKind): FieldsResult {
   const body = trusted<Record<string, unknown>>(value)
   const definition = definitionByGvk(actual)
   try {
-    const unknownFields = definition === undefined ? decodeUntyped(body) : decodeFields(body, definition)
+    const unknownFields =
+      definition === undefined ? decodeUntyped(body) : decodeFields(body, definition, options)
     if (definition !== undefined) withMetadata(body, definition)
     body['apiVersion'] = apiVersionText(actual)
     body['kind'] = actual.kind
@@ -293,7 +298,7 @@ export function decodeIntent(
     throw badRequest(
       `an apply patch must name its type: add apiVersion: ${apiVersionText(expected)} and kind: ${expected.kind}`,
     )
-  const { object, unknownFields: found } = decodeObject(value, expected)
+  const { object, unknownFields: found } = decodeObject(value, expected, { isIntent: true })
   const unknownFields = [...found]
   if (schema) settle(object, schema, true, { unknownFields, withoutDefaults: true })
   if (unknownFields.length === 0) return judged(object, expected, duplicates, fieldValidation)

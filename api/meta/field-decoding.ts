@@ -25,6 +25,7 @@ type MutableObject = Record<string, unknown>
 
 interface Context {
   readonly unknownFields: string[]
+  readonly isIntent?: boolean
 }
 
 /** Where a value stands: `path` with indexes for strict errors, `goPath` without for type errors. */
@@ -243,6 +244,15 @@ function isAbsent(value: unknown, field: FieldSchema): boolean {
   return true
 }
 
+/**
+ * In a server-side apply `paused: false` and `tolerations: []` overwrite what is there. An empty list or map
+ * that is merged says nothing, and neither does the zero of a list's key that has a default.
+ */
+function zeroOverwrites(field: FieldSchema): boolean {
+  if (field.type.kind === 'list') return field.listType === 'atomic'
+  return field.type.kind === 'map' ? field.isAtomicMap : !field.default
+}
+
 function decodeStruct(object: MutableObject, definition: Definition, place: Place, context: Context): void {
   const struct = shortName(definition.name)
   for (const name of Object.keys(object)) {
@@ -260,7 +270,7 @@ function decodeStruct(object: MutableObject, definition: Definition, place: Plac
     }
     const goPath = place.goPath === '' ? name : `${place.goPath}.${name}`
     const decoded = decodeValue(value, field.type, { path, goPath, struct }, context)
-    if (isAbsent(decoded, field)) delete object[name]
+    if (isAbsent(decoded, field) && !(context.isIntent && zeroOverwrites(field))) delete object[name]
     else if (decoded !== value) object[name] = decoded
   }
 }
@@ -270,8 +280,12 @@ function decodeStruct(object: MutableObject, definition: Definition, place: Plac
  * hundred), which are removed.
  * @throws FieldTypeError at the first value of a wrong type
  */
-export function decodeFields(object: Record<string, unknown>, definition: Definition): readonly string[] {
-  const context: Context = { unknownFields: [] }
+export function decodeFields(
+  object: Record<string, unknown>,
+  definition: Definition,
+  options: Pick<Context, 'isIntent'> = {},
+): readonly string[] {
+  const context: Context = { unknownFields: [], ...options }
   decodeStruct(object, definition, { path: '', goPath: '', struct: '' }, context)
   return context.unknownFields
 }

@@ -115,6 +115,11 @@ interface Child {
   readonly typed: Typed
 }
 
+/** Null is a value only where a custom schema allows it. */
+function isGiven(value: unknown, { custom }: Typed): boolean {
+  return value !== undefined && (value !== null || custom?.nullable === true)
+}
+
 /** The parts of a granular value, by path element; a list's duplicates only once. */
 function childrenOf(value: unknown, typed: Typed, shape: Shape): ReadonlyMap<string, Child> {
   const children = new Map<string, Child>()
@@ -123,8 +128,8 @@ function childrenOf(value: unknown, typed: Typed, shape: Shape): ReadonlyMap<str
   }
   if (shape.kind === 'map' && isObject(value)) {
     for (const name of Object.keys(value)) {
-      if (value[name] !== undefined && value[name] !== null)
-        add(`f:${name}`, value[name], childType(typed, name))
+      const child = childType(typed, name)
+      if (isGiven(value[name], child)) add(`f:${name}`, value[name], child)
     }
   } else if (shape.kind === 'list' && isArray(value)) {
     for (const item of value) add(itemElement(item, shape.keys, shape.item), item, shape.item)
@@ -267,7 +272,7 @@ export function compareValues(before: unknown, after: unknown, typed: Typed): Co
  * `over` laid over `base`: what `over` sets wins, what only `base` has stays. List order: as `over` has it.
  */
 export function mergeValues(base: unknown, over: unknown, typed: Typed): unknown {
-  if (over === undefined || over === null) return base
+  if (!isGiven(over, typed)) return base
   if (base === undefined || base === null) return over
   const shape = shapeOf(over, typed)
   if (shape.kind === 'atomic' || shapeOf(base, typed).kind !== shape.kind) return over
@@ -304,7 +309,7 @@ function mergeLists(
   const done = new Set<string>()
   for (const [element, child] of overs) {
     const known = bases.get(element)
-    while (known !== undefined && pending[0] !== undefined && !overs.has(pending[0].element)) {
+    while (pending[0] !== undefined && !overs.has(pending[0].element)) {
       result.push(pending.shift()?.item)
     }
     result.push(known === undefined ? child.value : mergeValues(known.value, child.value, child.typed))

@@ -131,7 +131,7 @@ export function bumpGeneration(
   next: KubeObject,
   previous: KubeObject,
 ): KubeObject {
-  if (!kind.hasGeneration) return next
+  if (!kind.hasGeneration || subresource === 'binding') return next
   const restOf = ({ metadata: _metadata, status, ...rest }: KubeObject) =>
     kind.hasStatus ? rest : { ...rest, status }
   const counted = subresource === '' ? kind.generationCounts : undefined

@@ -1,4 +1,5 @@
 /** GET pods/{name}/log: the kubelet's log stream, passed on as it comes. */
+import { fieldOf } from '../../api/meta/json.ts'
 import { badRequest, methodNotSupported } from '../../api/meta/status.ts'
 import type { ByteSource, HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
@@ -16,6 +17,7 @@ export async function serveLog(parts: Parts, request: ResourceExchange): Promise
   const query = logOptions(info.query, info.name)
   const pod = await findSubject(parts, request)
   const container = containerOf(pod, info.query.get('container'))
+  if (!fieldOf(pod['spec'], 'nodeName')) return { status: 204, headers: {} }
   const base = await kubeletUrl(parts, pod)
   const path = [info.namespace, info.name, container].map(encodeURIComponent).join('/')
   const url = `${base}/containerLogs/${path}?${query.toString()}`

@@ -89,7 +89,7 @@ async function changeScale(
         oldObject: scaleOf(current, paths),
         dryRun: call.scope.dryRun,
       })
-      const resourceVersion = scale.metadata.resourceVersion ?? current.metadata.resourceVersion
+      const resourceVersion = scale.metadata.resourceVersion || current.metadata.resourceVersion
       return withValueAt(
         withMetadata(workload, { resourceVersion }),
         paths.specReplicas,

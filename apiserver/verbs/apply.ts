@@ -5,7 +5,6 @@
 import type { KubeObject } from '../../api/kind.ts'
 import { decodeIntent } from '../../api/meta/codec.ts'
 import { applyServerSide } from '../../api/meta/patch/apply.ts'
-import { conflict } from '../../api/meta/status.ts'
 import type { Parts } from '../parts.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { writerOf } from '../registry/field-managers.ts'
@@ -28,13 +27,6 @@ export function applyIntent(
   { scope, options }: WriteCall,
   { intent, live }: { readonly intent: KubeObject; readonly live: KubeObject | undefined },
 ): KubeObject {
-  const { name = '', uid } = intent.metadata
-  if (live === undefined && uid !== undefined)
-    throw conflict(
-      scope.kind,
-      name,
-      `uid mismatch: the provided object specified UID ${uid}, and no existing object was found`,
-    )
   return applyServerSide({
     ...writerOf(parts.registry, scope),
     live,

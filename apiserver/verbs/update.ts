@@ -1,5 +1,6 @@
 /** PUT and PATCH of an object or its `/status`. */
 import type { KubeObject } from '../../api/kind.ts'
+import { conflict } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
 import { withMetadata } from '../registry/metadata.ts'
@@ -21,7 +22,7 @@ export async function updateVerb(
     create && subresource === ''
       ? async (): Promise<KubeObject> => {
           await demandCreate(parts, request)
-          return withMetadata(create(), { name })
+          return asNew(request, create())
         }
       : undefined
   return writeResponse(
@@ -29,4 +30,16 @@ export async function updateVerb(
     request,
     await updateObject(parts.registry, call.scope, name, { apply, createIfMissing }),
   )
+}
+
+/** A uid means an object that was there, and is not to come back. @throws ApiError 409 */
+function asNew({ kind, info: { name } }: ResourceExchange, object: KubeObject): KubeObject {
+  const { uid } = object.metadata
+  if (uid)
+    throw conflict(
+      kind,
+      name,
+      `uid mismatch: the provided object specified UID ${uid}, and no existing object was found`,
+    )
+  return withMetadata(object, { name, resourceVersion: undefined })
 }

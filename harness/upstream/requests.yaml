@@ -33,6 +33,8 @@ applying:
   a scale by force: {send: apply /apis/apps/v1/~/deployments/web/scale?fieldManager=scaler&force=true, body: *scale, show: [kind, spec]}
   the scaler owns the replicas: {send: GET /apis/apps/v1/~/deployments/web, show: *owners}
   the author conflicts: {send: apply /apis/apps/v1/~/deployments/web?fieldManager=author, body: *deployment, show: [message]}
+  a scale of zero: {send: apply /apis/apps/v1/~/deployments/web/scale?fieldManager=scaler, body: {<<: *scale, spec: {replicas: 0}}}
+  takes effect: {send: GET /apis/apps/v1/~/deployments/web, show: [spec.replicas]}
   a strict scale: {send: PUT /apis/apps/v1/~/deployments/web/scale?fieldValidation=Strict, body: {<<: *scale, odd: 1}}
   a scale warns: {send: merge /apis/apps/v1/~/deployments/web/scale, body: {odd: 1}}
   an object without managers: {send: POST /api/v1/~/configmaps, body: {metadata: {name: old}, data: {a: b}}}
@@ -237,3 +239,167 @@ defining:
   its stored version stays:
     send: merge /apis/apiextensions.k8s.io/v1/customresourcedefinitions/geese.farm.test
     body: {spec: {versions: [{<<: *version, name: v2}]}}
+
+default-classes:
+  of ingresses:
+    send: POST /apis/networking.k8s.io/v1/ingressclasses
+    body: {metadata: {name: usual, annotations: {ingressclass.kubernetes.io/is-default-class: "true"}}, spec: {controller: example.test/a}}
+  goes into an ingress:
+    send: POST /apis/networking.k8s.io/v1/~/ingresses
+    body: {metadata: {name: a}, spec: {defaultBackend: {service: {name: s, port: {number: 80}}}}}
+    show: [spec.ingressClassName]
+  the first goes: {send: DELETE /apis/networking.k8s.io/v1/ingressclasses/usual}
+  of storage:
+    send: POST /apis/storage.k8s.io/v1/storageclasses
+    body: {metadata: {name: usual, annotations: {storageclass.kubernetes.io/is-default-class: "true"}}, provisioner: example.test/a}
+  goes into a claim:
+    send: POST /api/v1/~/persistentvolumeclaims
+    body: {metadata: {name: a}, spec: {accessModes: [ReadWriteOnce], resources: {requests: {storage: 1Gi}}}}
+    show: [spec.storageClassName]
+  the second goes: {send: DELETE /apis/storage.k8s.io/v1/storageclasses/usual}
+
+owning:
+  a service:
+    send: apply /api/v1/~/services/a?fieldManager=m
+    body: &service {apiVersion: v1, kind: Service, metadata: {name: a}, spec: {type: NodePort, ports: [{name: a, port: 80}]}}
+    show: *owners
+  a port of another manager:
+    send: apply /api/v1/~/services/a?fieldManager=other
+    body: {<<: *service, spec: {ports: [{name: b, port: 80, protocol: UDP}]}}
+    show: [spec.ports.0.name, spec.ports.1.name]
+  loses its type:
+    send: apply /api/v1/~/services/a?fieldManager=m
+    body: {<<: *service, spec: {ports: [{name: a, port: 80}]}}
+    show: [spec.type, spec.ports, spec.externalTrafficPolicy]
+  keeps its address:
+    send: apply /api/v1/~/services/a?fieldManager=m
+    body: {<<: *service, spec: {clusterIP: "", ports: [{name: a, port: 80, nodePort: 0}]}}
+  a secret in plain text:
+    send: apply /api/v1/~/secrets/a?fieldManager=m
+    body: {apiVersion: v1, kind: Secret, metadata: {name: a}, stringData: {a: b}}
+    show: [data, stringData, metadata.managedFields.*.fieldsV1]
+  a created one: {send: POST /api/v1/~/secrets, body: {metadata: {name: b}, stringData: {a: b}}, show: *owners}
+  a created deployment: {send: POST /apis/apps/v1/~/deployments, body: *deployment, show: *owners}
+  is paused: {send: merge /apis/apps/v1/~/deployments/web, body: {spec: {paused: true, minReadySeconds: 5, template: {spec: {tolerations: [{operator: Exists}]}}}}}
+  a zero conflicts:
+    send: apply /apis/apps/v1/~/deployments/web?fieldManager=m
+    body: &zeros {<<: *deployment, spec: {paused: false, minReadySeconds: 0, template: {spec: {tolerations: []}}}}
+    show: [details.causes.*.field]
+  and is forced:
+    send: apply /apis/apps/v1/~/deployments/web?fieldManager=m&force=true
+    body: *zeros
+    show: [spec.paused, spec.minReadySeconds, spec.template.spec.tolerations, metadata.generation, metadata.managedFields.0.fieldsV1]
+  and applied again: {send: apply /apis/apps/v1/~/deployments/web?fieldManager=m, body: *zeros, show: [metadata.generation]}
+  containers in a new order:
+    send: apply /apis/apps/v1/~/deployments/web?fieldManager=n
+    body: {<<: *deployment, spec: {template: {spec: {containers: [{name: b, image: x}, {name: c}]}}}}
+    show: [spec.template.spec.containers.0.name]
+  as Go writes an empty object:
+    send: apply /api/v1/~/configmaps/a?fieldManager=m
+    body: {apiVersion: v1, kind: ConfigMap, metadata: {name: a, creationTimestamp: null, finalizers: [a.test/a]}, data: {a: b}}
+    show: *owners
+  gives all up:
+    send: apply /api/v1/~/configmaps/a?fieldManager=m
+    body: {apiVersion: v1, kind: ConfigMap, metadata: {name: a}}
+    show: [data, metadata.finalizers, metadata.managedFields]
+  an update of what is gone: {send: PUT /api/v1/~/limitranges/a, body: {metadata: {name: a, uid: a, resourceVersion: "5"}, spec: {limits: []}}}
+  the same without a uid: {send: PUT /api/v1/~/limitranges/a, body: {metadata: {name: a, resourceVersion: "5"}, spec: {limits: []}}}
+
+evicting:
+  a pod: {send: POST /api/v1/~/pods, body: {metadata: {name: a, labels: {a: b}}, spec: *pod}}
+  has no log yet: {send: GET /api/v1/~/pods/a/log}
+  is bound: &bind {send: POST /api/v1/~/pods/a/binding, body: {metadata: {name: a, annotations: {c: d}}, target: {name: n}}, show: [kind, status]}
+  once: *bind
+  and says so: {send: GET /api/v1/~/pods/a, show: [metadata.annotations, metadata.generation, status.conditions.*.type]}
+  runs: {send: merge /api/v1/~/pods/a/status, body: {status: {phase: Running, conditions: [{type: Ready, status: "True"}]}}}
+  a budget: {send: POST /apis/policy/v1/~/poddisruptionbudgets, body: {metadata: {name: a}, spec: {minAvailable: 1, selector: {}}}}
+  that is not counted: &evict {send: POST /api/v1/~/pods/a/eviction, body: {apiVersion: policy/v1, kind: Eviction, metadata: {name: a}}, show: [message]}
+  allows one: {send: merge /apis/policy/v1/~/poddisruptionbudgets/a/status, body: {status: {observedGeneration: 1, disruptionsAllowed: 1}}}
+  evicts: *evict
+  which is charged: {send: GET /apis/policy/v1/~/poddisruptionbudgets/a, show: [status.disruptionsAllowed]}
+  and noted: {send: GET /api/v1/~/pods/a, show: [metadata.deletionGracePeriodSeconds, status.conditions.*.reason]}
+  sooner: {send: DELETE /api/v1/~/pods/a?gracePeriodSeconds=5, show: [metadata.deletionGracePeriodSeconds]}
+  not later: {send: DELETE /api/v1/~/pods/a?gracePeriodSeconds=50, show: [metadata.deletionGracePeriodSeconds]}
+  at once: {send: DELETE /api/v1/~/pods/a?gracePeriodSeconds=0, show: [kind]}
+  is gone: *evict
+
+granting:
+  an account: {send: POST /api/v1/~/serviceaccounts, body: {metadata: {name: a}}}
+  its token: {send: POST /api/v1/~/serviceaccounts/a/token, body: {spec: {}}, show: [spec.audiences, spec.expirationSeconds]}
+  too short: {send: POST /api/v1/~/serviceaccounts/a/token, body: {spec: {expirationSeconds: 60}}}
+  bound to nothing: {send: POST /api/v1/~/serviceaccounts/a/token, body: {spec: {boundObjectRef: {apiVersion: v1, kind: Secret, name: a}}}}
+  a role:
+    send: POST /apis/rbac.authorization.k8s.io/v1/~/roles
+    body: {metadata: {name: a}, rules: [{verbs: [get, patch, create], apiGroups: ["*"], resources: [roles, "*/scale"]}]}
+  is bound:
+    send: POST /apis/rbac.authorization.k8s.io/v1/~/rolebindings
+    body: {metadata: {name: a}, roleRef: {kind: Role, name: a}, subjects: [{kind: User, name: ann}]}
+  allows a subresource: {send: GET /apis/apps/v1/~/deployments/a/scale, headers: &ann {impersonate-user: ann}, show: [message]}
+  and not the resource: {send: GET /apis/apps/v1/~/deployments/a, headers: *ann, show: [message]}
+  no more by apply:
+    send: apply /apis/rbac.authorization.k8s.io/v1/~/roles/b?fieldManager=m
+    headers: *ann
+    body: {apiVersion: rbac.authorization.k8s.io/v1, kind: Role, metadata: {name: b}, rules: [{verbs: [get], apiGroups: [""], resources: [secrets]}]}
+  a review says why:
+    send: POST /apis/authorization.k8s.io/v1/selfsubjectaccessreviews
+    headers: *ann
+    body: {spec: {resourceAttributes: {namespace: granting, verb: get, resource: roles}}}
+    show: [status]
+
+schemas:
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+    body:
+      metadata: {name: barns.farm.test}
+      spec:
+        group: farm.test
+        scope: Namespaced
+        names: {plural: barns, kind: Barn}
+        versions:
+        - name: v1
+          served: true
+          storage: true
+          selectableFields: [{jsonPath: .size}]
+          additionalPrinterColumns: [{name: Size, type: integer, jsonPath: .size}, {name: Tags, type: string, jsonPath: .tags}]
+          schema:
+            openAPIV3Schema:
+              type: object
+              properties:
+                size: {type: integer, default: 3, multipleOf: 3}
+                note: {type: string, nullable: true, default: a}
+                when: {type: string, format: date-time}
+                name: {type: string, maxLength: 2, pattern: '(?i)^\p{L}+$'}
+                port: {x-kubernetes-int-or-string: true}
+                tags: {type: array, x-kubernetes-list-type: set, items: {type: string}}
+                free: {type: object, x-kubernetes-preserve-unknown-fields: true, properties: {known: {type: object}}}
+                inner: {type: object, x-kubernetes-embedded-resource: true, x-kubernetes-preserve-unknown-fields: true}
+                either: {type: object, properties: {a: {type: string}, b: {type: string}}, oneOf: [{required: [a]}, {required: [b]}]}
+  is established: {send: GET /apis/apiextensions.k8s.io/v1/customresourcedefinitions/barns.farm.test, show: [status.conditions.*.reason, status.acceptedNames]}
+  nulls, defaults and pruning:
+    send: POST /apis/farm.test/v1/~/barns
+    body: &barn {apiVersion: farm.test/v1, kind: Barn, metadata: {name: a}, size: null, note: null, name: Äö, tags: [a], free: {x: [1], known: {z: 1}}}
+    show: [size, note, free, metadata.managedFields.*.fieldsV1]
+  wrong values:
+    send: POST /apis/farm.test/v1/~/barns?fieldValidation=Ignore
+    body: {<<: *barn, size: 4, when: now, name: a1, port: true, tags: [a, a], inner: {kind: A}, either: {a: a, b: b}}
+    show: [details.causes.*.field, details.causes.*.reason]
+  as a table:
+    send: GET /apis/farm.test/v1/~/barns?fieldSelector=size%3D3
+    headers: {accept: application/json;as=Table;v=v1;g=meta.k8s.io}
+    show: [rows.*.cells, columnDefinitions.*.name]
+  sets and free fields merge:
+    send: apply /apis/farm.test/v1/~/barns/a?fieldManager=m
+    body: {apiVersion: farm.test/v1, kind: Barn, metadata: {name: a}, tags: [b], free: {w: {v: 1}}}
+    show: [tags, free, metadata.managedFields.0.fieldsV1]
+  a null overwrites:
+    send: apply /apis/farm.test/v1/~/barns/b?fieldManager=m
+    body: &noted {apiVersion: farm.test/v1, kind: Barn, metadata: {name: b}, note: b}
+  where it is allowed: {send: apply /apis/farm.test/v1/~/barns/b?fieldManager=m, body: {<<: *noted, note: null}, show: [note]}
+  a stricter schema:
+    send: json /apis/apiextensions.k8s.io/v1/customresourcedefinitions/barns.farm.test
+    body: [{op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties/size/minimum, value: 9}]
+  spares what stays: {send: merge /apis/farm.test/v1/~/barns/a, body: {note: b}, show: [metadata.generation]}
+  not what changes: {send: merge /apis/farm.test/v1/~/barns/a, body: {size: 6}, show: [message]}
+  no status: {send: GET /apis/farm.test/v1/~/barns/a/status}
+  is deleted: {send: DELETE /apis/farm.test/v1/~/barns/a, show: [kind, details.kind]}
+  its definition too: {send: DELETE /apis/apiextensions.k8s.io/v1/customresourcedefinitions/barns.farm.test, show: *held}

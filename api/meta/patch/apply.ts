@@ -7,6 +7,7 @@
  */
 import type { Schema } from '../../apiextensions/json-schema.ts'
 import type { KubeObject } from '../../kind.ts'
+import { decodeFields } from '../field-decoding.ts'
 import type { FieldSet } from '../field-set.ts'
 import {
   emptySet,
@@ -18,7 +19,7 @@ import {
   subtractSets,
   unionSets,
 } from '../field-set.ts'
-import { deepEqual, trusted, withFields } from '../json.ts'
+import { deepClone, deepEqual, trusted, withFields } from '../json.ts'
 import { annotationsMaxBytes } from '../labels.ts'
 import type { Manager, Writer } from '../managed-fields.ts'
 import {
@@ -28,6 +29,7 @@ import {
   withManagers,
   withoutUnmanaged,
 } from '../managed-fields.ts'
+import { findDefinition } from '../schema.ts'
 import { applyConflict, badRequest } from '../status.ts'
 import { formatTime } from '../time.ts'
 import type { Typed } from '../typed-value.ts'
@@ -107,6 +109,15 @@ function conflictText(conflicts: readonly Conflict[]): string {
 function prune(merged: unknown, lost: FieldSet, kept: FieldSet, typed: Typed): KubeObject {
   if (isEmptySet(lost)) return trusted<KubeObject>(merged)
   return trusted<KubeObject>(removeFields(merged, lost, kept, typed) ?? merged)
+}
+
+/** The zeros of an intent are owned, but not stored. */
+function withoutZeros(object: KubeObject, name: string | undefined): KubeObject {
+  const definition = findDefinition(name ?? '')
+  if (definition === undefined) return object
+  const copy = deepClone(object)
+  decodeFields(copy, definition)
+  return copy
 }
 
 function refuseManagedFields(applied: KubeObject): void {
@@ -197,9 +208,10 @@ export function applyServerSide(options: ApplyOptions): KubeObject {
   const merged = mergeValues(live, applied, typed)
   const lost = subtractSets(previous?.fields ?? emptySet, fields)
   const kept = others.reduce((set, other) => unionSets(set, other.fields), fields)
-  const pruned = prune(merged, lost, kept, typed)
+  const pruned = withoutZeros(prune(merged, lost, kept, typed), definition)
   const comparison = compareValues(live ?? {}, pruned, typed)
-  const changed = withoutUnmanaged(unionSets(comparison.added, comparison.modified))
+  const zeroed = intersectSets(comparison.removed, fields)
+  const changed = withoutUnmanaged(unionSets(unionSets(comparison.added, comparison.modified), zeroed))
   const disputed = subtractSets(changed, lastAppliedFields(manager, live, typed))
   const conflicts = live === undefined ? [] : findConflicts(others, disputed)
   if (conflicts.length > 0 && !force) throw applyConflict(causesOf(conflicts), conflictText(conflicts))
