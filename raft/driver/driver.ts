@@ -91,6 +91,11 @@ export class Driver implements RaftNode {
   /** Proposals accepted since the metric was last told. */
   #accepted = 0
   #isPumping = false
+  /**
+   * It follows a leader, or has handed over. A removed member that is not relieved may be the only one that
+   * knows of its removal, so it answers vote requests until a peer refuses it.
+   */
+  #isRelieved = false
   #isPumpScheduled = false
   #removal: Timer | undefined
   /** What others want done right before the next turn. */
@@ -443,6 +448,8 @@ export class Driver implements RaftNode {
 
   #noteChange(change: LeadershipChange): void {
     this.#report.add(change)
+    this.#isRelieved =
+      change.role === 'follower' && (change.leaderId !== undefined || change.reason === 'removed')
     this.#correspondence.leaderChanged(change.leaderId)
     if (change.role !== 'leader' && change.leaderId !== undefined) this.#transfers.moved()
     this.#owner.onLeadershipChange(change)
@@ -477,9 +484,7 @@ export class Driver implements RaftNode {
     this.#correspondence.expire()
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
     this.#transport.tick()
-    // A removed leader first hands over.
-    if (this.#membership.isRemoved && this.#core.status().role.kind !== 'leader')
-      this.#removed('the log says so')
+    if (this.#membership.isRemoved && this.#isRelieved) this.#removed('the log says so')
   }
 
   async #close(): Promise<void> {

@@ -23,14 +23,19 @@ export class MembershipWatch {
   /** A member that is being added has not been one yet. */
   #wasMember = false
   #isMember = false
+  #removed: ReadonlySet<MemberId> = new Set()
+  #peers: readonly RaftMember[] = []
 
   constructor(options: MembershipWatchOptions) {
     this.#options = options
   }
 
-  /** Ids never to be talked to again. */
+  /**
+   * Ids never to be talked to again. The state machine drops a replaced member when the joint configuration
+   * begins, but its vote may be needed until that is left.
+   */
   get removed(): ReadonlySet<MemberId> {
-    return this.#book?.removed ?? new Set()
+    return this.#removed
   }
 
   /** Whether this member was one and is one no more. */
@@ -47,12 +52,14 @@ export class MembershipWatch {
     const members = joint.allMembers(confState)
     this.#isMember = members.includes(this.#options.self)
     this.#wasMember ||= this.#isMember
-    this.#options.update(members.flatMap((id) => this.#find(id)))
+    this.#removed = new Set([...(book?.removed ?? [])].filter((id) => !members.includes(id)))
+    this.#peers = members.flatMap((id) => this.#find(id))
+    this.#options.update(this.#peers)
   }
 
   #find(id: MemberId): readonly RaftMember[] {
     const isMeant = (member: RaftMember) => member.id === id
-    const told = this.#book?.members.find(isMeant)
+    const told = this.#book?.members.find(isMeant) ?? this.#peers.find(isMeant)
     const given = this.#options.initial.find(isMeant)
     if (!told || !given) return [told ?? given].filter((member) => member !== undefined)
     const known = [told.peerAddress, ...(told.otherAddresses ?? [])]

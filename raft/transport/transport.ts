@@ -89,6 +89,7 @@ export class Transport {
       this.#link({ id, name, address, others })
     }
     for (const id of this.#links.keys()) {
+      if (rules.isRemoved(id)) this.#strangers.delete(id)
       if (wanted.has(id) || this.#strangers.has(id) || this.#leaving.has(id)) continue
       this.#leaving.set(
         id,
