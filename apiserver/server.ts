@@ -159,7 +159,7 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
   const { clock, metrics } = powers
   const store = measuredStore(config.store, clock, metrics)
   const transformer = config.encryption && createTransformer(powers, config.encryption)
-  const storage = new ObjectStorage(clock, store, transformer)
+  const storage = new ObjectStorage(clock, store, `${config.name}@${addressText(config)}`, transformer)
   const revisions = new RevisionReader(store)
   const cachers = new CacherSet(powers, store, revisions, tasks, transformer)
   const rbac = new RbacAuthorizer(cachedRbacObjects(cachers))

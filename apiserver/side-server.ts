@@ -24,7 +24,7 @@ const nowhere = { host: '', port: 0 }
 export function startSideServer(powers: Powers, config: ApiserverConfig): SideServer {
   const log = powers.log.child({ apiserver: config.name, side: true })
   const tasks = new TaskGroup((error, name) => log.error('a background task failed', { task: name, error }))
-  const parts = buildParts({ ...powers, log }, config, tasks)
+  const parts = buildParts({ ...powers, log }, { ...config, name: `${config.name}-side` }, tasks)
   const route = routeOf(parts)
   return {
     serve: (request, signal) => serve(parts, route, request, signal),

@@ -1,6 +1,6 @@
 /**
- * Objects in the store: optimistic reads and writes, each write one transaction with one compare on the
- * key's modRevision.
+ * Objects in the store: optimistic reads and writes, each write one transaction that compares the
+ * key's modRevision, and for a create also a fence (`create-fences.ts`).
  *
  * When the answer to a write is lost (`unknown-outcome`) the same transaction is sent again: its compare
  * lets it happen at most once. If the compare then fails, what lies there now and its history decide
@@ -19,6 +19,7 @@ import {
   StoreError,
   type TxnResponse,
 } from '../../store/client/store-client.ts'
+import { CreateFences, type Fence } from './create-fences.ts'
 import { keyBytes } from './keys.ts'
 import { type PresentObjects, readPresent } from './present-objects.ts'
 import { fromStore, StoredObject } from './stored-object.ts'
@@ -30,6 +31,7 @@ const attemptTimeoutMs = 5_000
 const pauseMsMin = 5
 const pauseMsMax = 200
 const historyStepsMax = 16
+const fencesMax = 30
 
 /** A write was sent and nobody can tell whether it happened. */
 export class OutcomeUnknown extends Error {
@@ -54,6 +56,13 @@ export type DeleteResult =
   | { readonly outcome: 'deleted'; readonly revision: number }
   | { readonly outcome: 'stale'; readonly found: StoredObject | undefined }
 
+interface Write {
+  readonly key: string
+  readonly value: Uint8Array
+  readonly expectedRevision: number
+  readonly lease: string | undefined
+}
+
 export interface ListPage {
   readonly objects: readonly StoredObject[]
   readonly revision: number
@@ -64,10 +73,12 @@ export interface ListPage {
 export class ObjectStorage {
   readonly #store: StoreClient
   readonly #clock: Clock
+  readonly #fences: CreateFences
   readonly #transformer: ValueTransformer | undefined
 
-  /** `transformer`: how objects are encrypted in the store. */
-  constructor(clock: Clock, store: StoreClient, transformer?: ValueTransformer) {
+  /** `name`: of this writer, the same after a restart. `transformer`: how objects are encrypted. */
+  constructor(clock: Clock, store: StoreClient, name: string, transformer?: ValueTransformer) {
+    this.#fences = new CreateFences(name)
     this.#clock = clock
     this.#store = store
     this.#transformer = transformer
@@ -106,14 +117,34 @@ export class ObjectStorage {
    * @throws StoreError; OutcomeUnknown
    */
   async put(key: string, value: Uint8Array, expectedRevision: number, lease?: string): Promise<WriteResult> {
+    const write = { key, value, expectedRevision, lease }
+    if (expectedRevision !== 0) return await this.#put(write)
+    for (let tries = 0; tries < fencesMax; tries += 1) {
+      const result = await this.#fences.with((fence) => this.#put(write, fence))
+      // Otherwise the key is absent, and an earlier process wrote the fence: its revision is known now.
+      if (result.outcome === 'written' || result.found) return result
+    }
+    throw new StoreError(
+      'unavailable',
+      `cannot create ${key}: another API server has the name and address of this one; give each its own --name`,
+    )
+  }
+
+  async #put({ key, value, expectedRevision, lease }: Write, fence?: Fence): Promise<WriteResult> {
     const bytes = keyBytes(key)
     // Once for all attempts: encrypted again, our bytes would be others.
     const sent = this.#transformer ? await this.#transformer.toStorage(key, value) : value
     const { response, hadUnknown } = await this.#attempt(`write of ${key}`, (timeoutMs) =>
       this.#store.txn(
         {
-          compare: [{ key: bytes, operator: '=', target: 'mod', value: expectedRevision }],
-          success: [{ type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) }],
+          compare: [
+            { key: bytes, operator: '=', target: 'mod', value: expectedRevision },
+            ...(fence ? [fence.compare] : []),
+          ],
+          success: [
+            { type: 'put', key: bytes, value: sent, ...(lease ? { lease } : {}) },
+            ...(fence ? [fence.put] : []),
+          ],
           failure: [{ type: 'range', key: bytes, limit: 1 }],
         },
         { timeoutMs },
@@ -166,6 +197,7 @@ export class ObjectStorage {
       if (leftMs <= 0) throw new OutcomeUnknown(attempted, lost)
       try {
         const response = await send(Math.min(attemptTimeoutMs, leftMs))
+        this.#fences.observe(response.revision)
         return { response, hadUnknown: lost !== undefined }
       } catch (error) {
         if (!(error instanceof StoreError)) throw error

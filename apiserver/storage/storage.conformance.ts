@@ -41,12 +41,13 @@ export function storageConformance(name: string, create: CreateStorage): void {
     t.test(`${name}: ${claim}`, async (t) => {
       const under = await create(claim)
       const store = new LossyStore(under.client)
-      const storage = new ObjectStorage(under.clock, store)
+      const storage = new ObjectStorage(under.clock, store, under.prefix)
       await under.settle(run(t, { store, storage, key: `${under.prefix}a`, under }))
       await under.close()
     })
   objects(test)
   lostAnswers(test)
+  fencedCreates(test)
   upkeep(test)
 }
 
@@ -99,6 +100,22 @@ function objects(test: Declare): void {
   }) => {
     const both = await Promise.all([storage.put(key, bytes('x'), 0), storage.put(key, bytes('y'), 0)])
     t.same(both.map(({ outcome }) => outcome).toSorted(), ['stale', 'written'])
+  })
+}
+
+function fencedCreates(test: Declare): void {
+  test('a create that is sent again does not bring back what was deleted meanwhile', async (t, world) => {
+    const { store, storage, key } = world
+    store.faults.push('lose-after')
+    beforeSecondTxn(store, () => store.remove(key))
+    await t.rejects(storage.put(key, bytes('x'), 0), OutcomeUnknown)
+    t.equal(await storage.get(key), undefined)
+  })
+
+  test('the fences of an earlier process keep nobody from creating', async (t, world) => {
+    const { store, storage, key, under } = world
+    await new ObjectStorage(under.clock, store, under.prefix).put(`${key}-earlier`, bytes('x'), 0)
+    t.equal((await storage.put(key, bytes('x'), 0)).outcome, 'written')
   })
 }
 
