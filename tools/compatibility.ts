@@ -1,46 +1,19 @@
 /**
  * Writes `docs/compatibility.md` from what the code serves: kinds, verbs and subresources from the API's
- * catalogue, admission plugins and controllers from theirs, beside the lists of Kubernetes 1.33. A test keeps
- * the page current.
+ * catalogue, controllers from theirs, admission and access from the tests that `features.ts` names. A test
+ * keeps the page current.
  *
  *     node dist/tools/compatibility.js
  */
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { readFileSync, writeFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { gaps } from '../api/gaps.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
+import { access, admissionPlugins, type Feature } from './features.ts'
 
 const page = 'docs/compatibility.md'
-
-/**
- * Plugins that kube-apiserver 1.33 runs by default, in its order, and NodeRestriction, which everybody turns
- * on.
- */
-const upstreamPlugins = [
-  'NamespaceLifecycle',
-  'LimitRanger',
-  'ServiceAccount',
-  'NodeRestriction',
-  'TaintNodesByCondition',
-  'PodSecurity',
-  'Priority',
-  'DefaultTolerationSeconds',
-  'DefaultStorageClass',
-  'StorageObjectInUseProtection',
-  'PersistentVolumeClaimResize',
-  'RuntimeClass',
-  'CertificateApproval',
-  'CertificateSigning',
-  'ClusterTrustBundleAttest',
-  'CertificateSubjectRestriction',
-  'DefaultIngressClass',
-  'MutatingAdmissionWebhook',
-  'ValidatingAdmissionPolicy',
-  'ValidatingAdmissionWebhook',
-  'ResourceQuota',
-] as const
 
 /** Controllers that kube-controller-manager 1.33 runs by default. */
 const upstreamControllers = [
@@ -86,23 +59,12 @@ const upstreamControllers = [
 ] as const
 
 /** What no catalogue tells. */
-const notes = `## Callers and permissions
-
-| | state |
-| --- | --- |
-| client certificates, ServiceAccount tokens, bootstrap tokens, a token file, OpenID Connect, webhook, front proxy | work |
-| Node authorizer, RBAC, ABAC, webhook | work |
-| audit: policy, file, webhook | works |
-| encryption at rest | identity, aesgcm, aescbc, secretbox, KMS v2; KMS v1 is refused |
-
-## Parts that are missing
+const notes = `## Parts that are missing
 
 | | what happens |
 | --- | --- |
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
 | MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`--feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
-| volumes: NFS, iSCSI and other types in the tree, snapshots and clones | refused with the reason; CSI drivers work |
-| user namespaces, recursive read-only mounts | absent; pods that ask for them are refused |
 | an Ingress controller | none comes with the cluster, as upstream |
 
 ## Conformance
@@ -126,21 +88,12 @@ function resourceRow(kind: Kind): readonly string[] {
   ]
 }
 
-/**
- * Every `name: '…'` of an admission plugin, from its source: the plugins themselves want a running server.
- */
-function pluginNames(): ReadonlySet<string> {
-  const folder = 'apiserver/admission'
-  const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter(
-    (path) => path.endsWith('.ts') && !path.endsWith('.test.ts'),
-  )
-  const names = files.flatMap((path) =>
-    Array.from(
-      readFileSync(`${folder}/${path}`, 'utf8').matchAll(/\b(?:name: |const pluginName = )'([A-Z]\w+)'/g),
-      ([, name = '']) => name,
-    ),
-  )
-  return new Set(names)
+/** A feature works if its test is there: `npm test` runs it. */
+function featureRow({ name, test, missing }: Feature): readonly string[] {
+  if (test === undefined) return [name, 'absent', '']
+  const [file, claim] = test
+  const works = missing === undefined ? 'works' : `partly: ${missing}`
+  return [name, readFileSync(file, 'utf8').includes(claim) ? works : 'untested', `\`${file}\``]
 }
 
 function states(names: readonly string[], present: ReadonlySet<string>): readonly (readonly string[])[] {
@@ -154,7 +107,7 @@ export function compatibilityPage(): string {
   return `# Compatibility with Kubernetes
 
 Skedia presents itself as Kubernetes 1.33. \`node dist/tools/compatibility.js\` writes this page from the code's own
-catalogues, and a test fails when it is out of date.
+catalogues and tests, and a test fails when it is out of date.
 
 ## Resources
 
@@ -174,7 +127,11 @@ ${table(
 
 ## Admission
 
-${table(['plugin', 'state'], states(upstreamPlugins, pluginNames()))}
+${table(['plugin', 'state', 'test'], admissionPlugins.map(featureRow))}
+
+## Callers and permissions
+
+${table(['', 'state', 'test'], access.map(featureRow))}
 
 ## Controllers
 

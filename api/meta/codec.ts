@@ -285,8 +285,8 @@ export function decode(
 }
 
 /**
- * Reads the intent of a server-side apply. It must name its type, gets no defaults, and is refused for a field
- * that its schema does not know, whatever `fieldValidation` says. @throws ApiError 400
+ * Reads the intent of a server-side apply. It must name its type, gets no defaults, and is refused for a
+ * field that its schema does not know, whatever `fieldValidation` says. @throws ApiError 400
  */
 export function decodeIntent(
   bytes: Uint8Array,

@@ -1,6 +1,6 @@
 /**
- * A list as a response body. In plain JSON and in protobuf it is joined from the bytes of its items, in slices
- * between which other requests are served. Every other representation is encoded as one value.
+ * A list as a response body. In plain JSON and in protobuf it is joined from the bytes of its items, in
+ * slices between which other requests are served. Every other representation is encoded as one value.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType, protobufMessage } from '../../api/meta/codec.ts'

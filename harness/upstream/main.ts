@@ -4,6 +4,7 @@
  */
 import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { parseArgs } from 'node:util'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
@@ -32,7 +33,8 @@ const send: Send = (...request) =>
   server.request(...request).catch(() => ({ status: 0, body: undefined, warnings: [] }))
 /** Its admission plugins read from informers, and no request tells whether those have seen a write. */
 const sendPaced: Send = (...request) => sleep(powers.clock, 200).then(() => send(...request))
-const isWanted = (topic: string): boolean => process.argv.length === 2 || process.argv.includes(topic)
+const { positionals } = parseArgs({ allowPositionals: true })
+const isWanted = (topic: string): boolean => positionals.length === 0 || positionals.includes(topic)
 
 try {
   await etcd.start(1)

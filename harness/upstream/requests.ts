@@ -1,4 +1,4 @@
-/** Plays `requests.yaml`: requests in order, whose subject is a verb or an option and not one kind's field. */
+/** Plays `requests.yaml`: requests in order, about verbs and options instead of one kind's fields. */
 import { readFileSync } from 'node:fs'
 import { parse } from 'yaml'
 import { canonicalJson, fieldOf, isArray, trusted } from '../../api/meta/json.ts'

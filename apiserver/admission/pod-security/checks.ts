@@ -2,8 +2,8 @@
  * The controls of the Pod Security Standards as of Kubernetes 1.33: what a pod may not have, at which level.
  *
  * One function per control. It gives what is forbidden, in upstream's words, or undefined. `minor` is
- * the version that the namespace names: 29 for v1.29. Seccomp is read from its field in every version, because
- * the annotations that counted before v1.19 have no effect.
+ * the version that the namespace names: 29 for v1.29. Seccomp is read from its field in every version,
+ * because the annotations that counted before v1.19 have no effect.
  * Source: k8s.io/pod-security-admission policy/check_*.go.
  */
 import type {

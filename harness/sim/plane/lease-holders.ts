@@ -10,8 +10,8 @@ import type { SimProcess } from '../../../platform/sim/index.ts'
 import type { Simulation } from '../simulation.ts'
 
 const wakeUpMs = 50
-/** What a process that does not lead may write. */
-const unfenced = /\/(leases|events|token|tokenreviews|subjectaccessreviews)\b/
+/** What a process that does not lead may write. Asking for a token includes making its account. */
+const unfenced = /\/(leases|events|token|kube-system\/serviceaccounts|tokenreviews|subjectaccessreviews)\b/
 
 export class LeaseHolders {
   readonly #simulation: Simulation

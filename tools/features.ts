@@ -1,0 +1,68 @@
+/** Features of Kubernetes 1.33 that no catalogue lists, each with the test that shows it. */
+
+export interface Feature {
+  readonly name: string
+  /** A file, and words from the name of a test in it. Without one the feature is absent. */
+  readonly test?: readonly [file: string, claim: string]
+  readonly missing?: string
+}
+
+/** Those that kube-apiserver runs by default, in its order, and NodeRestriction, which everybody turns on. */
+export const admissionPlugins: readonly Feature[] = [
+  { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'is going away takes nothing new'] },
+  { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'is held to its bounds'] },
+  { name: 'ServiceAccount', test: ['apiserver/server.test.ts', 'a pod gets its account'] },
+  { name: 'NodeRestriction', test: ['apiserver/admission/node-restriction.test.ts', 'its own node'] },
+  { name: 'TaintNodesByCondition', test: ['apiserver/admission/admission.test.ts', 'a new node'] },
+  { name: 'PodSecurity', test: ['harness/upstream/requests.yaml', 'pod-security-levels:'] },
+  { name: 'Priority', test: ['harness/upstream/requests.yaml', 'a default priority:'] },
+  { name: 'DefaultTolerationSeconds', test: ['apiserver/admission/admission.test.ts', 'pods tolerate'] },
+  { name: 'DefaultStorageClass', test: ['harness/upstream/requests.yaml', 'goes into a claim:'] },
+  { name: 'StorageObjectInUseProtection', test: ['harness/upstream/requests.yaml', '  a claim:'] },
+  { name: 'PersistentVolumeClaimResize', test: ['harness/upstream/requests.yaml', 'cannot grow:'] },
+  { name: 'RuntimeClass', test: ['harness/upstream/requests.yaml', 'a runtime class:'] },
+  { name: 'CertificateApproval', test: ['apiserver/subresources/approval.test.ts', 'does not approve'] },
+  { name: 'CertificateSigning', test: ['apiserver/subresources/approval.test.ts', 'does not sign'] },
+  { name: 'ClusterTrustBundleAttest' },
+  {
+    name: 'CertificateSubjectRestriction',
+    test: ['apiserver/subresources/approval.test.ts', 'for no master'],
+  },
+  { name: 'DefaultIngressClass', test: ['harness/upstream/requests.yaml', 'goes into an ingress:'] },
+  {
+    name: 'MutatingAdmissionWebhook',
+    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'webhooks change what is written'],
+    missing: 'a change to the options of exec, attach or a proxy is ignored',
+  },
+  { name: 'ValidatingAdmissionPolicy', test: ['apiserver/admission/policies/policies.test.ts', 'is denied'] },
+  {
+    name: 'ValidatingAdmissionWebhook',
+    test: ['apiserver/admission/webhooks/webhooks.test.ts', 'a refusal is told'],
+  },
+  { name: 'ResourceQuota', test: ['harness/upstream/requests.yaml', 'scoped-quota:'] },
+]
+
+export const access: readonly Feature[] = [
+  { name: 'client certificates', test: ['apiserver/server.test.ts', 'who is not known is 401'] },
+  {
+    name: 'ServiceAccount tokens',
+    test: ['apiserver/authn/service-account-tokens.test.ts', 'is its account'],
+  },
+  { name: 'bootstrap tokens', test: ['apiserver/authn/authentication.test.ts', 'a bootstrap token'] },
+  { name: 'a token file', test: ['apiserver/authn/authentication.test.ts', 'a file names users'] },
+  { name: 'OpenID Connect', test: ['apiserver/authn/foreign-tokens.test.ts', 'OpenID provider'] },
+  { name: 'front proxy', test: ['apiserver/authn/authentication.test.ts', 'a front proxy'] },
+  {
+    name: 'authentication and authorization by webhook',
+    test: ['apiserver/authn/webhooks.test.ts', 'another server says'],
+  },
+  { name: 'Node authorizer', test: ['apiserver/authz/node.test.ts', 'what a kubelet may'] },
+  { name: 'RBAC', test: ['apiserver/authz/authz.test.ts', 'rules match by verb'] },
+  { name: 'ABAC', test: ['apiserver/authz/abac.test.ts', 'a policy of the file'] },
+  { name: 'audit: policy, file, webhook', test: ['apiserver/audit/audit.test.ts', 'who did what'] },
+  {
+    name: 'encryption at rest: aesgcm, aescbc, secretbox, KMS v2',
+    test: ['apiserver/storage/encryption.test.ts', 'KMS'],
+    missing: 'KMS v1 is refused',
+  },
+]
