@@ -91,6 +91,9 @@ void t.test('each kubectl attaches to a running container', async (t) => {
   await cluster.run('kubectl', [
     'run',
     'ticker',
+    '--stdin',
+    '--leave-stdin-open',
+    '--attach=false',
     '--image=skedia.local/web:1',
     '--command',
     '--',
@@ -107,6 +110,11 @@ void t.test('each kubectl attaches to a running container', async (t) => {
     t.equal(await Promise.race([line, child.exited]), 'tick', kubectl)
     child.kill('SIGKILL')
     await child.exited
+    t.equal(
+      (await cluster.run('sh', ['-c', `echo | ${kubectl} attach -i ticker`])).code,
+      0,
+      'until its input ends',
+    )
   }
 })
 

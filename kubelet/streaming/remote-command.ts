@@ -35,7 +35,9 @@ export async function serveAttach(
       if (hasStdin) await runtime.writeInput(id, bytes)
     },
     end: async () => {
+      // An input that stays open for the next client will not end the container, so this client is let go.
       if (isStdinOnce) await runtime.closeInput(id)
+      else log.cancel()
     },
     resize: (size) => runtime.resize(id, size),
     gone: () => log.cancel(),
