@@ -64,7 +64,8 @@ const notes = `## Parts that are missing
 | | what happens |
 | --- | --- |
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
-| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`--feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
+| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`skedia up --feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
+| componentstatuses | deprecated, and always empty; use \`skedia status\` |
 | an Ingress controller | none comes with the cluster, as upstream |
 
 ## Conformance

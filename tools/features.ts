@@ -62,7 +62,7 @@ export const access: readonly Feature[] = [
   { name: 'audit: policy, file, webhook', test: ['apiserver/audit/audit.test.ts', 'who did what'] },
   {
     name: 'encryption at rest: aesgcm, aescbc, secretbox, KMS v2',
-    test: ['apiserver/storage/encryption.test.ts', 'KMS'],
+    test: ['apiserver/encryption-at-rest.test.ts', 'KMS'],
     missing: 'KMS v1 is refused',
   },
 ]

@@ -74,7 +74,7 @@ const pointerScalars = new Set([
 /** Texts where '' is a value of its own and not "absent". Go writes '' for every text that is no pointer. */
 const emptyTexts = new Set(
   `*.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
-  HostPathVolumeSource.type GRPCAction.service DiscoveryV1EndpointPort.name EndpointPort.name
+  HostPathVolumeSource.type GRPCAction.service discovery.v1.EndpointPort.protocol EndpointPort.name
   Preconditions.uid Preconditions.resourceVersion EnvVar.value
   *.preemptionPolicy RuleWithOperations.scope NamedRuleWithOperations.scope *.failurePolicy *.matchPolicy
   WebhookClientConfig.url MutatingWebhook.reinvocationPolicy Validation.reason ValidationRule.reason
@@ -188,15 +188,16 @@ function typeOf(schema: Schema): string {
   return schema.type === 'boolean' ? 'b' : '*'
 }
 
+/** `type` is `core.v1.Pod`; a list names group and version only where two types have one name. */
 function listed(set: ReadonlySet<string>, type: string, field: string): boolean {
-  return set.has(`${type}.${field}`) || set.has(`*.${field}`)
+  return [type, type.split('.').at(-1), '*'].some((name) => set.has(`${name}.${field}`))
 }
 
 function zeroIsAbsent(type: string, field: string, letter: string, isRequired: boolean): boolean {
   if (isRequired) return false
   if (letter === 's' || letter === 'y') return !listed(emptyTexts, type, field)
   if (!'ildb'.includes(letter)) return false
-  if (type.endsWith('Status') && !pointerScalars.has(`${type}.${field}`)) return true
+  if (type.endsWith('Status') && !listed(pointerScalars, type, field)) return true
   return listed(plainScalars, type, field)
 }
 
@@ -246,7 +247,7 @@ function render(name: string): Extras {
     const json = jsonName(field, properties)
     if (json !== undefined) numbers.set(json, number)
   }
-  const typeName = name.split('.').at(-1) ?? ''
+  const typeName = name.split('.').slice(-3).join('.')
   const fields: Record<string, unknown> = {}
   for (const [field, value] of Object.entries(properties)) {
     const type = typeOf(value)

@@ -1,8 +1,8 @@
 /**
  * Leases as replicated. Expiry is counted on the lease clock, not on anyone's wall clock: the sum of the
  * time that leaders have led, in milliseconds. Every log entry carries its leader's reading of it, also when
- * another member passed the commands on (`withLeaseClock`), and applying the entry moves the clock forward on all
- * members alike.
+ * another member passed the commands on (`withLeaseClock`), and applying the entry moves the clock forward
+ * on all members alike.
  *
  *   leader m1        |---- 4 s ----|             m1 dies; the last entry it sent said 4,000
  *   leader m2                         |-- 3 s --|  starts from 4,000, not from 0
