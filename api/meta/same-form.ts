@@ -41,6 +41,7 @@ function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unkn
 }
 
 function isZero(definition: string, field: FieldSchema, value: unknown): boolean {
+  if (value === null) return field.type.kind === 'time' || field.type.kind === 'microTime'
   if (isArray(value)) return value.length === 0
   if (field.type.kind === 'struct')
     return isObject(field.default) && deepEqual(valueInFormOf(field.type, value, {}), {})
