@@ -176,3 +176,12 @@ void t.test('OpenAPI has its paths and types, which replace none of ours', async
   )
   await world.close()
 })
+
+void t.test('a group that has answered a request is in discovery at once', async (t) => {
+  const world = await started()
+  await answerFor(world, [])
+  t.notMatch((await world.call('GET', '/apis')).text, 'metrics.example.com')
+  t.equal((await world.call('GET', `${path}/meters`)).status, 200)
+  t.match((await world.call('GET', '/apis')).text, 'metrics.example.com')
+  await world.close()
+})

@@ -134,6 +134,9 @@ export class Aggregator {
         ...(body.length === 0 ? {} : { body }),
         signal,
       })
+      // A client that has had an answer expects the group in discovery, before the next regular check.
+      const known = this.#known.get(`${api.group}/${api.version}`)
+      if (known && known.resources === undefined && response.status < 300) await this.#tryCheck(known, signal)
       return { status: response.status, headers: headersBack(response.headers), body: response.body }
     } catch (error) {
       signal.throwIfAborted()
@@ -167,7 +170,7 @@ export class Aggregator {
 
   /** Keeps availability up to date until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#parts.powers
+    const { clock } = this.#parts.powers
     while (!signal.aborted) {
       await sleep(clock, turnMs, signal)
       this.#take()
@@ -175,14 +178,7 @@ export class Aggregator {
       const due = [...this.#known.values()].filter(
         ({ resources, checkedAtMs }) => resources === undefined || nowMs - checkedAtMs >= recheckMs,
       )
-      for (const known of due) {
-        try {
-          await this.#check(known, signal)
-        } catch (error) {
-          if (!signal.aborted)
-            log.info('an APIService was not checked', { name: known.api.name, error: messageOf(error) })
-        }
-      }
+      for (const known of due) await this.#tryCheck(known, signal)
     }
   }
 
@@ -226,6 +222,18 @@ export class Aggregator {
       return { client, address: await this.#parts.resolve(api.service) }
     } catch (error) {
       throw error instanceof ServiceUnreachable ? unavailable(api, error.message) : error
+    }
+  }
+
+  async #tryCheck(known: Known, signal: AbortSignal): Promise<void> {
+    try {
+      await this.#check(known, signal)
+    } catch (error) {
+      if (signal.aborted) return
+      this.#parts.powers.log.info('an APIService was not checked', {
+        name: known.api.name,
+        error: messageOf(error),
+      })
     }
   }
 
