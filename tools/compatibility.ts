@@ -70,8 +70,12 @@ const notes = `## Parts that are missing
 
 ## Conformance
 
-Of the 311 conformance tests of Kubernetes 1.20, 201 passed with release 0.1.0, run from Debian's source package
-\`kubernetes\` with images made from its own sources. 0.2.0 has not been run against them.`
+Of the 311 conformance tests of Kubernetes 1.20, 304 pass on two nodes with runc. The other seven expect what Kubernetes has
+changed since: token Secrets of ServiceAccounts (4), the words of kubectl 1.20 (2), and an Event whose note can be changed.
+
+The suite is built from Debian's source package \`kubernetes\` and run in parts, with kubectl 1.33 and
+\`--e2e-verify-service-account=false\`. agnhost and the sample API server come from the same source; the other images are
+stand-ins made of Debian's programs. This is no certification, and 1.33's own suite has not been run.`
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
