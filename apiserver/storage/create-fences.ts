@@ -3,7 +3,7 @@
  * or a first that comes late, could bring a deleted object back. A create therefore also writes a fence, an
  * empty key, and happens only if that has not been written since a revision known before the first sending.
  *
- *     create_fence/<apiserver>/<n>        one for each create that is under way; used again and again
+ *     /registry/create_fence/<apiserver>/<n>     one for each create under way; used again and again
  */
 import type { Compare, Operation } from '../../store/client/store-client.ts'
 import { keyBytes } from './keys.ts'
@@ -33,7 +33,7 @@ export class CreateFences {
   /** Lends a fence that no other create of this owner has. */
   async with<R>(create: (fence: Fence) => Promise<R>): Promise<R> {
     const number = this.#free.pop() ?? (this.#count += 1)
-    const key = keyBytes(`create_fence/${this.#owner}/${number}`)
+    const key = keyBytes(`/registry/create_fence/${this.#owner}/${number}`)
     try {
       return await create({
         compare: { key, target: 'mod', operator: '<', value: this.#revision + 1 },
