@@ -11,6 +11,7 @@ import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
+import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cli', 'dashboard', 'harness', 'library', 'tools']
@@ -86,19 +87,15 @@ function installPackages(packages, consequence) {
     return
   }
   process.stdout.write(`setup: installing system packages with apt-get (SKEDIA_NO_APT=1 refuses): ${list}\n`)
-  if (!withoutServices(() => aptInstall(missing))) process.stdout.write(`setup: apt-get failed (above); ${consequence}\n`)
+  if (!withoutServices((env) => aptInstall(missing, env))) process.stdout.write(`setup: apt-get failed (above); ${consequence}\n`)
 }
 
 /** Runs `install` while no package may start a service, and keeps the new ones from starting at the next boot. */
 function withoutServices(install) {
-  const policy = '/usr/sbin/policy-rc.d'
-  const isOurs = !existsSync(policy)
-  if (isOurs) writeFileSync(policy, '#!/bin/sh\nexit 101\n', { mode: 0o755 })
   const absent = ['etcd', 'containerd'].filter((program) => !isInstalled({ program }))
   try {
-    return install()
+    return withServicesDenied(install)
   } finally {
-    if (isOurs) rmSync(policy, { force: true })
     for (const program of absent) if (isInstalled({ program })) disableService(program)
   }
 }
@@ -110,8 +107,8 @@ function disableService(name) {
   }
 }
 
-function aptInstall(missing) {
-  const env = { ...process.env, DEBIAN_FRONTEND: 'noninteractive' }
+function aptInstall(missing, policyEnv) {
+  const env = { ...process.env, ...policyEnv, DEBIAN_FRONTEND: 'noninteractive' }
   const install = ['install', '-y', '-qq', '--no-install-recommends', ...missing.map((entry) => entry.package)]
   const quiet = { env, stdio: ['ignore', 'ignore', 'inherit'] }
   if (run('apt-get', install, quiet) === 0) return true
@@ -180,6 +177,7 @@ async function build() {
 }
 
 checkNodeVersion()
+if (process.getuid?.() === 0) removeServicePolicy()
 installDependencies()
 if (!process.argv.includes('--no-system')) installPackages(systemPackages, 'without them pods are simulated: see the banner')
 if (process.argv.includes('--tests')) installPackages(testPackages, 'without them what is compared with a real etcd is left out')
