@@ -24,6 +24,7 @@ import {
 } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
 import { liveIdentity } from './live-identity.ts'
+import { defaultApiserverName } from './replica-names.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 import { createSideThread } from './side-thread.ts'
@@ -36,7 +37,7 @@ export interface ApiserverFlags
     AdmissionFlags,
     FeatureFlags,
     ServingFlags {
-  readonly name: string
+  readonly name?: string
   readonly bindAddress: string
   readonly securePort: number
   readonly advertiseAddress?: string
@@ -70,7 +71,7 @@ export interface ApiserverFlags
 export const apiserver: Verb = {
   define: (command, choose) => {
     command
-      .option('--name <name>', 'this replica, in logs and Leases', 'apiserver')
+      .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
       .option('--bind-address <ip,…>', 'addresses to listen on', '127.0.0.1')
       .option('--secure-port <port>', 'the port for all of them', parsePort, 6443)
       .option('--advertise-address <ip>', 'where pods reach it (default: the first bind address)')
@@ -147,7 +148,7 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
   const serving = await readServing(files, flags)
   return runComponent({
     shell,
-    name: flags.name,
+    name: nameOf(flags),
     flags,
     start: async (powers) => {
       const side = createSideThread(flags)
@@ -181,7 +182,7 @@ export function configOf(
   const advertised = flags.advertiseAddress ?? bindAddresses[0]?.host ?? '127.0.0.1'
   const { descriptionsFile } = flags
   return {
-    name: flags.name,
+    name: nameOf(flags),
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
     tls: liveIdentity(powers, { ...servingFiles(flags), authority: flags.clientCaFile }),
@@ -269,6 +270,10 @@ function readCredentials(flags: ApiserverFlags) {
       },
     }
   } catch (error) {
-    throw startError(flags.name, error)
+    throw startError(nameOf(flags), error)
   }
+}
+
+function nameOf(flags: ApiserverFlags): string {
+  return flags.name ?? defaultApiserverName(flags.securePort)
 }

@@ -11,6 +11,7 @@ import {
   type LeaderElectionFlags,
   leaderElectionTimingsOf,
 } from './leader-election-flags.ts'
+import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
 import { addSigningFlags, type SigningFlags, signingFrom } from './signing-flags.ts'
 
@@ -47,14 +48,14 @@ export const controllerManager: Verb = {
         parseBoolean,
         true,
       )
-    addSigningFlags(addLeaderElectionFlags(command, 'controller-manager'))
+    addSigningFlags(addLeaderElectionFlags(command))
     addComponentFlags(addCloudFlags(command)).action(() =>
       choose((shell) => {
         const flags = command.opts<ControllerManagerFlags>()
         const files = createNodeFiles()
         return runComponent({
           shell,
-          name: flags.identity,
+          name: flags.identity ?? 'controller-manager',
           flags,
           start: async (powers) => {
             const access = await readApiAccess(flags)
@@ -70,7 +71,7 @@ export const controllerManager: Verb = {
               : undefined
             const key = flags.serviceAccountPrivateKeyFile
             const manager = await startControllerManager(powers, {
-              identity: flags.identity,
+              identity: flags.identity ?? defaultLeaderIdentity(powers.random),
               client,
               ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
               controllers: flags.controllers.split(','),

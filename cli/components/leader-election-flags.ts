@@ -2,16 +2,16 @@
 import { type Command, InvalidArgumentError } from 'commander'
 
 export interface LeaderElectionFlags {
-  readonly identity: string
+  readonly identity?: string
   readonly leaderElectLeaseDuration: number
   readonly leaderElectRenewDeadline: number
   readonly leaderElectRetryPeriod: number
 }
 
 /** Adds `--identity` and the three `--leader-elect-…` durations. */
-export function addLeaderElectionFlags(command: Command, identity: string): Command {
+export function addLeaderElectionFlags(command: Command): Command {
   return command
-    .option('--identity <name>', 'who this replica is among its stand-bys', identity)
+    .option('--identity <name>', 'unique holder identity in the Lease (default: hostname and a random UUID)')
     .option(
       '--leader-elect-lease-duration <duration>',
       'how long a Lease holds without renewal',

@@ -14,6 +14,7 @@ import type { Verb } from '../verb.ts'
 import { addApiAccessFlags, type ApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
 import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
+import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
 import { schedulerConfigurationAt } from './scheduler-configuration.ts'
 
@@ -36,7 +37,7 @@ export const scheduler: Verb = {
           'pods that name another are left alone (default: default-scheduler)',
         ).conflicts('config'),
       )
-    addLeaderElectionFlags(command, 'scheduler')
+    addLeaderElectionFlags(command)
       .option(
         '--leader-elect [bool]',
         'false: schedule without a Lease, as the only replica',
@@ -67,7 +68,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
   }
   return runComponent({
     shell,
-    name: flags.identity,
+    name: flags.identity ?? 'scheduler',
     flags,
     start: async (powers) => {
       for (const field of file?.ignoredFields ?? [])
@@ -75,7 +76,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
       const access = await readApiAccess({ ...flags, kubeconfig })
       const client = clientOf(powers, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
       const running = await startScheduler(powers, {
-        identity: flags.identity,
+        identity: flags.identity ?? defaultLeaderIdentity(powers.random),
         client,
         settings: file?.settings ?? defaultSettings(flags.schedulerName),
         leaderElection: leaderElectionOf(command, file?.leaderElection),
