@@ -8,12 +8,14 @@ import { catalog } from './catalog.ts'
 import { CliError, errorObject, exitCodes, formatError } from './cli-error.ts'
 import { forSameCluster } from './cluster/hints.ts'
 import { commandOf } from './command-line.ts'
+import { escapeOutput } from './output/terminal.ts'
 import type { Shell } from './shell.ts'
 import type { Run, VerbEntry } from './verb.ts'
 import { version } from './version.ts'
 
 /** Runs one command line to its end. Never throws. */
-export async function main(shell: Shell): Promise<number> {
+export async function main(rawShell: Shell): Promise<number> {
+  const shell = { ...rawShell, stdout: escapeOutput(rawShell.stdout), stderr: escapeOutput(rawShell.stderr) }
   const [name, ...rest] = shell.args
   try {
     if (name === undefined || name === 'help' || name === '--help' || name === '-h') {

@@ -6,7 +6,8 @@ import { defaultApiserverName, defaultLeaderIdentity } from './replica-names.ts'
 
 t.test('two candidates with default flags have different identities', async (t) => {
   t.equal(addLeaderElectionFlags(new Command()).opts()['identity'], undefined)
-  const identity = () => defaultLeaderIdentity(createNodePowers({ component: 'scheduler', logLevel: 'silent' }).random)
+  const identity = () =>
+    defaultLeaderIdentity(createNodePowers({ component: 'scheduler', logLevel: 'silent' }).random)
   t.not(identity(), identity())
 })
 

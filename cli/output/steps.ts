@@ -4,6 +4,7 @@
  * with `--json`. Lines are only ever added: nothing is redrawn, so a log of it reads the same.
  */
 import type { Shell } from '../shell.ts'
+import { controlSequence } from './terminal.ts'
 
 /** A finished step. */
 export interface Step {
@@ -45,5 +46,5 @@ const codes = { green: 32, red: 31, yellow: 33, cyan: 36, bold: 1, dim: 2 }
 
 /** SGR colours; for terminals only. */
 export function paint(colour: keyof typeof codes, text: string): string {
-  return `\u001b[${codes[colour]}m${text}\u001b[0m`
+  return controlSequence(`${codes[colour]}m`) + text + controlSequence('0m')
 }

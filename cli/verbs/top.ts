@@ -5,6 +5,7 @@ import { emptyRecording, readEvents, record } from '../../dashboard/recording.ts
 import { NetworkError } from '../../platform/network.ts'
 import { exitCodes } from '../cli-error.ts'
 import { outputForm, paint } from '../output/steps.ts'
+import { controlSequence } from '../output/terminal.ts'
 import { renderTop } from '../output/top-screen.ts'
 import type { Shell } from '../shell.ts'
 import { demandControl, notRunning } from '../supervisor/control-client.ts'
@@ -23,11 +24,11 @@ const framesOfOneLook = 12
 
 /** Control sequences of xterm. */
 const screen = {
-  enter: '\u001b[?1049h\u001b[?25l',
-  leave: '\u001b[?25h\u001b[?1049l',
-  home: '\u001b[H',
-  clearLine: '\u001b[K',
-  clearBelow: '\u001b[J',
+  enter: controlSequence('?1049h') + controlSequence('?25l'),
+  leave: controlSequence('?25h') + controlSequence('?1049l'),
+  home: controlSequence('H'),
+  clearLine: controlSequence('K'),
+  clearBelow: controlSequence('J'),
 }
 
 /** The verb. */
