@@ -5,6 +5,6 @@ import { serveTasks, workerDataOf } from '../../platform/node/worker-thread.ts'
 import { type ApiserverFlags, configOf } from './apiserver.ts'
 
 const flags = workerDataOf<ApiserverFlags>()
-const powers = createNodePowers({ component: flags.name, logLevel: flags.logLevel })
+const powers = createNodePowers({ component: flags.name ?? 'apiserver', logLevel: flags.logLevel })
 const server = startSideServer(powers, configOf(powers, flags))
 serveTasks<SideRequest, SideResponse | undefined>((request, signal) => server.serve(request, signal))
