@@ -1,6 +1,7 @@
 /**
- * CREATE. Order, as upstream: place and name → defaults → mutating admission → system fields and the
- * kind's strategy → validation → validating admission → allocation → the store.
+ * CREATE. Order: namespace and name → defaults → mutating admission → system fields and the
+ * kind's strategy → validation → resource hook (allocation) → validating admission → the store.
+ * Validating admission comes last so that it sees exactly what will be stored.
  *
  * A generated name that is taken is drawn again, at most eight times.
  */
@@ -49,6 +50,7 @@ async function createOnce(
 ): Promise<WriteOutcome | undefined> {
   const prepared = await runCreateHook(parts, scope, await prepareCreate(parts, scope, given))
   const { stored } = await withHook(prepared, async (object) => {
+    await parts.admission.validate(createAttributes(scope, object))
     if (scope.dryRun) await refuseTaken(parts, scope, object)
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
@@ -77,7 +79,6 @@ async function prepareCreate(
   ]
   if (problems.length > 0)
     throw invalid({ group: kind.group, resource: kind.kind }, object.metadata.name ?? '', problems)
-  await parts.admission.validate(createAttributes(scope, object))
   return object
 }
 

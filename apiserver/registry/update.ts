@@ -10,6 +10,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { conflict, invalid, notFound } from '../../api/meta/status.ts'
+import type { Attributes } from '../admission/plugin.ts'
 import { costListener } from '../pipeline/weigh.ts'
 import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
@@ -77,6 +78,7 @@ async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Atte
   const current = await readStored(scope.kind, attempt.stored)
   const next = await prepareUpdate(parts, scope, attempt, current)
   return await withHook(await runUpdateHook(parts, scope, next, current), async (object) => {
+    if (!scope.isAdmitted) await parts.admission.validate(updateAttributes(scope, attempt, object, current))
     if (scope.dryRun || (isSameState(object, current) && isStoredForm(scope.kind, attempt.stored)))
       return { outcome: { object: scope.dryRun ? object : current, created: false }, isWritten: false }
     const result = await swap(parts, scope, attempt, object)
@@ -96,12 +98,7 @@ async function prepareUpdate(
   const kept = keepSystemFields(scope, attempt.name, given, current)
   const split = inFormOf(kind.definition, splitStatus(scope, kept, current), current)
   const asked = recordManager(parts, scope, current, kind.setDefaults(split))
-  const attributes = attributesOf(scope, {
-    operation: 'UPDATE',
-    name: attempt.name,
-    object: asked,
-    oldObject: current,
-  })
+  const attributes = updateAttributes(scope, attempt, asked, current)
   const admitted = scope.isAdmitted ? asked : ((await parts.admission.mutate(attributes)) ?? asked)
   const shaped = shapeOf(parts, scope, admitted, current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
@@ -111,8 +108,11 @@ async function prepareUpdate(
     ...problemsOf(scope, object, current),
   ]
   if (problems.length > 0) throw invalid({ group: kind.group, resource: kind.kind }, attempt.name, problems)
-  if (!scope.isAdmitted) await parts.admission.validate({ ...attributes, object })
   return object
+}
+
+function updateAttributes(scope: WriteScope, { name }: Attempt, object: KubeObject, oldObject: KubeObject): Attributes {
+  return attributesOf(scope, { operation: 'UPDATE', name, object, oldObject })
 }
 
 /** What the kind makes of a change before it is checked. */

@@ -1,5 +1,6 @@
 /** ValidatingAdmissionPolicies from the outside: what they deny, warn of and leave alone. */
 import t from 'tap'
+import { certificateRequest } from '../../../api/testing/certificate-requests.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../../platform/sim/index.ts'
 import { definitionOf } from '../../custom-resources/definitions.fixture.ts'
 import { type Answer, ServerWorld } from '../../server.fixture.ts'
@@ -218,5 +219,41 @@ void t.test('a policy whose expressions cannot work is refused', async (t) => {
   t.match(text, /found no matching overload for '_>_' applied to '\(string, int\)'/)
   t.match(text, /validations\[1\].expression: .*must evaluate to bool/s)
   t.match(text, /undeclared reference to 'params'/)
+  await world.close()
+})
+
+void t.test('a policy validates the object as it will be stored', async (t) => {
+  const world = await started()
+  const demand = (resource: string, expression: string) =>
+    policy(world, resource, {
+      matchConstraints: { resourceRules: [{ ...rule, apiGroups: ['*'], resources: [resource] }] },
+      validations: [{ expression }],
+    })
+  await demand('certificatesigningrequests', "object.spec.username == 'jane'")
+  const request = certificateRequest({ commonName: 'jane', organizations: [] })
+  const spec = { request, signerName: 'example.com/web', usages: ['client auth'], username: 'jane' }
+  const submit = (user: string) =>
+    world.call(
+      'POST',
+      '/apis/certificates.k8s.io/v1/certificatesigningrequests',
+      { apiVersion: 'certificates.k8s.io/v1', kind: 'CertificateSigningRequest', metadata: { name: user }, spec },
+      { user, groups: ['system:masters'] },
+    )
+  t.equal((await submit('joe')).status, 422, 'the requester in the body is ignored')
+  t.equal((await submit('jane')).status, 201)
+
+  await demand('services', "object.metadata.name == 'web' && object.spec.ports.all(p, has(p.nodePort))")
+  const service = (name: string, ports: readonly object[]) => ({
+    apiVersion: 'v1',
+    kind: 'Service',
+    metadata: { name },
+    spec: { type: 'NodePort', ports },
+  })
+  const ports = [{ name: 'a', port: 80, nodePort: 30_080 }, { name: 'b', port: 81 }]
+  t.equal((await world.call('POST', `${core}/services`, service('denied', ports))).status, 422)
+  const created = await world.call('POST', `${core}/services`, service('web', ports))
+  t.equal(created.status, 201, 'allocations are visible, and a denial releases them')
+  const extended = service('web', [...ports, { name: 'c', port: 82 }])
+  t.equal((await world.call('PUT', `${core}/services/web`, extended)).status, 200)
   await world.close()
 })
