@@ -185,3 +185,15 @@ void t.test('a group that has answered a request is in discovery at once', async
   t.match((await world.call('GET', '/apis')).text, 'metrics.example.com')
   await world.close()
 })
+
+void t.test('a bearer token in a WebSocket subprotocol is not forwarded', async (t) => {
+  const world = await started()
+  const received: HttpRequest[] = []
+  await answerFor(world, received)
+  await world.world.run(2_000)
+  const url = `${path}/namespaces/default/meters/a/console`
+  const headers = { 'sec-websocket-protocol': 'base64url.bearer.authorization.k8s.io.YWJj, console' }
+  await world.call('GET', url, undefined, { headers })
+  t.equal(received.find((http) => http.url === url)?.headers['sec-websocket-protocol'], 'console')
+  await world.close()
+})

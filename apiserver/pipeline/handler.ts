@@ -142,7 +142,7 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
       attempted: `${http.method} ${info.path}`,
       parent: http.signal,
     },
-    async (signal) => await inPlace(await withBody(arrived, signal), signal),
+    async (signal) => await inPlace(await withBody({ ...arrived, http }, signal), signal),
   )
 }
 
