@@ -18,9 +18,20 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   await t.rejects(cluster.apply({ ...configMap('x'), apiVersion: 'a.b/v1' }), /a.b\/v1 has no kind ConfigMap/)
 
   const pods = client.resource(resources.pods, 'default')
-  const spec = { containers: [{ name: 'web', image: 'skedia.local/web:1' }] }
+  const claims = client.resource(resources.persistentVolumeClaims, 'default')
+  await claims.create({
+    apiVersion: 'v1',
+    kind: 'PersistentVolumeClaim',
+    metadata: { name: 'data' },
+    spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Mi' } } },
+  })
+  const spec = {
+    containers: [{ name: 'web', image: 'skedia.local/web:1' }],
+    volumes: [{ name: 'data', persistentVolumeClaim: { claimName: 'data' } }],
+  }
   await pods.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name: 'web' }, spec })
   await cluster.waitFor('the pod to run', async () => (await pods.get('web')).status?.phase === 'Running')
+  t.equal((await claims.get('data')).status?.phase, 'Bound', 'a claim of the default class is provisioned')
 
   const watch = await maps.watch({ fieldSelector: 'metadata.name=after' })
   await maps.create(configMap('before'))

@@ -18,6 +18,7 @@ import type { ProcessState } from './types.ts'
 
 const clientPort = 2379
 const peerPort = 2380
+const kubeletPort = 10_250
 
 interface Program {
   readonly start: (process: SimProcess) => Promise<unknown>
@@ -70,7 +71,11 @@ export class MemoryCluster {
     for (const name of numbered('n', settings.nodes)) {
       const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).powers, name)
       add(name, (process) =>
-        components.startSimKubelet({ powers: process.powers, name, apiservers }, guardService(process, host)),
+        components.startSimKubelet(
+          { powers: process.powers, name, apiservers },
+          guardService(process, host),
+          kubeletPort,
+        ),
       )
     }
   }

@@ -111,7 +111,12 @@ async function prepareUpdate(
   return object
 }
 
-function updateAttributes(scope: WriteScope, { name }: Attempt, object: KubeObject, oldObject: KubeObject): Attributes {
+function updateAttributes(
+  scope: WriteScope,
+  { name }: Attempt,
+  object: KubeObject,
+  oldObject: KubeObject,
+): Attributes {
   return attributesOf(scope, { operation: 'UPDATE', name, object, oldObject })
 }
 

@@ -15,5 +15,6 @@ export async function serveNodeStorage(parts: Parts, request: ResourceExchange):
   const { info, kind } = request
   if (info.rest.length > 0) throw pageNotFound()
   if (info.verb !== 'create') throw methodNotSupported(kind, info.verb)
-  return await serveProxy(parts, { ...request, info: { ...info, rest: [storagePath] } })
+  const http = { ...request.http, url: `/api/v1/nodes/${encodeURIComponent(info.name)}/proxy/${storagePath}` }
+  return await serveProxy(parts, { ...request, http, info: { ...info, rest: [storagePath] } })
 }

@@ -1,4 +1,5 @@
 import t from 'tap'
+import { events } from '../../api/core/event.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { selectedNodeAnnotation, withAnnotation } from '../../api/core/volume-binding.ts'
@@ -97,4 +98,18 @@ t.test('a claim of a class gets a folder on the node that was chosen; the folder
   world.cluster.remove(persistentVolumeClaims, 'default', 'c')
   await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')
   t.match(calls[1], { node: 'n2', method: 'DeleteVolume', request: { volumeId: '/folders/x' } })
+})
+
+t.test('after a failed attempt, provisioning waits for the scheduler to select a node again', async (t) => {
+  const world = await ClusterWorld.start(3n, { controllers })
+  world.cluster.intercept = ({ target }) =>
+    target.subresource === 'storage' ? { type: 'answer', body: {} } : undefined
+  const local = { provisioner: localPathDriver, volumeBindingMode: 'WaitForFirstConsumer' }
+  world.cluster.set(storageClasses, defaultClassOf('standard', local))
+  const claim = claimOf('c', { storageClassName: 'standard' })
+  world.cluster.set(persistentVolumeClaims, withAnnotation(claim, selectedNodeAnnotation, 'n2'))
+  await world.base.world.run(10_000)
+  const failures = world.cluster.all(events).filter(({ reason }) => reason === 'ProvisioningFailed')
+  t.equal(failures.length, 1)
+  t.notMatch(failures[0]?.message, /volumeBindingMode/)
 })

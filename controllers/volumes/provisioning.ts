@@ -11,10 +11,12 @@ import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import {
   boundByControllerAnnotation,
   claimClassOf,
+  hasAnnotation,
   noProvisioner,
   provisionedByAnnotation,
   provisionerAnnotations,
   selectedNodeAnnotation,
+  waitsForConsumer,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
 import { withFields } from '../../api/meta/json.ts'
@@ -50,6 +52,8 @@ export async function provision(context: ControllerContext, key: string, signal:
   const recorder = context.recorder(component)
   const fail = (message: string) => recorder.event(claim, 'Warning', 'ProvisioningFailed', message)
   if (storageClass === undefined) return fail(`storageclass.storage.k8s.io "${className}" not found`)
+  // A failed attempt clears the selected node, so its retry must wait for the scheduler.
+  if (waitsForConsumer(storageClass) && !hasAnnotation(claim, selectedNodeAnnotation)) return
   const { provisioner } = storageClass
   if (provisioner === noProvisioner)
     return fail(`no volume fits, and class "${className}" makes none: its provisioner is ${noProvisioner}`)

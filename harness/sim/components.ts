@@ -82,7 +82,8 @@ export function createSimNodeHost(hardware: Powers, nodeName: string): NodeHost 
   return createFakeNodeHost(hardware, { podCidr: podCidrOf(nodeName) })
 }
 
-export function startSimKubelet(placement: Placement, host: NodeHost): Promise<Component> {
+/** Without a `port` the kubelet serves nothing: no logs, no stats and no volume provisioning. */
+export function startSimKubelet(placement: Placement, host: NodeHost, port?: number): Promise<Component> {
   const { powers, name: nodeName } = placement
   const identity = simIdentity(clusterCa, `system:node:${nodeName}`, ['system:nodes'])
   const config = {
@@ -90,7 +91,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost): Promise<C
     client: simApiClient(placement, identity, 'kubelet'),
     rootDir: '/var/lib/kubelet',
     address: `10.0.1.${nodeName.slice(1)}`,
-    port: undefined,
+    port,
     podCidr: podCidrOf(nodeName),
     clusterDomain: 'cluster.local',
     serverTls: identity,

@@ -236,7 +236,12 @@ void t.test('a policy validates the object as it will be stored', async (t) => {
     world.call(
       'POST',
       '/apis/certificates.k8s.io/v1/certificatesigningrequests',
-      { apiVersion: 'certificates.k8s.io/v1', kind: 'CertificateSigningRequest', metadata: { name: user }, spec },
+      {
+        apiVersion: 'certificates.k8s.io/v1',
+        kind: 'CertificateSigningRequest',
+        metadata: { name: user },
+        spec,
+      },
       { user, groups: ['system:masters'] },
     )
   t.equal((await submit('joe')).status, 422, 'the requester in the body is ignored')
@@ -249,7 +254,10 @@ void t.test('a policy validates the object as it will be stored', async (t) => {
     metadata: { name },
     spec: { type: 'NodePort', ports },
   })
-  const ports = [{ name: 'a', port: 80, nodePort: 30_080 }, { name: 'b', port: 81 }]
+  const ports = [
+    { name: 'a', port: 80, nodePort: 30_080 },
+    { name: 'b', port: 81 },
+  ]
   t.equal((await world.call('POST', `${core}/services`, service('denied', ports))).status, 422)
   const created = await world.call('POST', `${core}/services`, service('web', ports))
   t.equal(created.status, 201, 'allocations are visible, and a denial releases them')
