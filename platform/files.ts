@@ -39,7 +39,7 @@ export interface Files {
   /** Another name for the same file (hard link). */
   link(existing: string, path: string): void
   rename(from: string, to: string): void
-  /** Recursively; nothing happens when there is none. */
+  /** Removes recursively; a missing path is ignored. Refuses (EBUSY) a tree that contains a mount point. */
   remove(path: string): void
   chmod(path: string, mode: number): void
   chown(path: string, uid: number, gid: number): void
@@ -55,7 +55,9 @@ export class FilesError extends Error {
   readonly code: string
   readonly path: string
   constructor(options: { code: string; path: string; attempted: string; cause?: unknown }) {
-    super(`cannot ${options.attempted} ${options.path}: ${options.code}`, { cause: options.cause })
+    const detail =
+      options.code === 'EBUSY' && options.cause instanceof Error ? ` (${options.cause.message})` : ''
+    super(`cannot ${options.attempted} ${options.path}: ${options.code}${detail}`, { cause: options.cause })
     this.name = 'FilesError'
     this.code = options.code
     this.path = options.path

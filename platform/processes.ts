@@ -75,6 +75,6 @@ export interface Processes {
   }): Promise<ProcessResult>
   /** Whether a process with that id lives, and when it started (ticks since boot), to tell reuse of ids. */
   find(pid: number): { readonly startTicks: number } | undefined
-  /** Signals a process that is not a child. False when there is none. */
+  /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean
 }

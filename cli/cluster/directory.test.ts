@@ -17,10 +17,20 @@ void t.test('a directory with other things in it is refused and left alone', asy
 
 void t.test('what an interrupted first start left is no foreign thing', async (t) => {
   const files = new FakeFiles()
+  prepareDirectory(files, '/c')
   files.write('/c/pki/ca.key', 'k')
   files.write('/c/logs/supervisor.log', '')
   t.equal(prepareDirectory(files, '/c'), undefined)
 })
+
+void t.test(
+  "a user's directory is refused even if its entries have the names that Skedia uses",
+  async (t) => {
+    const files = new FakeFiles()
+    files.write('/c/manifests/app.yaml', 'years of work')
+    t.throws(() => prepareDirectory(files, '/c'), { code: 'E_DIR_FOREIGN', found: /manifests/ })
+  },
+)
 
 void t.test('an unwritable and a full disk are told apart', async (t) => {
   const files = new FakeFiles()

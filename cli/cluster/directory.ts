@@ -69,7 +69,13 @@ function alreadyRunning(name: string, found: string): CliError {
 }
 
 function refuseForeign(files: Files, dir: string): void {
-  const foreign = files.list(dir).filter((name) => !ownNames.has(name))
+  // `down --purge` deletes the whole directory, so the user's own `data` or `manifests` must not be adopted.
+  // Skedia creates `run` before it writes any file.
+  const wasPrepared = files.exists(clusterPaths(dir).run)
+  const isEmpty = (path: string): boolean =>
+    files.stat(path)?.type === 'directory' && files.list(path).length === 0
+  const isOwn = (name: string): boolean => ownNames.has(name) && (wasPrepared || isEmpty(`${dir}/${name}`))
+  const foreign = files.list(dir).filter((name) => !isOwn(name))
   if (foreign.length === 0) return
   throw new CliError({
     code: 'E_DIR_FOREIGN',

@@ -1,4 +1,4 @@
-import { mkdtempSync, rmSync } from 'node:fs'
+import { mkdtempSync, realpathSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodeFiles } from '../../platform/node/files.ts'
@@ -8,7 +8,7 @@ import { planCluster } from './cluster-plan.ts'
 import { allClusters, dirForUp, findCluster, forgetCluster, rememberCluster } from './location.ts'
 
 void t.test('a cluster made with --dir is found by its name, and alone without one', async (t) => {
-  const home = mkdtempSync(`${tmpdir()}/skedia-location-`)
+  const home = mkdtempSync(`${realpathSync(tmpdir())}/skedia-location-`)
   t.teardown(() => rmSync(home, { recursive: true }))
   const files = createNodeFiles()
   const shell = fakeShell({ env: { XDG_STATE_HOME: home } })
@@ -36,6 +36,9 @@ void t.test('a cluster made with --dir is found by its name, and alone without o
   t.equal(findCluster(shell, files, {}).dir, dir, 'the only one there is')
   t.equal(dirForUp(shell, files, { name: 'blue' }), dir)
   t.equal(dirForUp(shell, files, {}), `${home}/skedia/skedia`, 'up without a name makes the usual one')
+  files.symlink('somewhere', `${home}/link`)
+  t.equal(findCluster(shell, files, { dir: `${home}/./link/../link/else/` }).dir, dir, 'paths are canonical')
+  t.equal(dirForUp(shell, files, { dir: `${home}/link/new` }), `${home}/somewhere/new`)
   const namesake = { dir: `${home}/somewhere`, cluster: { ...cluster, id: '123456' } }
   writeClusterFile(files, namesake.dir, namesake.cluster)
   rememberCluster(shell, files, namesake)

@@ -1,4 +1,5 @@
 /** Where clusters lie on this machine, and which of them a verb means. */
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
 import { CliError } from '../cli-error.ts'
 import type { Shell } from '../shell.ts'
@@ -16,7 +17,7 @@ export interface FoundCluster {
 /** `$XDG_STATE_HOME/skedia`, or `~/.local/state/skedia`. */
 export function stateHome(shell: Shell): string {
   const home = shell.env['XDG_STATE_HOME'] || `${shell.env['HOME'] || '/root'}/.local/state`
-  return `${home}/skedia`
+  return absolute(shell, `${home}/skedia`)
 }
 
 /** Clusters that were made with `--dir`: a file each, by id, whose text is the directory. */
@@ -26,7 +27,7 @@ function elsewhere(shell: Shell): string {
 
 /** Lets a cluster outside of the state directory be found by its name. */
 export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
-  if (dir === `${stateHome(shell)}/${cluster.name}`) return
+  if (dir === canonicalPath(files, `${stateHome(shell)}/${cluster.name}`)) return
   files.makeDirectory(elsewhere(shell))
   files.write(`${elsewhere(shell)}/${cluster.id}`, dir)
 }
@@ -45,7 +46,7 @@ export function dirForUp(
   files: Files,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },
 ): string {
-  const dir = clusterDir(shell, flags)
+  const dir = canonicalPath(files, clusterDir(shell, flags))
   if (flags.dir !== undefined || files.exists(clusterPaths(dir).clusterFile)) return dir
   const [only, second] = named(allClusters(shell, files), flags.name ?? defaultName)
   return only && !second ? only.dir : dir
@@ -85,7 +86,7 @@ export function findCluster(
   files: Files,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },
 ): FoundCluster {
-  const dir = clusterDir(shell, flags)
+  const dir = canonicalPath(files, clusterDir(shell, flags))
   const cluster = readClusterFile(files, dir)
   if (cluster !== undefined) return { dir, cluster }
   const all = flags.dir === undefined ? allClusters(shell, files) : []
@@ -123,10 +124,12 @@ export function allClusters(shell: Shell, files: Files): readonly FoundCluster[]
   const home = stateHome(shell)
   if (!files.exists(home)) return []
   const others = files.exists(elsewhere(shell)) ? files.list(elsewhere(shell)) : []
-  const dirs = new Set([
-    ...files.list(home).map((name) => `${home}/${name}`),
-    ...others.map((id) => files.readText(`${elsewhere(shell)}/${id}`)),
-  ])
+  const dirs = new Set(
+    [
+      ...files.list(home).map((name) => `${home}/${name}`),
+      ...others.map((id) => files.readText(`${elsewhere(shell)}/${id}`)),
+    ].map((dir) => canonicalPath(files, dir)),
+  )
   return [...dirs].flatMap((dir) => {
     try {
       const cluster = readClusterFile(files, dir)

@@ -4,7 +4,9 @@
  * namespaces `sk-<id>-…`, runc's state by the ids in the nodes' records, and the names of containers' logs in
  * /var/log by where they lead. Each function is idempotent.
  */
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
+import { unmountUnder } from '../../platform/mounts.ts'
 import type { Powers } from '../../platform/powers.ts'
 import type { ClusterFile } from '../cluster/cluster-file.ts'
 import { clusterPaths } from '../cluster/cluster-file.ts'
@@ -35,10 +37,9 @@ const logDir = '/var/log'
 /** Lets every pod end within its grace. Sandboxes stay, for the next start. */
 export async function stopPods(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  const { nodes } = clusterPaths(target.dir)
-  const inUse = listOr(powers, nodes)
-    .map((node) => `${nodes}/${node}`)
-    .filter((rootDir) => listOr(powers, `${rootDir}/containers`).length > 0)
+  const inUse = nodeDirectories(powers, target).filter(
+    (rootDir) => listOr(powers, `${rootDir}/containers`).length > 0,
+  )
   if (inUse.length > 0) {
     const { askContainersToEnd } = await import('../../kubelet/index.ts')
     await Promise.all(inUse.map((rootDir) => askContainersToEnd(powers, rootDir)))
@@ -69,7 +70,8 @@ export async function removeNodes(powers: CleanupPowers, target: CleanupTarget):
   if (target.cluster.network === undefined) return
   await endPods(powers, target)
   await endShims(powers, target)
-  await unmountBelow(powers, [`${target.dir}/`])
+  await endPods(powers, target) // a shim may have been creating a container
+  for (const rootDir of nodeDirectories(powers, target)) await unmountUnder(powers, rootDir)
   await removeNetworkOf(powers, target)
   await removeCgroups(powers, target.cluster)
   forgetContainers(powers, target)
@@ -83,7 +85,9 @@ function removeLogNames(powers: CleanupPowers, target: CleanupTarget): void {
     listOr(powers, directory)
       .map((name) => `${directory}/${name}`)
       .filter((path) => statType(powers, path) === 'symlink')
-  const pods = linksIn(`${logDir}/pods`).filter((path) => powers.files.readLink(path).startsWith(`${nodes}/`))
+  const pods = linksIn(`${logDir}/pods`).filter((path) =>
+    canonicalPath(powers.files, path).startsWith(`${canonicalPath(powers.files, nodes)}/`),
+  )
   const containers = linksIn(`${logDir}/containers`).filter((path) => {
     const log = powers.files.readLink(path)
     return pods.some((pod) => log.startsWith(`${pod}/`))
@@ -102,7 +106,8 @@ function forgetContainers(powers: CleanupPowers, target: CleanupTarget): void {
   const roots = [runtimeRoot, ...others.map((name) => `/run/${name}`)]
   for (const node of listOr(powers, nodes)) {
     for (const id of listOr(powers, `${nodes}/${node}/containers`))
-      for (const root of roots) powers.files.remove(`${root}/${id}`)
+      if (powers.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
+        for (const root of roots) powers.files.remove(`${root}/${id}`)
   }
 }
 
@@ -114,50 +119,19 @@ async function removeNetworkOf(powers: CleanupPowers, target: CleanupTarget): Pr
   await removeNodeNetwork(powers, network, markerPath)
 }
 
-/**
- * Processes outside of the pods that were started for them: they have the cluster's directory on their
- * command line.
- */
+function nodeDirectories(powers: CleanupPowers, target: CleanupTarget): readonly string[] {
+  const { nodes } = clusterPaths(target.dir)
+  return listOr(powers, nodes).map((node) => `${nodes}/${node}`)
+}
+
+/** Shims run outside the pods' cgroups, so they are found by the pids in their containers' directories. */
 async function endShims(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
-  const nodes = `${clusterPaths(target.dir).nodes}/`
-  const find = () =>
-    powers.files
-      .list('/proc')
-      .filter((name) => /^\d+$/.test(name) && Number(name) !== powers.processes.pid)
-      .filter((name) => readOr(powers, `/proc/${name}/cmdline`).includes(nodes))
-      .map(Number)
-  const deadlineMs = powers.clock.monotonicMs() + endTimeoutMs
-  for (let pids = find(); pids.length > 0; pids = find()) {
-    for (const pid of pids) powers.processes.kill(pid, 'SIGKILL')
-    if (powers.clock.monotonicMs() > deadlineMs) throw new Error(`processes ${pids.join(' ')} do not end`)
-    await sleep(powers.clock, pollMs)
-  }
-}
-
-/** Unmounts all that is mounted below the given prefixes, the deepest first. */
-async function unmountBelow(powers: CleanupPowers, prefixes: readonly string[]): Promise<void> {
-  const mounts = mountsBelow(powers, prefixes)
-  for (let from = 0; from < mounts.length; from += 200) {
-    await powers.processes.run({
-      command: 'umount',
-      args: ['-l', ...mounts.slice(from, from + 200)],
-      timeoutMs: 20_000,
-      allowFailure: true, // one that is gone already is not missed
-    })
-  }
-  // What is still mounted would be deleted through the mount by whoever removes the directory.
-  const [left] = mountsBelow(powers, prefixes)
-  if (left !== undefined) throw new Error(`${left} is still mounted; nothing below it was removed`)
-}
-
-/** The deepest first. */
-function mountsBelow(powers: CleanupPowers, prefixes: readonly string[]): readonly string[] {
-  return powers.files
-    .readText('/proc/self/mountinfo')
-    .split('\n')
-    .map((line) => (line.split(' ')[4] ?? '').replaceAll('\\040', ' '))
-    .filter((path) => prefixes.some((prefix) => path.startsWith(prefix)))
-    .sort((one, other) => other.length - one.length)
+  const bundles = nodeDirectories(powers, target).flatMap((rootDir) =>
+    listOr(powers, `${rootDir}/containers`).map((id) => `${rootDir}/containers/${id}`),
+  )
+  if (bundles.length === 0) return
+  const { killShim } = await import('../../kubelet/index.ts')
+  await Promise.all(bundles.map((bundle) => killShim(powers, bundle)))
 }
 
 async function removeCgroups(powers: CleanupPowers, cluster: ClusterFile): Promise<void> {

@@ -2,7 +2,7 @@
  * A real cluster for one test file: its own name, state directory and ports, made by the same command that
  * people type, and purged at the end whatever happened. What an aborted run left is purged first.
  */
-import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs'
+import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { createNodePowers } from '../../platform/node/powers.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -141,7 +141,7 @@ export class E2eCluster {
   /** Leaves nothing of the cluster. */
   async purge(): Promise<void> {
     if (existsSync(`${this.dir}/cluster.json`)) await this.mustSkedia('down', '--purge')
-    rmSync(this.dir, { recursive: true, force: true })
+    this.powers.files.remove(this.dir)
   }
 
   /** SIGKILL to every process of the cluster, the supervisor first. */

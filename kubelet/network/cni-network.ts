@@ -6,8 +6,10 @@
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
 import { messageOf } from '../../platform/assert.ts'
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
+import { mountPointsUnder } from '../../platform/mounts.ts'
 import { type Network, NetworkError } from '../../platform/network.ts'
 import { ProcessError, type Processes } from '../../platform/processes.ts'
 import { checkHealth, type HealthRequest } from './grpc-health.ts'
@@ -109,7 +111,7 @@ class CniNetwork implements PodNetwork {
   }
 
   async list(): Promise<readonly Sandbox[]> {
-    const mounts = this.#files.readText('/proc/self/mountinfo')
+    const mounts = new Set(mountPointsUnder(this.#files, '/'))
     return this.#files
       .list(this.#directory)
       .filter((name) => name.endsWith('.json'))
@@ -173,9 +175,10 @@ class CniNetwork implements PodNetwork {
     }
   }
 
-  #isWhole({ request, ip }: StoredSandbox, mounts: string): boolean {
-    if (!request.usesHostIpc && !mounts.includes(` ${this.#ipcPath(request.id)} `)) return false
-    return request.usesHostNetwork || (ip !== '' && mounts.includes(` ${this.#networkPath(request.id)} `))
+  #isWhole({ request, ip }: StoredSandbox, mounts: ReadonlySet<string>): boolean {
+    const isMounted = (path: string): boolean => mounts.has(canonicalPath(this.#files, path))
+    if (!request.usesHostIpc && !isMounted(this.#ipcPath(request.id))) return false
+    return request.usesHostNetwork || (ip !== '' && isMounted(this.#networkPath(request.id)))
   }
 
   #sandboxOf({ request, ip, otherIp, createdAtMs }: StoredSandbox, isReady: boolean): Sandbox {

@@ -5,6 +5,7 @@ import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import type { Container, ContainerStateTerminated, Pod, PodSpec } from '../../api/types.ts'
 import { assert } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
+import { unmountUnder } from '../../platform/mounts.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
@@ -75,7 +76,8 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     await this.shell(
       `ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`,
     )
-    await this.shell(`rm -rf --one-file-system ${this.dir}`)
+    await unmountUnder(this.powers, this.dir)
+    this.powers.files.remove(this.dir)
   }
 
   async until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {

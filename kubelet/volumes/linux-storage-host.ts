@@ -3,7 +3,9 @@
  * kubelets, pods and machines are started anew, and go when their volume is deleted, or with the node's
  * directory.
  */
+import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
+import { mountPointsUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import type { StorageHost } from './storage-host.ts'
 
@@ -38,6 +40,8 @@ export class LinuxStorageHost implements StorageHost {
   async removeFolder(path: string): Promise<void> {
     const folder = this.#inFolders(path)
     if (!this.#files.exists(folder)) return
+    const [mountPoint] = mountPointsUnder(this.#files, folder)
+    if (mountPoint !== undefined) throw new Error(`cannot delete ${folder}: ${mountPoint} is a mount point`)
     const args = ['-rf', '--one-file-system', '--', folder]
     await this.#processes.run({ command: 'rm', args, timeoutMs: treeTimeoutMs })
   }
@@ -63,8 +67,11 @@ export class LinuxStorageHost implements StorageHost {
 
   /** @throws Error for a path that is not right below the folders */
   #inFolders(path: string): string {
-    const name = path.slice(this.#folders.length + 1)
-    const isFolder = path === `${this.#folders}/${name}` && !/^\.*$|\//.test(name)
+    const name = path.slice(path.lastIndexOf('/') + 1)
+    // A PersistentVolume may spell the parent directory differently, for example through a symbolic link.
+    const parent = canonicalPath(this.#files, path.slice(0, path.lastIndexOf('/')))
+    const isFolder =
+      path.startsWith('/') && parent === canonicalPath(this.#files, this.#folders) && !/^\.*$/.test(name)
     if (!isFolder) throw new Error(`${path} is no folder of a volume below ${this.#folders}`)
     return path
   }

@@ -6,6 +6,7 @@
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
 import type { Files } from '../../platform/files.ts'
+import { isMountPoint, unmountUnder } from '../../platform/mounts.ts'
 import type { Processes } from '../../platform/processes.ts'
 import type { NodeView } from '../runtime/oci/container-logs.ts'
 import { openInside } from '../runtime/oci/open-inside.ts'
@@ -39,7 +40,8 @@ export class LinuxVolumeHost implements VolumeHost {
 
   async prepareDirectory(options: Parameters<VolumeHost['prepareDirectory']>[0]): Promise<string> {
     const path = this.#volume(options.podUid, options.volume)
-    if (this.#files.exists(path) && (options.medium === 'disk' || this.#isMounted(path))) return path
+    if (this.#files.exists(path) && (options.medium === 'disk' || isMountPoint(this.#files, path)))
+      return path
     this.#files.makeDirectory(path)
     const { medium } = options
     if (medium !== 'disk') {
@@ -59,7 +61,7 @@ export class LinuxVolumeHost implements VolumeHost {
     this.#files.makeDirectory(directory)
     // What an older release has put on the disk stays there: containers have it mounted.
     const isOnDisk = this.#files.exists(`${directory}/..data`)
-    if (options.isSecret && !isOnDisk && !this.#isMounted(directory)) {
+    if (options.isSecret && !isOnDisk && !isMountPoint(this.#files, directory)) {
       const args = ['-t', 'tmpfs', '-o', 'mode=0755', 'tmpfs', directory]
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
     }
@@ -143,7 +145,7 @@ export class LinuxVolumeHost implements VolumeHost {
     const opened = openInside(volumePath, subPath, { makesMissing: true, outward: 'refuse' })
     try {
       const target = `${this.#root}/${podUid}/subpaths/${container}/${index}`
-      await this.#unmountBelow(target)
+      await unmountUnder({ files: this.#files, processes: this.#processes }, target)
       this.#files.remove(target)
       if (opened.type === 'directory') this.#files.makeDirectory(target)
       else {
@@ -170,7 +172,7 @@ export class LinuxVolumeHost implements VolumeHost {
   async removePod(podUid: string): Promise<void> {
     const directory = `${this.#root}/${podUid}`
     if (!this.#files.exists(directory)) return
-    await this.#unmountBelow(directory)
+    await unmountUnder({ files: this.#files, processes: this.#processes }, directory)
     this.#files.remove(directory)
   }
 
@@ -182,31 +184,6 @@ export class LinuxVolumeHost implements VolumeHost {
     return `${this.#root}/${podUid}/volumes/${volume}`
   }
 
-  #mounts(): readonly string[] {
-    return this.#files
-      .readText('/proc/self/mountinfo')
-      .split('\n')
-      .map((line) => line.split(' ')[4] ?? '')
-  }
-
-  /**
-   * Nothing is mounted at or below `path` afterwards; what is removed there can be nobody else's.
-   * @throws Error
-   */
-  async #unmountBelow(path: string): Promise<void> {
-    const find = () => this.#mounts().filter((mount) => mount === path || mount.startsWith(`${path}/`))
-    const mounts = find()
-    if (mounts.length === 0) return
-    const args = ['-l', ...[...mounts].reverse()]
-    await this.#processes.run({ command: 'umount', args, timeoutMs: mountTimeoutMs, allowFailure: true })
-    const [left] = find()
-    if (left !== undefined) throw new Error(`${left} is still mounted; nothing below it was removed`)
-  }
-
-  #isMounted(path: string): boolean {
-    return this.#mounts().includes(path)
-  }
-
   #writeTree(directory: string, entries: readonly VolumeFile[], fsGroup: number | undefined): void {
     this.#files.makeDirectory(directory)
     for (const entry of entries) {
@@ -215,7 +192,8 @@ export class LinuxVolumeHost implements VolumeHost {
       this.#files.makeDirectory(parent)
       this.#files.write(path, entry.content, { mode: entry.mode })
       this.#files.chmod(path, fsGroup === undefined ? entry.mode : entry.mode | 0o040)
-      if (fsGroup !== undefined) this.#files.chown(path, 0, fsGroup)
+      if (fsGroup !== undefined || entry.uid !== undefined)
+        this.#files.chown(path, entry.uid ?? 0, fsGroup ?? 0)
     }
   }
 

@@ -92,3 +92,14 @@ t.test('the downward API writes maps sorted', async (t) => {
 t.test('other volumes are none of this', async (t) => {
   t.equal(files({ emptyDir: {} }), undefined)
 })
+
+t.test('a token is private when the pod has a single user or an fsGroup', async (t) => {
+  const volume = { name: 'v', projected: { sources: [{ serviceAccountToken: { path: 'token' } }] } }
+  const access = (spec: Parameters<typeof podOf>[0]) =>
+    volumeContent(volume, { ...sources, pod: podOf(spec) })?.flatMap(({ mode, uid }) => [mode, uid])
+  const securityContext = { runAsUser: 1000 }
+  t.strictSame(access({ securityContext }), [0o600, 1000])
+  t.strictSame(access({ securityContext: { fsGroup: 5 } }), [0o600, undefined])
+  const initContainers = [{ name: 'init', securityContext: { runAsUser: 7 } }]
+  t.strictSame(access({ securityContext, initContainers }), [0o644, undefined])
+})

@@ -14,6 +14,7 @@ import type {
   VolumeProjection,
 } from '../../api/types.ts'
 import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
+import { initContainersOf, mainContainersOf } from '../pod-model.ts'
 import type { VolumeFile } from './volume-host.ts'
 
 /** A volume cannot be made now; `message` is for the FailedMount event. */
@@ -63,11 +64,23 @@ function projectedFiles(
   if (downwardAPI !== undefined) return downwardFiles(downwardAPI.items, mode, sources)
   if (serviceAccountToken !== undefined) {
     const { audience, expirationSeconds, path } = serviceAccountToken
-    return [file(path, sources.token(audience, expirationSeconds ?? 3600), 0o600 | (mode & 0o044))]
+    const uid = commonUserOf(sources.pod)
+    // The token is private if ownership can grant every container access. fsGroup later adds group read.
+    const isPrivate = uid !== undefined || sources.pod.spec?.securityContext?.fsGroup !== undefined
+    const token = sources.token(audience, expirationSeconds ?? 3600)
+    return [{ ...file(path, token, isPrivate ? 0o600 : mode), uid }]
   }
   throw new VolumeError(
     'projected volume has a source that this node does not know: use configMap, secret, downwardAPI or serviceAccountToken',
   )
+}
+
+/** The `runAsUser` that all init and app containers share, if any. Upstream: `FsUserFrom`. */
+function commonUserOf(pod: Pod): number | undefined {
+  const [first, ...others] = [...initContainersOf(pod), ...mainContainersOf(pod)].map(
+    (container) => container.securityContext?.runAsUser ?? pod.spec?.securityContext?.runAsUser,
+  )
+  return others.every((uid) => uid === first) ? first : undefined
 }
 
 function configMapFiles(

@@ -8,6 +8,8 @@ export interface VolumeFile {
   readonly path: string
   readonly content: Uint8Array
   readonly mode: number
+  /** The owner; root by default. */
+  readonly uid?: number | undefined
 }
 
 export interface VolumeHost {

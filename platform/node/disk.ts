@@ -8,6 +8,7 @@ import { dirname } from 'node:path'
 import { type Disk, DiskError, type DiskFile } from '../disk.ts'
 import { makeDirectories } from './make-directories.ts'
 import { processStartTicks } from './process-table.ts'
+import { removeTree } from './remove-tree.ts'
 
 function codeOf(error: unknown): string {
   return error instanceof Error && 'code' in error ? String(error.code) : 'EIO'
@@ -173,7 +174,7 @@ export function createNodeDisk(): Disk {
       guarded('create directory', directory, () => makeDirectories(directory, 0o777))
     },
     rename: (from, to) => guarded(`rename to ${to}`, from, () => fs.renameSync(from, to)),
-    remove: (path) => guarded('remove', path, () => fs.rmSync(path, { recursive: true, force: true })),
+    remove: (path) => guarded('remove', path, () => removeTree(path)),
     syncDirectory,
     renameSoon,
     removeSoon: (path, done) => fs.unlink(path, reporting('remove', path, done)),

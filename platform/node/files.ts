@@ -3,6 +3,7 @@ import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
 import { makeDirectories } from './make-directories.ts'
 import { type Files, FilesError, type FileStat } from '../files.ts'
+import { removeTree } from './remove-tree.ts'
 
 function guarded<T>(attempted: string, path: string, work: () => T): T {
   try {
@@ -87,7 +88,7 @@ export function createNodeFiles(): Files {
     readLink: (path) => guarded('read link', path, () => fs.readlinkSync(path)),
     link: (existing, path) => guarded('link', path, () => fs.linkSync(existing, path)),
     rename: (from, to) => guarded(`rename to ${to}`, from, () => fs.renameSync(from, to)),
-    remove: (path) => guarded('remove', path, () => fs.rmSync(path, { recursive: true, force: true })),
+    remove: (path) => guarded('remove', path, () => removeTree(path)),
     chmod: (path, mode) => guarded('change mode of', path, () => fs.chmodSync(path, mode)),
     chown: (path, uid, gid) => guarded('change owner of', path, () => fs.lchownSync(path, uid, gid)),
     makeFifo: (path) => guarded('create fifo', path, () => void execFileSync('mkfifo', [path])),

@@ -115,6 +115,8 @@ export function createNodeProcesses(): Processes {
       return startTicks === undefined ? undefined : { startTicks }
     },
     kill: (pid, signal) => {
+      // An empty pid file parses as 0. To kill(2), 0 is the caller's process group and -1 is every process.
+      if (pid === 0 || pid === -1) return false
       try {
         return process.kill(pid, signal)
       } catch {

@@ -20,6 +20,7 @@ export interface BundlePowers {
   readonly cgroups: Cgroups
   readonly rights: NodeRights
   readonly rootDir: string
+  readonly architecture: string
 }
 
 const mountTimeoutMs = 120_000
@@ -74,7 +75,7 @@ export async function makeBundle(
         ...spec.devices.flatMap(grantedDevices),
       ],
       oomScoreAdj,
-      seccomp: seccompOf(files, seccompDirsOf(powers.rootDir), spec.security, granted),
+      seccomp: seccompOf(files, seccompDirsOf(powers.rootDir), spec.security, granted, powers.architecture),
     },
   )
   writeJson(files, `${directory}/config.json`, config)

@@ -4,6 +4,7 @@
  *
  *     containers/<id>/record.json   who it is, before anything else
  *                     config.json   the OCI bundle, rootfs/, upper/, work/
+ *                     shim.json     pid of the shim, written by the shim before it runs the runtime
  *                     process.json  ids of container and shim, once created
  *                     started       wall clock milliseconds, once started
  *                     ended.json    exit code and last words, once settled

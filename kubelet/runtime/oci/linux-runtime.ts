@@ -41,6 +41,7 @@ import { writeFifo } from './fifo.ts'
 import { lastWords } from './last-words.ts'
 import { groupLimits } from './config-json.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
+import { isShimAlive, killShim, signalShim } from './shim-process.ts'
 import { createFailure, parseExit, shimArguments, shimProgram } from './shim.ts'
 import { possibleGroupPaths } from '../../control-groups.ts'
 
@@ -268,8 +269,7 @@ class LinuxRuntime implements OciRuntime {
       }
     } catch (error) {
       // Past its time: the command itself must end too, not only runc which waits for it.
-      if (this.#files.exists(pidFile))
-        this.#options.processes.kill(Number(this.#files.readText(pidFile)), 'SIGKILL')
+      if (this.#files.exists(pidFile)) this.#killInContainer(id, Number(this.#files.readText(pidFile)))
       throw new RuntimeError(
         'E_RUNTIME_EXEC',
         `command ${JSON.stringify(command)} was ended${signal?.aborted ? '' : ` after ${timeoutMs} ms`}: ${messageOf(error)}`,
@@ -303,7 +303,7 @@ class LinuxRuntime implements OciRuntime {
 
   async closeInput(id: string): Promise<void> {
     const { process, end } = this.#stored(id)
-    if (process !== undefined && end === undefined) this.#options.processes.kill(process.shimPid, 'SIGUSR1')
+    if (process !== undefined && end === undefined) signalShim(this.#options.processes, process, 'SIGUSR1')
   }
 
   async resize(id: string, size: { readonly width: number; readonly height: number }): Promise<void> {
@@ -454,7 +454,7 @@ class LinuxRuntime implements OciRuntime {
         if (stored.end !== undefined || stored.process === undefined) continue
         if (!this.#isRunning(stored.process)) this.#settleLater(id)
         else if (this.#logs.rotate(stored.record.logPath))
-          this.#options.processes.kill(stored.process.shimPid, 'SIGHUP')
+          signalShim(this.#options.processes, stored.process, 'SIGHUP')
       }
       this.#scheduleRelist()
     })
@@ -473,8 +473,9 @@ class LinuxRuntime implements OciRuntime {
   /** True while the shim or, should it have been killed, the container itself lives. */
   #isRunning(process: StoredProcess): boolean {
     const { processes } = this.#options
-    const isShim = processes.find(process.shimPid)?.startTicks === process.shimStartTicks
-    return isShim || processes.find(process.pid)?.startTicks === process.pidStartTicks
+    return (
+      isShimAlive(processes, process) || processes.find(process.pid)?.startTicks === process.pidStartTicks
+    )
   }
 
   /** Takes note of a container's end, once. Returns at once while it lives. */
@@ -546,8 +547,9 @@ class LinuxRuntime implements OciRuntime {
   /** Takes away all of a container, however far it came. */
   async #discard(id: string, stored: StoredContainer | undefined): Promise<void> {
     if (stored?.end === undefined) {
-      if (stored?.process === undefined) this.#endCreators(id)
-      await this.#runRuntime(stored?.record.handler, ['delete', '--force', id])
+      if (stored?.process === undefined) await killShim(this.#options, this.#directory(id))
+      // The record is written first. Without one, a runc container with this name is somebody else's.
+      if (stored !== undefined) await this.#runRuntime(stored?.record.handler, ['delete', '--force', id])
       await unmountRoot(this.#options, this.#directory(id))
     }
     if (stored !== undefined) this.#options.cgroups.remove(stored.record.cgroupsPath)
@@ -556,15 +558,13 @@ class LinuxRuntime implements OciRuntime {
     this.#files.remove(`${this.#options.rootDir}/exits/${id}`)
   }
 
-  /** A kubelet that was killed while it made a container left a shim and a runc that go on making it. */
-  #endCreators(id: string): void {
-    for (const pid of this.#files.list('/proc').filter((name) => /^\d+$/.test(name))) {
-      try {
-        if (this.#files.readText(`/proc/${pid}/cmdline`).includes(id))
-          this.#options.processes.kill(Number(pid), 'SIGKILL')
-      } catch {
-        // It has just ended by itself.
-      }
+  /** Kills `pid` only if it is in the container's cgroup: it may have exited and been reused. */
+  #killInContainer(id: string, pid: number): void {
+    try {
+      if (this.#files.readText(`/proc/${pid}/cgroup`).split(/[/\n]/).includes(id))
+        this.#options.processes.kill(pid, 'SIGKILL')
+    } catch {
+      // The process has exited.
     }
   }
 

@@ -10,7 +10,13 @@ files.write('/n1/seccomp/wrong.json', '[]')
 
 type Security = Parameters<typeof seccompOf>[2]
 const of = (seccomp: Security['seccomp'], capabilities: readonly string[] = [], isPrivileged = false) =>
-  seccompOf(files, ['/n1/seccomp', '/var/lib/kubelet/seccomp'], { seccomp, isPrivileged }, capabilities)
+  seccompOf(
+    files,
+    ['/n1/seccomp', '/var/lib/kubelet/seccomp'],
+    { seccomp, isPrivileged },
+    capabilities,
+    'amd64',
+  )
 
 t.test('a capability brings the system calls that it is for', async (t) => {
   t.match(JSON.stringify(of('runtime-default')), /"mount"/)
@@ -25,4 +31,13 @@ t.test("a profile of the node's is read; one that is not there or is none is an 
   t.same(of({ file: 'profiles/audit.json' }), { defaultAction: 'SCMP_ACT_LOG' })
   t.throws(() => of({ file: 'none.json' }), /not in \/n1\/seccomp or \/var\/lib\/kubelet\/seccomp/)
   t.throws(() => of({ file: 'wrong.json' }), /no defaultAction/)
+})
+
+t.test('RuntimeDefault allows debuggers and 32-bit programs, but no new namespaces', async (t) => {
+  const profile = JSON.stringify(of('runtime-default'))
+  t.match(profile, '"SCMP_ARCH_X86"')
+  t.notMatch(profile, /personality|process_vm_readv/)
+  t.match(profile, /"clone"[^}]*"valueTwo":268435456/, 'CLONE_NEWUSER')
+  t.match(profile, /"clone3"[^}]*"errnoRet":38/)
+  t.notMatch(JSON.stringify(of('runtime-default', ['CAP_SYS_ADMIN'])), /clone/)
 })

@@ -42,7 +42,7 @@ const allowedWith: Readonly<Record<string, readonly string[]>> = {
   CAP_SYS_MODULE: ['delete_module', 'init_module', 'finit_module'],
   CAP_SYS_NICE: ['get_mempolicy', 'mbind', 'set_mempolicy'],
   CAP_SYS_PACCT: ['acct'],
-  CAP_SYS_PTRACE: ['kcmp', 'process_vm_readv', 'process_vm_writev'],
+  CAP_SYS_PTRACE: ['kcmp', 'pidfd_getfd', 'process_madvise'],
   CAP_SYS_RAWIO: ['iopl', 'ioperm'],
   CAP_SYS_TIME: ['settimeofday', 'stime', 'clock_settime', 'clock_adjtime'],
   CAP_SYSLOG: ['syslog'],
@@ -84,10 +84,9 @@ const refused = [
   'open_by_handle_at',
   'open_tree',
   'perf_event_open',
-  'personality',
+  'pidfd_getfd',
   'pivot_root',
-  'process_vm_readv',
-  'process_vm_writev',
+  'process_madvise',
   'query_module',
   'quotactl',
   'quotactl_fd',
@@ -120,10 +119,11 @@ export function seccompOf(
   directories: readonly string[],
   security: Pick<ContainerSecurity, 'seccomp' | 'isPrivileged'>,
   capabilities: readonly string[],
+  architecture: string,
 ): object | undefined {
   const { seccomp, isPrivileged } = security
   if (seccomp === 'unconfined' || isPrivileged) return undefined
-  if (seccomp === 'runtime-default') return runtimeDefault(capabilities)
+  if (seccomp === 'runtime-default') return runtimeDefault(capabilities, architecture)
   const path = seccompPathOf(files, directories, seccomp.file)
   const profile: unknown = JSON.parse(files.readText(path))
   if (typeof profile !== 'object' || profile === null || !('defaultAction' in profile))
@@ -131,10 +131,43 @@ export function seccompOf(
   return profile
 }
 
-function runtimeDefault(capabilities: readonly string[]): object {
+/** A program built for an architecture that is not listed is killed at its first system call. */
+const architectures: Readonly<Record<string, readonly string[]>> = {
+  amd64: ['SCMP_ARCH_X86_64', 'SCMP_ARCH_X86', 'SCMP_ARCH_X32'],
+  arm64: ['SCMP_ARCH_AARCH64', 'SCMP_ARCH_ARM'],
+}
+
+const errno = { EPERM: 1, ENOSYS: 38 } as const
+/** CLONE_NEWNS, NEWCGROUP, NEWUTS, NEWIPC, NEWUSER, NEWPID and NEWNET. */
+const namespaceFlags = [0x20000, 0x2000000, 0x4000000, 0x8000000, 0x10000000, 0x20000000, 0x40000000] as const
+const vsockFamily = 40
+
+function deny(names: readonly string[], errnoRet: number = errno.EPERM): object {
+  return { names, action: 'SCMP_ACT_ERRNO', errnoRet }
+}
+
+/** Denies a call when its first argument, masked with `mask`, equals `value`. */
+function denyMasked(name: string, mask: number, value: number): object {
+  return { ...deny([name]), args: [{ index: 0, op: 'SCMP_CMP_MASKED_EQ', value: mask, valueTwo: value }] }
+}
+
+function runtimeDefault(capabilities: readonly string[], architecture: string): object {
   const allowed = new Set(capabilities.flatMap((name) => allowedWith[name] ?? []))
   const names = refused.filter((name) => !allowed.has(name))
-  return { defaultAction: 'SCMP_ACT_ALLOW', syscalls: [{ names, action: 'SCMP_ACT_ERRNO', errnoRet: 1 }] }
+  // seccomp cannot read clone3's flags. ENOSYS makes libc fall back to clone.
+  const namespaceRules = [
+    ...namespaceFlags.map((flag) => denyMasked('clone', flag, flag)),
+    deny(['clone3'], errno.ENOSYS),
+  ]
+  return {
+    defaultAction: 'SCMP_ACT_ALLOW',
+    architectures: architectures[architecture],
+    syscalls: [
+      deny(names),
+      denyMasked('socket', 0xffffffff, vsockFamily),
+      ...(allowed.has('unshare') ? [] : namespaceRules),
+    ],
+  }
 }
 
 /**

@@ -95,6 +95,12 @@ open(STDERR, '>', '/dev/null');
 pipe(my $out_r, my $out_w);
 pipe(my $err_r, my $err_w);
 sub fail { print $tell $_[0]; close $tell; exit 1; }
+open(my $stat, '<', '/proc/self/stat') or fail("cannot read /proc/self/stat: $!");
+my $ticks = (split(' ', <$stat> =~ s/.*\) //r))[19];
+close $stat;
+open(my $identity, '>', "$bundle/shim.json") or fail("cannot write $bundle/shim.json: $!");
+printf $identity '{"shimPid":%d,"shimStartTicks":%d}', $$, $ticks;
+close $identity;
 my ($fifo, $in_r, $sink, $console);
 my $pending = '';
 if ($stdin ne '') {

@@ -1,0 +1,79 @@
+/** Cleanup must never delete files or kill processes that are not Skedia's. Needs root. */
+import { mkdtempSync } from 'node:fs'
+import t from 'tap'
+import { mountPointsUnder, unmountUnder } from '../platform/mounts.ts'
+import { createNodePowers } from '../platform/node/powers.ts'
+import { createLinuxNodeHost } from './linux-node-host.ts'
+import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
+import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
+
+const powers = createNodePowers({ component: 'test', logLevel: 'error' })
+const { files, processes } = powers
+const dir = mkdtempSync('/tmp/skedia-safety-')
+const userFile = `${dir}/user/sub/file`
+files.makeDirectory(`${dir}/user/sub`)
+files.write(userFile, 'precious')
+files.makeDirectory(`${dir}/real`)
+files.symlink('real', `${dir}/link`)
+t.teardown(async () => {
+  await unmountUnder(powers, dir)
+  files.remove(dir)
+})
+
+for (const name of ['./dot', 'link/n1', 'a space\tand tab']) {
+  t.test(`removing a pod under ${JSON.stringify(name)} keeps the source of its subPath`, async (t) => {
+    const host = new LinuxVolumeHost({ files, processes, rootDir: `${dir}/${name}` })
+    const memory = {
+      podUid: 'u',
+      volume: 'v',
+      medium: 'memory',
+      sizeLimitBytes: undefined,
+      fsGroup: undefined,
+    } as const
+    await host.prepareDirectory(memory)
+    await host.prepareDirectory(memory)
+    await host.mountSubPath({
+      podUid: 'u',
+      container: 'c',
+      index: 0,
+      volumePath: `${dir}/user`,
+      subPath: 'sub',
+    })
+    t.equal(mountPointsUnder(files, dir).length, 2, 'the emptyDir is mounted once')
+    t.throws(() => files.remove(`${dir}/${name}`), /is a mount point/)
+    await host.removePod('u')
+    t.same(await host.listPods(), [])
+    t.equal(files.readText(userFile), 'precious')
+  })
+}
+
+t.test('a persistent volume is not deleted through a bind mount', async (t) => {
+  const path = await new LinuxStorageHost({ files, processes, rootDir: `${dir}/link` }).makeFolder('pv')
+  const host = new LinuxStorageHost({ files, processes, rootDir: `${dir}/real` })
+  await processes.run({ command: 'mount', args: ['--bind', `${dir}/user`, path], timeoutMs: 10_000 })
+  await t.rejects(host.removeFolder(path), /is a mount point/)
+  await unmountUnder(powers, path)
+  await host.removeFolder(path)
+  t.same([files.exists(path), files.exists(userFile)], [false, true])
+})
+
+t.test('a stray container directory kills no process that mentions its name or reuses its pid', async (t) => {
+  const name = `stray-${processes.pid}`
+  const bystander = await processes.spawn({ command: 'perl', args: ['-e', '<STDIN>', name] })
+  const rootDir = `${dir}/node`
+  files.makeDirectory(`${rootDir}/containers/${name}`)
+  files.write(
+    `${rootDir}/containers/${name}/shim.json`,
+    JSON.stringify({ shimPid: bystander.pid, shimStartTicks: 1 }),
+  )
+  const host = await createLinuxNodeHost(powers, {
+    rootDir,
+    logDir: `${dir}/log`,
+    podCidr: '10.251.0.0/24',
+    cgroupRoot: `/${name}`,
+  })
+  await host.runtime.close()
+  t.same(files.list(`${rootDir}/containers`), [])
+  bystander.kill('SIGTERM')
+  t.equal((await bystander.exited).signal, 'SIGTERM')
+})

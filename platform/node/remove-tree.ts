@@ -1,0 +1,24 @@
+/**
+ * Recursive deletion that never crosses a Linux mount point. `fs.rmSync` descends into mounts on Node 23 and
+ * later, and comparing device numbers (`rm --one-file-system`) misses bind mounts.
+ */
+import fs from 'node:fs'
+import { mountInfoPath, parseMountPoints } from '../mounts.ts'
+
+/**
+ * Removes `path` if it exists. Symbolic links are removed, not followed.
+ * @throws Error EBUSY, before deleting anything, if there is a mount point at or under `path`
+ */
+export function removeTree(path: string): void {
+  try {
+    // Node 23 and 24 skip dangling links in `rmSync`.
+    if (!fs.lstatSync(path).isDirectory()) return fs.unlinkSync(path)
+    const mountInfo = fs.existsSync(mountInfoPath) ? fs.readFileSync(mountInfoPath, 'utf8') : ''
+    const [mountPoint] = parseMountPoints(mountInfo, fs.realpathSync.native(path))
+    if (mountPoint !== undefined)
+      throw Object.assign(new Error(`${mountPoint} is a mount point; unmount it first`), { code: 'EBUSY' })
+    fs.rmSync(path, { recursive: true, force: true })
+  } catch (error) {
+    if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error
+  }
+}
