@@ -1,5 +1,5 @@
 /** Who may import whom: ARCHITECTURE.md's picture, as rules. Each comment says what to do instead. */
-const rooms = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cli', 'dashboard', 'harness', 'library']
+const rooms = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library']
 
 /** A room may reach itself, npm packages, and the rooms named; everything else is an error. */
 function only(room, allowed, comment, options = {}) {
@@ -32,13 +32,15 @@ module.exports = {
     ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((room) =>
       only(room, ['platform', 'api', 'client'], 'Components meet at the API, never at each other: use client/.', { exceptFrom: test }),
     ),
-    { name: 'cli-front-doors', severity: 'error', comment: "Start a component through its front door (index.ts).", from: { path: '^cli/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
-    { name: 'light-start', severity: 'error', comment: 'Every process loads this, thirteen of them at once: what one component needs belongs to its own verb.', from: { path: '^cli/(main|catalog|cli-error|components/run-component|components/component-flags|health/.*)\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
-    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ may import the harness, and only harness/index.ts.', from: { pathNot: '^(cli|library|harness|tools)/' }, to: { path: '^harness/' } },
+    { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
+    { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
+    { name: 'component-entry-points', severity: 'error', comment: "Start a component through its front door (index.ts).", from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
+    { name: 'light-start', severity: 'error', comment: 'Every process loads this, thirteen of them at once: what one component needs belongs to its own verb.', from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
+    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ may import the harness, and only harness/index.ts.', from: { pathNot: `^(cli|library|harness|tools)/|^cluster/.*(${test})` }, to: { path: '^harness/' } },
     { name: 'powers-only-in-platform', severity: 'error', comment: 'Sockets, files, processes and Node itself are powers: take them from platform/.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(e2e|bench|processes|jepsen|planted|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-powers', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
     { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not know that it is simulated.', from: { pathNot: `^(platform/sim|library|harness|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'no-node-bodies-above-platform', severity: 'error', comment: 'Only entries (cli/) build real powers; the rooms get them handed in.', from: { pathNot: `^(platform|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'no-node-bodies-above-platform', severity: 'error', comment: 'Only entries (cli/) build real powers; the rooms get them handed in.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

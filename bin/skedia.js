@@ -3,7 +3,7 @@
 // hands the process (arguments, environment, output, signals) to `cli/main` as one object, so that
 // nothing below reads them from the air. Runs the bundle; SKEDIA_DIST names a folder of built files instead.
 //
-// The reasons for the first line are in cli/cluster/memory-settings.ts.
+// The reasons for the first line are in cluster/memory-settings.ts.
 import { setMaxListeners } from 'node:events'
 
 const [major, minor] = process.versions.node.split('.').map(Number)

@@ -1,8 +1,8 @@
 /** The parser of one verb's command line, for running it, for its help and for completion. */
 import { Command } from 'commander'
+import type { Output } from '../cluster/shell.ts'
 import { examples } from './examples.ts'
-import type { Output } from './shell.ts'
-import type { Run, VerbEntry } from './verb.ts'
+import type { Run, VerbEntry } from './subcommand.ts'
 
 /**
  * Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on

@@ -1,12 +1,12 @@
 import { readFileSync } from 'node:fs'
 import t from 'tap'
+import { CliError, errorCodes, errorObject, formatError } from '../cluster/cli-error.ts'
+import { fakeShell } from '../cluster/testing/fakes.ts'
+import { version } from '../cluster/version.ts'
 import { catalog } from './catalog.ts'
-import { CliError, errorCodes, errorObject, formatError } from './cli-error.ts'
 import { commandOf } from './command-line.ts'
 import { examples } from './examples.ts'
 import { main } from './main.ts'
-import { fakeShell } from './testing/fakes.ts'
-import { version } from './version.ts'
 
 void t.test('without a verb it shows every verb and exits with 64', async (t) => {
   const shell = fakeShell()

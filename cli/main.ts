@@ -3,15 +3,15 @@
  * error ends here and is shown in four parts (see `cli-error`); the exit code is what `main` gives back.
  */
 import { type Command, CommanderError } from 'commander'
+import { CliError, errorObject, exitCodes, formatError } from '../cluster/cli-error.ts'
+import { forSameCluster } from '../cluster/hints.ts'
+import type { Shell } from '../cluster/shell.ts'
+import { version } from '../cluster/version.ts'
 import { messageOf } from '../platform/assert.ts'
 import { catalog } from './catalog.ts'
-import { CliError, errorObject, exitCodes, formatError } from './cli-error.ts'
-import { forSameCluster } from './cluster/hints.ts'
 import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'
-import type { Shell } from './shell.ts'
-import type { Run, VerbEntry } from './verb.ts'
-import { version } from './version.ts'
+import type { Run, VerbEntry } from './subcommand.ts'
 
 /** Runs one command line to its end. Never throws. */
 export async function main(rawShell: Shell): Promise<number> {

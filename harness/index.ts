@@ -1,5 +1,2 @@
-/** The front door of the harness, for `cli/`. */
-export { checkLinearizable } from './checkers/linearizable.ts'
-export { steps } from './history/history.ts'
-export { Recorder } from './history/recorder.ts'
-export { StoreSession } from './history/store-session.ts'
+/** The harness's entry point for `skedia up`. */
+export { RegisterCheck } from './register-check.ts'

@@ -2,8 +2,8 @@
  * A block of ports that no other `startCluster()` on this machine takes, even while the process that listens
  * on one of them is dead. The claim is a listener on the port before the block, so it ends with its holder.
  */
-import { portBlockSize } from '../cli/cluster/cluster-plan.ts'
-import { busyPorts, holdPort } from '../cli/cluster/ports.ts'
+import { portBlockSize } from '../cluster/cluster-plan.ts'
+import { busyPorts, holdPort } from '../cluster/ports.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Powers } from '../platform/powers.ts'
 

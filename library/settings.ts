@@ -2,7 +2,7 @@
  * The options of `startCluster()`, checked and with their defaults. Callers need not be written in
  * TypeScript.
  */
-import { apiserversMax, nodesMax } from '../cli/cluster/cluster-plan.ts'
+import { apiserversMax, nodesMax } from '../cluster/cluster-plan.ts'
 import type { ClusterOptions } from './types.ts'
 
 export type Settings = Required<Omit<ClusterOptions, 'signal'>> & { readonly signal: AbortSignal | undefined }

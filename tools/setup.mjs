@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cli', 'dashboard', 'harness', 'library', 'tools']
+const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
 
 /** What the node needs of the system: the program that is looked for, its Debian package, and why. */
 const systemPackages = [

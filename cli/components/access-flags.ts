@@ -3,6 +3,7 @@
  * configuration. A flag that needs another one says so.
  */
 import { type Command, InvalidArgumentError } from 'commander'
+import { parseDuration } from '../../api/meta/time.ts'
 import {
   type AuthenticationOptions,
   type AuthorizerConfig,
@@ -13,13 +14,13 @@ import {
   plainModes,
   type WebhookConfig,
 } from '../../apiserver/index.ts'
-import { parseDuration } from '../../api/meta/time.ts'
 import { KubeconfigError, parseKubeconfig } from '../../client/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
-import { CliError } from '../cli-error.ts'
-import { parseBoolean, readFlagFile, wrong } from './component-flags.ts'
+import { parseBoolean, wrong } from './component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]

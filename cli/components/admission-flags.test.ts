@@ -1,8 +1,8 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { CliError } from '../cli-error.ts'
-import { FakeFiles } from '../testing/fakes.ts'
-import { addAdmissionFlags, type AdmissionFlags, readAdmission } from './admission-flags.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { FakeFiles } from '../../cluster/testing/fakes.ts'
+import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 
 const standard = `
 apiVersion: pod-security.admission.config.k8s.io/v1

@@ -5,9 +5,10 @@ import {
   admissionPluginNames,
   parseAdmissionConfiguration,
 } from '../../apiserver/index.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { parsed } from './access-flags.ts'
-import { readFlagFile, wrong } from './component-flags.ts'
+import { wrong } from './component-flags.ts'
 
 export interface AdmissionFlags {
   readonly admissionControlConfigFile?: string

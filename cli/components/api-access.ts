@@ -8,10 +8,10 @@ import {
   parseKubeconfig,
   type RateLimit,
 } from '../../client/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Powers } from '../../platform/powers.ts'
-import { CliError } from '../cli-error.ts'
-import { readFlagFile } from './component-flags.ts'
 
 export interface ApiAccessFlags {
   readonly kubeconfig: string

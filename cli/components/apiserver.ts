@@ -7,28 +7,24 @@ import {
   parseEncryptionConfiguration,
   startApiserver,
 } from '../../apiserver/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
+import { readIdentity } from '../../cluster/pki.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { openStore, readStoreTls, type StoreFlags } from '../../cluster/store-connection.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Powers } from '../../platform/powers.ts'
-import { CliError } from '../cli-error.ts'
-import { readIdentity } from '../cluster/pki.ts'
-import type { Shell } from '../shell.ts'
-import type { Verb } from '../verb.ts'
+import type { Verb } from '../subcommand.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAccess } from './access-flags.ts'
-import { addAdmissionFlags, type AdmissionFlags, readAdmission } from './admission-flags.ts'
-import {
-  addComponentFlags,
-  type ComponentFlags,
-  parseBoolean,
-  parsePort,
-  readFlagFile,
-} from './component-flags.ts'
+import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
+import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
 import { liveIdentity } from './live-identity.ts'
 import { defaultApiserverName } from './replica-names.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 import { createSideThread } from './side-thread.ts'
-import { addStoreFlags, describeStore, openStore, readStoreTls, type StoreFlags } from './store-access.ts'
+import { addStoreFlags, describeStore } from './store-access.ts'
 
 export interface ApiserverFlags
   extends ComponentFlags,

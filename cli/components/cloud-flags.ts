@@ -1,10 +1,10 @@
 /** `--cloud-provider` and `--cloud-config`, as kube-controller-manager has them. */
 import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Powers } from '../../platform/powers.ts'
-import { CliError } from '../cli-error.ts'
-import { readFlagFile } from './component-flags.ts'
 
 export interface CloudFlags {
   readonly cloudProvider: 'external' | 'local'

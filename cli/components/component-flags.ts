@@ -1,10 +1,8 @@
 /** Flags that every component has, and parsers of the values that their upstream twins take. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
-import type { Files } from '../../platform/files.ts'
-import { FilesError } from '../../platform/files.ts'
+import { CliError } from '../../cluster/cli-error.ts'
 import type { Address } from '../../platform/network.ts'
 import type { LogLevel } from '../../platform/node/log.ts'
-import { CliError } from '../cli-error.ts'
 
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
@@ -52,22 +50,6 @@ export function parsePort(text: string): number {
   const port = Number(text)
   if (!/^\d+$/.test(text) || port > 65_535) throw new InvalidArgumentError('expected a port from 0 to 65535.')
   return port
-}
-
-/** A file that a flag names. @throws CliError E_COMPONENT naming flag and path */
-export function readFlagFile(files: Files, flag: string, path: string): string {
-  try {
-    return files.readText(path)
-  } catch (error) {
-    if (!(error instanceof FilesError)) throw error
-    throw new CliError({
-      code: 'E_COMPONENT',
-      message: `cannot read the file of ${flag}`,
-      found: error.message,
-      fixes: [{ command: `ls -l ${path}` }],
-      cause: error,
-    })
-  }
 }
 
 /** A flag of the apiserver that cannot be used, and why. */

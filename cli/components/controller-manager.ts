@@ -1,11 +1,12 @@
 /** `skedia controller-manager`: one controller manager, with kube-controller-manager's flags. */
 import { createAccountClients } from '../../client/index.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import { startControllerManager } from '../../controllers/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Verb } from '../verb.ts'
-import { addApiAccessFlags, type ApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
+import type { Verb } from '../subcommand.ts'
+import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './cloud-flags.ts'
-import { addComponentFlags, type ComponentFlags, parseBoolean, readFlagFile } from './component-flags.ts'
+import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
 import {
   addLeaderElectionFlags,
   type LeaderElectionFlags,

@@ -2,15 +2,17 @@
  * `skedia front`: one stable TCP address before several apiservers. With `--kubeconfig` it also serves the
  * node ports of Services on the loopback.
  */
+
+import { readFlagFile } from '../../cluster/flag-file.ts'
+import { type Front, startFront } from '../../cluster/load-balancer/load-balancer.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Address } from '../../platform/network.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { type Front, startFront } from '../front/front.ts'
-import type { Verb } from '../verb.ts'
-import { addComponentFlags, type ComponentFlags, parseAddress, readFlagFile } from './component-flags.ts'
+import type { Verb } from '../subcommand.ts'
+import { addComponentFlags, type ComponentFlags, parseAddress } from './component-flags.ts'
 import { dnsPort } from './dns-flags.ts'
 import { runComponent } from './run-component.ts'
 
@@ -116,7 +118,7 @@ async function followNodePorts(powers: Powers, flags: FrontFlags): Promise<Compo
   if (kubeconfig === undefined) return undefined
   const { apiClientFrom } = await import('./api-access.ts')
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
-  const { startNodePorts } = await import('../front/node-ports.ts')
+  const { startNodePorts } = await import('../../cluster/load-balancer/node-ports.ts')
   const client = await apiClientFrom(powers, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
   const tasks = new TaskGroup((error) => powers.log.warn('node ports are no longer followed', { error }))
   const informers = createInformers(powers, client, tasks)

@@ -4,6 +4,14 @@
  */
 import { InvalidArgumentError, Option } from 'commander'
 import {
+  addNodeSettingsFlags,
+  type NodeSettings,
+  readRegistryAuthorities,
+} from '../../cluster/node-settings.ts'
+import { readIdentity } from '../../cluster/pki.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { kubernetesVersion } from '../../cluster/version.ts'
+import {
   createCriNodeHost,
   createFakeNodeHost,
   createLinuxNodeHost,
@@ -14,12 +22,8 @@ import {
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
-import { addNodeSettingsFlags, type NodeSettings, readRegistryAuthorities } from '../cluster/node-settings.ts'
-import { readIdentity } from '../cluster/pki.ts'
-import type { Shell } from '../shell.ts'
-import type { Verb } from '../verb.ts'
-import { kubernetesVersion } from '../version.ts'
-import { addApiAccessFlags, type ApiAccessFlags, apiClientFrom } from './api-access.ts'
+import type { Verb } from '../subcommand.ts'
+import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parsePort } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
 import { runComponent, startError } from './run-component.ts'

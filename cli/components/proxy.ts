@@ -4,10 +4,10 @@
  */
 import { Option } from 'commander'
 import { createInformers } from '../../client/index.ts'
-import { createKernelRules, startNetworkPolicies, startProxy } from '../../proxy/index.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { Verb } from '../verb.ts'
-import { addApiAccessFlags, type ApiAccessFlags, apiClientFrom } from './api-access.ts'
+import { createKernelRules, startNetworkPolicies, startProxy } from '../../proxy/index.ts'
+import type { Verb } from '../subcommand.ts'
+import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { startDnsWith } from './dns.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'

@@ -3,6 +3,10 @@
  * it in order on SIGTERM or Ctrl-C. It also ends when its supervisor is gone, however that went: the open
  * pipe on standard input tells.
  */
+
+import { CliError, type ErrorCode, exitCodes } from '../../cluster/cli-error.ts'
+import { type HealthAction, listenHealth } from '../../cluster/health/health-server.ts'
+import type { Shell } from '../../cluster/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DiskError } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
@@ -10,9 +14,6 @@ import { type Listener, NetworkError } from '../../platform/network.ts'
 import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
 import type { Component, Powers } from '../../platform/powers.ts'
-import { CliError, type ErrorCode, exitCodes } from '../cli-error.ts'
-import { type HealthAction, listenHealth } from '../health/health-server.ts'
-import type { Shell } from '../shell.ts'
 import type { ComponentFlags } from './component-flags.ts'
 
 /** What the component tells the health endpoint, once it runs. */

@@ -2,21 +2,21 @@
  * `skedia scheduler`: one scheduler, with kube-scheduler's flags. A flag that is given wins over `--config`.
  */
 import { type Command, Option } from 'commander'
+import { CliError } from '../../cluster/cli-error.ts'
+import { schedulerConfigurationAt } from '../../cluster/scheduler-configuration.ts'
+import type { Shell } from '../../cluster/shell.ts'
 import {
   defaultSettings,
   type SchedulerConfig,
   type SchedulerConfiguration,
   startScheduler,
 } from '../../scheduler/index.ts'
-import { CliError } from '../cli-error.ts'
-import type { Shell } from '../shell.ts'
-import type { Verb } from '../verb.ts'
-import { addApiAccessFlags, type ApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
+import type { Verb } from '../subcommand.ts'
+import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
 import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
 import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
-import { schedulerConfigurationAt } from './scheduler-configuration.ts'
 
 interface SchedulerFlags extends ComponentFlags, Partial<ApiAccessFlags>, LeaderElectionFlags {
   readonly config?: string

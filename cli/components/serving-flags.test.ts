@@ -1,7 +1,7 @@
 import { Command } from 'commander'
 import t from 'tap'
+import { CliError } from '../../cluster/cli-error.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { CliError } from '../cli-error.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 
 void t.test('audit flags that would write nothing down are refused', async (t) => {

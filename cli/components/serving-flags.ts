@@ -3,9 +3,10 @@
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { duration, parsed, readWebhook } from './access-flags.ts'
-import { readFlagFile, wrong } from './component-flags.ts'
+import { wrong } from './component-flags.ts'
 
 export interface ServingFlags {
   readonly maxRequestsInflight: number

@@ -2,10 +2,10 @@
  * The flags by which a controller manager signs certificate requests, as kube-controller-manager has them.
  */
 import type { Command } from 'commander'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
-import { CliError } from '../cli-error.ts'
-import { readFlagFile } from './component-flags.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
 import { parseDuration } from './leader-election-flags.ts'
 
 export interface SigningFlags {

@@ -1,6 +1,7 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { addStoreFlags, describeStore, parseServers, type StoreFlags } from './store-access.ts'
+import { type StoreFlags } from '../../cluster/store-connection.ts'
+import { addStoreFlags, describeStore, parseServers } from './store-access.ts'
 
 function flagsOf(...args: readonly string[]): StoreFlags {
   const command = addStoreFlags(new Command().exitOverride())

@@ -3,19 +3,20 @@
  * data. Objects appear only as the tables that `kubectl get -o wide` prints, which show neither Secrets nor
  * environments.
  */
+
+import { clusterPaths } from '../../cluster/cluster-file.ts'
+import { endpointOf } from '../../cluster/configuration.ts'
+import { healthUrl } from '../../cluster/health/health-client.ts'
+import { fetchText } from '../../cluster/health/http-text.ts'
+import type { FoundCluster } from '../../cluster/location.ts'
+import { clusterIdentity } from '../../cluster/pki.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { type ControlClient, connectControl } from '../../cluster/supervisor/control-client.ts'
+import { logBytesMax } from '../../cluster/supervisor/log-files.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Powers } from '../../platform/powers.ts'
-import { clusterPaths } from '../cluster/cluster-file.ts'
-import { endpointOf } from '../cluster/configuration.ts'
-import type { FoundCluster } from '../cluster/location.ts'
-import { clusterIdentity } from '../cluster/pki.ts'
-import { healthUrl } from '../health/health-client.ts'
-import { fetchText } from '../health/http-text.ts'
 import { renderTable } from '../output/table.ts'
-import type { Shell } from '../shell.ts'
-import { connectControl, type ControlClient } from '../supervisor/control-client.ts'
-import { logBytesMax } from '../supervisor/log-files.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
 /**

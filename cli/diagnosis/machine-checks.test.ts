@@ -1,6 +1,6 @@
 import t from 'tap'
+import { FakeFiles, fakeShell } from '../../cluster/testing/fakes.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import { FakeFiles, fakeShell } from '../testing/fakes.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
 const { processes } = createNodePowers({ component: 'test', logLevel: 'silent' })

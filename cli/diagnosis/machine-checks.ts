@@ -1,12 +1,13 @@
 /** What `skedia doctor` looks at. A check changes nothing, and asks nobody outside of this machine. */
+
+import { quoted } from '../../cluster/hints.ts'
+import { stateHome } from '../../cluster/location.ts'
+import { hasProgram, missingPackages } from '../../cluster/machine.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { version } from '../../cluster/version.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { ProcessError } from '../../platform/processes.ts'
-import { quoted } from '../cluster/hints.ts'
-import { stateHome } from '../cluster/location.ts'
-import { hasProgram, missingPackages } from '../cluster/machine.ts'
 import { renderTable } from '../output/table.ts'
-import type { Shell } from '../shell.ts'
-import { version } from '../version.ts'
 
 interface Finding {
   readonly check: string

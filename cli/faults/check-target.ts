@@ -1,21 +1,23 @@
 /** What `skedia check` is aimed at, and which faults that target can suffer on this machine. */
+
+import { CliError, type Fix } from '../../cluster/cli-error.ts'
+import { processesOfKind } from '../../cluster/cluster-file.ts'
+import { nameFlag } from '../../cluster/hints.ts'
+import { findCluster } from '../../cluster/location.ts'
+import { hasProgram } from '../../cluster/machine.ts'
+import { busyPorts } from '../../cluster/ports.ts'
+import type { Shell } from '../../cluster/shell.ts'
 import {
   type FaultFamily,
   faultFamilies,
   openRunningCluster,
   portsPerMember,
-  startOwnMembers,
   type Subject,
+  startOwnMembers,
 } from '../../harness/jepsen/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Powers } from '../../platform/powers.ts'
-import { CliError, type Fix } from '../cli-error.ts'
-import { processesOfKind } from '../cluster/cluster-file.ts'
-import { findCluster } from '../cluster/location.ts'
-import { hasProgram } from '../cluster/machine.ts'
-import { busyPorts } from '../cluster/ports.ts'
-import type { Shell } from '../shell.ts'
-import { type ClusterFlags, nameFlag } from '../verbs/cluster-flags.ts'
+import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {
   readonly target: 'cluster' | 'skedia' | 'etcd'

@@ -1,8 +1,9 @@
 /** How `skedia check` and `skedia replay` end. */
+
+import { exitCodes } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
 import { countOutcomes, type Run, verdictText } from '../../harness/report/index.ts'
 import { FilesError } from '../../platform/files.ts'
-import { exitCodes } from '../cli-error.ts'
-import type { Shell } from '../shell.ts'
 
 /**
  * Prints the verdict and gives its exit code. `keep` writes the report and names its folder, if there is to

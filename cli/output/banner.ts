@@ -4,9 +4,9 @@ import {
   clusterPaths,
   processesOfKind,
   type RuntimeChoice,
-} from '../cluster/cluster-file.ts'
-import { endpointOf } from '../cluster/configuration.ts'
-import { clusterFlag, quoted } from '../cluster/hints.ts'
+} from '../../cluster/cluster-file.ts'
+import { endpointOf } from '../../cluster/configuration.ts'
+import { clusterFlag, quoted } from '../../cluster/hints.ts'
 import { type OutputForm, paint } from './steps.ts'
 
 /** The last object of `skedia up --json`, and all that the banner is made of. */

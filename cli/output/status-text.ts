@@ -2,8 +2,8 @@
  * `skedia status` for people: who leads, who lags, how many more may be lost, and what to type when it is too
  * many.
  */
-import { actorsOf, type Impairment } from '../faults/impairment.ts'
-import type { ClusterStatus, MemberRow, ProcessRow } from '../supervisor/cluster-status.ts'
+import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
+import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { formatAge, renderTable } from './table.ts'
 
 /** The whole page, ending with a line break. `nameFlag` makes the commands fit the cluster. */

@@ -1,9 +1,9 @@
 import t from 'tap'
-import { fakeShell } from '../testing/fakes.ts'
+import { planCluster } from '../../cluster/cluster-plan.ts'
+import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { readyEvent, renderBanner } from './banner.ts'
 import { outputForm, renderStep } from './steps.ts'
 import { formatAge, renderTable } from './table.ts'
-import { planCluster } from '../cluster/cluster-plan.ts'
 
 const step = { name: 'members', detail: 'm1 m2 m3 listening', ms: 94.4, n: 4, of: 8 }
 

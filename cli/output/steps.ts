@@ -3,17 +3,9 @@
  * a terminal, plain lines elsewhere (no terminal, `CI`, `NO_COLOR`, `--plain`), one JSON object per step
  * with `--json`. Lines are only ever added: nothing is redrawn, so a log of it reads the same.
  */
-import type { Shell } from '../shell.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import type { Step } from '../../cluster/supervisor/bring-up.ts'
 import { controlSequence } from './terminal.ts'
-
-/** A finished step. */
-export interface Step {
-  readonly name: string
-  readonly detail: string
-  readonly ms: number
-  readonly n: number
-  readonly of: number
-}
 
 export type OutputForm = 'colour' | 'plain' | 'json'
 

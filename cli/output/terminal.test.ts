@@ -1,6 +1,6 @@
 import t from 'tap'
+import { fakeShell } from '../../cluster/testing/fakes.ts'
 import { main } from '../main.ts'
-import { fakeShell } from '../testing/fakes.ts'
 import { paint } from './steps.ts'
 import { escapeOutput } from './terminal.ts'
 

@@ -1,10 +1,10 @@
 /** Runs all checkers on one history, and doubts a history that has tested too little. */
-import { hasWritten, type History, isAnswered } from '../history/history.ts'
+import { type History, hasWritten, isAnswered } from '../history/history.ts'
 import { checkLeases } from './leases.ts'
 import { checkLinearizable } from './linearizable.ts'
 import { checkListAppend } from './list-append.ts'
 import { type StoreLog, storeLogOf } from './store-log.ts'
-import { mergeVerdicts, type Verdict, verdictOf, type Violation } from './verdict.ts'
+import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
 import { checkWatches } from './watches.ts'
 import { checkWitness } from './witness.ts'
 

@@ -2,7 +2,7 @@
  * A lease lives for its time unless it is revoked, its keys go in one revision, and it never comes back. That
  * leases do expire is a matter of liveness: the workload waits for it, and records a stall.
  */
-import { branchOf, hasWritten, type History, isAnswered, type Operation } from '../history/history.ts'
+import { branchOf, type History, hasWritten, isAnswered, type Operation } from '../history/history.ts'
 import { addTo } from './sorted.ts'
 import type { StoreLog } from './store-log.ts'
 import type { Violation } from './verdict.ts'

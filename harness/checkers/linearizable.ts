@@ -24,9 +24,9 @@ import {
   rankOf,
 } from '../history/history.ts'
 import { type Effect, execute, type State } from './model.ts'
-import { type Partition, partitionsOf, partsOf, type Possible } from './partition.ts'
+import { type Partition, type Possible, partitionsOf, partsOf } from './partition.ts'
 import { addTo, countBefore, keysIn } from './sorted.ts'
-import { mergeVerdicts, type Verdict, verdictOf, type Violation } from './verdict.ts'
+import { mergeVerdicts, type Verdict, type Violation, verdictOf } from './verdict.ts'
 
 /**
  * Checks the transactions among `operations`, on a store that was empty before them. Keys and values are

@@ -15,7 +15,7 @@ import {
 } from '../history/history.ts'
 import { areSameChanges, isSameEntry } from './model.ts'
 import { countBefore } from './sorted.ts'
-import { splitByRevision, type StoreLog } from './store-log.ts'
+import { type StoreLog, splitByRevision } from './store-log.ts'
 import type { Violation } from './verdict.ts'
 
 /** At most one violation for each watch. */

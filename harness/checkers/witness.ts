@@ -12,8 +12,8 @@ import { describeChanges, describeEntry } from '../history/describe.ts'
 import {
   type Answer,
   type Answered,
-  hasWritten,
   type History,
+  hasWritten,
   isAnswered,
   mayWrite,
   type Operation,

@@ -4,8 +4,8 @@
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { createNodePowers } from '../../platform/node/powers.ts'
 import { sleep } from '../../platform/clock.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
 import type { Powers } from '../../platform/powers.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
 

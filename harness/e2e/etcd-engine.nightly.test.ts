@@ -11,9 +11,9 @@ import type { TlsIdentity } from '../../platform/network.ts'
 import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
-import { E2eCluster } from './cluster.ts'
 import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../processes/store-cluster.ts'
 import { hasEtcd } from '../processes/store-member.ts'
+import { E2eCluster } from './cluster.ts'
 
 t.setTimeout(900_000)
 

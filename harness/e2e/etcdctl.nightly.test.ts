@@ -6,8 +6,8 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
+import { Etcdctl, etcdctlPath, type RunningCtl } from './etcdctl.ts'
 
 t.setTimeout(600_000)
 

@@ -3,9 +3,10 @@
  * argo-cd's and prometheus-operator's (its definition of 800 kB), webhooks in a pod and on the host, and a
  * controller in JavaScript.
  */
+
+import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import * as k8s from '@kubernetes/client-node'
 import t from 'tap'
-import { copyFileSync, existsSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { customResourceDefinitions } from '../../api/apiextensions/custom-resource-definition.ts'
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'

@@ -7,8 +7,8 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePowers } from '../../platform/node/powers.ts'
-import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
+import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { hasKubectl } from './user.ts'
 
 t.setTimeout(600_000)

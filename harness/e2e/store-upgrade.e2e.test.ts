@@ -7,8 +7,8 @@ import { execFileSync } from 'node:child_process'
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
 import { sleep } from '../../platform/clock.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
 
 t.setTimeout(120_000)
 

@@ -4,11 +4,11 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { deployments } from '../../api/apps/deployment.ts'
-import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
-import { services } from '../../api/core/service.ts'
 import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { services } from '../../api/core/service.ts'
+import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import type { Deployment, Pod } from '../../api/types.ts'
 import { type ApiClient, createApiClient } from '../../client/index.ts'
 import type { E2eCluster } from './cluster.ts'

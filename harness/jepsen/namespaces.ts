@@ -6,7 +6,7 @@
  *     host .254 ── bridge ──┬── m1 .1        in 198.18.x.0/24, of the range that RFC 2544 keeps for tests
  *                           └── m2 .2
  */
-import type { MemberLink } from '../../cli/faults/impairment.ts'
+import type { MemberLink } from '../../cluster/faults/impairment.ts'
 import type { Powers } from '../../platform/powers.ts'
 import type { Undo } from './subject.ts'
 

@@ -3,11 +3,12 @@
  * Both take the same flags. Where the machine can do a fault for real (nftables, libfaketime, a full disk) it
  * does; the fault port does the rest.
  */
-import { v8Flags } from '../../cli/cluster/memory-settings.ts'
-import { ImpairmentBoard } from '../../cli/faults/impairment-board.ts'
-import { actOn } from '../../cli/health/health-client.ts'
-import type { Shell } from '../../cli/shell.ts'
-import { SupervisedProcess } from '../../cli/supervisor/supervised-process.ts'
+
+import { ImpairmentBoard } from '../../cluster/faults/impairment-board.ts'
+import { actOn } from '../../cluster/health/health-client.ts'
+import { v8Flags } from '../../cluster/memory-settings.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { SupervisedProcess } from '../../cluster/supervisor/supervised-process.ts'
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
 import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'

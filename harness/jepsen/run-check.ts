@@ -2,8 +2,8 @@
  * One check of real processes, from start to verdict: clients work, faults strike, all heals, the checkers
  * judge.
  */
-import { CliError } from '../../cli/cli-error.ts'
-import { lastLines } from '../../cli/supervisor/log-files.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import { lastLines } from '../../cluster/supervisor/log-files.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
@@ -11,7 +11,7 @@ import { StoreError } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
 import { checkStrikes } from '../checkers/strikes.ts'
 import { mergeVerdicts, verdictOf } from '../checkers/verdict.ts'
-import { hasWritten, type History, isAnswered, steps } from '../history/history.ts'
+import { type History, hasWritten, isAnswered, steps } from '../history/history.ts'
 import type { Run, Strike } from '../history/run.ts'
 import { StoreSession } from '../history/store-session.ts'
 import { allKeys } from '../history/traffic.ts'

@@ -1,5 +1,5 @@
 /** A store of real processes, as a check needs it. */
-import type { ActiveImpairment, Impairment } from '../../cli/faults/impairment.ts'
+import type { ActiveImpairment, Impairment } from '../../cluster/faults/impairment.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export type Harm = Impairment | { readonly kind: 'full-disk'; readonly member: string }

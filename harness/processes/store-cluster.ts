@@ -3,7 +3,7 @@ import type { ChildProcess } from 'node:child_process'
 import { readFileSync, rmSync } from 'node:fs'
 import type { Address } from '../../platform/network.ts'
 import { end, untilListening } from './children.ts'
-import { startMember, type StoreProgram } from './store-member.ts'
+import { type StoreProgram, startMember } from './store-member.ts'
 
 export interface TlsFiles {
   readonly ca: string

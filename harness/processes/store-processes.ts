@@ -7,7 +7,7 @@ import { mkdirSync, rmSync } from 'node:fs'
 import { sleep } from '../../platform/clock.ts'
 import type { Powers } from '../../platform/powers.ts'
 import { end, untilListening } from './children.ts'
-import { startMember, type StoreProgram } from './store-member.ts'
+import { type StoreProgram, startMember } from './store-member.ts'
 
 const readyTimeoutMs = 30_000
 const commandTimeoutMs = 60_000

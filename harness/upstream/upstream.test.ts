@@ -2,12 +2,13 @@
  * Defaults, validation and warnings of every kind, held against the recorded answers of kube-apiserver
  * 1.33.4.
  */
-import t from 'tap'
+
 import { readFileSync } from 'node:fs'
+import t from 'tap'
 import { withValueAt } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
-import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
+import { SimWorld, simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { keyOf, parseAnswers } from './answers.ts'
 import { atField, outcomeOf } from './outcome.ts'
 import { requestOutcomes } from './requests.ts'

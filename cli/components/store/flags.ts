@@ -4,7 +4,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Address } from '../../../platform/network.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'
-import { addIdleFlags } from './idle-flags.ts'
+import { addIdleFlags } from './ignored-flags.ts'
 
 /** An URL of a listener or of a member: nothing but scheme, host and port. */
 export interface StoreUrl {

@@ -1,5 +1,5 @@
 /** Why `skedia store` does not start. */
-import { CliError } from '../../cli-error.ts'
+import { CliError } from '../../../cluster/cli-error.ts'
 
 /** Flags that cannot work, or not together: exit code 64. */
 export function refuse(message: string, fix?: string): CliError {

@@ -1,8 +1,8 @@
 import { Command, CommanderError } from 'commander'
 import t from 'tap'
-import { CliError } from '../../cli-error.ts'
+import { CliError } from '../../../cluster/cli-error.ts'
 import { defineStoreFlags, type StoreFlags } from './flags.ts'
-import { settingsOf, type StoreSettings } from './settings.ts'
+import { type StoreSettings, settingsOf } from './settings.ts'
 
 /** The settings for a command line. */
 function settings(...args: string[]): StoreSettings {

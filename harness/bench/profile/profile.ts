@@ -5,14 +5,14 @@
  */
 import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
-import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { tmpdir } from 'node:os'
+import { monitorEventLoopDelay } from 'node:perf_hooks'
 import { pathToFileURL } from 'node:url'
 import type { LoadResult } from '../store/closed-loop.ts'
-import { fill, listedKey, listedKeys, type LoadKind, loadSubject } from '../store/scenarios.ts'
+import { fill, type LoadKind, listedKey, listedKeys, loadSubject } from '../store/scenarios.ts'
 import { SkediaCluster } from '../store/skedia-cluster.ts'
 import type { MemberProcess } from '../store/subject.ts'
-import { type CpuProfile, readNewestProfile, summarize, type ProfileSummary } from './cpu-profile.ts'
+import { type CpuProfile, type ProfileSummary, readNewestProfile, summarize } from './cpu-profile.ts'
 import { describeLongest, isLong, readDelays } from './delays.ts'
 import { flamePage } from './flame-page.ts'
 

@@ -1,9 +1,9 @@
 /** Three members of etcd as its Debian package installs it, over plain connections, with its own defaults. */
 import { type ChildProcess, spawnSync } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
-import { GrpcDriver } from './grpc-driver.ts'
 import { end, isListening, pidOf, until } from '../../processes/children.ts'
 import { startMember } from '../../processes/store-member.ts'
+import { GrpcDriver } from './grpc-driver.ts'
 import { bytesFields, numberField } from './reply-fields.ts'
 import { leaderFirst } from './skedia-cluster.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'

@@ -3,11 +3,11 @@
  * after round, so that whatever else the machine does falls on all of them alike.
  */
 import { setTimeout as delay } from 'node:timers/promises'
+import { cpuMicroseconds, until } from '../../processes/children.ts'
 import { memoryOf } from '../memory.ts'
 import type { BareLimit } from './bare-limit.ts'
 import { closedLoop, type LoadResult, quantile } from './closed-loop.ts'
 import { GrpcDriver, requestTimeoutMs } from './grpc-driver.ts'
-import { cpuMicroseconds, until } from '../../processes/children.ts'
 import type { Cluster, Driver, Subject } from './subject.ts'
 
 export const valueBytes = 1024

@@ -1,15 +1,15 @@
 /** Three members of ours as `skedia store` processes, with plain connections or mutual TLS. */
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
-import { createAuthority, issueCertificate } from '../../../platform/node/certificates.ts'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
+import { createAuthority, issueCertificate } from '../../../platform/node/certificates.ts'
 import { createNodePowers } from '../../../platform/node/powers.ts'
 import type { Powers } from '../../../platform/powers.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
-import { GrpcDriver } from './grpc-driver.ts'
-import { NativeDriver } from './native-driver.ts'
 import { end, pidOf, start, until } from '../../processes/children.ts'
 import { memberFlags } from '../../processes/store-member.ts'
+import { GrpcDriver } from './grpc-driver.ts'
+import { NativeDriver } from './native-driver.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
 
 export interface SkediaClusterOptions {

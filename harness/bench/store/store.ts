@@ -4,6 +4,7 @@
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import { untilCalm } from '../../processes/children.ts'
 import { BareLimit } from './bare-limit.ts'
 import type { LoadResult } from './closed-loop.ts'
 import { EtcdCluster, etcdVersion } from './etcd-cluster.ts'
@@ -14,17 +15,16 @@ import {
   failover,
   fanOut,
   fill,
+  type LoadKind,
   listedKey,
   listedKeys,
   loadBare,
-  type LoadKind,
   loadSubject,
   residentMb,
   restartMs,
 } from './scenarios.ts'
 import { SkediaCluster } from './skedia-cluster.ts'
 import { soak } from './soak.ts'
-import { untilCalm } from '../../processes/children.ts'
 import type { Cluster, Subject } from './subject.ts'
 
 /** In the order in which they run: memory is read before anything else has been written. */

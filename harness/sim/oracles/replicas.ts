@@ -5,8 +5,8 @@
 import { crc32c } from '../../../platform/crc32c.ts'
 import type { KeyValue } from '../../../store/client/index.ts'
 import type { StoreMember } from '../../../store/index.ts'
-import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
 import { encodeMetadata } from '../../../store/machine/metadata.ts'
+import { isTombstone, toKeyValue } from '../../../store/mvcc/record.ts'
 
 /** For a deletion, `kv` has only key and `modRevision`. */
 type ChangeListener = (kv: KeyValue, isDeleted: boolean) => void

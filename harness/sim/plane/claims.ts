@@ -3,8 +3,9 @@
  * its own, and both sides say so: no change of leader in the middle of a binding has given one volume to two,
  * or two to one.
  */
-import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
+
 import { persistentVolumes } from '../../../api/core/persistent-volume.ts'
+import { persistentVolumeClaims } from '../../../api/core/persistent-volume-claim.ts'
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'

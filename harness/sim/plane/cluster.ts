@@ -5,10 +5,6 @@
 import type { NodeHost } from '../../../kubelet/index.ts'
 import type { Component } from '../../../platform/powers.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
-import { planeNames } from '../scenario.ts'
-import type { Simulation } from '../simulation.ts'
-import { Slot } from '../slot.ts'
-import type { StoreCluster } from '../store/cluster.ts'
 import {
   createSimNodeHost,
   startSimApiserver,
@@ -16,6 +12,10 @@ import {
   startSimKubelet,
   startSimScheduler,
 } from '../components.ts'
+import { planeNames } from '../scenario.ts'
+import type { Simulation } from '../simulation.ts'
+import { Slot } from '../slot.ts'
+import type { StoreCluster } from '../store/cluster.ts'
 import { guardService } from '../zombie-guard.ts'
 import { LeaseHolders } from './lease-holders.ts'
 import { gateWatches } from './watch-gate.ts'

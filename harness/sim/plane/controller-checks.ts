@@ -3,10 +3,10 @@
  * never exceeded. Judged by everything that is ever written, not by how it ends.
  */
 import { cronJobs } from '../../../api/batch/cron-job.ts'
-import { resourceQuotas } from '../../../api/core/resource-quota.ts'
-import { holdsResources } from '../../../api/core/quota/usage.ts'
 import { namespaces } from '../../../api/core/namespace.ts'
 import { pods as podResource } from '../../../api/core/pod.ts'
+import { holdsResources } from '../../../api/core/quota/usage.ts'
+import { resourceQuotas } from '../../../api/core/resource-quota.ts'
 import type { CronJob, Job, Pod } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'

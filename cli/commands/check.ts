@@ -1,0 +1,149 @@
+/**
+ * `skedia check`: clients and faults on real processes, then the checkers' verdict. See `docs/checking.md`.
+ */
+import { InvalidArgumentError, Option } from 'commander'
+import { CliError, exitCodes } from '../../cluster/cli-error.ts'
+import { absolute } from '../../cluster/location.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { type FaultFamily, faultFamilies, runCheck, timeMsMin } from '../../harness/jepsen/index.ts'
+import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
+import { formatTime } from '../../platform/clock.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { parseDuration } from '../components/leader-election-flags.ts'
+import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
+import { concludeRun } from '../faults/run-outcome.ts'
+import type { Verb } from '../subcommand.ts'
+import { addClusterFlags, wholeNumber } from './cluster-flags.ts'
+
+interface CheckFlags extends TargetFlags {
+  readonly time: number
+  readonly clients: number
+  readonly seed?: number
+  readonly report?: boolean
+  readonly runs: string
+  readonly json?: boolean
+}
+
+const timeMsMax = 3_600_000
+
+/** The verb. */
+export const check: Verb = {
+  define: (command, choose) => {
+    addClusterFlags(command)
+      .option(
+        '--faults <names>',
+        `of ${faultFamilies.join(',')}, or none (default: all that are possible, but full-disk)`,
+        parseFamilies,
+      )
+      .addOption(
+        new Option('--time <duration>', 'how long clients and faults run')
+          .argParser(parseTime)
+          .default(30_000, '30s'),
+      )
+      .option('--clients <count>', 'every other one stays at one member', wholeNumber(1, 200), 10)
+      .option('--seed <number>', 'the same seed gives the same faults', wholeNumber(0, 2 ** 31 - 1))
+      .addOption(
+        new Option('--target <store>', 'the running cluster, or new members of either program')
+          .choices(['cluster', 'skedia', 'etcd'])
+          .default('cluster'),
+      )
+      .option('--members <count>', 'how many new members (default: 3)', wholeNumber(1, 7))
+      .option(
+        '--base-port <port>',
+        `the first of their ports (default: ${defaultCheckPort})`,
+        wholeNumber(1024, 65_000),
+      )
+      .option('--no-namespaces', 'start them on loopback even as root')
+      .option('--report', 'keep the run and its report even when everything held')
+      .option('--runs <path>', 'where runs are kept', 'runs')
+      .option('--json', 'the verdict as one JSON object')
+      .addHelpText('after', '\nExit codes: 0 held, 1 violated, 2 inconclusive or nothing was tested.')
+      .action(() => choose((shell) => runVerb(shell, command.opts<CheckFlags>())))
+  },
+}
+
+async function runVerb(shell: Shell, flags: CheckFlags): Promise<number> {
+  const powers = createNodePowers({ component: 'check', logLevel: 'silent' })
+  const interrupt = new AbortController()
+  const onSignal = (): void => {
+    if (!interrupt.signal.aborted) shell.stderr.write('\n ! interrupted: ending the faults and cleaning up\n')
+    interrupt.abort()
+  }
+  const undos = (['SIGINT', 'SIGTERM', 'SIGHUP', 'EPIPE'] as const).map((signal) =>
+    shell.onSignal(signal, onSignal),
+  )
+  try {
+    const run = await perform(shell, powers, flags, interrupt.signal)
+    const name = `check-${formatTime(powers.clock.wallMs()).replace(/[-:]/g, '')}-${powers.processes.pid}`
+    const isKept = flags.report || run.verdict.result !== 'held'
+    return concludeRun(shell, run, {
+      json: flags.json,
+      keep: () => (isKept ? writeRun(powers.files, absolute(shell, flags.runs), name, run) : undefined),
+    })
+  } catch (error) {
+    // Exit code 1 must mean a violation and nothing else.
+    if (!(error instanceof CliError) || error.code === 'E_USAGE') throw error
+    const { code, message, found, fixes } = error
+    throw new CliError({ code, message, found, fixes, exitCode: exitCodes.unknown, cause: error })
+  } finally {
+    for (const undo of undos) undo()
+  }
+}
+
+async function perform(shell: Shell, powers: Powers, flags: CheckFlags, signal: AbortSignal): Promise<Run> {
+  const { time: timeMs, clients, seed = powers.random.int(1_000_000) } = flags
+  const target = chooseTarget(shell, powers, flags)
+  // A short run without --faults takes as many as fit.
+  const families =
+    flags.faults ??
+    target.families.filter((_, index, all) => index === 0 || timeMsMin(all.slice(0, index + 1)) <= timeMs)
+  const faults = families.join(',') || 'none'
+  const subject = await target.open()
+  let progress: Progress | undefined
+  const say = (text: string): void => {
+    progress?.clear()
+    if (!flags.json) shell.stdout.write(text)
+  }
+  const onWarning = (warning: string): void => shell.stderr.write(` ! ${warning}\n`)
+  say(`   ${subject.title} · ${clients} clients for ${timeMs / 1000} s · faults ${faults} · seed ${seed}\n`)
+  if (timeMs < timeMsMin(families))
+    onWarning(`not every fault fits: a conclusive run needs --time ${Math.ceil(timeMsMin(families) / 1000)}s`)
+  try {
+    return await runCheck(powers, subject, {
+      families,
+      timeMs,
+      clients,
+      seed,
+      signal,
+      onWarning,
+      command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
+      onStrike: (strike) => say(timedLine(strike.startMs, describeStrike(strike))),
+      onProgress: (done) => {
+        progress ??= new Progress(powers.clock, shell.stderr)
+        progress.update({ ...done, unit: 'operations' })
+      },
+    })
+  } finally {
+    progress?.clear()
+    await subject.close()
+  }
+}
+
+function parseFamilies(text: string): readonly FaultFamily[] {
+  if (text === 'none') return []
+  return [...new Set(text.split(','))].map((name) => {
+    const family = faultFamilies.find((each) => each === name)
+    if (family === undefined)
+      throw new InvalidArgumentError(
+        `there is no fault "${name}"; expected none, or some of ${faultFamilies.join(',')}.`,
+      )
+    return family
+  })
+}
+
+function parseTime(text: string): number {
+  const timeMs = Math.round(parseDuration(text))
+  if (timeMs < 1000 || timeMs > timeMsMax) throw new InvalidArgumentError('expected 1s to 1h.')
+  return timeMs
+}

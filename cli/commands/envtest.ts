@@ -1,0 +1,43 @@
+/**
+ * `skedia envtest`: a folder of programs by the names that controller-runtime's envtest starts,
+ * `kube-apiserver` and `etcd`, each of which is this command; `kubectl` is the machine's own.
+ */
+
+import { exitCodes } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import type { Verb } from '../subcommand.ts'
+
+const programs = { 'kube-apiserver': 'apiserver', etcd: 'store' } as const
+
+/** The verb. */
+export const envtest: Verb = {
+  define: (command, choose) => {
+    command
+      .argument('<dir>', 'the folder; made where it is missing')
+      .action((dir: string) => choose(async (shell) => writePrograms(shell, dir)))
+  },
+}
+
+function writePrograms(shell: Shell, dir: string): number {
+  const files = createNodeFiles()
+  const folder = dir.startsWith('/') ? dir : `${shell.cwd}/${dir}`
+  files.makeDirectory(folder)
+  const script = (command: string) => `#!/bin/sh\nexec ${command} "$@"\n`
+  for (const [name, verb] of Object.entries(programs))
+    files.write(`${folder}/${name}`, script(`${quoted(shell.nodePath)} ${quoted(shell.entry)} ${verb}`), {
+      mode: 0o755,
+    })
+  const kubectl = (shell.env['PATH'] ?? '')
+    .split(':')
+    .map((place) => `${place}/kubectl`)
+    .find((path) => path !== `${folder}/kubectl` && files.exists(path))
+  if (kubectl !== undefined) files.write(`${folder}/kubectl`, script(quoted(kubectl)), { mode: 0o755 })
+  else shell.stderr.write('kubectl is not on the PATH: the folder has none\n')
+  shell.stdout.write(`export KUBEBUILDER_ASSETS=${quoted(folder)}\n`)
+  return exitCodes.ok
+}
+
+function quoted(text: string): string {
+  return /^[\w./-]+$/.test(text) ? text : `'${text.replaceAll("'", `'\\''`)}'`
+}

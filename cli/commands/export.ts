@@ -1,0 +1,53 @@
+/** `skedia export`: logs, states and versions of a cluster in one archive, for a bug report. */
+import { pack } from 'tar-stream'
+import { CliError, exitCodes } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { formatTime } from '../../platform/clock.ts'
+import { FilesError } from '../../platform/files.ts'
+import { collectReport, type ReportFile } from '../diagnosis/bug-report.ts'
+import type { Verb } from '../subcommand.ts'
+import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+
+/** The verb. */
+export const exportReport: Verb = {
+  define: (command, choose) => {
+    addClusterFlags(command)
+      .argument('[file]', 'the archive (default: <cluster>-<time>.tar.gz)')
+      .action((file: string | undefined) =>
+        choose((shell) => runExport(shell, command.opts<ClusterFlags>(), file)),
+      )
+  },
+}
+
+async function runExport(shell: Shell, flags: ClusterFlags, file: string | undefined): Promise<number> {
+  const { powers, found } = openCluster(shell, flags)
+  const folder = `${found.cluster.name}-${formatTime(powers.clock.wallMs()).replace(/[-:]/g, '')}`
+  const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${folder}.tar.gz`}`
+  if (powers.files.exists(path)) throw unwritable(path, 'it exists already')
+  const files = await collectReport(shell, powers, found)
+  const archive = await tarGzip(folder, files)
+  try {
+    powers.files.write(path, archive, { mode: 0o600 })
+  } catch (error) {
+    throw error instanceof FilesError ? unwritable(path, error.code) : error
+  }
+  const failed = files.filter(({ name }) => name.endsWith('.error')).length
+  shell.stdout.write(` ✓ ${path} · ${files.length} files, ${Math.ceil(archive.length / 1024)} KiB\n`)
+  if (failed > 0)
+    shell.stdout.write(` ! ${failed} of them (*.error) only say why their source did not answer\n`)
+  shell.stdout.write('   Keys, tokens and stored data are left out. Names and log messages are in it.\n')
+  return exitCodes.ok
+}
+
+async function tarGzip(folder: string, files: readonly ReportFile[]): Promise<Uint8Array> {
+  const tar = pack()
+  for (const { name, text } of files) tar.entry({ name: `${folder}/${name}` }, text)
+  tar.finalize()
+  const compressed = ReadableStream.from(tar).pipeThrough(new CompressionStream('gzip'))
+  return new Uint8Array(await new Response(compressed).arrayBuffer())
+}
+
+function unwritable(path: string, found: string): CliError {
+  const fixes = [{ command: 'skedia export ~/report.tar.gz', why: 'another place or name' }]
+  return new CliError({ code: 'E_DIR_UNWRITABLE', message: `cannot write the archive ${path}`, found, fixes })
+}

@@ -1,0 +1,50 @@
+/** `skedia replay`: a kept run again, step by step. See `docs/checking.md`. */
+
+import { CliError } from '../../cluster/cli-error.ts'
+import { absolute } from '../../cluster/location.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { RunFolderError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { installFatalHandlers } from '../../platform/node/powers.ts'
+import { concludeRun } from '../faults/run-outcome.ts'
+import type { Verb } from '../subcommand.ts'
+
+interface ReplayFlags {
+  readonly operations?: boolean
+  readonly json?: boolean
+}
+
+/** The verb. */
+export const replay: Verb = {
+  define: (command, choose) => {
+    command
+      .argument('[folder]', 'a run that skedia check or the simulation has kept', 'runs/latest')
+      .option('--operations', 'show every operation, not only those that conflict')
+      .option('--json', 'the verdict as one JSON object')
+      .action((folder: string) =>
+        choose((shell) => runReplay(shell, absolute(shell, folder), command.opts<ReplayFlags>())),
+      )
+  },
+}
+
+async function runReplay(shell: Shell, folder: string, flags: ReplayFlags): Promise<number> {
+  const files = createNodeFiles()
+  try {
+    const { run, note } = await replayRun(readRun(files, folder), { onStart: installFatalHandlers })
+    if (!flags.json)
+      shell.stdout.write(
+        `   ${run.title}\n${stepsText(run, flags.operations ? 'all' : 'conflicting')}   ${note}\n`,
+      )
+    return concludeRun(shell, run, { json: flags.json, keep: () => folder })
+  } catch (cause) {
+    if (!(cause instanceof RunFolderError)) throw cause
+    const fixes = [{ command: 'skedia check --report', why: 'makes a run and keeps it' }]
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `cannot replay ${folder}`,
+      found: cause.message,
+      fixes,
+      cause,
+    })
+  }
+}

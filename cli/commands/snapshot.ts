@@ -1,0 +1,250 @@
+/** `skedia snapshot save|status|restore`: the store's data as a file that etcd's own tools read, and back. */
+import { type Command, Option } from 'commander'
+import { CliError, exitCodes, type Fix } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { DiskFile } from '../../platform/disk.ts'
+import { GrpcError } from '../../platform/grpc.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import type { Powers } from '../../platform/powers.ts'
+import {
+  type ByteSource,
+  DataDirectoryError,
+  defaultBumpRevision,
+  fetchSnapshot,
+  readSnapshotStatus,
+  restoreSnapshot,
+  SnapshotFileError,
+  SnapshotRefused,
+  type SnapshotStatus,
+} from '../../store/index.ts'
+import { parseMembers, parseUrls, positive, type StoreUrl } from '../components/store/flags.ts'
+import { renderTable } from '../output/table.ts'
+import type { Verb } from '../subcommand.ts'
+import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
+
+interface StatusFlags {
+  readonly writeOut: 'simple' | 'table' | 'json'
+}
+
+interface RestoreFlags {
+  readonly name: string
+  readonly dataDir?: string
+  readonly initialCluster?: readonly { readonly name: string; readonly url: StoreUrl }[]
+  readonly initialClusterToken: string
+  readonly initialAdvertisePeerUrls?: readonly StoreUrl[]
+  readonly bumpRevision: number
+  readonly skipHashCheck?: boolean
+}
+
+const checkFix: Fix = { command: 'skedia snapshot status FILE', why: 'whether a snapshot is whole' }
+
+/** The verb. */
+export const snapshot: Verb = {
+  define: (command, choose) => {
+    const save = command.command('save').description('fetch a snapshot from a running member')
+    defineSave(save).action((file: string) =>
+      choose((shell) => runSave(shell, save.opts<EndpointFlags>(), file)),
+    )
+    const status = command.command('status').description('what a snapshot holds, and whether it is intact')
+    status
+      .argument('<file>', 'the snapshot')
+      .addOption(
+        new Option('-w, --write-out <form>', 'how to print it')
+          .choices(['simple', 'table', 'json'])
+          .default('simple'),
+      )
+      .action((file: string) => choose((shell) => runStatus(shell, status.opts<StatusFlags>(), file)))
+    const restore = command
+      .command('restore')
+      .description(
+        'make the data directory of one member of a new cluster; once per member, from the same file',
+      )
+    defineRestore(restore).action((file: string) =>
+      choose((shell) => runRestore(shell, restore.opts<RestoreFlags>(), file)),
+    )
+  },
+}
+
+function defineSave(command: Command): Command {
+  return addEndpointFlags(command.argument('<file>', 'where to put it'))
+}
+
+function defineRestore(command: Command): Command {
+  return command
+    .argument('<file>', 'the snapshot')
+    .option('--name <name>', "this member's name", 'default')
+    .option('--data-dir <path>', 'the directory to make (default: ./<name>.skedia)')
+    .option('--initial-cluster <name=url,…>', 'every member, this one too (default: it alone)', parseMembers)
+    .option('--initial-cluster-token <token>', 'tells one cluster from another', 'etcd-cluster')
+    .option('--initial-advertise-peer-urls <urls>', 'where the other members find this one', parseUrls)
+    .option(
+      '--bump-revision <count>',
+      'by how much revisions are raised, so that no client takes an old one for a new one',
+      positive,
+      defaultBumpRevision,
+    )
+    .option('--mark-compacted', 'always done: history before the restore cannot be read or watched')
+    .option('--skip-hash-check', 'take a file without a digest: the database file of an etcd')
+}
+
+function openPowers(): Powers {
+  return createNodePowers({ component: 'cli', logLevel: 'silent' })
+}
+
+function absolute(shell: Shell, path: string): string {
+  return path.startsWith('/') ? path : `${shell.cwd}/${path}`
+}
+
+async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promise<number> {
+  const powers = openPowers()
+  const path = absolute(shell, file)
+  const part = `${path}.part`
+  try {
+    powers.disk.remove(part)
+    const target = powers.disk.open(part, { create: true })
+    const sizeBytes = await fetchTo(powers, flags, target)
+    powers.disk.rename(part, path)
+    powers.disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/')
+    shell.stdout.write(`Snapshot of ${sizeBytes} bytes saved at ${path}\n`)
+    return exitCodes.ok
+  } catch (error) {
+    powers.disk.remove(part)
+    const { address } = flags.endpoints
+    throw snapshotError(`cannot save a snapshot of ${address.host}:${address.port} at ${path}`, error, {
+      command: 'skedia snapshot save --help',
+      why: 'which member is asked (--endpoints), and as whom (--user)',
+    })
+  }
+}
+
+async function fetchTo(powers: Powers, flags: EndpointFlags, target: DiskFile): Promise<number> {
+  const channel = openChannel(powers, flags)
+  let position = 0
+  try {
+    const sizeBytes = await fetchSnapshot(channel, {
+      user: flags.user,
+      write: (bytes) => {
+        target.write(bytes, position)
+        position += bytes.length
+      },
+    })
+    await new Promise<void>((resolve, reject) => target.sync((error) => (error ? reject(error) : resolve())))
+    return sizeBytes
+  } finally {
+    channel.close()
+    target.close()
+  }
+}
+
+/** The file as the store reads it. */
+function openSource({ disk }: Powers, path: string): { readonly source: ByteSource; close(): void } {
+  const file = disk.open(path)
+  return {
+    source: {
+      path,
+      sizeBytes: file.sizeBytes(),
+      read: (position, length) => file.read(position, length),
+    },
+    close: () => file.close(),
+  }
+}
+
+async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promise<number> {
+  const powers = openPowers()
+  const path = absolute(shell, file)
+  try {
+    const { source, close } = openSource(powers, path)
+    try {
+      shell.stdout.write(statusText(readSnapshotStatus(powers.crypto, source), flags.writeOut))
+    } finally {
+      close()
+    }
+    return exitCodes.ok
+  } catch (error) {
+    throw snapshotError(`cannot read the snapshot ${path}`, error, {
+      command: `skedia snapshot save ${file}`,
+      why: 'a new one',
+    })
+  }
+}
+
+/** As `etcdctl snapshot status` prints it. */
+function statusText(status: SnapshotStatus, form: StatusFlags['writeOut']): string {
+  const { hash, revision, totalKeys, totalBytes, hasDigest } = status
+  if (form === 'json') {
+    return `${JSON.stringify({ hash, revision, totalKey: totalKeys, totalSize: totalBytes, hasDigest })}\n`
+  }
+  const cells = [hash.toString(16), String(revision), String(totalKeys), sizeText(totalBytes)]
+  if (form === 'simple') return `${cells.join(', ')}\n`
+  return renderTable([['HASH', 'REVISION', 'TOTAL KEYS', 'TOTAL SIZE'], cells])
+}
+
+/** `20 kB`, `1.4 MB`: decimal units, as etcdctl has them. */
+function sizeText(bytes: number): string {
+  const units = ['B', 'kB', 'MB', 'GB', 'TB']
+  let size = bytes
+  let unit = 0
+  while (size >= 1000 && unit < units.length - 1) {
+    size /= 1000
+    unit += 1
+  }
+  return `${size < 10 && unit > 0 ? size.toFixed(1) : Math.round(size)} ${units[unit]}`
+}
+
+async function runRestore(shell: Shell, flags: RestoreFlags, file: string): Promise<number> {
+  const powers = openPowers()
+  const path = absolute(shell, file)
+  const directory = absolute(shell, flags.dataDir ?? `${flags.name}.skedia`)
+  const names = flags.initialCluster?.map(({ name }) => name) ?? [flags.name]
+  if (!names.includes(flags.name)) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `--initial-cluster does not name this member, ${flags.name}`,
+      found: names.join(', '),
+      fixes: [
+        { command: `skedia snapshot restore ${file} --name ${names[0]}`, why: 'a member that it names' },
+      ],
+    })
+  }
+  try {
+    const { source, close } = openSource(powers, path)
+    try {
+      const restored = await restoreSnapshot(powers, {
+        source,
+        directory,
+        host: 'level',
+        name: flags.name,
+        memberNames: [...new Set(names)],
+        clusterToken: flags.initialClusterToken,
+        bumpRevision: flags.bumpRevision,
+        skipHashCheck: flags.skipHashCheck ?? false,
+      })
+      shell.stdout.write(
+        `Restored ${restored.records} records at revision ${restored.revision} in ${directory}, member ${restored.memberId} of cluster ${restored.clusterId}\n`,
+      )
+    } finally {
+      close()
+    }
+    return exitCodes.ok
+  } catch (error) {
+    throw snapshotError(`cannot restore ${path} in ${directory}`, error)
+  }
+}
+
+function snapshotError(message: string, error: unknown, fix: Fix = checkFix): CliError {
+  const isKnown =
+    error instanceof SnapshotFileError ||
+    error instanceof SnapshotRefused ||
+    error instanceof GrpcError ||
+    error instanceof DataDirectoryError ||
+    (error instanceof Error && 'code' in error)
+  if (!isKnown) throw error
+  return new CliError({
+    code: error instanceof DataDirectoryError ? 'E_DIR_FOREIGN' : 'E_SNAPSHOT',
+    message,
+    found: messageOf(error),
+    fixes: [fix],
+    cause: error,
+  })
+}

@@ -1,0 +1,108 @@
+/** `skedia top`: the dashboard's stream in a terminal, as one screen of text, or as it is. */
+
+import { exitCodes } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { demandControl, notRunning } from '../../cluster/supervisor/control-client.ts'
+import { toneSigns } from '../../dashboard/phrases.ts'
+import type { StreamEvent } from '../../dashboard/protocol.ts'
+import { emptyRecording, readEvents, record } from '../../dashboard/recording.ts'
+import { NetworkError } from '../../platform/network.ts'
+import { outputForm, paint } from '../output/steps.ts'
+import { controlSequence } from '../output/terminal.ts'
+import { renderTop } from '../output/top-screen.ts'
+import type { Verb } from '../subcommand.ts'
+import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+
+interface TopFlags extends ClusterFlags {
+  readonly once?: boolean
+  readonly json?: boolean
+}
+
+type Stream = AsyncIterable<readonly StreamEvent[]>
+
+/** By so many frames the probes and the checker have reported. */
+const framesOfOneLook = 12
+
+/** Control sequences of xterm. */
+const screen = {
+  enter: controlSequence('?1049h') + controlSequence('?25l'),
+  leave: controlSequence('?25h') + controlSequence('?1049l'),
+  home: controlSequence('H'),
+  clearLine: controlSequence('K'),
+  clearBelow: controlSequence('J'),
+}
+
+/** The verb. */
+export const top: Verb = {
+  define: (command, choose) => {
+    addClusterFlags(command)
+      .addOption(
+        command
+          .createOption('--once', 'print one screen and end (the default without a terminal)')
+          .conflicts('json'),
+      )
+      .option('--json', 'print the stream of events, one JSON object per line')
+      .action(() => choose((shell) => runTop(shell, command.opts<TopFlags>())))
+  },
+}
+
+async function runTop(shell: Shell, flags: TopFlags): Promise<number> {
+  const { powers, found } = openCluster(shell, flags)
+  const control = demandControl(powers, found)
+  const quit = new AbortController()
+  for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => quit.abort())
+  try {
+    const body = await control.events(quit.signal)
+    const stream = readEvents(() => body.read())
+    if (flags.json) await printEvents(shell, stream)
+    else if (shell.stdout.isTty && !flags.once) await redraw(shell, stream)
+    else if (await printOnce(shell, stream)) return exitCodes.ok
+  } catch (error) {
+    if (!quit.signal.aborted && !(error instanceof NetworkError)) throw error
+  } finally {
+    control.close()
+  }
+  if (quit.signal.aborted) return exitCodes.ok
+  throw notRunning(found)
+}
+
+async function printEvents(shell: Shell, stream: Stream): Promise<void> {
+  for await (const events of stream)
+    for (const event of events) shell.stdout.write(`${JSON.stringify(event)}\n`)
+}
+
+/** False when the stream has ended first. */
+async function printOnce(shell: Shell, stream: Stream): Promise<boolean> {
+  let recording = emptyRecording
+  for await (const events of stream) {
+    recording = events.reduce(record, recording)
+    if (recording.frames.length < framesOfOneLook) continue
+    shell.stdout.write(`${renderTop(recording, { columns: shell.stdout.columns(), rows: 50 }).join('\n')}\n`)
+    return true
+  }
+  return false
+}
+
+async function redraw(shell: Shell, stream: Stream): Promise<void> {
+  const { stdout } = shell
+  const hasColour = outputForm(shell, {}) === 'colour'
+  let recording = emptyRecording
+  stdout.write(screen.enter)
+  try {
+    for await (const events of stream) {
+      recording = events.reduce(record, recording)
+      const lines = renderTop(recording, { columns: stdout.columns() - 1, rows: stdout.rows?.() || 24 })
+      const text = lines.join(`${screen.clearLine}\n`)
+      stdout.write(screen.home + (hasColour ? coloured(text) : text) + screen.clearBelow)
+    }
+  } finally {
+    stdout.write(screen.leave)
+  }
+}
+
+function coloured(text: string): string {
+  return text
+    .replaceAll(toneSigns.good, paint('green', '$&'))
+    .replaceAll(toneSigns.warn, paint('yellow', '$&'))
+    .replace(/[✗×▒]+/g, paint('red', '$&'))
+}

@@ -1,0 +1,37 @@
+/** `skedia up --ephemeral`: a cluster for one test, which leaves nothing however that test ends. */
+import { Option } from 'commander'
+import { CliError } from '../../cluster/cli-error.ts'
+import { readClusterFile } from '../../cluster/cluster-file.ts'
+import { lockDirectory } from '../../cluster/directory.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import { purge } from './down.ts'
+
+export function ephemeralOption(): Option {
+  const description = 'a new cluster that also stops when standard input ends, and is then removed'
+  return new Option('--ephemeral', description).conflicts('detach')
+}
+
+/** @throws CliError when `dir` holds a cluster already */
+export async function runEphemeral(shell: Shell, dir: string, run: () => Promise<number>): Promise<number> {
+  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
+  const existing = readClusterFile(powers.files, dir)
+  if (existing !== undefined) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `--ephemeral would remove cluster ${existing.name}`,
+      found: `it has data in ${dir}`,
+      fixes: [{ command: 'skedia up --ephemeral --name other', why: 'a new cluster' }],
+    })
+  }
+  try {
+    return await run()
+  } finally {
+    const cluster = readClusterFile(powers.files, dir)
+    if (cluster !== undefined) {
+      // Throws if another `up` took the directory first: the cluster is then that one's.
+      lockDirectory(powers, { dir, name: cluster.name }).release()
+      await purge(powers, shell, { dir, cluster })
+    }
+  }
+}

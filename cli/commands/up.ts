@@ -1,0 +1,253 @@
+/**
+ * `skedia up`: starts a cluster and stays, as its supervisor, until Ctrl-C; with `--detach` the supervisor is
+ * a process of its own and the verb returns when the cluster is Ready.
+ *
+ * Ctrl-C, SIGTERM and `skedia down` stop the same way: processes in order, then the pods. Data, certificates
+ * and the pods' records stay, and the next `up` starts all of it again. A second Ctrl-C kills at once.
+ */
+import { type Command, InvalidArgumentError, Option } from 'commander'
+import { CliError, exitCodes } from '../../cluster/cli-error.ts'
+import { clusterPaths, type EtcdEngine } from '../../cluster/cluster-file.ts'
+import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/cluster-plan.ts'
+import { defaultName, dirForUp } from '../../cluster/location.ts'
+import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/node-settings.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { type StoreServers } from '../../cluster/store-connection.ts'
+import { bringUp, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
+import { version } from '../../cluster/version.ts'
+import { type Address, formatAddress } from '../../platform/network.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { watchParent } from '../../platform/node/parent.ts'
+import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
+import { parseUpstreams } from '../components/dns-flags.ts'
+import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
+import { describeStore, parseServers } from '../components/store-access.ts'
+import { readyEvent, renderBanner } from '../output/banner.ts'
+import { type OutputForm, outputForm, renderNote, renderStep } from '../output/steps.ts'
+import type { Verb } from '../subcommand.ts'
+import { wholeNumber } from './cluster-flags.ts'
+import { detach } from './up-detach.ts'
+import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
+
+interface UpFlags extends NodeSettings {
+  readonly name?: string
+  readonly dir?: string
+  readonly members?: number
+  readonly apiservers?: number
+  readonly nodes?: number
+  readonly fakeNodes?: number
+  readonly basePort?: number
+  readonly etcdServers?: StoreServers
+  readonly etcdCafile?: string
+  readonly etcdCertfile?: string
+  readonly etcdKeyfile?: string
+  readonly dnsUpstream?: readonly Address[]
+  readonly featureGates?: Switches
+  readonly schedulerConfig?: string
+  readonly ipFamily?: 'ipv4' | 'dual'
+  readonly runtime?: string
+  readonly timeout: number
+  readonly mergeKubeconfig?: boolean
+  readonly ephemeral?: boolean
+  readonly detach?: boolean
+  readonly json?: boolean
+  readonly plain?: boolean
+  readonly color?: boolean
+  readonly quiet?: boolean
+}
+
+/** The verb. */
+export const up: Verb = {
+  define: (command: Command, choose) => {
+    command
+      .option('--name <name>', `the cluster's name (default: ${defaultName})`)
+      .option('--dir <path>', 'its directory (default: $XDG_STATE_HOME/skedia/<name>)')
+      .addOption(
+        new Option('--members <n>', 'store members: 1, 3 or 5 (default: 3)').argParser(membersNumber),
+      )
+      .option('--apiservers <n>', 'apiservers (default: 2)', wholeNumber(1, apiserversMax))
+      .option(
+        '--nodes <n>',
+        'nodes, each a network namespace with runc (default: 1)',
+        wholeNumber(0, nodesMax),
+      )
+      .option(
+        '--fake-nodes <n>',
+        'more nodes whose pods only pretend to run (default: 0)',
+        wholeNumber(0, fakeNodesMax),
+      )
+      .option('--base-port <port>', 'first of 120 ports; busy ones are then an error', wholeNumber(1, 65_415))
+      .addOption(
+        new Option('--etcd-servers <url,…>', 'use this etcd (http:// or https://) instead of store members')
+          .argParser(parseServers)
+          .conflicts('members'),
+      )
+      .option('--etcd-cafile <file>', "who issues the etcd's certificates")
+      .option('--etcd-certfile <file>', 'certificate towards the etcd')
+      .option('--etcd-keyfile <file>', 'its key')
+      .addOption(
+        new Option(
+          '--ip-family <family>',
+          'addresses of pods and Services (default: as before, or ipv4)',
+        ).choices(['ipv4', 'dual']),
+      )
+      .option(
+        '--dns-upstream <ip[:port],…>',
+        "name servers for pods' names outside of the cluster (default: this machine's)",
+        parseUpstreams,
+      )
+      .addOption(
+        new Option('--runtime <kind>', 'how pods run (default: as before, or auto)').choices([
+          'auto',
+          'runc',
+          'fake',
+        ]),
+      )
+      .option(
+        '--feature-gates <name=bool,…>',
+        'of the apiservers: MutatingAdmissionPolicy (default: as before)',
+        parseFeatureGates,
+      )
+      .option('--scheduler-config <file>', "a KubeSchedulerConfiguration, or '' (default: as before)")
+      .option('--timeout <seconds>', 'how long to wait for Ready', wholeNumber(1, 3600), 60)
+      .option('--detach', 'return when Ready; the cluster goes on in the background')
+      .addOption(ephemeralOption())
+      .option('--merge-kubeconfig', 'keep a context in your own kubeconfig, until down --purge')
+      .option('--json', 'one JSON object per step')
+      .option('--plain', 'no colours')
+      .option('--no-color', 'no colours')
+      .option('-q, --quiet', 'only errors and the last line')
+      .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
+    addNodeSettingsFlags(command)
+  },
+}
+
+function membersNumber(text: string): number {
+  if (text === '1' || text === '3' || text === '5') return Number(text)
+  throw new InvalidArgumentError(
+    'a cluster has 1, 3 or 5 members; an even number would tolerate no more losses than one fewer.',
+  )
+}
+
+async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
+  const dir = dirForUp(shell, createNodeFiles(), flags)
+  const form = outputForm(shell, flags)
+  if (flags.detach)
+    return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
+  const stay = (): Promise<number> => stayInForeground(shell, flags, dir, form)
+  return flags.ephemeral ? runEphemeral(shell, dir, stay) : stay()
+}
+
+async function stayInForeground(
+  shell: Shell,
+  flags: UpFlags,
+  dir: string,
+  form: OutputForm,
+): Promise<number> {
+  const write = (text: string) => {
+    if (!flags.quiet) shell.stdout.write(text)
+  }
+  const powers = createNodePowers({ component: 'supervisor', logLevel: 'silent' })
+  installFatalHandlers((error) => {
+    shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
+    shell.exit(exitCodes.bug)
+  })
+  const stopping = new AbortController()
+  const asked = new Promise<void>((resolve) =>
+    stopping.signal.addEventListener('abort', () => resolve(), { once: true }),
+  )
+  const started: { cluster?: RunningCluster } = {}
+  const ask = () => {
+    if (stopping.signal.aborted) {
+      shell.stderr.write('killing everything now\n')
+      void (started.cluster?.stopNow() ?? Promise.resolve()).finally(() => shell.exit(exitCodes.interrupted))
+    }
+    stopping.abort(interrupted())
+  }
+  for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) shell.onSignal(signal, ask)
+  if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
+
+  if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
+  const running = await bringUp({
+    shell,
+    powers,
+    dir,
+    loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
+    wish: {
+      ...flags,
+      name: flags.name ?? defaultName,
+      etcd: etcdOf(shell, flags),
+      featureGates: flags.featureGates,
+      schedulerConfig: flags.schedulerConfig,
+      dnsUpstreams: flags.dnsUpstream?.map(formatAddress),
+    },
+    runtime: flags.runtime,
+    timeoutMs: flags.timeout * 1000,
+    onStep: (step) => write(renderStep(form, step)),
+    onNote: (note) => write(renderNote(form, note)),
+    onStop: () => stopping.abort(interrupted()),
+    signal: stopping.signal,
+  })
+  started.cluster = running
+  const merged = await keepContext(shell, running, flags)
+  if (merged !== undefined) write(renderNote(form, merged))
+  const code = announce(shell, running, form)
+  await asked
+  if (form !== 'json') write('\nstopping: processes, then pods (Ctrl-C again kills at once)\n')
+  const startMs = powers.clock.monotonicMs()
+  await running.stop()
+  const stopMs = Math.round(powers.clock.monotonicMs() - startMs)
+  write(
+    form === 'json'
+      ? `${JSON.stringify({ v: 1, type: 'stopped', ms: stopMs })}\n`
+      : ` stopped in ${stopMs} ms · ${flags.ephemeral ? 'removing' : 'all data kept in'} ${dir}\n`,
+  )
+  return code
+}
+
+/**
+ * A context that was asked for once is renewed at every start, because the cluster's port may have changed.
+ */
+async function keepContext(
+  shell: Shell,
+  running: RunningCluster,
+  flags: UpFlags,
+): Promise<string | undefined> {
+  const files = createNodeFiles()
+  const { mergedInto } = clusterPaths(running.dir)
+  if (!flags.mergeKubeconfig && !files.exists(mergedInto)) return undefined
+  const { mergeContext, userKubeconfigPath } = await import('../../cluster/user-kubeconfig.ts')
+  return mergeContext(
+    files,
+    running,
+    flags.mergeKubeconfig ? userKubeconfigPath(shell, files) : files.readText(mergedInto),
+  )
+}
+
+/** Relative paths are meant from here; the apiservers may run elsewhere. */
+function etcdOf(shell: Shell, flags: UpFlags): EtcdEngine | undefined {
+  const { etcdServers, etcdCafile, etcdCertfile, etcdKeyfile } = flags
+  if (etcdServers === undefined) return undefined
+  const absolute = (path: string) => (path.startsWith('/') ? path : `${shell.cwd}/${path}`)
+  return {
+    servers: describeStore({ etcdServers }).servers,
+    ...(etcdCafile === undefined ? {} : { caFile: absolute(etcdCafile) }),
+    ...(etcdCertfile === undefined ? {} : { certificateFile: absolute(etcdCertfile) }),
+    ...(etcdKeyfile === undefined ? {} : { keyFile: absolute(etcdKeyfile) }),
+  }
+}
+
+function interrupted(): CliError {
+  return new CliError({
+    code: 'E_NOT_READY',
+    message: 'stopped before the cluster was Ready',
+    exitCode: exitCodes.interrupted,
+  })
+}
+
+/** The last thing that is said before staying: Ready, or what is missing. */
+function announce(shell: Shell, running: RunningCluster, form: OutputForm): number {
+  const { missing, timedOut } = running.readiness
+  shell.stdout.write(renderBanner(form, readyEvent(running)))
+  return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
+}

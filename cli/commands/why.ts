@@ -1,0 +1,117 @@
+/** `skedia why POD`: for each node why the pod went there or not, by plugin and score. It only reads. */
+import { Option } from 'commander'
+import { pods } from '../../api/core/pod.ts'
+import { findCondition } from '../../api/meta/conditions.ts'
+import { ApiError, isNotFound } from '../../api/meta/status.ts'
+import type { Pod } from '../../api/types.ts'
+import type { ApiClient } from '../../client/index.ts'
+import { CliError, exitCodes } from '../../cluster/cli-error.ts'
+import { clusterPaths } from '../../cluster/cluster-file.ts'
+import { nameFlag } from '../../cluster/hints.ts'
+import { findCluster } from '../../cluster/location.ts'
+import { schedulerConfigurationAt } from '../../cluster/scheduler-configuration.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
+import { NetworkError } from '../../platform/network.ts'
+import { createNodePowers } from '../../platform/node/powers.ts'
+import type { Powers } from '../../platform/powers.ts'
+import {
+  decideAgain,
+  defaultSettings,
+  type Explanation,
+  findRecordedDecision,
+} from '../../scheduler/index.ts'
+import { clientOf, readApiAccess } from '../components/api-access.ts'
+import { renderWhy, type WhyReport } from '../output/why-text.ts'
+import type { Verb } from '../subcommand.ts'
+import { addClusterFlags, type ClusterFlags } from './cluster-flags.ts'
+
+interface WhyFlags extends ClusterFlags {
+  readonly namespace?: string
+  readonly now?: boolean
+  readonly kubeconfig?: string
+  readonly config?: string
+  readonly json?: boolean
+}
+
+interface Inquiry {
+  readonly powers: Powers
+  readonly client: ApiClient
+  readonly pod: Pod
+  /** The scheduler's configuration file. */
+  readonly config: string | undefined
+}
+
+const listTimeoutMs = 30_000
+
+/** The verb. */
+export const why: Verb = {
+  define: (command, choose) => {
+    addClusterFlags(command)
+      .argument('<pod>', 'its name')
+      .option('-n, --namespace <name>', "its namespace (default: the kubeconfig's)")
+      .option('--now', 'try every node as it is now, instead of showing the recorded decision')
+      .addOption(
+        new Option('--kubeconfig <file>', 'a cluster that `skedia up` did not make').conflicts([
+          'name',
+          'dir',
+        ]),
+      )
+      .option('--config <file>', 'try this KubeSchedulerConfiguration; implies --now')
+      .option('--json', 'the same as JSON')
+      .action((pod: string) =>
+        choose((shell) => runWhy(shell, pod.replace(/^(pods?|po)\//, ''), command.opts<WhyFlags>())),
+      )
+  },
+}
+
+async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<number> {
+  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
+  const found = flags.kubeconfig === undefined ? findCluster(shell, powers.files, flags) : undefined
+  const kubeconfig = found ? clusterPaths(found.dir).kubeconfig : (flags.kubeconfig ?? '')
+  const access = await readApiAccess({ kubeconfig })
+  const namespace = flags.namespace ?? access.context.namespace ?? 'default'
+  const client = clientOf(powers, access, 'skedia-why')
+  try {
+    const pod = await client.resource(pods, namespace).get(name)
+    const recorded = flags.now || flags.config ? undefined : await findRecordedDecision(client, pod)
+    const config = flags.config ?? found?.cluster.schedulerConfig
+    const report: WhyReport = {
+      pod: `${namespace}/${name}`,
+      node: pod.spec?.nodeName || undefined,
+      nominatedNode: pod.status?.nominatedNodeName || undefined,
+      gates: (pod.spec?.schedulingGates ?? []).map((gate) => gate.name),
+      message: findCondition(pod.status?.conditions, 'PodScheduled')?.message,
+      schedulerName: pod.spec?.schedulerName,
+      recordedAt: recorded?.time,
+      explanation: recorded?.explanation ?? (await dryRun({ powers, client, pod, config })),
+    }
+    shell.stdout.write(flags.json ? `${JSON.stringify({ v: 1, ...report })}\n` : renderWhy(report))
+    return exitCodes.ok
+  } catch (error) {
+    if (!(error instanceof ApiError || error instanceof NetworkError || error instanceof DeadlineExceeded))
+      throw error
+    const command =
+      found && !isNotFound(error)
+        ? `skedia status${nameFlag(found)}`
+        : `kubectl --kubeconfig ${kubeconfig} get pods -A`
+    throw new CliError({
+      code: 'E_POD',
+      message: `cannot explain pod ${namespace}/${name}`,
+      found: error.message,
+      fixes: [{ command }],
+      cause: error,
+    })
+  } finally {
+    client.close()
+  }
+}
+
+async function dryRun({ powers, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
+  const settings =
+    config === undefined ? defaultSettings() : (await schedulerConfigurationAt(config)).settings
+  const attempted = "list nodes, pods and volumes, which takes a scheduler's rights to read"
+  return withDeadline({ clock: powers.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>
+    decideAgain(powers, { client, settings, pod }, signal),
+  )
+}

@@ -1,0 +1,158 @@
+/**
+ * `skedia store`: one member of the replicated store, with etcd's flags. Alone it serves on localhost:2379,
+ * as `etcd`.
+ */
+
+import { CliError } from '../../../cluster/cli-error.ts'
+import { FaultPort } from '../../../cluster/faults/fault-port.ts'
+import { readFlagFile } from '../../../cluster/flag-file.ts'
+import type { Shell } from '../../../cluster/shell.ts'
+import {
+  asServerTls,
+  type FrameConnection,
+  type Listener,
+  type Network,
+  type TlsIdentity,
+} from '../../../platform/network.ts'
+import { createNodeFiles } from '../../../platform/node/files.ts'
+import type { Powers } from '../../../platform/powers.ts'
+import {
+  MemberRemoved,
+  type StoreMember,
+  type StoreMemberConfig,
+  startStoreMember,
+} from '../../../store/index.ts'
+import type { Verb } from '../../subcommand.ts'
+import { liveIdentity } from '../live-identity.ts'
+import { runComponent } from '../run-component.ts'
+import { ensureSelfSigned } from './auto-tls.ts'
+import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
+import { type StoreSettings, settingsOf, type TlsSource } from './settings.ts'
+
+/** The verb. */
+export const store: Verb = {
+  define: (command, choose) => {
+    defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command.opts<StoreFlags>())))
+  },
+}
+
+async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
+  const settings = settingsOf(flags, shell.cwd)
+  let faultPort: FaultPort | undefined
+  const token =
+    flags.faultTokenFile === undefined
+      ? undefined
+      : readFlagFile(createNodeFiles(), '--fault-token-file', flags.faultTokenFile)
+  return runComponent({
+    shell,
+    name: flags.name,
+    flags,
+    actionToken: token,
+    actions: () => faultPort?.actions,
+    wrap: (powers) => {
+      const network = everyPeerUrl(powers.network, settings.listenPeers)
+      if (token === undefined) return { ...powers, network }
+      faultPort = new FaultPort(flags.name, { ...powers, network })
+      return faultPort.powers
+    },
+    start: async (powers) => {
+      for (const warning of settings.warnings) powers.log.warn(warning)
+      const { name } = settings.config
+      try {
+        const member = await startStoreMember(powers, await configOf(powers, settings))
+        return describe(name, member)
+      } catch (error) {
+        throw error instanceof MemberRemoved ? removedError(name, error) : error
+      }
+    },
+  })
+}
+
+/** Raft listens at one address; here it listens at all of them. */
+function everyPeerUrl(network: Network, urls: readonly StoreUrl[]): Network {
+  if (urls.length < 2) return network
+  return {
+    ...network,
+    listenFrames: async (options) => {
+      const listeners: Listener[] = []
+      const close = async () => {
+        await Promise.all(listeners.map((listener) => listener.close()))
+      }
+      const onConnection = (connection: FrameConnection) => options.onConnection(connection)
+      try {
+        for (const { address } of urls)
+          listeners.push(await network.listenFrames({ ...options, address, onConnection }))
+      } catch (error) {
+        await close()
+        throw error
+      }
+      return { address: options.address, close }
+    },
+  }
+}
+
+async function configOf(powers: Powers, settings: StoreSettings): Promise<StoreMemberConfig> {
+  const { config, listenClients, listenMetrics, listenPeers } = settings
+  const client = await identityOf(powers, settings, settings.clientTls, {
+    side: 'client',
+    urls: listenClients,
+  })
+  const peer = await identityOf(powers, settings, settings.peerTls, { side: 'peer', urls: listenPeers })
+  const tls =
+    client === undefined ? undefined : asServerTls(client, settings.mustClientsProve ? 'required' : 'ignored')
+  const endpoint = ({ isSecure, address }: StoreUrl) => ({ address, tls: isSecure ? tls : undefined })
+  const [first, ...others] = listenClients.map(endpoint)
+  if (first === undefined) throw new Error('no client URL')
+  return {
+    ...config,
+    listenClient: first.address,
+    tls: first.tls,
+    alsoListen: others,
+    listenMetrics: listenMetrics.map(endpoint),
+    peerTls: peer,
+    backend: 'level',
+  }
+}
+
+/** The identity of one side. @throws FilesError */
+async function identityOf(
+  powers: Powers,
+  settings: StoreSettings,
+  source: TlsSource,
+  of: { readonly side: 'client' | 'peer'; readonly urls: readonly StoreUrl[] },
+): Promise<TlsIdentity | undefined> {
+  if (source.kind === 'none') return undefined
+  if (source.kind === 'files') return liveIdentity(powers, source, source.rules)
+  const { files, clock } = powers
+  const hosts = [...new Set(['localhost', ...of.urls.map(({ address }) => address.host)])]
+  const directory = `${settings.config.dataDir}/.auto-tls`
+  const paths = await ensureSelfSigned(files, { directory, side: of.side, hosts, nowMs: clock.wallMs() })
+  powers.log.warn(`the ${of.side} certificate is self-signed: it encrypts and proves nothing`, { ...paths })
+  return {
+    certificateAuthority: files.readText(paths.certificate),
+    certificate: files.readText(paths.certificate),
+    privateKey: files.readText(paths.key),
+    isUnverified: true,
+    rules: source.rules,
+  }
+}
+
+function removedError(name: string, error: MemberRemoved): CliError {
+  const { message: found } = error
+  return new CliError({
+    code: 'E_MEMBER_REMOVED',
+    message: `${name} has ended`,
+    found,
+    fixes: [],
+    cause: error,
+  })
+}
+
+function describe(name: string, member: StoreMember) {
+  return {
+    close: () => member.close(),
+    ended: member.removed.then((error) => removedError(name, error)),
+    isLeading: () => member.status().role === 'leader',
+    detail: () => ({ ...member.status(), activity: member.inspect.raft.activity() }),
+  }
+}

@@ -1,5 +1,0 @@
-/** `skedia resume`: SIGCONT after `pause`. */
-import { mendVerb } from '../faults/mend-verb.ts'
-
-/** The verb. */
-export const resume = mendVerb({ action: 'resume', done: 'goes on' })

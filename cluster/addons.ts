@@ -1,0 +1,92 @@
+/**
+ * Objects that a cluster brings along beside what its apiservers make: written with the administrator's
+ * rights when the API serves, at every start. What is there already stays as it is, changed or not.
+ */
+import { messageOf } from '../platform/assert.ts'
+import { sleep } from '../platform/clock.ts'
+import type { TlsIdentity } from '../platform/network.ts'
+import type { Powers } from '../platform/powers.ts'
+import type { ClusterFile } from './cluster-file.ts'
+import { endpointOf } from './configuration.ts'
+import { fetchText } from './health/http-text.ts'
+
+interface Addon {
+  /** Of the collection. */
+  readonly path: string
+  readonly object: Readonly<Record<string, unknown>> & {
+    readonly metadata: { readonly name: string; readonly labels?: Readonly<Record<string, string>> }
+  }
+}
+
+/** A machine that starts a dozen processes at once is slow to answer. */
+const timeoutMs = 20_000
+const retryMs = 100
+const created = 201
+const alreadyThere = 409
+
+/** Pure. */
+export function addonsOf({ network }: ClusterFile): readonly Addon[] {
+  return network === undefined ? [] : [dnsService(network.dnsAddress)]
+}
+
+/** One sentence per object that could not be written; never throws. */
+export async function writeAddons(
+  powers: Pick<Powers, 'clock' | 'network'>,
+  cluster: ClusterFile,
+  adminTls: TlsIdentity,
+): Promise<readonly string[]> {
+  const client = powers.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const deadlineMs = powers.clock.monotonicMs() + timeoutMs
+  const write = async (addon: Addon): Promise<string | undefined> => {
+    const { path, object } = addon
+    const name = `${path}/${object.metadata.name}`
+    try {
+      const { status, text } = await fetchText(powers, client, {
+        method: 'POST',
+        url: `${endpointOf(cluster)}${path}`,
+        headers: { 'content-type': 'application/json' },
+        body: JSON.stringify(object),
+        timeoutMs,
+      })
+      return status === created || status === alreadyThere ? undefined : `${name} was refused: ${text}`
+    } catch (error) {
+      // Whether it arrived or not, it may be sent again: the second of two is told that it is there.
+      if (powers.clock.monotonicMs() > deadlineMs) return `${name} could not be written: ${messageOf(error)}`
+      await sleep(powers.clock, retryMs)
+      return write(addon)
+    }
+  }
+  const problems = await Promise.all(addonsOf(cluster).map(write))
+  client.close()
+  return problems.filter((problem) => problem !== undefined)
+}
+
+/**
+ * The Service of kubeadm and of CoreDNS' own manifests. It needs no pods: each node answers at its address.
+ * Once pods match its selector they get the questions.
+ */
+function dnsService(clusterIP: string): Addon {
+  return {
+    path: '/api/v1/namespaces/kube-system/services',
+    object: {
+      apiVersion: 'v1',
+      kind: 'Service',
+      metadata: {
+        name: 'kube-dns',
+        labels: {
+          'k8s-app': 'kube-dns',
+          'kubernetes.io/cluster-service': 'true',
+          'kubernetes.io/name': 'CoreDNS',
+        },
+      },
+      spec: {
+        selector: { 'k8s-app': 'kube-dns' },
+        clusterIP,
+        ports: [
+          { name: 'dns', port: 53, protocol: 'UDP' },
+          { name: 'dns-tcp', port: 53, protocol: 'TCP' },
+        ],
+      },
+    },
+  }
+}

@@ -1,0 +1,58 @@
+/**
+ * A store that this cluster does not run: an etcd, which its apiservers use in place of members of their own.
+ * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's
+ * business.
+ */
+import type { Powers } from '../platform/powers.ts'
+import type { MemberStatus, StoreClient } from '../store/client/index.ts'
+import type { EtcdEngine } from './cluster-file.ts'
+import { openStore, readStoreTls, type StoreFlags, type StoreServers } from './store-connection.ts'
+
+/** What one endpoint says of itself. */
+export interface EtcdEndpointView {
+  /** `127.0.0.1:2379` */
+  readonly endpoint: string
+  readonly status?: MemberStatus
+  readonly error?: string
+}
+
+/** An apiserver's flags for it. */
+export function etcdFlags(engine: EtcdEngine): readonly string[] {
+  return [
+    `--etcd-servers=${engine.servers.join(',')}`,
+    ...(engine.caFile === undefined ? [] : [`--etcd-cafile=${engine.caFile}`]),
+    ...(engine.certificateFile === undefined ? [] : [`--etcd-certfile=${engine.certificateFile}`]),
+    ...(engine.keyFile === undefined ? [] : [`--etcd-keyfile=${engine.keyFile}`]),
+  ]
+}
+
+/** A client of it. @throws CliError when a file cannot be read */
+export function openEtcdEngine(powers: Powers, engine: EtcdEngine): StoreClient {
+  const flags: StoreFlags = {
+    etcdServers: serversOf(engine),
+    ...(engine.caFile === undefined ? {} : { etcdCafile: engine.caFile }),
+    ...(engine.certificateFile === undefined ? {} : { etcdCertfile: engine.certificateFile }),
+    ...(engine.keyFile === undefined ? {} : { etcdKeyfile: engine.keyFile }),
+    etcdPrefix: '/registry',
+  }
+  return openStore(powers, flags, readStoreTls(powers.files, flags))
+}
+
+/** `up` validated the URLs: they share one scheme, and each has a port. */
+function serversOf({ servers }: EtcdEngine): StoreServers {
+  const addresses = servers.map((url) => ({
+    host: new URL(url).hostname.replace(/[[\]]/g, ''),
+    port: Number(url.slice(url.lastIndexOf(':') + 1)),
+  }))
+  const scheme = (['skedia', 'https'] as const).find((name) => servers[0]?.startsWith(name)) ?? 'http'
+  return { scheme, addresses }
+}
+
+/** `etcd 3.4.23, 3 of 3 members answer` when a majority answers and one of them leads; else undefined. */
+export function etcdReadyText(views: readonly EtcdEndpointView[]): string | undefined {
+  const answering = views.flatMap(({ status }) => status ?? [])
+  const leader = answering.find(({ role }) => role === 'leader')
+  const known = leader ?? answering.find(({ leaderId }) => leaderId !== undefined)
+  if (known === undefined || answering.length * 2 <= views.length) return undefined
+  return `etcd ${known.version}, ${answering.length} of ${views.length} members answer`
+}

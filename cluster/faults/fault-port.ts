@@ -1,0 +1,193 @@
+/**
+ * A store member's side of impairments: powers that misbehave on request, and the actions of its health
+ * endpoint that steer them. It exists only with `--fault-token-file`.
+ *
+ *     POST /cut, /heal                     all links, those of clients too
+ *     POST /impair   FaultPortRequest      replaces all impairments → Hits
+ *     POST /time                           → the member's wall clock
+ *
+ * Raft sends to each peer on connections that it dials itself, so impairing those impairs exactly one
+ * direction.
+ */
+import type { Clock } from '../../platform/clock.ts'
+import type { Disk } from '../../platform/disk.ts'
+import { type FrameConnection, formatAddress, type Network } from '../../platform/network.ts'
+import type { Powers } from '../../platform/powers.ts'
+import type { HealthAction } from '../health/health-server.ts'
+import { DelayLine } from './delay-line.ts'
+import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
+import { createSilentNetwork, type SilentNetwork } from './silent-network.ts'
+
+export interface FaultPortRequest {
+  /** Each member's `host:port` for peers, by its name. */
+  readonly peers: Readonly<Record<string, string>>
+  readonly impairments: readonly ActiveImpairment[]
+}
+
+/**
+ * By the id of each impairment that was in force until this request: the frames, syncs or clock readings that
+ * it has hit.
+ */
+type Hits = Readonly<Record<number, number>>
+
+type Counted = ActiveImpairment & { hits: number }
+
+export class FaultPort {
+  /** For the member. */
+  readonly powers: Powers
+  readonly actions: ReadonlyMap<string, HealthAction>
+  readonly #name: string
+  readonly #clock: Clock
+  /** By the address that was dialled. */
+  readonly #links = new Map<string, SilentNetwork>()
+  #peers: ReadonlyMap<string, unknown> = new Map()
+  #impairments: readonly Counted[] = []
+  /** The member's monotonic clock read `shownMs` at `trueMs`, and has run at `rate` since. */
+  #drift = { trueMs: 0, shownMs: 0, rate: 1 }
+
+  constructor(name: string, powers: Powers) {
+    this.#name = name
+    this.#clock = powers.clock
+    const all = createSilentNetwork(
+      { ...powers.network, dialFrames: (options) => this.#dial(powers.network, options) },
+      powers.clock,
+    )
+    this.powers = {
+      ...powers,
+      network: all.network,
+      disk: this.#slowed(powers.disk),
+      clock: this.#skewed(powers.clock),
+    }
+    this.actions = new Map<string, HealthAction>([
+      ['cut', () => all.cut()],
+      ['heal', () => all.heal()],
+      ['time', () => this.powers.clock.wallMs()],
+      ['impair', (request) => this.#replace(request)],
+    ])
+  }
+
+  #replace(request: unknown): Hits {
+    const fields = new Map<string, unknown>(Object.entries(request ?? {}))
+    const peers = new Map<string, unknown>(Object.entries(fields.get('peers') ?? {}))
+    const given = fields.get('impairments')
+    if (!Array.isArray(given)) throw new Error('a request to impair needs {peers, impairments}')
+    const hits: Hits = Object.fromEntries(this.#impairments.map(({ id, hits }) => [id, hits]))
+    this.#impairments = given
+      .map(
+        (each): Counted => ({
+          ...parseImpairment(each, [...peers.keys()]),
+          id: Number(each.id),
+          hits: hits[each.id] ?? 0,
+        }),
+      )
+      .filter((impairment) => actorsOf(impairment).includes(this.#name))
+    this.#peers = peers
+    const trueMs = this.#clock.monotonicMs()
+    const drift = this.#impairments.findLast((each) => each.kind === 'clock-drift')
+    this.#drift = { trueMs, shownMs: this.#shownAt(trueMs), rate: (drift?.ratePercent ?? 100) / 100 }
+    for (const [address, link] of this.#links) this.#switch(address, link)
+    return hits
+  }
+
+  /**
+   * The sum of what `amountOf` gives for each impairment. Each one for which it gives a number counts a hit.
+   */
+  #suffer(amountOf: (impairment: Counted) => number | false): number {
+    let sum = 0
+    for (const impairment of this.#impairments) {
+      const amount = amountOf(impairment)
+      if (amount === false) continue
+      impairment.hits += 1
+      sum += amount
+    }
+    return sum
+  }
+
+  #isOn(impairment: Counted, address: string): boolean {
+    return (
+      'links' in impairment &&
+      impairment.links.some(([from, to]) => from === this.#name && this.#peers.get(to) === address)
+    )
+  }
+
+  #switch(address: string, link: SilentNetwork): void {
+    if (this.#impairments.some((each) => each.kind === 'cut' && this.#isOn(each, address))) link.cut()
+    else link.heal()
+  }
+
+  async #dial(network: Network, options: Parameters<Network['dialFrames']>[0]): Promise<FrameConnection> {
+    const address = formatAddress(options.address)
+    const link = this.#links.get(address) ?? createSilentNetwork(network, this.#clock)
+    this.#links.set(address, link)
+    this.#switch(address, link)
+    const delayOf = (each: Counted): number | false =>
+      this.#isOn(each, address) && (each.kind === 'delay' ? each.delayMs : 0)
+    if (link.isCut()) this.#suffer(delayOf)
+    return delayed(await link.network.dialFrames(options), new DelayLine(this.#clock), () =>
+      this.#suffer(delayOf),
+    )
+  }
+
+  #slowed(disk: Disk): Disk {
+    const line = new DelayLine(this.#clock)
+    const delayOf = (each: Counted): number | false => each.kind === 'slow-disk' && each.delayMs
+    return {
+      ...disk,
+      open: (path, options) => {
+        const file = disk.open(path, options)
+        return {
+          path,
+          write: (bytes, position) => file.write(bytes, position),
+          sync: (done, how) => file.sync((error) => line.run(this.#suffer(delayOf), () => done(error)), how),
+          read: (position, length) => file.read(position, length),
+          truncate: (sizeBytes) => file.truncate(sizeBytes),
+          sizeBytes: () => file.sizeBytes(),
+          close: () => file.close(),
+        }
+      },
+    }
+  }
+
+  #skewed(clock: Clock): Clock {
+    const offsetOf = (each: Counted): number | false => each.kind === 'clock-jump' && each.offsetMs
+    const isSkewed = (each: Counted): number | false =>
+      (each.kind === 'clock-drift' || each.kind === 'clock-jump') && 0
+    return {
+      wallMs: () => clock.wallMs() + this.#suffer(offsetOf),
+      monotonicMs: () => this.#shownAt(clock.monotonicMs()),
+      setTimer: (delayMs, callback) => {
+        // A member hardly ever reads the wall clock, so its timers are what shows that it ran with a wrong
+        // one.
+        this.#suffer(isSkewed)
+        return clock.setTimer(delayMs / this.#drift.rate, callback)
+      },
+    }
+  }
+
+  #shownAt(trueMs: number): number {
+    return this.#drift.shownMs + (trueMs - this.#drift.trueMs) * this.#drift.rate
+  }
+}
+
+/** Frames that wait count as buffered, so the sender's brake bounds them. */
+function delayed(inner: FrameConnection, line: DelayLine, delayMs: () => number): FrameConnection {
+  let waitingBytes = 0
+  const outer: FrameConnection = {
+    peer: inner.peer,
+    remote: inner.remote,
+    onFrame: () => {},
+    onClose: () => {},
+    send: (frame) => {
+      waitingBytes += frame.length
+      line.run(delayMs(), () => {
+        waitingBytes -= frame.length
+        inner.send(frame)
+      })
+    },
+    bufferedBytes: () => waitingBytes + inner.bufferedBytes(),
+    close: () => inner.close(),
+  }
+  inner.onFrame = (frame) => outer.onFrame(frame)
+  inner.onClose = (reason) => outer.onClose(reason)
+  return outer
+}

@@ -1,0 +1,47 @@
+/** Copies images from the machine's docker or podman into a cluster's store, by way of `save`. */
+import {
+  type Image,
+  type ImagePowers,
+  type ImageStoreConfig,
+  loadImages,
+  openImageStore,
+} from '../kubelet/images/index.ts'
+import { messageOf } from '../platform/assert.ts'
+import { ProcessError } from '../platform/processes.ts'
+import { CliError } from './cli-error.ts'
+
+const saveTimeoutMs = 30 * 60_000
+
+/** Takes the image from the first of `programs` that has it. @throws CliError with what each of them said */
+export async function importImage(
+  powers: ImagePowers,
+  config: ImageStoreConfig,
+  { name, programs }: { readonly name: string; readonly programs: readonly string[] },
+): Promise<readonly Image[]> {
+  const path = openImageStore(powers, config).temporaryPath()
+  const failures: string[] = []
+  for (const command of programs) {
+    try {
+      await powers.processes.run({
+        command,
+        args: ['save', '-o', path, '--', name],
+        timeoutMs: saveTimeoutMs,
+      })
+      return await loadImages(powers, config, { path, name })
+    } catch (error) {
+      const isMissing = error instanceof ProcessError && error.code === 'ENOENT'
+      failures.push(isMissing ? `${command} is not installed` : messageOf(error))
+    } finally {
+      powers.files.remove(path)
+    }
+  }
+  throw new CliError({
+    code: 'E_IMAGE',
+    message: `cannot import ${name} from ${programs.join(' or ')}`,
+    found: failures.join('; '),
+    fixes: [
+      ...programs.map((program) => ({ command: `${program} images`, why: 'the names that it has' })),
+      { command: 'skedia image load image.tar', why: 'an archive from elsewhere' },
+    ],
+  })
+}

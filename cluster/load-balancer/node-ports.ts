@@ -1,0 +1,213 @@
+/**
+ * Node ports on the host's loopback, as people try them first: `curl localhost:30080`. Rules of the kernel
+ * live in the nodes' namespaces alone, so connections are passed on by this process, to any node that takes
+ * them.
+ *
+ * A port that somebody else holds is told as an event of the Service, and tried again now and then.
+ */
+import { nodes } from '../../api/core/node.ts'
+import { services } from '../../api/core/service.ts'
+import type { Node, Service } from '../../api/types.ts'
+import type { EventRecorder, Informer, Informers } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Address, ByteConnection, DatagramPort } from '../../platform/network.ts'
+import type { Component, Powers } from '../../platform/powers.ts'
+import { isLoopback } from '../../platform/resolver-file.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { copy } from './load-balancer.ts'
+
+export interface NodePortsConfig {
+  /** Started by the caller. */
+  readonly informers: Informers
+  readonly events: EventRecorder
+  /** 127.0.0.1 */
+  readonly host: string
+}
+
+type NodePortPowers = Pick<Powers, 'clock' | 'network' | 'log'>
+
+export interface WantedPort {
+  readonly protocol: 'TCP' | 'UDP'
+  readonly port: number
+  readonly service: Service
+}
+
+const dialTimeoutMs = 500
+const retryMs = 10_000
+const pollMs = 50
+const udpIdleMs = 30_000
+/** Conversations over UDP at one port; beyond it new ones are dropped. */
+const udpClientsMax = 256
+
+/** By `TCP/30080`; SCTP cannot be passed on. Pure. */
+export function wantedPorts(all: readonly Service[]): ReadonlyMap<string, WantedPort> {
+  const found = new Map<string, WantedPort>()
+  for (const service of all) {
+    for (const { protocol = 'TCP', nodePort } of service.spec?.ports ?? []) {
+      if (nodePort && (protocol === 'TCP' || protocol === 'UDP'))
+        found.set(`${protocol}/${nodePort}`, { protocol, port: nodePort, service })
+    }
+  }
+  return found
+}
+
+export function startNodePorts(powers: NodePortPowers, config: NodePortsConfig): Component {
+  const keeper = new NodePorts(powers, config)
+  keeper.start()
+  return { close: () => keeper.close() }
+}
+
+class NodePorts {
+  readonly #powers: NodePortPowers
+  readonly #config: NodePortsConfig
+  readonly #tasks: TaskGroup
+  readonly #services: Informer<Service>
+  readonly #nodes: Informer<Node>
+  readonly #open = new Map<string, { close(): Promise<void> }>()
+  /** Of ports that could not be opened: whose event was written. */
+  readonly #told = new Map<string, string>()
+  /** The node that took a connection of that port last. */
+  readonly #lastNode = new Map<number, string>()
+  #isDirty = true
+
+  constructor(powers: NodePortPowers, config: NodePortsConfig) {
+    this.#powers = powers
+    this.#config = config
+    this.#tasks = new TaskGroup((error, name) => powers.log.warn(`node ports: ${name} ended`, { error }))
+    this.#services = config.informers.for(services)
+    this.#nodes = config.informers.for(nodes)
+  }
+
+  start(): void {
+    const touch = () => {
+      this.#isDirty = true
+    }
+    this.#services.onChange({ add: touch, update: touch, delete: touch })
+    this.#tasks.run('looking', async (signal) => {
+      let lookedMs = 0
+      for (;;) {
+        const nowMs = this.#powers.clock.monotonicMs()
+        const isDue = this.#told.size > 0 && nowMs - lookedMs > retryMs
+        if (this.#services.hasSynced() && (this.#isDirty || isDue)) {
+          this.#isDirty = false
+          lookedMs = nowMs
+          await this.#sync()
+        }
+        await sleep(this.#powers.clock, pollMs, signal)
+      }
+    })
+  }
+
+  async close(): Promise<void> {
+    await this.#tasks.close()
+    await Promise.all([...this.#open.values()].map((port) => port.close()))
+  }
+
+  async #sync(): Promise<void> {
+    const wanted = wantedPorts(this.#services.list())
+    for (const [key, port] of this.#open) {
+      if (wanted.has(key)) continue
+      this.#open.delete(key)
+      await port.close()
+    }
+    for (const key of this.#told.keys()) if (!wanted.has(key)) this.#told.delete(key)
+    for (const [key, want] of wanted) if (!this.#open.has(key)) await this.#listen(key, want)
+  }
+
+  async #listen(key: string, want: WantedPort): Promise<void> {
+    const { service, port, protocol } = want
+    const address = { host: this.#config.host, port }
+    try {
+      this.#open.set(
+        key,
+        protocol === 'TCP' ? await this.#listenTcp(address) : await this.#listenUdp(address),
+      )
+      this.#told.delete(key)
+    } catch (error) {
+      const uid = service.metadata.uid ?? ''
+      if (this.#told.get(key) === uid) return
+      this.#told.set(key, uid)
+      const text = `${address.host}:${port} is not served: ${messageOf(error)}; the nodes' own addresses are`
+      this.#config.events.event(service, 'Warning', 'NodePortTaken', text)
+    }
+  }
+
+  #listenTcp(address: Address) {
+    return this.#powers.network.listenBytes({
+      address,
+      onConnection: (client) => this.#tasks.run('connection', () => this.#pass(client, address.port)),
+    })
+  }
+
+  async #pass(client: ByteConnection, port: number): Promise<void> {
+    for (const host of this.#hosts(port)) {
+      try {
+        const address = { host, port }
+        const upstream = await this.#powers.network.dialBytes({ address, timeoutMs: dialTimeoutMs })
+        this.#lastNode.set(port, host)
+        const close = () => {
+          client.cancel()
+          upstream.cancel()
+        }
+        this.#tasks.signal.addEventListener('abort', close, { once: true })
+        await Promise.all([copy(client, upstream, close), copy(upstream, client, close)])
+        this.#tasks.signal.removeEventListener('abort', close)
+        close()
+        return
+      } catch {
+        // no endpoint there, or not this node's: the next one may have some
+      }
+    }
+    client.cancel()
+  }
+
+  /**
+   * Nodes by their address, first the one that answered last. Those on the loopback are this process' own.
+   */
+  #hosts(port: number): readonly string[] {
+    const last = this.#lastNode.get(port)
+    const hosts = this.#nodes
+      .list()
+      .flatMap(({ status }) => status?.addresses?.find(({ type }) => type === 'InternalIP')?.address ?? [])
+      .filter((host) => !isLoopback(host))
+    return last !== undefined && hosts.includes(last)
+      ? [last, ...hosts.filter((host) => host !== last)]
+      : hosts
+  }
+
+  /** Each client has a port of its own towards the node, so that answers find back. */
+  async #listenUdp(address: Address): Promise<{ close(): Promise<void> }> {
+    const clients = new Map<string, Promise<DatagramPort>>()
+    const { network, clock } = this.#powers
+    const open = async (client: Address, key: string): Promise<DatagramPort> => {
+      const port = await network.openDatagrams({
+        address: { host: '0.0.0.0', port: 0 },
+        onDatagram: (bytes) => front.send(bytes, client),
+      })
+      clock.setTimer(udpIdleMs, () => {
+        clients.delete(key)
+        void port.close()
+      })
+      return port
+    }
+    const front = await network.openDatagrams({
+      address,
+      onDatagram: (bytes, from) => {
+        const key = `${from.host} ${from.port}`
+        const [host] = this.#hosts(address.port)
+        if (host === undefined || (!clients.has(key) && clients.size >= udpClientsMax)) return
+        const port = clients.get(key) ?? open(from, key)
+        clients.set(key, port)
+        const copied = bytes.slice()
+        this.#tasks.run('datagram', async () => (await port).send(copied, { host, port: address.port }))
+      },
+    })
+    return {
+      close: async () => {
+        await front.close()
+        for (const port of clients.values()) await (await port).close()
+      },
+    }
+  }
+}

@@ -1,0 +1,93 @@
+/**
+ * Connects the dashboard to a supervised cluster. The supervisor loads this file at the first request for it.
+ */
+import { createApiClient } from '../../client/index.ts'
+import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
+import { clusterPaths, type ProcessSpec, portOf, processesOfKind, processNamed } from '../cluster-file.ts'
+import { openEtcdEngine } from '../etcd-engine.ts'
+import { openStoreOf } from '../faults/probe-targets.ts'
+import type { FoundCluster } from '../location.ts'
+import { clusterIdentity } from '../pki.ts'
+import { lastLines, renderLogLine } from '../supervisor/log-files.ts'
+import type { Supervisor } from '../supervisor/supervisor.ts'
+import { version } from '../version.ts'
+import { ClusterObserver, type ObserverClients } from './cluster-observer.ts'
+import { carryOut } from './commands.ts'
+import type { ConsistencyCheckClass } from './consistency-check.ts'
+
+const logLinesMax = 200
+
+/** `root` is that of the package, below which the page was built. */
+export function clusterDashboard(
+  powers: Powers,
+  running: FoundCluster & { readonly supervisor: Supervisor },
+  root: string,
+  Check: ConsistencyCheckClass,
+): Dashboard {
+  const { cluster, dir, supervisor } = running
+  // An etcd may have other users, so it gets test traffic only when somebody asks.
+  let isTrafficOn = cluster.etcd === undefined
+  const subject: Subject = {
+    observe: (publish) => {
+      publish({
+        type: 'hello',
+        v: 1,
+        cluster: cluster.name,
+        version,
+        store: cluster.etcd ? 'etcd' : 'skedia',
+        runtime: cluster.runtime.kind,
+      })
+      const clients = openClients(powers, running)
+      const observer = new ClusterObserver({
+        powers,
+        supervisor,
+        clients,
+        check: new Check(powers, clients),
+        isTrafficOn: () => isTrafficOn,
+        publish,
+      })
+      observer.start()
+      return observer
+    },
+    carryOut: async (command) => {
+      if ('target' in command || command.action === 'heal-all') await carryOut(supervisor, command)
+      else isTrafficOn = command.action === 'traffic-on'
+    },
+    logOf: (name) => {
+      const path = `${clusterPaths(dir).logs}/${processNamed(cluster, name).name}.log`
+      return lastLines(powers.files, path, logLinesMax).map(renderLogLine).join('\n')
+    },
+  }
+  return createDashboard(powers, subject, `${root}/dist/bundle/dashboard`)
+}
+
+function openClients(powers: Powers, found: FoundCluster): ObserverClients {
+  const tls = clusterIdentity(powers.files, found.dir, 'admin')
+  const apiservers = processesOfKind(found.cluster, 'apiserver')
+  const clientOf = (specs: readonly ProcessSpec[]) => {
+    const servers = specs.map((spec) => `https://${spec.host}:${portOf(spec, 'secure')}`)
+    return createApiClient(powers, { servers, tls, userAgent: 'skedia-dashboard' })
+  }
+  return {
+    store: openStoreOf(powers, found),
+    members: memberClients(powers, found),
+    api: clientOf(apiservers),
+    apiservers: new Map(apiservers.map((spec) => [spec.name, clientOf([spec])])),
+  }
+}
+
+/** They speak etcd's protocol, because the native client would go on to the leader. */
+function memberClients(powers: Powers, { cluster, dir }: FoundCluster): ReadonlyMap<string, StoreClient> {
+  const { etcd } = cluster
+  if (etcd)
+    return new Map(etcd.servers.map((url) => [url, openEtcdEngine(powers, { ...etcd, servers: [url] })]))
+  const tls = clusterIdentity(powers.files, dir, 'admin-store', 'store-ca')
+  return new Map(
+    processesOfKind(cluster, 'store').map((spec) => [
+      spec.name,
+      createEtcdClient(powers, { endpoints: [{ host: spec.host, port: portOf(spec, 'client') }], tls }),
+    ]),
+  )
+}

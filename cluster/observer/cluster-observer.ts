@@ -1,0 +1,157 @@
+/**
+ * Watches a running cluster for the dashboard: asks its processes, runs the test clients, and publishes
+ * frames.
+ */
+import { type ApiClient, createInformers, type Informers } from '../../client/index.ts'
+import {
+  type Details,
+  type Frame,
+  leaderTerm,
+  type ObjectRow,
+  ObjectWatch,
+  type Observer,
+  type StreamEvent,
+  tell,
+} from '../../dashboard/index.ts'
+import { sleep, withDeadline } from '../../platform/clock.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { writeEveryMs } from '../faults/write-probe.ts'
+import type { Supervisor } from '../supervisor/supervisor.ts'
+import { CacheProbe } from './cache-probe.ts'
+import type { ConsistencyCheck, StoreClients } from './consistency-check.ts'
+import { FailoverMeter } from './failover-meter.ts'
+import { StatusReader } from './status-reader.ts'
+import { WriteTraffic } from './write-traffic.ts'
+
+export interface ObserverClients extends StoreClients {
+  /** Uses whichever apiserver answers. */
+  readonly api: ApiClient
+  /** Each talks to the named apiserver alone. */
+  readonly apiservers: ReadonlyMap<string, ApiClient>
+}
+
+interface ObserverOptions {
+  readonly powers: Powers
+  readonly supervisor: Supervisor
+  /** The observer closes them. */
+  readonly clients: ObserverClients
+  readonly check: ConsistencyCheck
+  readonly isTrafficOn: () => boolean
+  readonly publish: (event: StreamEvent) => void
+}
+
+const frameEveryMs = 250
+const probeEveryMs = 1_000
+const detailsTimeoutMs = 5_000
+
+export class ClusterObserver implements Observer {
+  readonly #options: ObserverOptions
+  readonly #tasks = new TaskGroup((error, name) => this.#reportBug(error, name))
+  readonly #status = new StatusReader()
+  readonly #informers: Informers
+  readonly #objects: ObjectWatch
+  readonly #traffic: WriteTraffic
+  readonly #failovers: FailoverMeter
+  readonly #registers: ConsistencyCheck
+  readonly #caches: readonly CacheProbe[]
+  #frame: Frame | undefined
+
+  constructor(options: ObserverOptions) {
+    const { powers, clients } = options
+    const { store } = clients
+    this.#options = options
+    this.#informers = createInformers(powers, clients.api, this.#tasks)
+    this.#objects = new ObjectWatch(clients.api, this.#informers)
+    this.#traffic = new WriteTraffic(powers.clock, store)
+    this.#failovers = new FailoverMeter(powers.clock, this.#traffic)
+    this.#registers = options.check
+    this.#caches = [...clients.apiservers].map(
+      ([apiserver, api]) => new CacheProbe(powers.clock, { apiserver, api, store }),
+    )
+  }
+
+  start(): void {
+    const { isTrafficOn, publish } = this.#options
+    this.#informers.start()
+    this.#repeat('sampler', frameEveryMs, () => this.#publishFrame())
+    this.#repeat('object watch', 2 * frameEveryMs, () => {
+      const changes = this.#objects.takeChanges()
+      if (changes !== undefined) publish(changes)
+    })
+    this.#repeat('writer', writeEveryMs, () => {
+      if (isTrafficOn()) this.#tasks.run('writer', (signal) => this.#traffic.write(signal))
+    })
+    this.#repeat('checker', probeEveryMs, async (signal) => {
+      if (isTrafficOn()) await this.#registers.runRound(signal)
+    })
+    this.#repeat('audit', probeEveryMs, (signal) => this.#traffic.audit(signal))
+    for (const cache of this.#caches)
+      this.#repeat('cache probe', probeEveryMs, (signal) => cache.look(signal))
+  }
+
+  details(object: ObjectRow): Promise<Details> {
+    const { clock } = this.#options.powers
+    const deadline = {
+      clock,
+      timeoutMs: detailsTimeoutMs,
+      attempted: `asking the API about ${object.name}`,
+      parent: this.#tasks.signal,
+    }
+    return withDeadline(deadline, (signal) => this.#objects.details(object, signal))
+  }
+
+  async close(): Promise<void> {
+    const { store, members, api, apiservers } = this.#options.clients
+    await this.#tasks.close()
+    for (const client of [api, ...apiservers.values()]) client.close()
+    await Promise.allSettled([this.#traffic.cleanUp(), this.#registers.cleanUp()])
+    await Promise.allSettled([store, ...members.values()].map((client) => client.close()))
+  }
+
+  async #publishFrame(): Promise<void> {
+    const { powers, supervisor, publish } = this.#options
+    const startMs = powers.clock.monotonicMs()
+    const observations = (await supervisor.observe()).map((one) => this.#status.bridge(one))
+    const seen = this.#status.read(await supervisor.status(observations), observations)
+    const [leader, term] = [seen.leader, leaderTerm(seen)]
+    const leadership = leader === null || term === undefined ? undefined : { leader, term }
+    const isTrafficOn = this.#options.isTrafficOn()
+    const frame: Frame = {
+      type: 'frame',
+      atMs: powers.clock.wallMs(),
+      ...seen,
+      caches: this.#caches.map(({ found }) => found),
+      leases: this.#objects.leaseHolders(),
+      traffic: this.#traffic.takeReport(isTrafficOn),
+      failover: this.#failovers.see({
+        leadership,
+        startMs,
+        lastFaultMs: supervisor.lastStoreFaultMs,
+        isTrafficOn,
+      }),
+      verdict: this.#registers.verdict,
+    }
+    for (const event of [...tell(this.#frame, frame), frame]) publish(event)
+    this.#frame = frame
+  }
+
+  /** Starts `work` every `everyMs`, or when the last run has ended if that is later. */
+  #repeat(name: string, everyMs: number, work: (signal: AbortSignal) => Promise<void> | void): void {
+    const { clock } = this.#options.powers
+    this.#tasks.run(name, async (signal) => {
+      while (!signal.aborted) {
+        const nextMs = clock.monotonicMs() + everyMs
+        await work(signal)
+        await sleep(clock, Math.max(0, nextMs - clock.monotonicMs()), signal)
+      }
+    })
+  }
+
+  /** A fault of the observer must not end the supervisor, and must not pass for a quiet cluster. */
+  #reportBug(error: Error, name: string): void {
+    const { powers, publish } = this.#options
+    const text = `The dashboard's ${name} has failed: ${error.message}`
+    publish({ type: 'story', atMs: powers.clock.wallMs(), tone: 'bad', text })
+  }
+}

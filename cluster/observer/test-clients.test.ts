@@ -1,0 +1,98 @@
+/** The observer's clients on a simulated store: they must measure truly, and notice a store that cheats. */
+import t from 'tap'
+import type { Failover } from '../../dashboard/index.ts'
+import { RegisterCheck } from '../../harness/register-check.ts'
+import { simIdentity } from '../../platform/sim/index.ts'
+import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
+import { bytes, ClusterFixture } from '../../store/cluster.fixture.ts'
+import { FailoverMeter } from './failover-meter.ts'
+import { WriteTraffic } from './write-traffic.ts'
+
+const { signal } = new AbortController()
+const scratch = { key: bytes('/skedia/'), rangeEnd: prefixEnd(bytes('/skedia/')) }
+
+async function setUp() {
+  const cluster = new ClusterFixture({ seed: 1n })
+  await cluster.start()
+  const { world } = cluster
+  const { powers } = world.startProcess({ name: 'supervisor', machine: world.machine('host') })
+  const endpoints = cluster.members.map(({ name }) => ({ host: name, port: 2379 }))
+  const connect = (): StoreClient =>
+    createStoreClient(powers, { endpoints, tls: simIdentity('store ca', 'admin', []) })
+  const store = connect()
+  const keyCount = async () => (await cluster.settle(store.range(scratch))).count
+  await keyCount()
+  return { cluster, world, powers, store, connect, keyCount }
+}
+
+for (const isFaultKnown of [true, false]) {
+  void t.test(`a failover lasts until writes flow again (fault known: ${isFaultKnown})`, async (t) => {
+    const { cluster, world, powers, store, keyCount } = await setUp()
+    const traffic = new WriteTraffic(powers.clock, store)
+    const meter = new FailoverMeter(powers.clock, traffic)
+    let killedMs: number | undefined
+    let failover: Failover | null = null
+    for (let tick = 0; tick < 450; tick += 1) {
+      const leader = cluster.members.find(({ member }) => member?.status().role === 'leader')
+      const leadership = leader?.member && { leader: leader.name, term: leader.member.status().term }
+      const startMs = powers.clock.monotonicMs()
+      if (tick % 12 === 0)
+        failover = meter.see({
+          leadership,
+          startMs,
+          lastFaultMs: isFaultKnown ? killedMs : undefined,
+          isTrafficOn: true,
+        })
+      if (tick === 55 && leader) {
+        cluster.cutPower(leader, 1n)
+        killedMs = startMs
+      }
+      if (tick % 110 === 0) void traffic.audit(signal)
+      void traffic.write(signal)
+      await world.run(20)
+    }
+    const flowsMs = Math.min(
+      ...traffic
+        .records()
+        .slice(55)
+        .flatMap(({ ackedMs }) => ackedMs ?? []),
+    )
+    const errorMs = Math.abs((failover?.durationMs ?? Infinity) - (flowsMs - (killedMs ?? 0)))
+    t.ok(errorMs <= (isFaultKnown ? 1 : 20), `off by ${errorMs} ms`)
+    t.match(traffic.takeReport(true), { lost: 0, duplicated: 0 })
+    t.ok((await keyCount()) < 300, 'old keys are deleted')
+    await cluster.settle(traffic.cleanUp())
+    t.equal(await keyCount(), 0)
+  })
+}
+
+void t.test('an acknowledged write that vanishes counts as lost, once', async (t) => {
+  const { cluster, powers, store } = await setUp()
+  const traffic = new WriteTraffic(powers.clock, store)
+  await cluster.settle(traffic.write(signal))
+  await cluster.settle(traffic.audit(signal))
+  t.equal(traffic.lost, 0)
+  await cluster.settle(store.txn({ compare: [], success: [{ type: 'delete', ...scratch }], failure: [] }))
+  await cluster.settle(traffic.audit(signal))
+  await cluster.settle(traffic.audit(signal))
+  t.equal(traffic.lost, 1)
+})
+
+void t.test('a member that serves stale reads is found out', async (t) => {
+  const { cluster, powers, store, connect } = await setUp()
+  const suspect = connect()
+  const check = new RegisterCheck(powers, {
+    store,
+    members: new Map([
+      ['m1', store],
+      ['m2', suspect],
+    ]),
+  })
+  await cluster.settle(check.runRound(signal))
+  t.ok(check.verdict.checked > 10)
+  t.equal(check.verdict.violation, null)
+  const { revision } = await cluster.settle(store.range(scratch))
+  suspect.range = (request) => store.range({ ...request, revision })
+  await cluster.settle(check.runRound(signal))
+  t.type(check.verdict.violation, 'string')
+})

@@ -1,0 +1,279 @@
+/**
+ * The command line of each process: a pure function of the cluster. What the supervisor starts is what a
+ * person could type on three machines; the flags are those of the upstream twins.
+ */
+import { type Address, formatAddress } from '../platform/network.ts'
+import {
+  type ClusterFile,
+  type ClusterPaths,
+  type EtcdEngine,
+  type NodeNetworkSpec,
+  type ProcessSpec,
+  portOf,
+  processesOfKind,
+} from './cluster-file.ts'
+import { etcdFlags } from './etcd-engine.ts'
+import { showingNodeOf } from './host-processes.ts'
+import { v8Flags } from './memory-settings.ts'
+import { cgroupOf } from './network/node-cleanup.ts'
+import { nodeSettingsFlags } from './node-settings.ts'
+
+/** A command to spawn. */
+export interface CommandLine {
+  readonly command: string
+  readonly args: readonly string[]
+}
+
+export interface ArgumentsInput {
+  readonly cluster: ClusterFile
+  readonly paths: ClusterPaths
+  readonly nodePath: string
+  readonly entry: string
+  /** The front is given the socket of its address. */
+  readonly sharesFront?: boolean
+}
+
+/** The first descriptor behind standard input, output and error. */
+const firstInherited = 3
+
+/** Kubernetes' default. */
+const podsPerNode = 110
+
+/** How to start `spec`. */
+export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
+  const args = [...v8Flags('supervised'), input.entry, spec.kind, ...flagsOf(input, spec)]
+  const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
+  if (netns === undefined) return { command: input.nodePath, args }
+  // nsenter and not `ip netns exec`: the latter makes a mount namespace too, and mounts made in it would
+  // vanish with the kubelet instead of waiting for the next one.
+  return { command: 'nsenter', args: [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args] }
+}
+
+function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const health = [
+    `--healthz-bind-address=${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`,
+    // Pods reach their node's address; the supervisor comes from the bridge's.
+    ...(namespaceOf(input.cluster, spec)
+      ? [`--metrics-clients=${input.cluster.network?.bridgeAddress}`]
+      : []),
+  ]
+  switch (spec.kind) {
+    case 'store':
+      return [...storeFlags(input, spec), ...health]
+    case 'apiserver':
+      return [...apiserverFlags(input, spec), ...health]
+    case 'controller-manager':
+      return [...controllerManagerFlags(input, spec), ...health]
+    case 'scheduler':
+      return [
+        ...clientFlags(input, 'scheduler', apiserverUrls(input.cluster, '127.0.0.1')),
+        // There are two replicas, so they elect whatever the file says.
+        ...(input.cluster.schedulerConfig
+          ? [`--config=${input.cluster.schedulerConfig}`, '--leader-elect=true']
+          : []),
+        `--identity=${spec.name}`,
+        ...health,
+      ]
+    case 'kubelet':
+      return [...kubeletFlags(input, spec), ...health]
+    case 'proxy':
+      return [...proxyFlags(input, spec), ...health]
+    case 'front':
+      return [...frontFlags(input, spec), ...health]
+  }
+}
+
+function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { pki } = paths
+  const peers = processesOfKind(cluster, 'store').map(
+    (peer) => `${peer.name}=https://${peer.host}:${portOf(peer, 'peer')}`,
+  )
+  return [
+    `--name=${spec.name}`,
+    `--data-dir=${paths.data}/${spec.name}`,
+    `--listen-client-urls=https://${spec.host}:${portOf(spec, 'client')}`,
+    `--listen-peer-urls=https://${spec.host}:${portOf(spec, 'peer')}`,
+    `--initial-cluster=${peers.join(',')}`,
+    `--initial-cluster-token=${cluster.token}`,
+    `--cert-file=${pki}/${spec.name}-server.crt`,
+    `--key-file=${pki}/${spec.name}-server.key`,
+    `--trusted-ca-file=${pki}/store-ca.crt`,
+    `--peer-cert-file=${pki}/${spec.name}-peer.crt`,
+    `--peer-key-file=${pki}/${spec.name}-peer.key`,
+    `--peer-trusted-ca-file=${pki}/peer-ca.crt`,
+    `--fault-token-file=${paths.run}/fault-token`,
+  ]
+}
+
+function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { pki } = paths
+  const bridge = cluster.network?.bridgeAddress
+  return [
+    `--name=${spec.name}`,
+    `--bind-address=${bridge === undefined ? spec.host : `${spec.host},${bridge}`}`,
+    `--secure-port=${portOf(spec, 'secure')}`,
+    `--advertise-address=${bridge ?? spec.host}`,
+    ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
+    `--client-ca-file=${pki}/ca.crt`,
+    `--tls-cert-file=${pki}/apiserver.crt`,
+    `--tls-private-key-file=${pki}/apiserver.key`,
+    `--kubelet-certificate-authority=${pki}/ca.crt`,
+    `--kubelet-client-certificate=${pki}/apiserver-kubelet.crt`,
+    `--kubelet-client-key=${pki}/apiserver-kubelet.key`,
+    `--proxy-client-cert-file=${pki}/front-proxy-client.crt`,
+    `--proxy-client-key-file=${pki}/front-proxy-client.key`,
+    `--service-account-key-file=${pki}/sa.pub`,
+    `--service-account-signing-key-file=${pki}/sa.key`,
+    '--service-account-issuer=https://kubernetes.default.svc.cluster.local',
+    `--service-cluster-ip-range=${both(cluster.serviceCidr, cluster.network?.ipv6?.serviceCidr)}`,
+    `--requestheader-client-ca-file=${pki}/front-proxy-ca.crt`,
+    '--requestheader-allowed-names=front-proxy-client',
+    '--enable-bootstrap-token-auth=true',
+    ...Object.entries(cluster.featureGates ?? {}).map(([name, isOn]) => `--feature-gates=${name}=${isOn}`),
+  ]
+}
+
+function ownStore(cluster: ClusterFile, pki: string): EtcdEngine {
+  return {
+    servers: processesOfKind(cluster, 'store').map(
+      (member) => `skedia://${member.host}:${portOf(member, 'client')}`,
+    ),
+    caFile: `${pki}/store-ca.crt`,
+    certificateFile: `${pki}/apiserver-store.crt`,
+    keyFile: `${pki}/apiserver-store.key`,
+  }
+}
+
+function controllerManagerFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster, paths } = input
+  return [
+    ...clientFlags(input, 'controller-manager', apiserverUrls(cluster, '127.0.0.1')),
+    `--identity=${spec.name}`,
+    `--root-ca-file=${paths.pki}/ca.crt`,
+    `--service-account-private-key-file=${paths.pki}/sa.key`,
+    `--cluster-signing-cert-file=${paths.pki}/ca.crt`,
+    `--cluster-signing-key-file=${paths.pki}/ca.key`,
+    ...(cluster.network
+      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      : []),
+    '--cloud-provider=local',
+    `--cloud-config=${paths.cloudConfig}`,
+  ]
+}
+
+function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster, paths } = input
+  if (spec.node === undefined) return fakeKubeletFlags(input)
+  const network = namespaceOf(cluster, spec)
+  return [
+    ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
+    `--hostname-override=${spec.node}`,
+    `--node-ip=${both(spec.host, network?.ipv6?.address)}`,
+    `--port=${portOf(spec, 'secure')}`,
+    `--root-dir=${paths.nodes}/${spec.node}`,
+    `--image-dir=${paths.images}`,
+    `--client-ca-file=${paths.pki}/ca.crt`,
+    `--tls-cert-file=${paths.pki}/${spec.node}-server.crt`,
+    `--tls-private-key-file=${paths.pki}/${spec.node}-server.key`,
+    ...(network
+      ? [
+          `--pod-cidr=${both(network.podCidr, network.ipv6?.podCidr)}`,
+          `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
+        ]
+      : []),
+    ...dnsFlags(input, spec),
+    ...nodeSettingsFlags(cluster.nodeSettings),
+    `--pod-manifest-path=${paths.manifests}/${spec.node}`,
+    `--host-processes-file=${paths.hostProcesses}`,
+    // Mirror pods count as pods, and should take no place from the user's.
+    `--max-pods=${podsPerNode + cluster.processes.filter((one) => showingNodeOf(one) === spec.node).length}`,
+    // The disk is the user's, not the node's: a tenth of it free is no reason to end pods.
+    '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
+    `--container-runtime=${cluster.runtime.kind}`,
+  ]
+}
+
+function fakeKubeletFlags(input: ArgumentsInput): readonly string[] {
+  const { cluster, paths } = input
+  return [
+    `--kubeconfig=${paths.pki}`,
+    `--master=${apiserverUrls(cluster, '127.0.0.1')}`,
+    `--fake-nodes=${cluster.shape.fakeNodes}`,
+    '--node-ip=127.0.0.1',
+    `--root-dir=${paths.nodes}`,
+    `--image-dir=${paths.images}`,
+    `--client-ca-file=${paths.pki}/ca.crt`,
+    '--container-runtime=fake',
+  ]
+}
+
+function proxyFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster } = input
+  return [
+    ...clientFlags(input, spec.name, apiserverUrls(cluster, hostSeenFrom(cluster))),
+    `--hostname-override=${spec.node ?? spec.name}`,
+    `--proxy-mode=${cluster.network ? 'nftables' : 'none'}`,
+    ...(cluster.network
+      ? [`--cluster-cidr=${both(cluster.network.podCidr, cluster.network.ipv6?.podCidr)}`]
+      : []),
+    ...dnsFlags(input, spec),
+  ]
+}
+
+/** For a node's two agents: one keeps its name server, the other stands by. */
+function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  if (cluster.network === undefined) return []
+  return [
+    `--cluster-dns=${cluster.network.dnsAddress}`,
+    '--cluster-domain=cluster.local',
+    `--dns-state-file=${paths.run}/${spec.node}-names.json`,
+    `--dns-relay=${cluster.network.bridgeAddress}`,
+    ...(cluster.dnsUpstreams ? [`--dns-upstream=${cluster.dnsUpstreams.join(',')}`] : []),
+  ]
+}
+
+/** Where the front finds the apiservers. */
+export function frontBackends(cluster: ClusterFile): readonly Address[] {
+  return processesOfKind(cluster, 'apiserver').map((one) => ({ host: one.host, port: portOf(one, 'secure') }))
+}
+
+/** A value per IP family, as upstream's flags take them. */
+function both(ipv4: string, ipv6: string | undefined): string {
+  return ipv6 === undefined ? ipv4 : `${ipv4},${ipv6}`
+}
+
+function frontFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
+  const { cluster, paths } = input
+  const [proxy] = processesOfKind(cluster, 'proxy')
+  return [
+    `--listen-address=${spec.host}:${portOf(spec, 'secure')}`,
+    ...(input.sharesFront ? [`--listen-descriptor=${firstInherited}`] : []),
+    `--backends=${frontBackends(cluster).map(formatAddress).join(',')}`,
+    `--ca-file=${paths.pki}/ca.crt`,
+    `--cert-file=${paths.pki}/front.crt`,
+    `--key-file=${paths.pki}/front.key`,
+    ...(cluster.network ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
+    // What a proxy may see is what node ports need.
+    ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
+  ]
+}
+
+function clientFlags(input: ArgumentsInput, identity: string, servers: string): readonly string[] {
+  return [`--kubeconfig=${input.paths.pki}/${identity}.kubeconfig`, `--master=${servers}`]
+}
+
+function namespaceOf(cluster: ClusterFile, spec: ProcessSpec): NodeNetworkSpec | undefined {
+  return cluster.network?.nodes.find((node) => node.node === spec.node)
+}
+
+/** The address at which processes in a node's network namespace find the apiservers. */
+function hostSeenFrom(cluster: ClusterFile): string {
+  return cluster.network?.bridgeAddress ?? '127.0.0.1'
+}
+
+/** All apiservers, comma-separated: each client turns to the next when one does not answer. */
+function apiserverUrls(cluster: ClusterFile, host: string): string {
+  return processesOfKind(cluster, 'apiserver')
+    .map((spec) => `https://${host}:${portOf(spec, 'secure')}`)
+    .join(',')
+}

@@ -1,0 +1,282 @@
+/**
+ * From a wish to a running cluster. What does not depend on one another runs at the same time: certificates
+ * beside the network, and all processes at once.
+ */
+import { messageOf } from '../../platform/assert.ts'
+import { writeAddons } from '../addons.ts'
+import { authorityNames } from '../certificate-plan.ts'
+import { type ClusterFile, clusterPaths, type ProcessSpec, writeClusterFile } from '../cluster-file.ts'
+import { writeConfiguration } from '../configuration.ts'
+import { lockDirectory, prepareDirectory } from '../directory.ts'
+import { ensureFirstImages } from '../image-directory.ts'
+import type { Front } from '../load-balancer/load-balancer.ts'
+import { rememberCluster } from '../location.ts'
+import { chooseRuntime, runtimeWishOf } from '../machine.ts'
+import { mallocEnvironment } from '../memory-settings.ts'
+import { removeNodes, stopPods } from '../network/node-cleanup.ts'
+import { ensureNodeNetwork } from '../network/node-network.ts'
+import { clusterIdentity, ensurePki } from '../pki.ts'
+import type { Shell } from '../shell.ts'
+import { settleCluster, type UpWish } from '../up-options.ts'
+import { awakened } from '../upgrade-notice.ts'
+import { startStandIn } from './api-endpoint.ts'
+import { type ControlPort, type ControlPortOptions, newToken, openControlPort } from './control-port.ts'
+import { endLeftovers } from './leftovers.ts'
+import { lastError, trimLogs } from './log-files.ts'
+import { apiStage, awaitReady, type Readiness } from './readiness.ts'
+import { Supervisor } from './supervisor.ts'
+
+/** A finished step. */
+export interface Step {
+  readonly name: string
+  readonly detail: string
+  readonly ms: number
+  readonly n: number
+  readonly of: number
+}
+
+export interface BringUpOptions extends ControlPortOptions {
+  readonly wish: UpWish
+  readonly dir: string
+  /** `auto`, `runc` or `fake`; undefined: as it was. */
+  readonly runtime: string | undefined
+  readonly timeoutMs: number
+  readonly onStep: (step: Step) => void
+  readonly onNote: (note: string) => void
+  readonly signal: AbortSignal
+}
+
+export interface RunningCluster {
+  readonly cluster: ClusterFile
+  readonly dir: string
+  readonly supervisor: Supervisor
+  /** The link to the page, with its token. */
+  readonly dashboard: string
+  readonly readiness: Readiness
+  readonly readyMs: number
+  /** Of what is missing, the reason, where its log has one. */
+  readonly reasons: Readonly<Record<string, string>>
+  /** Stops processes and pods, in order, and releases the directory; state stays on disk. */
+  stop(): Promise<void>
+  /** Kills everything at once. */
+  stopNow(): Promise<void>
+}
+
+/** An etcd takes one where members take two. */
+const stepsWithMembers = 8
+
+/** @throws CliError; what was started by then has been stopped */
+export async function bringUp(options: BringUpOptions): Promise<RunningCluster> {
+  const { powers, dir } = options
+  const startMs = powers.clock.monotonicMs()
+  const existing = prepareDirectory(powers.files, dir)
+  const usesEtcd = (options.wish.etcd ?? existing?.etcd) !== undefined
+  const steps = new StepCounter(options, usesEtcd ? stepsWithMembers - 1 : stepsWithMembers)
+  const lock = lockDirectory(powers, { dir, name: existing?.name ?? options.wish.name })
+  let supervisor: Supervisor | undefined
+  let control: ControlPort | undefined
+  let front: Front | undefined
+  const stop = async (isGentle: boolean) => {
+    if (isGentle) await control?.closeDashboard()
+    await front?.close()
+    await (isGentle ? supervisor?.stop() : supervisor?.stopNow())
+    await control?.close()
+    lock.release()
+  }
+  try {
+    const { cluster, network } = await prepare(options, existing, steps)
+    front = await standInForFront(options, cluster)
+    supervisor = supervisorOf(options, cluster, front)
+    control = await openControlPort(options, { cluster, dir, supervisor })
+    trimLogs(powers.files, clusterPaths(dir).logs)
+    await supervisor.start((spec) => !needsNetwork(spec))
+    await network
+    steps.done('network', networkDetail(cluster))
+    await supervisor.start(needsNetwork)
+    const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
+    const adminTls = clusterIdentity(powers.files, dir, 'admin')
+    let addons: Promise<readonly string[]> = Promise.resolve([])
+    const readiness = await awaitReady({
+      powers,
+      cluster,
+      supervisor,
+      adminTls,
+      timeoutMs: options.timeoutMs,
+      signal: options.signal,
+      onStage: (name, detail) => {
+        steps.done(name, detail)
+        if (name === apiStage) addons = writeAddons(powers, cluster, adminTls)
+      },
+    })
+    await images
+    for (const problem of await addons) options.onNote(problem)
+    const news = await awakened(powers, { cluster, before: existing }, adminTls)
+    if (news !== undefined) options.onNote(news)
+    return {
+      cluster,
+      dir,
+      supervisor,
+      dashboard: control.dashboardLink,
+      readiness,
+      readyMs: Math.round(powers.clock.monotonicMs() - startMs),
+      reasons: reasonsOf(options, readiness.missing),
+      stop: async () => {
+        await stop(true)
+        await stopPods(powers, { cluster, dir })
+      },
+      stopNow: () => stop(false),
+    }
+  } catch (error) {
+    await stop(false)
+    throw error
+  }
+}
+
+function supervisorOf(options: BringUpOptions, cluster: ClusterFile, front: Front | undefined): Supervisor {
+  const { powers, shell, dir, onNote } = options
+  return new Supervisor({
+    powers,
+    cluster,
+    dir,
+    nodePath: shell.nodePath,
+    entry: shell.entry,
+    faultToken: powers.files.readText(`${clusterPaths(dir).run}/fault-token`),
+    env: childEnvironment(shell, dir),
+    frontDescriptor: front?.listener.descriptor,
+    onNote,
+  })
+}
+
+/** Without it the address is there as long as f1 is. */
+async function standInForFront(
+  { powers, dir, onNote }: BringUpOptions,
+  cluster: ClusterFile,
+): Promise<Front | undefined> {
+  try {
+    return await startStandIn(powers, cluster, dir)
+  } catch (error) {
+    onNote(`nobody stands in for f1: ${messageOf(error)}`)
+    return undefined
+  }
+}
+
+/** Apiservers listen on the bridge; kubelets and proxies live in the namespaces. */
+function needsNetwork(spec: ProcessSpec): boolean {
+  return spec.kind === 'apiserver' || spec.kind === 'kubelet' || spec.kind === 'proxy'
+}
+
+/**
+ * Everything before the first process: preflight and certificates; the network is still being made when it
+ * returns.
+ */
+async function prepare(
+  options: BringUpOptions,
+  existing: ClusterFile | undefined,
+  steps: StepCounter,
+): Promise<{ readonly cluster: ClusterFile; readonly network: Promise<void> }> {
+  const { powers, shell, dir, wish } = options
+  const paths = clusterPaths(dir)
+  const leftovers = await endLeftovers(powers, paths.children)
+  if (leftovers.length > 0) options.onNote(`ended what an earlier run had left: ${leftovers.join(' ')}`)
+  const runtime = chooseRuntime(shell, powers.files, options.runtime ?? runtimeWishOf(existing))
+  const { cluster, conflict } = await settleCluster(powers, shell, { wish, dir, existing, runtime })
+  if (conflict) {
+    options.onNote(
+      `${conflict.name} cannot have port ${conflict.port}, held by ${conflict.holder}: using ${cluster.basePort} and up instead`,
+    )
+  }
+  if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network)) {
+    await removeNodes(powers, { cluster: existing, dir })
+  }
+  writeClusterFile(powers.files, dir, cluster)
+  rememberCluster(shell, powers.files, { dir, cluster })
+  steps.done(
+    'preflight',
+    existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
+  )
+  const network = cluster.network
+    ? ensureNodeNetwork(powers, cluster.network, `${paths.run}/ip-forward`)
+    : Promise.resolve()
+  network.catch(() => {}) // it is awaited by the caller; certificates may fail first
+  const pki = await ensurePki({
+    files: powers.files,
+    dir,
+    cluster,
+    nowMs: powers.clock.wallMs(),
+    loadMaker: () => import('../../platform/node/certificates.ts'),
+  })
+  writeConfiguration(powers.files, { dir, cluster, faultToken: newToken(powers) })
+  steps.done(
+    'certificates',
+    pki.issued > 0 ? `${authorityNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
+  )
+  return { cluster, network }
+}
+
+function reasonsOf(options: BringUpOptions, missing: readonly string[]): Readonly<Record<string, string>> {
+  const { logs } = clusterPaths(options.dir)
+  const reasons = missing.flatMap((name) => {
+    const reason = lastError(options.powers.files, `${logs}/${name}.log`)
+    return reason === undefined ? [] : [[name, reason] as const]
+  })
+  return Object.fromEntries(reasons)
+}
+
+async function firstImages(options: BringUpOptions): Promise<void> {
+  try {
+    const problem = await ensureFirstImages(options.powers, options.shell, options.dir)
+    if (problem !== undefined) options.onNote(problem)
+  } catch (error) {
+    options.onNote(`skedia.local/web:1 could not be made: ${messageOf(error)}`)
+  }
+}
+
+/**
+ * `SKEDIA_SUPERVISED` tells a process to end when its supervisor does; `NODE_COMPILE_CACHE` lets Node 22 and
+ * newer keep compiled code from one start to the next.
+ */
+function childEnvironment(shell: Shell, dir: string): Readonly<Record<string, string>> {
+  const inherited = Object.entries(shell.env).flatMap(([name, value]) =>
+    value === undefined ? [] : [[name, value] as const],
+  )
+  const cache = `${clusterPaths(dir).run}/compile-cache`
+  return {
+    NODE_COMPILE_CACHE: cache,
+    ...mallocEnvironment('supervised'),
+    ...Object.fromEntries(inherited),
+    SKEDIA_SUPERVISED: '1',
+  }
+}
+
+function networkDetail(cluster: ClusterFile): string {
+  const { network } = cluster
+  if (network === undefined) return `loopback only (${cluster.runtime.reason})`
+  return `${network.bridge} ${network.nodeCidr}, pods ${network.podCidr}`
+}
+
+/** Numbers the steps and times each from the end of the one before. */
+class StepCounter {
+  readonly #options: BringUpOptions
+  readonly #total: number
+  #lastMs: number
+  #count = 0
+
+  constructor(options: BringUpOptions, total: number) {
+    this.#options = options
+    this.#total = total
+    this.#lastMs = options.powers.clock.monotonicMs()
+  }
+
+  done(name: string, detail: string): void {
+    const nowMs = this.#options.powers.clock.monotonicMs()
+    this.#count += 1
+    this.#options.onStep({
+      name,
+      detail,
+      ms: Math.round(nowMs - this.#lastMs),
+      n: this.#count,
+      of: this.#total,
+    })
+    this.#lastMs = nowMs
+  }
+}

@@ -1,0 +1,83 @@
+/** Opens the supervisor's port with a new token, and tells the verbs where it is. */
+import type { Dashboard } from '../../dashboard/index.ts'
+import { toHex } from '../../platform/hex.ts'
+import type { Powers } from '../../platform/powers.ts'
+import { CliError } from '../cli-error.ts'
+import { clusterPaths } from '../cluster-file.ts'
+import type { FoundCluster } from '../location.ts'
+import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
+import type { Shell } from '../shell.ts'
+import { dashboardLink, writeControlFile } from './control-file.ts'
+import { listenControl } from './control-server.ts'
+import type { Supervisor } from './supervisor.ts'
+
+export interface ControlPortOptions {
+  readonly powers: Powers
+  readonly shell: Shell
+  /** A client of the control port requested a stop. */
+  readonly onStop: () => void
+  /** Called when the dashboard is first opened. */
+  readonly loadConsistencyCheck: () => Promise<ConsistencyCheckClass>
+}
+
+export interface ControlPort {
+  readonly dashboardLink: string
+  /**
+   * Sends the viewers away for good. Called while the store runs, it lets the test clients remove their keys.
+   */
+  closeDashboard(): Promise<void>
+  close(): Promise<void>
+}
+
+export async function openControlPort(
+  { powers, shell, onStop, loadConsistencyCheck }: ControlPortOptions,
+  running: FoundCluster & { readonly supervisor: Supervisor },
+): Promise<ControlPort> {
+  const { network, crypto, files, processes } = powers
+  const { pid } = processes
+  const startTicks = processes.find(pid)?.startTicks
+  if (startTicks === undefined)
+    throw new CliError({ code: 'E_BUG', message: 'cannot find my own process', found: `pid ${pid}` })
+
+  let loading: Promise<Dashboard> | undefined
+  let isStopping = false
+  const dashboard = async () => {
+    if (isStopping) throw new CliError({ code: 'E_NOT_RUNNING', message: 'the cluster is stopping' })
+    loading ??= import('../observer/cluster-dashboard.ts').then(async ({ clusterDashboard }) =>
+      clusterDashboard(powers, running, shell.root, await loadConsistencyCheck()),
+    )
+    return loading
+  }
+  const closeDashboard = async () => {
+    isStopping = true
+    // A failure to load was the answer to the request that caused it.
+    const loaded = await loading?.catch(() => undefined)
+    await loaded?.close()
+  }
+
+  const token = newToken(powers)
+  const listener = await listenControl({
+    network,
+    crypto,
+    token,
+    supervisor: running.supervisor,
+    dashboard,
+    onStop,
+  })
+  const path = clusterPaths(running.dir).control
+  const control = { pid, startTicks, port: listener.address.port, token }
+  writeControlFile(files, path, control)
+  return {
+    dashboardLink: dashboardLink(control),
+    closeDashboard,
+    close: async () => {
+      await closeDashboard()
+      await listener.close()
+      files.remove(path)
+    },
+  }
+}
+
+export function newToken({ crypto }: Pick<Powers, 'crypto'>): string {
+  return toHex(crypto.randomBytes(16))
+}

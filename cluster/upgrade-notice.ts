@@ -1,0 +1,68 @@
+/**
+ * What a cluster of release 0.1.0 had stored and not carried out, told once at the first start of a newer
+ * release: a webhook that nobody answers, a quota that is full and the like may refuse from now on what went
+ * through before.
+ */
+import { isArray, valueAt } from '../api/meta/json.ts'
+import { messageOf } from '../platform/assert.ts'
+import type { TlsIdentity } from '../platform/network.ts'
+import type { Powers } from '../platform/powers.ts'
+import type { ClusterFile } from './cluster-file.ts'
+import { endpointOf } from './configuration.ts'
+import { fetchText } from './health/http-text.ts'
+
+/** The release that stored these kinds without effect. */
+const sleepingRelease = '0.1.0'
+const timeoutMs = 5_000
+const namesMax = 3
+
+const kinds = [
+  '/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations',
+  '/apis/admissionregistration.k8s.io/v1/mutatingwebhookconfigurations',
+  '/apis/admissionregistration.k8s.io/v1/validatingadmissionpolicybindings',
+  '/api/v1/resourcequotas',
+  '/apis/networking.k8s.io/v1/networkpolicies',
+  '/apis/batch/v1/cronjobs',
+  '/apis/autoscaling/v2/horizontalpodautoscalers',
+  '/api/v1/replicationcontrollers',
+  '/api/v1/persistentvolumeclaims',
+  '/apis/apiextensions.k8s.io/v1/customresourcedefinitions',
+  '/apis/apiregistration.k8s.io/v1/apiservices',
+  '/apis/networking.k8s.io/v1/servicecidrs?fieldSelector=metadata.name!=kubernetes',
+] as const
+
+/** One sentence for the terminal; undefined when nothing has woken up. Never throws. */
+export async function awakened(
+  powers: Pick<Powers, 'clock' | 'network'>,
+  { cluster, before }: { readonly cluster: ClusterFile; readonly before: ClusterFile | undefined },
+  adminTls: TlsIdentity,
+): Promise<string | undefined> {
+  if (before?.skediaVersion !== sleepingRelease) return undefined
+  const client = powers.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const request = (path: string) => ({ method: 'GET', url: `${endpointOf(cluster)}${path}`, timeoutMs })
+  try {
+    const answers = await Promise.all(
+      kinds.map(async (path) => described(path, (await fetchText(powers, client, request(path))).text)),
+    )
+    const found = answers.filter((answer) => answer !== undefined)
+    if (found.length === 0) return undefined
+    return `release ${sleepingRelease} stored these and did nothing; they take effect now: ${found.join(', ')}`
+  } catch (error) {
+    return `what release ${sleepingRelease} had stored without effect could not be listed: ${messageOf(error)}`
+  } finally {
+    client.close()
+  }
+}
+
+/** `2 cronjobs (default/a, default/b)`. */
+export function described(path: string, listText: string): string | undefined {
+  const items = valueAt(JSON.parse(listText), ['items'])
+  if (!isArray(items) || items.length === 0) return undefined
+  const names = items.slice(0, namesMax).map((item) => {
+    const namespace = valueAt(item, ['metadata', 'namespace'])
+    const name = String(valueAt(item, ['metadata', 'name']))
+    return typeof namespace === 'string' ? `${namespace}/${name}` : name
+  })
+  const more = items.length > namesMax ? ', …' : ''
+  return `${items.length} ${path.replace(/^.*\/|\?.*$/g, '')} (${names.join(', ')}${more})`
+}
