@@ -1,6 +1,6 @@
 /** What an apiserver is started with, and what it gives back. */
 import type { Address, HttpResponse, TlsIdentity } from '../platform/network.ts'
-import type { Component } from '../platform/powers.ts'
+import type { Component } from '../platform/platform.ts'
 import type { AdmissionOptions } from './admission/admission-options.ts'
 import type { AuthenticationOptions } from './authn/catalog.ts'
 import type { AuthorizerConfig } from './authz/catalog.ts'

@@ -119,8 +119,11 @@ void t.test('a replica without the key says so for that Secret, and serves the o
 
 /** An API server whose secrets are encrypted through a plugin on its machine. */
 async function startWithPlugin(world: ServerWorld, name: string): Promise<TestKmsPlugin> {
-  const { powers } = world.world.startProcess({ name: `kms of ${name}`, machine: world.world.machine(name) })
-  const plugin = new TestKmsPlugin(powers)
+  const { platform } = world.world.startProcess({
+    name: `kms of ${name}`,
+    machine: world.world.machine(name),
+  })
+  const plugin = new TestKmsPlugin(platform)
   const socketPath = `/run/${name}.sock`
   await world.settle(plugin.listen(socketPath))
   await world.start(name, {

@@ -1,6 +1,6 @@
 /** What the parts of one apiserver share. Built once in `server`; no part keeps module state. */
 import type { HttpClient } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { StoreClient } from '../store/client/store-client.ts'
 import type { Aggregator } from './aggregation/aggregator.ts'
@@ -20,7 +20,7 @@ import type { RevisionReader } from './storage/revision-reader.ts'
 import type { WebhookClient } from './webhooks/webhook-client.ts'
 
 export interface Parts {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly config: ApiserverConfig
   readonly tasks: TaskGroup
   /** What is served now, custom resources included. */

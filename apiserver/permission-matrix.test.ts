@@ -1,8 +1,8 @@
 /** Who may do what, asked of a real server over TLS with real certificates and tokens. */
 import t from 'tap'
 import type { HttpClient } from '../platform/network.ts'
-import { createAuthority, createTokenKey, issueCertificate } from '../platform/node/certificates.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
+import { createCa, createTokenKey, issueCertificate } from '../platform/node/certificates.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { startApiserver } from './index.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 
@@ -53,9 +53,9 @@ function pathOf(place: string): string {
 }
 
 async function started() {
-  const powers = createNodePowers({ component: 'matrix', logLevel: 'error' })
-  const authority = await createAuthority({ commonName: 'ca' })
-  const proxies = await createAuthority({ commonName: 'front-proxy-ca' })
+  const platform = createNodePlatform({ component: 'matrix', logLevel: 'error' })
+  const authority = await createCa({ commonName: 'ca' })
+  const proxies = await createCa({ commonName: 'front-proxy-ca' })
   const identityOf = async (
     commonName: string,
     organizations: readonly string[] = [],
@@ -71,7 +71,7 @@ async function started() {
   })
   const tls = await identityOf('kube-apiserver')
   const key = createTokenKey()
-  const server = await startApiserver(powers, {
+  const server = await startApiserver(platform, {
     name: 'a1',
     bindAddresses: [{ host: '127.0.0.1', port: 0 }],
     advertiseAddress: { host: '10.0.0.1', port: 6443 },
@@ -117,17 +117,17 @@ async function started() {
   return {
     server,
     withCertificate: async (name: string, groups: readonly string[] = []) =>
-      caller(powers.network.httpClient({ tls: await identityOf(name, groups), connectTimeoutMs })),
+      caller(platform.network.httpClient({ tls: await identityOf(name, groups), connectTimeoutMs })),
     withToken: (token?: string) =>
       caller(
-        powers.network.httpClient({ tls: bare, connectTimeoutMs }),
+        platform.network.httpClient({ tls: bare, connectTimeoutMs }),
         token === undefined ? {} : { authorization: `Bearer ${token}` },
       ),
     /** What names somebody else, with a certificate of the front proxies' authority or of the cluster's. */
     speakingFor: async (user: string, groups: string, isProxy: boolean) => {
       const tls = await identityOf('somebody', [], isProxy ? proxies : authority)
       const headers = { 'x-remote-user': user, 'x-remote-group': groups }
-      return caller(powers.network.httpClient({ tls, connectTimeoutMs }), headers)
+      return caller(platform.network.httpClient({ tls, connectTimeoutMs }), headers)
     },
     close: async () => {
       for (const client of clients) client.close()

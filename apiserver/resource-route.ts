@@ -33,7 +33,7 @@ export async function serveResource(parts: Parts, exchange: Exchange): Promise<H
   const request = { ...exchange, kind }
   if (kind.deprecation !== undefined) {
     exchange.warnings.push(kind.deprecation)
-    noteDeprecatedUse(parts.powers.metrics, kind)
+    noteDeprecatedUse(parts.platform.metrics, kind)
   }
   if (info.subresource !== '') return await serveSubresource(parts, request)
   if (!kind.verbs.some((verb) => verb === info.verb) || isMisplaced(info))
@@ -146,7 +146,7 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
   weighAnswer(request, context.representation, bytesAtOnce(context.representation, list))
-  return await listResponse(parts.powers.clock, context, list)
+  return await listResponse(parts.platform.clock, context, list)
 }
 
 async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
@@ -154,5 +154,5 @@ async function watchVerb(parts: Parts, request: ResourceExchange): Promise<HttpR
   const context = encodeContext(parts, request)
   const options = parseListOptions(info.query, true)
   const selection = parseSelection(kind, info.namespace, info.query)
-  return await watchObjects(parts.powers, parts, { kind, selection, options, context, signal })
+  return await watchObjects(parts.platform, parts, { kind, selection, options, context, signal })
 }

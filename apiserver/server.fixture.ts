@@ -1,6 +1,6 @@
 /** Test-only: one apiserver over a store in memory, in a simulated world, and clients that talk to it. */
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
 import { type Apiserver, type ApiserverConfig, startApiserver } from './index.ts'
 
@@ -34,7 +34,7 @@ export interface CallOptions {
 export interface Simulation {
   readonly world: {
     machine(name: string): unknown
-    startProcess(options: { name: string; machine: unknown }): { readonly powers: Powers }
+    startProcess(options: { name: string; machine: unknown }): { readonly platform: Platform }
     run(durationMs: number): Promise<void>
     runUntil(condition: () => boolean, timeoutMs: number): Promise<boolean>
     readonly nowMs: number
@@ -72,8 +72,8 @@ export class ServerWorld {
 
   /** Starts an apiserver; the world must run for it to come up. */
   async launch(name: string, more: Partial<ApiserverConfig> = {}): Promise<Apiserver> {
-    const { powers } = this.world.startProcess({ name, machine: this.world.machine(name) })
-    const server = await startApiserver(powers, { ...this.configOf(name), ...more })
+    const { platform } = this.world.startProcess({ name, machine: this.world.machine(name) })
+    const server = await startApiserver(platform, { ...this.configOf(name), ...more })
     this.#servers.push(server)
     return server
   }
@@ -98,8 +98,8 @@ export class ServerWorld {
   }
 
   /** Powers on a machine of the world: for what a test puts beside the apiserver. */
-  powersOn(machine: string): Powers {
-    return this.world.startProcess({ name: machine, machine: this.world.machine(machine) }).powers
+  platformOn(machine: string): Platform {
+    return this.world.startProcess({ name: machine, machine: this.world.machine(machine) }).platform
   }
 
   /** An identity of the cluster's authority. */
@@ -164,13 +164,13 @@ export class ServerWorld {
     const key = `${issuer} ${user} ${groups.join(' ')}`
     const known = this.#clients.get(key)
     if (known) return known
-    const { powers } = this.world.startProcess({
+    const { platform } = this.world.startProcess({
       name: `client ${this.#clients.size}`,
       machine: this.world.machine('client'),
     })
     const identity = user === '' ? {} : this.#simulation.identity(issuer, user, groups)
     const tls = { ...identity, certificateAuthority: authority }
-    const client = powers.network.httpClient({ tls, connectTimeoutMs: 1000 })
+    const client = platform.network.httpClient({ tls, connectTimeoutMs: 1000 })
     this.#clients.set(key, client)
     return client
   }

@@ -8,7 +8,7 @@ import { mutatingPolicyKinds } from '../api/catalog.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { HttpClient, HttpHandler, Listener, TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { createAdmission } from './admission/catalog.ts'
 import { Aggregator } from './aggregation/aggregator.ts'
@@ -41,7 +41,7 @@ import { FlowControl } from './pipeline/fairness/flow-control.ts'
 import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
 import { followFlowConfig } from './pipeline/fairness/stored-flows.ts'
 import { createHandler } from './pipeline/handler.ts'
-import { besideFor } from './pipeline/side-route.ts'
+import { withOffloading } from './pipeline/side-route.ts'
 import { createHooks } from './registry/hook-catalog.ts'
 import { runCompactor } from './storage/compactor.ts'
 import { EventLeases } from './storage/event-leases.ts'
@@ -71,13 +71,13 @@ const bootstrapRetryMsMax = 1_000
  * @throws NetworkError when an address cannot be bound, RangeError on a bad service range; nothing is left
  *   running then
  */
-export async function startApiserver(powers: Powers, config: ApiserverConfig): Promise<Apiserver> {
-  const log = powers.log.child({ apiserver: config.name })
+export async function startApiserver(platform: Platform, config: ApiserverConfig): Promise<Apiserver> {
+  const log = platform.log.child({ apiserver: config.name })
   const tasks = new TaskGroup((error, name) => log.error('a background task failed', { task: name, error }))
   try {
-    const parts = buildParts({ ...powers, log }, config, tasks)
-    const auditor = config.audit && auditorOf(parts.powers, config.audit)
-    const listeners = await listenAll(powers, config, handlerOf(parts, auditor))
+    const parts = buildParts({ ...platform, log }, config, tasks)
+    const auditor = config.audit && auditorOf(parts.platform, config.audit)
+    const listeners = await listenAll(platform, config, handlerOf(parts, auditor))
     startTasks(parts)
     return componentOf(parts, listeners, auditor)
   } catch (error) {
@@ -88,10 +88,14 @@ export async function startApiserver(powers: Powers, config: ApiserverConfig): P
 
 /** Serves requests about resources and about everything else. */
 export function routeOf(parts: Parts): Route {
-  const { powers, config, kinds } = parts
+  const { platform, config, kinds } = parts
   const documents: Documents = {
-    discovery: new Discovery(powers.crypto, addressText(config), kinds, parts.aggregator),
-    openApi: new OpenApi(powers.crypto, parts, config.descriptions && new Descriptions(config.descriptions)),
+    discovery: new Discovery(platform.crypto, addressText(config), kinds, parts.aggregator),
+    openApi: new OpenApi(
+      platform.crypto,
+      parts,
+      config.descriptions && new Descriptions(config.descriptions),
+    ),
   }
   return (exchange) => {
     const remote = parts.aggregator.find(exchange.info.path)
@@ -102,30 +106,30 @@ export function routeOf(parts: Parts): Route {
   }
 }
 
-function auditorOf(powers: Powers, { policy, log, webhook }: AuditOptions): Auditor {
+function auditorOf(platform: Platform, { policy, log, webhook }: AuditOptions): Auditor {
   const sinks = [
-    ...(log ? [createLogSink(powers, log)] : []),
-    ...(webhook ? [new WebhookSink(powers, webhook)] : []),
+    ...(log ? [createLogSink(platform, log)] : []),
+    ...(webhook ? [new WebhookSink(platform, webhook)] : []),
   ]
-  return new Auditor({ clock: powers.clock, metrics: powers.metrics, policy, sinks })
+  return new Auditor({ clock: platform.clock, metrics: platform.metrics, policy, sinks })
 }
 
 function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
-  const { powers, config } = parts
+  const { platform, config } = parts
   const here = routeOf(parts)
   exposeServer(parts)
   return createHandler({
-    clock: powers.clock,
-    log: powers.log,
-    random: powers.random.fork('audit-id'),
-    metrics: powers.metrics,
+    clock: platform.clock,
+    log: platform.log,
+    random: platform.random.fork('audit-id'),
+    metrics: platform.metrics,
     authenticator: new Authenticator(parts.authentication),
     authorizer: parts.authorizer,
     auditor,
     flow: flowControlOf(parts),
     requestTimeoutMs: timeoutMsOf(config),
     isInstalled: (info) => isInstalled(parts, info),
-    route: config.side ? besideFor(config.side, here) : here,
+    route: config.side ? withOffloading(config.side, here) : here,
     routeUpgrade: (exchange) => {
       const remote = parts.aggregator.find(exchange.info.path)
       return remote ? parts.aggregator.serveUpgrade(exchange, remote) : serveUpgrade(parts, exchange)
@@ -137,8 +141,8 @@ function timeoutMsOf(config: ApiserverConfig): number {
   return config.requestTimeoutMs ?? requestTimeoutMsDefault
 }
 
-function flowControlOf({ powers, config, cachers, kinds }: Parts): FlowControl {
-  const { clock, metrics } = powers
+function flowControlOf({ platform, config, cachers, kinds }: Parts): FlowControl {
+  const { clock, metrics } = platform
   const { readsMax, writesMax } = config.flowLimits ?? flowLimitsDefault
   const flow = new FlowControl({
     clock,
@@ -155,16 +159,16 @@ function flowControlOf({ powers, config, cachers, kinds }: Parts): FlowControl {
 }
 
 /** What all requests share. */
-export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskGroup): Parts {
-  const { clock, metrics } = powers
+export function buildParts(platform: Platform, config: ApiserverConfig, tasks: TaskGroup): Parts {
+  const { clock, metrics } = platform
   const store = measuredStore(config.store, clock, metrics)
-  const transformer = config.encryption && createTransformer(powers, config.encryption)
+  const transformer = config.encryption && createTransformer(platform, config.encryption)
   const storage = new ObjectStorage(clock, store, `${config.name}@${addressText(config)}`, transformer)
   const revisions = new RevisionReader(store)
-  const cachers = new CacherSet(powers, store, revisions, tasks, transformer)
+  const cachers = new CacherSet(platform, store, revisions, tasks, transformer)
   const rbac = new RbacAuthorizer(cachedRbacObjects(cachers))
   const tokens = new ServiceAccountTokens(
-    { clock, crypto: powers.crypto, random: powers.random.fork('token-ids') },
+    { clock, crypto: platform.crypto, random: platform.random.fork('token-ids') },
     {
       privateKey: config.serviceAccountKey.privateKey,
       publicKeys: config.serviceAccountKey.publicKeys,
@@ -173,30 +177,30 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
     },
     storedBoundObjects(storage),
   )
-  const random = powers.random.fork('registry')
+  const random = platform.random.fork('registry')
   const hooks = createHooks({ storage, clock, random, serviceCidr: config.serviceCidr })
   const { signal } = tasks
   const authentication = createAuthentication(
-    { ...powers, storage, serviceAccounts: tokens, apiAudiences: tokens.audiences, signal },
+    { ...platform, storage, serviceAccounts: tokens, apiAudiences: tokens.audiences, signal },
     config.authentication ?? {},
   )
-  const authorizer = createAuthorizer({ ...powers, rbac, cachers, signal }, config.authorization)
+  const authorizer = createAuthorizer({ ...platform, rbac, cachers, signal }, config.authorization)
   const kinds = new KindRegistry(config.admission?.hasMutatingPolicies ? mutatingPolicyKinds : [])
   const resolve = serviceResolver({ storage, cachers }, random)
-  const webhooks = new WebhookClient({ network: powers.network, clock, resolve })
+  const webhooks = new WebhookClient({ network: platform.network, clock, resolve })
   const looks = { storage, cachers, clock, random, rbac, authorizer, options: config.admission }
-  const admission = createAdmission({ ...looks, kinds, webhooks, log: powers.log, metrics })
+  const admission = createAdmission({ ...looks, kinds, webhooks, log: platform.log, metrics })
   const dial = (tls: Partial<TlsIdentity>): HttpClient =>
-    powers.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
+    platform.network.httpClient({ tls, connectTimeoutMs: kubeletConnectTimeoutMs })
   const registry = { clock, random, storage, leases: new EventLeases(clock, store), admission, hooks }
   return {
-    powers,
+    platform,
     config,
     tasks,
     kmsPlugins: startPlugins(transformer, tasks),
     kinds,
     customResources: new CustomResources({
-      powers,
+      platform,
       tasks,
       kinds,
       storage,
@@ -213,7 +217,7 @@ export function buildParts(powers: Powers, config: ApiserverConfig, tasks: TaskG
     kubelets: dial(config.kubeletClientTls),
     plain: dial({ isUnverified: true }),
     webhooks,
-    aggregator: new Aggregator({ powers, cachers, registry, resolve, proxyTls: config.proxyClientTls }),
+    aggregator: new Aggregator({ platform, cachers, registry, resolve, proxyTls: config.proxyClientTls }),
     tokens,
     authentication,
     rbac,
@@ -234,7 +238,7 @@ function addressText(config: ApiserverConfig): string {
 }
 
 async function listenAll(
-  powers: Powers,
+  platform: Platform,
   config: ApiserverConfig,
   handler: HttpHandler,
 ): Promise<readonly Listener[]> {
@@ -242,7 +246,7 @@ async function listenAll(
   const listeners: Listener[] = []
   try {
     for (const address of config.bindAddresses)
-      listeners.push(await powers.network.listenHttp({ address, tls, handler, gzipAboveBytes }))
+      listeners.push(await platform.network.listenHttp({ address, tls, handler, gzipAboveBytes }))
     return listeners
   } catch (error) {
     await Promise.all(listeners.map((listener) => listener.close()))
@@ -251,7 +255,7 @@ async function listenAll(
 }
 
 function startTasks(parts: Parts): void {
-  const { tasks, powers, config, store } = parts
+  const { tasks, platform, config, store } = parts
   tasks.run('bootstrap', async (signal) => {
     await bootstrapUntilDone(parts, signal)
     await Promise.all([runIdentity(parts, signal), keepFlowObjects(parts, signal)])
@@ -259,11 +263,11 @@ function startTasks(parts: Parts): void {
   tasks.run('custom resources', (signal) => parts.customResources.run(signal))
   tasks.run('aggregated APIs', (signal) => parts.aggregator.run(signal))
   const intervalMs = config.compactionIntervalMs ?? compactionIntervalMsDefault
-  tasks.run('compactor', (signal) => runCompactor(powers, { store, intervalMs }, signal))
+  tasks.run('compactor', (signal) => runCompactor(platform, { store, intervalMs }, signal))
 }
 
 async function bootstrapUntilDone(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { clock, log } = parts.powers
+  const { clock, log } = parts.platform
   let retryMs = bootstrapRetryMsMin
   while (!signal.aborted) {
     try {

@@ -14,7 +14,7 @@ function configMap(name: string, bytes: number) {
 /** An apiserver with a side server, and what the latter was asked. */
 async function started() {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
-  const server = startSideServer(world.powersOn('a1'), world.configOf('a1'))
+  const server = startSideServer(world.platformOn('a1'), world.configOf('a1'))
   const asked: string[] = []
   const side: SideServer = {
     serve: (request, signal) => {

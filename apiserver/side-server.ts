@@ -6,7 +6,7 @@
  *     listeners → authenticate → authorize → flow control → route ─┬─ small: here
  *                                                                  └─ large: side server ──▶ the answer's bytes
  */
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { ApiserverConfig, SideRequest, SideResponse, SideServer } from './config.ts'
 import type { Parts } from './parts.ts'
@@ -21,10 +21,10 @@ const encoder = new TextEncoder()
 const nowhere = { host: '', port: 0 }
 
 /** Starts a side server. It needs no addresses and writes no system objects. */
-export function startSideServer(powers: Powers, config: ApiserverConfig): SideServer {
-  const log = powers.log.child({ apiserver: config.name, side: true })
+export function startSideServer(platform: Platform, config: ApiserverConfig): SideServer {
+  const log = platform.log.child({ apiserver: config.name, side: true })
   const tasks = new TaskGroup((error, name) => log.error('a background task failed', { task: name, error }))
-  const parts = buildParts({ ...powers, log }, { ...config, name: `${config.name}-side` }, tasks)
+  const parts = buildParts({ ...platform, log }, { ...config, name: `${config.name}-side` }, tasks)
   const route = routeOf(parts)
   return {
     serve: (request, signal) => serve(parts, route, request, signal),
@@ -68,7 +68,7 @@ async function serve(
     return { status, headers: response.headers, body: bytes, warnings, annotations }
   } catch (thrown) {
     const { error, isBug } = toApiError(thrown)
-    if (isBug && !signal.aborted) parts.powers.log.error('a request failed', { method, url, error: thrown })
+    if (isBug && !signal.aborted) parts.platform.log.error('a request failed', { method, url, error: thrown })
     const response = errorResponse(error)
     return { ...response, body: encoder.encode(String(response.body)), warnings, annotations }
   }

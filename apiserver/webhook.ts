@@ -31,11 +31,11 @@ export class Webhook {
   readonly #config: WebhookConfig
   readonly #http: HttpClient
 
-  constructor(powers: { clock: Clock; network: Pick<Network, 'httpClient'> }, config: WebhookConfig) {
+  constructor(platform: { clock: Clock; network: Pick<Network, 'httpClient'> }, config: WebhookConfig) {
     this.version = config.version
-    this.#clock = powers.clock
+    this.#clock = platform.clock
     this.#config = config
-    this.#http = powers.network.httpClient({ tls: config.tls, connectTimeoutMs })
+    this.#http = platform.network.httpClient({ tls: config.tls, connectTimeoutMs })
   }
 
   /**

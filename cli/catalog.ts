@@ -2,10 +2,10 @@
  * Every verb of the `skedia` command. Each is loaded only when it is called: `skedia store` never loads an
  * apiserver.
  */
-import type { VerbEntry } from './subcommand.ts'
+import type { SubcommandEntry } from './subcommand.ts'
 
 /** In the order of `skedia --help`. */
-export const catalog: readonly VerbEntry[] = [
+export const catalog: readonly SubcommandEntry[] = [
   {
     name: 'up',
     group: 'Cluster',

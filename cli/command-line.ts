@@ -2,14 +2,14 @@
 import { Command } from 'commander'
 import type { Output } from '../cluster/shell.ts'
 import { examples } from './examples.ts'
-import type { Run, VerbEntry } from './subcommand.ts'
+import type { Run, SubcommandEntry } from './subcommand.ts'
 
 /**
  * Loads the verb. Its `parse` throws CommanderError instead of ending the process, and calls `choose` on
  * success.
  */
 export async function commandOf(
-  entry: VerbEntry,
+  entry: SubcommandEntry,
   stdout: Output,
   choose: (run: Run) => void,
 ): Promise<Command> {
@@ -20,8 +20,8 @@ export async function commandOf(
     .showSuggestionAfterError(true)
     .configureHelp({ helpWidth: 110 })
     .configureOutput({ writeOut: (text) => stdout.write(text), writeErr: () => {} })
-  const verb = await entry.load()
-  verb.define(command, choose)
+  const subcommand = await entry.load()
+  subcommand.define(command, choose)
   for (const child of command.commands) child.exitOverride().copyInheritedSettings(command)
   const own = examples.filter(([line]) => line.split(' ')[1] === entry.name)
   const texts = own.map(([line, meaning]) => `  # ${meaning}\n  ${line}`)

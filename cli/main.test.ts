@@ -76,8 +76,8 @@ void t.test('the version is that of package.json', async (t) => {
 
 void t.test('every example stands in the help of its verb, and the verb accepts it', async (t) => {
   for (const [line] of examples) {
-    const [, verb, ...args] = line.replace(/ [|>].*/, '').split(' ')
-    const entry = catalog.find(({ name }) => name === verb)
+    const [, subcommand, ...args] = line.replace(/ [|>].*/, '').split(' ')
+    const entry = catalog.find(({ name }) => name === subcommand)
     const shell = fakeShell()
     const command = entry && (await commandOf(entry, shell.stdout, () => {}))
     t.doesNotThrow(() => command?.parse(args, { from: 'user' }), line)

@@ -11,7 +11,7 @@ import { messageOf } from '../platform/assert.ts'
 import { catalog } from './catalog.ts'
 import { commandOf } from './command-line.ts'
 import { escapeOutput } from './output/terminal.ts'
-import type { Run, VerbEntry } from './subcommand.ts'
+import type { Run, SubcommandEntry } from './subcommand.ts'
 
 /** Runs one command line to its end. Never throws. */
 export async function main(rawShell: Shell): Promise<number> {
@@ -26,13 +26,13 @@ export async function main(rawShell: Shell): Promise<number> {
       shell.stdout.write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n`)
       return exitCodes.ok
     }
-    return await runVerb(shell, verbNamed(name), rest)
+    return await runSubcommand(shell, verbNamed(name), rest)
   } catch (error) {
     return report(shell, error)
   }
 }
 
-function verbNamed(name: string): VerbEntry {
+function verbNamed(name: string): SubcommandEntry {
   const entry = catalog.find((candidate) => candidate.name === name)
   if (entry !== undefined) return entry
   const near = catalog
@@ -42,13 +42,13 @@ function verbNamed(name: string): VerbEntry {
     code: 'E_USAGE',
     message: name.startsWith('-') ? `there is no flag ${name} before the verb` : `there is no verb "${name}"`,
     fixes: [
-      ...near.slice(0, 2).map((verb) => ({ command: `skedia ${verb} --help` })),
+      ...near.slice(0, 2).map((subcommand) => ({ command: `skedia ${subcommand} --help` })),
       { command: 'skedia --help', why: 'every verb' },
     ],
   })
 }
 
-async function runVerb(shell: Shell, entry: VerbEntry, args: readonly string[]): Promise<number> {
+async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonly string[]): Promise<number> {
   let chosen: Run | undefined
   const command = await commandOf(entry, shell.stdout, (run) => {
     chosen = run
@@ -76,7 +76,7 @@ function unknownFlag(command: Command, args: readonly string[]): string | undefi
     .find((flag) => !known.has(flag))
 }
 
-function usage(error: unknown, verb: string, unknown: string | undefined): number {
+function usage(error: unknown, subcommand: string, unknown: string | undefined): number {
   if (!(error instanceof CommanderError)) throw error
   if (error.exitCode === 0) return exitCodes.ok
   const isMissing = error.code === 'commander.missingMandatoryOptionValue'
@@ -86,8 +86,8 @@ function usage(error: unknown, verb: string, unknown: string | undefined): numbe
       : error.message.replace(/^error: /, '').replaceAll('\n', ' ')
   throw new CliError({
     code: 'E_USAGE',
-    message: `skedia ${verb}: ${message}`,
-    fixes: [{ command: `skedia ${verb} --help`, why: 'every flag' }],
+    message: `skedia ${subcommand}: ${message}`,
+    fixes: [{ command: `skedia ${subcommand} --help`, why: 'every flag' }],
   })
 }
 

@@ -8,15 +8,15 @@ import type { Shell } from '../cluster/shell.ts'
 /** Runs the parsed command; the number is the exit code. @throws CliError */
 export type Run = (shell: Shell) => Promise<number>
 
-export interface Verb {
+export interface Subcommand {
   /** Adds arguments and flags to `command` and, as its action, hands over what to run. */
   define(command: Command, choose: (run: Run) => void): void
 }
 
 /** A line of `catalog.ts`. */
-export interface VerbEntry {
+export interface SubcommandEntry {
   readonly name: string
   readonly summary: string
   readonly group: 'Cluster' | 'Look' | 'Break and mend' | 'Single components'
-  readonly load: () => Promise<Verb>
+  readonly load: () => Promise<Subcommand>
 }

@@ -10,7 +10,7 @@ import { serviceAccounts } from '../api/core/service-account.ts'
 import { fieldOf } from '../api/meta/json.ts'
 import { internalError, isAlreadyExists, isNotFound } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
-import type { ApiClient, ClientPowers } from './api-client.ts'
+import type { ApiClient, ClientPlatform } from './api-client.ts'
 import { createApiClient } from './create-client.ts'
 
 const tokenSeconds = 3_600
@@ -34,9 +34,12 @@ export interface AccountClientsOptions {
   readonly userAgent: string
 }
 
-export function createAccountClients(powers: ClientPowers, options: AccountClientsOptions): AccountClients {
+export function createAccountClients(
+  platform: ClientPlatform,
+  options: AccountClientsOptions,
+): AccountClients {
   const { root, namespace, servers, certificateAuthority, userAgent } = options
-  const http = powers.network.httpClient({
+  const http = platform.network.httpClient({
     tls: certificateAuthority === undefined ? undefined : { certificateAuthority },
     connectTimeoutMs,
     prefersHttp2: true,
@@ -46,8 +49,8 @@ export function createAccountClients(powers: ClientPowers, options: AccountClien
     for: (account) => {
       const known = clients.get(account)
       if (known) return known
-      const token = new AccountToken(powers.clock, root, { namespace, name: account })
-      const client = createApiClient(powers, {
+      const token = new AccountToken(platform.clock, root, { namespace, name: account })
+      const client = createApiClient(platform, {
         servers,
         http,
         userAgent: `${userAgent}/${account}`,

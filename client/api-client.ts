@@ -12,7 +12,7 @@
 import type { Resource } from '../api/kind.ts'
 import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 
 /** What all objects share. */
 export interface ApiObject {
@@ -150,7 +150,7 @@ export interface ApiClient {
   close(): void
 }
 
-export type ClientPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'metrics' | 'log'>
+export type ClientPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'metrics' | 'log'>
 
 export interface ApiClientConfig {
   /** `https://host:port`, tried in turn on connection failure; the start is drawn. */

@@ -1,11 +1,11 @@
 /** Builds the client that `api-client.ts` describes. */
-import type { ApiClient, ApiClientConfig, ClientPowers } from './api-client.ts'
+import type { ApiClient, ApiClientConfig, ClientPlatform } from './api-client.ts'
 import { resourceClient } from './resource-client.ts'
 import { Transport } from './transport.ts'
 
 /** Builds a client. Opens no connection yet. */
-export function createApiClient(powers: ClientPowers, config: ApiClientConfig): ApiClient {
-  const transport = new Transport(powers, config)
+export function createApiClient(platform: ClientPlatform, config: ApiClientConfig): ApiClient {
+  const transport = new Transport(platform, config)
   return {
     resource: (resource, namespace) => resourceClient(transport, resource, namespace),
     read: (path, options) => transport.json({ method: 'GET', path, ...options }),

@@ -15,7 +15,7 @@ async function recorderWorld(seed: bigint) {
   const { process, client } = world.client('k')
   return {
     ...world,
-    recorder: createEventRecorder(process.powers, client, { component: 'test', host: 'n1' }),
+    recorder: createEventRecorder(process.platform, client, { component: 'test', host: 'n1' }),
   }
 }
 

@@ -14,7 +14,7 @@ import { type Clock, formatTime, sleep } from '../platform/clock.ts'
 import { BoundedQueue } from '../platform/queue.ts'
 import type { Random } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import type { ApiClient, ApiObject, ClientPowers, ResourceClient } from './api-client.ts'
+import type { ApiClient, ApiObject, ClientPlatform, ResourceClient } from './api-client.ts'
 import { TokenBucket } from './token-bucket.ts'
 
 export interface EventRecorder {
@@ -46,24 +46,26 @@ const retryBaseMs = 500
 
 /** Makes a recorder; its writer runs until `close`. */
 export function createEventRecorder(
-  powers: Pick<ClientPowers, 'clock' | 'random' | 'log'>,
+  platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   client: ApiClient,
   source: EventSourceOptions,
 ): EventRecorder {
   const queue = new BoundedQueue<Event>(eventQueueLengthMax)
-  const correlator = new EventCorrelator(powers.clock)
-  const random = powers.random.fork(`events/${source.component}/${source.host ?? ''}`)
-  const tasks = new TaskGroup((error) => powers.log.error('event writer ended', { error: messageOf(error) }))
+  const correlator = new EventCorrelator(platform.clock)
+  const random = platform.random.fork(`events/${source.component}/${source.host ?? ''}`)
+  const tasks = new TaskGroup((error) =>
+    platform.log.error('event writer ended', { error: messageOf(error) }),
+  )
   tasks.run('event writer', async (signal) => {
     signal.addEventListener('abort', () => queue.close(), { once: true })
     for (;;) {
       const event = await queue.next()
       if (event === undefined || signal.aborted) return
-      await writeEvent({ powers, client, correlator, signal }, event)
+      await writeEvent({ platform, client, correlator, signal }, event)
     }
   })
   const eventFor: EventRecorder['eventFor'] = (reference, type, reason, message, annotations) => {
-    const now = formatTime(powers.clock.wallMs())
+    const now = formatTime(platform.clock.wallMs())
     const event = newEvent({
       reference,
       type,
@@ -74,7 +76,7 @@ export function createEventRecorder(
       annotations,
       name: eventName(reference, random),
     })
-    if (!queue.push(event)) powers.log.debug('event dropped', { reason, message })
+    if (!queue.push(event)) platform.log.debug('event dropped', { reason, message })
   }
   return {
     event: (object, type, reason, message) => eventFor(referenceTo(object), type, reason, message),
@@ -124,14 +126,14 @@ function newEvent(options: {
 
 async function writeEvent(
   context: {
-    powers: Pick<ClientPowers, 'clock' | 'log'>
+    platform: Pick<ClientPlatform, 'clock' | 'log'>
     client: ApiClient
     correlator: EventCorrelator
     signal: AbortSignal
   },
   event: Event,
 ): Promise<void> {
-  const { powers, client, correlator, signal } = context
+  const { platform, client, correlator, signal } = context
   const decision = correlator.correlate(event)
   if (decision === undefined) return
   const resource = client.resource(events, event.metadata.namespace)
@@ -142,10 +144,10 @@ async function writeEvent(
       return
     } catch (error) {
       if (error instanceof ApiError && error.code >= 400 && error.code < 500 && error.code !== 429) {
-        powers.log.debug('event refused', { reason: event.reason, error: messageOf(error) })
+        platform.log.debug('event refused', { reason: event.reason, error: messageOf(error) })
         return
       }
-      await sleep(powers.clock, retryBaseMs * 2 ** attempt, signal).catch(() => {})
+      await sleep(platform.clock, retryBaseMs * 2 ** attempt, signal).catch(() => {})
     }
   }
 }

@@ -9,7 +9,7 @@ export {
   type ApiClientConfig,
   type ApiObject,
   type CallOptions,
-  type ClientPowers,
+  type ClientPlatform,
   type DeleteCallOptions,
   type GetOptions,
   type ListOptions,

@@ -2,7 +2,7 @@
 import type { Resource } from '../api/kind.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
-import type { ApiClient, ApiObject, ClientPowers, SelectorOptions } from './api-client.ts'
+import type { ApiClient, ApiObject, ClientPlatform, SelectorOptions } from './api-client.ts'
 import { Cache, type Informer } from './informer.ts'
 import { runReflector } from './reflector.ts'
 import { trusted } from '../api/meta/json.ts'
@@ -24,7 +24,7 @@ export interface Informers {
 
 /** Makes informers whose reflectors run in `tasks` until it closes. */
 export function createInformers(
-  powers: Pick<ClientPowers, 'clock' | 'random' | 'log'>,
+  platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   client: ApiClient,
   tasks: TaskGroup,
 ): Informers {
@@ -43,7 +43,7 @@ export function createInformers(
     const cache = new Cache<T>({
       onSynced,
       onHandlerError: (error) =>
-        powers.log.error('an informer handler failed', {
+        platform.log.error('an informer handler failed', {
           resource: name,
           error: messageOf(error),
           stack: error instanceof Error ? error.stack : undefined,
@@ -53,7 +53,7 @@ export function createInformers(
     const run = () =>
       tasks.run(`reflector ${name}`, (signal) =>
         runReflector<T>(
-          powers,
+          platform,
           {
             name,
             client: client.resource(resource, namespace),

@@ -22,7 +22,7 @@ function candidate(world: TestWorld, name: string): Candidate {
     name,
     process,
     isActing: false,
-    election: runLeaderElection(process.powers, {
+    election: runLeaderElection(process.platform, {
       client,
       leaseName: 'test',
       identity: name,

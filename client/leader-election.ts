@@ -18,9 +18,9 @@ import { isAlreadyExists, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { Lease, LeaseSpec } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import { formatMicroTime, sleep } from '../platform/clock.ts'
-import type { Component } from '../platform/powers.ts'
+import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import type { ApiClient, ClientPowers, ResourceClient } from './api-client.ts'
+import type { ApiClient, ClientPlatform, ResourceClient } from './api-client.ts'
 
 export interface LeaderElectionTimings {
   /** A lease unchanged for this long may be taken. */
@@ -57,7 +57,7 @@ export interface LeaderElection extends Component {
   holder(): string | undefined
 }
 
-type ElectionPowers = Pick<ClientPowers, 'clock' | 'random' | 'log' | 'metrics'> & {
+type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metrics'> & {
   readonly fatal: (error: Error) => void
 }
 
@@ -66,9 +66,12 @@ const acquireJitterFactor = 1.2
 const firstContactMs = 100
 
 /** Starts to contend at once; `close` gives the lease back, so that another can take it without waiting. */
-export function runLeaderElection(powers: ElectionPowers, options: LeaderElectionOptions): LeaderElection {
-  const tasks = new TaskGroup((error) => powers.fatal(error))
-  const elector = new Elector(powers, options)
+export function runLeaderElection(
+  platform: ElectionPlatform,
+  options: LeaderElectionOptions,
+): LeaderElection {
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const elector = new Elector(platform, options)
   tasks.run(`leader election ${options.leaseName}`, (signal) => elector.run(signal))
   return {
     isLeading: () => elector.isLeading,
@@ -81,7 +84,7 @@ export function runLeaderElection(powers: ElectionPowers, options: LeaderElectio
 }
 
 class Elector {
-  readonly #powers: ElectionPowers
+  readonly #platform: ElectionPlatform
   readonly #options: LeaderElectionOptions
   readonly #timings: LeaderElectionTimings
   readonly #leases: ResourceClient<Lease>
@@ -90,8 +93,8 @@ class Elector {
   #observedMs = 0
   isLeading = false
 
-  constructor(powers: ElectionPowers, options: LeaderElectionOptions) {
-    this.#powers = powers
+  constructor(platform: ElectionPlatform, options: LeaderElectionOptions) {
+    this.#platform = platform
     this.#options = options
     this.#timings = { ...leaderElectionTimings, ...options.timings }
     const { leaseDurationMs, renewDeadlineMs, retryPeriodMs } = this.#timings
@@ -121,7 +124,7 @@ class Elector {
     const observed = this.#observed
     if (!observed || observed.spec?.holderIdentity !== this.#options.identity) return
     this.#observed = undefined
-    const now = formatMicroTime(this.#powers.clock.wallMs())
+    const now = formatMicroTime(this.#platform.clock.wallMs())
     const spec: LeaseSpec = {
       ...observed.spec,
       holderIdentity: '',
@@ -132,7 +135,7 @@ class Elector {
     try {
       await this.#leases.update({ ...observed, spec }, { timeoutMs: this.#timings.retryPeriodMs })
     } catch (error) {
-      this.#powers.log.debug('lease not released', {
+      this.#platform.log.debug('lease not released', {
         lease: this.#options.leaseName,
         error: messageOf(error),
       })
@@ -140,7 +143,7 @@ class Elector {
   }
 
   async #acquire(signal: AbortSignal): Promise<void> {
-    const random = this.#powers.random.fork(`leader-election/${this.#options.identity}`)
+    const random = this.#platform.random.fork(`leader-election/${this.#options.identity}`)
     while (!signal.aborted) {
       if (await this.#tryHold(signal)) return
       // While the API has never answered there is no holder to be polite to: at a cluster's start the lease
@@ -149,12 +152,12 @@ class Elector {
         ? this.#timings.retryPeriodMs
         : Math.min(firstContactMs, this.#timings.retryPeriodMs)
       const pauseMs = periodMs * (1 + random.float() * acquireJitterFactor)
-      await sleep(this.#powers.clock, pauseMs, signal).catch(() => {})
+      await sleep(this.#platform.clock, pauseMs, signal).catch(() => {})
     }
   }
 
   async #lead(signal: AbortSignal): Promise<void> {
-    const { log, metrics } = this.#powers
+    const { log, metrics } = this.#platform
     const { leaseName, identity } = this.#options
     const status = metrics.gauge({
       name: 'leader_election_master_status',
@@ -168,7 +171,7 @@ class Elector {
     const work = Promise.resolve(this.#options.onStartedLeading(leading.signal))
     work.catch((error: unknown) => {
       if (!leading.signal.aborted)
-        this.#powers.fatal(error instanceof Error ? error : new Error(String(error)))
+        this.#platform.fatal(error instanceof Error ? error : new Error(String(error)))
     })
     await this.#renew(signal)
     this.isLeading = false
@@ -181,7 +184,7 @@ class Elector {
 
   /** Returns when the lease could not be renewed in time, was taken, or `signal` aborts. */
   async #renew(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     const deadline = new AbortController()
     const onAbort = () => deadline.abort(signal.reason)
     signal.addEventListener('abort', onAbort, { once: true })
@@ -204,7 +207,7 @@ class Elector {
 
   /** One attempt to create, take or renew. True when the lease is ours as of its start. */
   async #tryHold(signal: AbortSignal): Promise<boolean> {
-    const startMs = this.#powers.clock.monotonicMs()
+    const startMs = this.#platform.clock.monotonicMs()
     const timeoutMs = this.#timings.renewDeadlineMs / 2
     try {
       if (!this.isLeading || !this.#observed) await this.#observe({ signal, timeoutMs })
@@ -220,7 +223,7 @@ class Elector {
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
         await this.#observe({ signal, timeoutMs }).catch(() => {})
       }
-      this.#powers.log.debug('lease not held', { lease: this.#options.leaseName, error: messageOf(error) })
+      this.#platform.log.debug('lease not held', { lease: this.#options.leaseName, error: messageOf(error) })
       return false
     }
   }
@@ -233,7 +236,7 @@ class Elector {
     })
     if (found?.metadata.resourceVersion === this.#observed?.metadata.resourceVersion && found) return
     this.#observed = found
-    this.#observedMs = this.#powers.clock.monotonicMs()
+    this.#observedMs = this.#platform.clock.monotonicMs()
   }
 
   /** The lease as we would hold it; undefined while another holds it. Pure but for the clock. */
@@ -244,7 +247,7 @@ class Elector {
     const isOurs = holder === identity
     const runsOutMs = this.#observedMs + this.#timings.leaseDurationMs
     if (holder !== undefined && !isOurs && nowMs < runsOutMs) return undefined
-    const now = formatMicroTime(this.#powers.clock.wallMs())
+    const now = formatMicroTime(this.#platform.clock.wallMs())
     const next: LeaseSpec = {
       ...spec,
       holderIdentity: identity,

@@ -7,8 +7,8 @@ import { testWorld, type TestWorld } from './testing/world.ts'
 
 function start(world: TestWorld, name: string) {
   const { process, client } = world.client(name)
-  const tasks = new TaskGroup((error) => process.powers.fatal(error))
-  const informers = createInformers(process.powers, client, tasks)
+  const tasks = new TaskGroup((error) => process.platform.fatal(error))
+  const informers = createInformers(process.platform, client, tasks)
   const informer = informers.for(configMaps)
   informers.start()
   return { informer, informers, tasks, process }

@@ -15,7 +15,7 @@
 import { ApiError, isGone } from '../api/meta/status.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
-import type { ClientPowers, ResourceClient, SelectorOptions, WatchEvent } from './api-client.ts'
+import type { ClientPlatform, ResourceClient, SelectorOptions, WatchEvent } from './api-client.ts'
 import { Backoff } from './backoff.ts'
 import { listAll } from './pages.ts'
 
@@ -41,15 +41,15 @@ const watchMsMin = 1000
 
 /** Runs until `signal` aborts; never rejects for the world's errors. */
 export async function runReflector<T>(
-  powers: Pick<ClientPowers, 'clock' | 'random' | 'log'>,
+  platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   options: ReflectorOptions<T>,
   signal: AbortSignal,
 ): Promise<void> {
-  const random = powers.random.fork(`reflector/${options.name}`)
+  const random = platform.random.fork(`reflector/${options.name}`)
   const backoff = new Backoff(random, backoffOptions)
   let resourceVersion: string | undefined
   const watchOnce = async (from: string) => {
-    const startMs = powers.clock.monotonicMs()
+    const startMs = platform.clock.monotonicMs()
     const stream = await options.client.watch({
       ...options.selectors,
       resourceVersion: from,
@@ -67,7 +67,7 @@ export async function runReflector<T>(
     } finally {
       stream.cancel()
     }
-    if (powers.clock.monotonicMs() - startMs < watchMsMin) throw new Error('the watch ended at once')
+    if (platform.clock.monotonicMs() - startMs < watchMsMin) throw new Error('the watch ended at once')
     backoff.reset()
   }
   while (!signal.aborted) {
@@ -82,8 +82,8 @@ export async function runReflector<T>(
       if (signal.aborted) return
       if (isGone(error)) resourceVersion = undefined
       const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'
-      powers.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
-      await sleep(powers.clock, backoff.nextMs(), signal).catch(() => {})
+      platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
+      await sleep(platform.clock, backoff.nextMs(), signal).catch(() => {})
     }
   }
 }

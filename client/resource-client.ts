@@ -154,7 +154,7 @@ async function openWatch<T extends ApiObject>(
       },
     },
     controller,
-    clock: transport.powers.clock,
+    clock: transport.platform.clock,
     deadlineMs: timeoutSeconds * 1000 + watchGraceMs,
     attempted: `watch ${path}`,
   })

@@ -13,7 +13,7 @@ import type { Status } from '../api/types.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import { sleep, withDeadline } from '../platform/clock.ts'
 import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
-import type { ApiClientConfig, ClientPowers, RawRequest, RawResponse } from './api-client.ts'
+import type { ApiClientConfig, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
 import { readAll, readUntil } from './byte-source.ts'
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'
@@ -46,7 +46,7 @@ export interface TransportStream {
 }
 
 export class Transport {
-  readonly powers: ClientPowers
+  readonly platform: ClientPlatform
   readonly #http: HttpClient
   readonly #pool: ServerPool
   readonly #config: ApiClientConfig
@@ -55,18 +55,18 @@ export class Transport {
   readonly #count
   readonly #seconds
 
-  constructor(powers: ClientPowers, config: ApiClientConfig) {
-    this.powers = powers
+  constructor(platform: ClientPlatform, config: ApiClientConfig) {
+    this.platform = platform
     this.#config = config
     this.#http =
-      config.http ?? powers.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
-    this.#bucket = config.rateLimit && new TokenBucket(powers.clock, config.rateLimit)
-    this.#count = powers.metrics.counter({
+      config.http ?? platform.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
+    this.#bucket = config.rateLimit && new TokenBucket(platform.clock, config.rateLimit)
+    this.#count = platform.metrics.counter({
       name: 'rest_client_requests_total',
       help: 'HTTP requests by status code, method and host.',
       labels: ['code', 'method', 'host'],
     })
-    this.#seconds = powers.metrics.histogram({
+    this.#seconds = platform.metrics.histogram({
       name: 'rest_client_request_duration_seconds',
       help: 'Time from a request to the head of its answer, by verb and host.',
       labels: ['verb', 'host'],
@@ -74,8 +74,8 @@ export class Transport {
     })
     this.#pool = new ServerPool({
       servers: config.servers,
-      first: powers.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
-      clock: powers.clock,
+      first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
+      clock: platform.clock,
       probe: (server) => this.#probe(server),
     })
   }
@@ -95,7 +95,7 @@ export class Transport {
       const error = errorOf(answer.status, answer.text, `${request.method} ${request.path}`)
       const waitMs = Number(answer.retryAfter ?? Number.NaN) * 1000
       if (answer.status !== 429 || !(waitMs >= 0) || retries >= tooManyRequestsRetriesMax) throw error
-      await sleep(this.powers.clock, waitMs, request.signal)
+      await sleep(this.platform.clock, waitMs, request.signal)
     }
   }
 
@@ -162,7 +162,7 @@ export class Transport {
         this.#pool.failed(server, networkError)
         const mayRepeat = request.method === 'GET' || !networkError.maybeDelivered
         if (!mayRepeat || attempt >= attemptsMax) throw networkError
-        await sleep(this.powers.clock, retryPauseMs * attempt, request.signal)
+        await sleep(this.platform.clock, retryPauseMs * attempt, request.signal)
       }
     }
   }
@@ -175,9 +175,9 @@ export class Transport {
     const attempted = `${request.method} ${server}${request.path}`
     const timeoutMs = request.timeoutMs ?? requestTimeoutMsDefault
     return withDeadline(
-      { clock: this.powers.clock, timeoutMs, attempted, parent: request.signal },
+      { clock: this.platform.clock, timeoutMs, attempted, parent: request.signal },
       async (signal) => {
-        const startMs = this.powers.clock.monotonicMs()
+        const startMs = this.platform.clock.monotonicMs()
         const response = await this.#http.request({
           method: request.method,
           url: `${server}${request.path}`,
@@ -187,7 +187,7 @@ export class Transport {
         })
         this.#pool.heard(server)
         if (response.status === 401) this.#config.onUnauthorized?.()
-        const seconds = (this.powers.clock.monotonicMs() - startMs) / 1000
+        const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
         this.#seconds.observe(seconds, { verb: request.method, host: server })
         this.#count.add(1, { code: String(response.status), method: request.method, host: server })
         return use(response, signal, server)
@@ -208,7 +208,7 @@ export class Transport {
   /** Any answer will do: the server lives. */
   async #probe(server: string): Promise<void> {
     await withDeadline(
-      { clock: this.powers.clock, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
+      { clock: this.platform.clock, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
       async (signal) => {
         const response = await this.#http.request({
           method: 'GET',

@@ -4,7 +4,7 @@ import { WorkQueue } from './work-queue.ts'
 
 function newQueue() {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'p', machine: world.machine('p') }).powers
+  const { clock } = world.startProcess({ name: 'p', machine: world.machine('p') }).platform
   return { world, queue: new WorkQueue({ clock, name: 'test' }) }
 }
 

@@ -90,18 +90,18 @@ void t.test(
     const { process, client } = world.client('c1')
     const commands: string[] = []
     const processes: Processes = {
-      ...process.powers.processes,
+      ...process.platform.processes,
       run: async ({ command, args }) => {
         commands.push([command, ...args].join(' '))
         return { code: 0, signal: undefined, stdout: '', stderr: '' }
       },
     }
-    const powers = { ...process.powers, processes }
-    const cloud = createLocalCloud(powers, { balancerRange: '10.64.128.0/17', bridge: 'br0' })
+    const platform = { ...process.platform, processes }
+    const cloud = createLocalCloud(platform, { balancerRange: '10.64.128.0/17', bridge: 'br0' })
     const controllers = cloudControllers(cloud)
     world.cluster.set(nodes, nodeOf('n1', '10.64.0.1'))
     world.cluster.set(nodes, nodeOf('n2', '10.64.0.2'))
-    await startControllerManager(powers, {
+    await startControllerManager(platform, {
       identity: 'c1',
       client,
       rootCa: 'CA',

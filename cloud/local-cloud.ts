@@ -22,7 +22,7 @@ import { services } from '../api/core/service.ts'
 import type { LoadBalancerStatus, Node, Service } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Processes } from '../platform/processes.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { CloudContext } from './context.ts'
 import type { CloudProvider, Instances, LoadBalancers, Route, Routes } from './provider.ts'
 
@@ -35,22 +35,22 @@ export interface LocalCloudConfig {
   readonly namespacePrefix?: string | undefined
 }
 
-type LocalPowers = Pick<Powers, 'clock' | 'files' | 'network' | 'log' | 'processes'>
+type LocalPlatform = Pick<Platform, 'clock' | 'files' | 'network' | 'log' | 'processes'>
 
 const timeoutMs = 10_000
 const healthPeriodMs = 1_000
 const healthTimeoutMs = 500
 
 /** @throws RangeError on a range that is none */
-export function createLocalCloud(powers: LocalPowers, config: LocalCloudConfig): CloudProvider {
+export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConfig): CloudProvider {
   const range = parseIpBlock(config.balancerRange)
   if (range === undefined) throw new RangeError(`${config.balancerRange} is no range of IP addresses`)
   const { bridge, namespacePrefix } = config
   return {
     name: 'local',
-    loadBalancers: new LocalBalancers(powers, range, bridge),
-    ...(bridge === undefined ? {} : { routes: localRoutes(powers.processes, bridge) }),
-    ...(namespacePrefix === undefined ? {} : { instances: localInstances(powers, namespacePrefix) }),
+    loadBalancers: new LocalBalancers(platform, range, bridge),
+    ...(bridge === undefined ? {} : { routes: localRoutes(platform.processes, bridge) }),
+    ...(namespacePrefix === undefined ? {} : { instances: localInstances(platform, namespacePrefix) }),
   }
 }
 
@@ -66,10 +66,10 @@ export function chooseAddress(range: IpBlock, service: Service, all: readonly Se
     const address = parseIpAddress(text)
     return address !== undefined && isInBlock(range, address) && !taken.has(text)
   }
-  const wished = service.spec?.loadBalancerIP ?? ''
-  if (wished !== '') {
-    if (isFree(wished)) return wished
-    throw new Error(`${wished} is taken, or is not in the range of this cluster's load balancers`)
+  const requested = service.spec?.loadBalancerIP ?? ''
+  if (requested !== '') {
+    if (isFree(requested)) return requested
+    throw new Error(`${requested} is taken, or is not in the range of this cluster's load balancers`)
   }
   const own = addressesOf(service).find(isFree)
   if (own !== undefined) return own
@@ -92,7 +92,7 @@ interface Balancer {
 }
 
 class LocalBalancers implements LoadBalancers {
-  readonly #powers: LocalPowers
+  readonly #platform: LocalPlatform
   readonly #range: IpBlock
   readonly #bridge: string | undefined
   readonly #balancers = new Map<string, Balancer>()
@@ -102,8 +102,8 @@ class LocalBalancers implements LoadBalancers {
   readonly #fresh = new Map<string, string>()
   #allServices: () => readonly Service[] = () => []
 
-  constructor(powers: LocalPowers, range: IpBlock, bridge: string | undefined) {
-    this.#powers = powers
+  constructor(platform: LocalPlatform, range: IpBlock, bridge: string | undefined) {
+    this.#platform = platform
     this.#range = range
     this.#bridge = bridge
   }
@@ -170,16 +170,16 @@ class LocalBalancers implements LoadBalancers {
 
   async #isHealthy(node: string, port: number | undefined): Promise<boolean> {
     if (port === undefined) return true
-    const client = this.#powers.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
+    const client = this.#platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const late = new AbortController()
-    const timer = this.#powers.clock.setTimer(healthTimeoutMs, () => late.abort(new Error('no answer')))
+    const timer = this.#platform.clock.setTimer(healthTimeoutMs, () => late.abort(new Error('no answer')))
     try {
       const url = `http://${node}:${port}/healthz`
       const { status, body } = await client.request({ method: 'GET', url, signal: late.signal })
       body.cancel()
       return status === 200
     } catch (error) {
-      this.#powers.log.debug('a node does not say whether it has endpoints', {
+      this.#platform.log.debug('a node does not say whether it has endpoints', {
         node,
         error: messageOf(error),
       })
@@ -191,7 +191,7 @@ class LocalBalancers implements LoadBalancers {
   }
 
   async #ip(args: readonly string[], allowFailure: boolean): Promise<void> {
-    await this.#powers.processes.run({ command: 'ip', args, timeoutMs, allowFailure })
+    await this.#platform.processes.run({ command: 'ip', args, timeoutMs, allowFailure })
   }
 }
 
@@ -231,7 +231,7 @@ export function parseRoutes(text: string): readonly Route[] {
 }
 
 /** A node is a network namespace: it exists as long as that does. */
-function localInstances({ files }: LocalPowers, prefix: string): Instances {
+function localInstances({ files }: LocalPlatform, prefix: string): Instances {
   const scheme = 'skedia://'
   const namespaceOf = (name: string) => `/run/netns/${prefix}${name}`
   return {

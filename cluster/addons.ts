@@ -5,7 +5,7 @@
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { ClusterFile } from './cluster-file.ts'
 import { endpointOf } from './configuration.ts'
 import { fetchText } from './health/http-text.ts'
@@ -31,17 +31,17 @@ export function addonsOf({ network }: ClusterFile): readonly Addon[] {
 
 /** One sentence per object that could not be written; never throws. */
 export async function writeAddons(
-  powers: Pick<Powers, 'clock' | 'network'>,
+  platform: Pick<Platform, 'clock' | 'network'>,
   cluster: ClusterFile,
   adminTls: TlsIdentity,
 ): Promise<readonly string[]> {
-  const client = powers.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
-  const deadlineMs = powers.clock.monotonicMs() + timeoutMs
+  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   const write = async (addon: Addon): Promise<string | undefined> => {
     const { path, object } = addon
     const name = `${path}/${object.metadata.name}`
     try {
-      const { status, text } = await fetchText(powers, client, {
+      const { status, text } = await fetchText(platform, client, {
         method: 'POST',
         url: `${endpointOf(cluster)}${path}`,
         headers: { 'content-type': 'application/json' },
@@ -51,8 +51,9 @@ export async function writeAddons(
       return status === created || status === alreadyThere ? undefined : `${name} was refused: ${text}`
     } catch (error) {
       // Whether it arrived or not, it may be sent again: the second of two is told that it is there.
-      if (powers.clock.monotonicMs() > deadlineMs) return `${name} could not be written: ${messageOf(error)}`
-      await sleep(powers.clock, retryMs)
+      if (platform.clock.monotonicMs() > deadlineMs)
+        return `${name} could not be written: ${messageOf(error)}`
+      await sleep(platform.clock, retryMs)
       return write(addon)
     }
   }

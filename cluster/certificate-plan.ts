@@ -8,14 +8,14 @@
 import type { ClusterFile } from './cluster-file.ts'
 import { processesOfKind } from './cluster-file.ts'
 
-export type AuthorityName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
+export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
-export const authorityNames: readonly AuthorityName[] = ['ca', 'front-proxy-ca', 'store-ca', 'peer-ca']
+export const caNames: readonly CaName[] = ['ca', 'front-proxy-ca', 'store-ca', 'peer-ca']
 
 /** A leaf certificate: `<name>.crt` and `<name>.key` in the cluster's `pki/`. */
 export interface CertificateSpec {
   readonly name: string
-  readonly authority: AuthorityName
+  readonly authority: CaName
   readonly commonName: string
   readonly organizations: readonly string[]
   readonly dnsNames: readonly string[]

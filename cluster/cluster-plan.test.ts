@@ -1,10 +1,10 @@
 import t from 'tap'
 import { planCertificates } from './certificate-plan.ts'
 import { clusterPaths } from './cluster-file.ts'
-import { hostPorts, type PlanWish, planCluster, portBlockSize } from './cluster-plan.ts'
+import { hostPorts, type PlanOptions, planCluster, portBlockSize } from './cluster-plan.ts'
 import { commandLineOf } from './process-arguments.ts'
 
-const wish: PlanWish = {
+const options: PlanOptions = {
   name: 'blue',
   id: 'abc123',
   token: 'secret',
@@ -17,13 +17,13 @@ const wish: PlanWish = {
 }
 
 void t.test('a cluster has the processes that the names promise', async (t) => {
-  const names = planCluster(wish).processes.map((spec) => spec.name)
+  const names = planCluster(options).processes.map((spec) => spec.name)
   t.same(names, ['m1', 'm2', 'm3', 'a1', 'a2', 'c1', 'c2', 's1', 's2', 'f1', 'n1', 'p1', 'n2', 'p2'])
 })
 
 void t.test('on an etcd there are no members, and the apiservers are told of it', async (t) => {
   const etcd = { servers: ['https://10.0.0.1:2379', 'https://10.0.0.2:2379'], caFile: '/etc/etcd/ca.crt' }
-  const cluster = planCluster({ ...wish, shape: { ...wish.shape, members: 0 }, etcd })
+  const cluster = planCluster({ ...options, shape: { ...options.shape, members: 0 }, etcd })
   t.same(
     cluster.processes.filter((spec) => spec.kind === 'store'),
     [],
@@ -42,7 +42,7 @@ void t.test('no two processes of the host share a port, and all lie in the block
   for (const runtime of [{ kind: 'runc' as const }, { kind: 'fake' as const }]) {
     const largest = { members: 5, apiservers: 9, nodes: 20, fakeNodes: 500 }
     const cluster = planCluster({
-      ...wish,
+      ...options,
       runtime,
       shape: largest,
       networkIndex: runtime.kind === 'runc' ? 0 : undefined,
@@ -57,18 +57,18 @@ void t.test('no two processes of the host share a port, and all lie in the block
 })
 
 void t.test('the same wish gives the same plan', async (t) => {
-  t.same(planCluster(wish), planCluster(wish))
+  t.same(planCluster(options), planCluster(options))
 })
 
 void t.test('two clusters of one machine share no address', async (t) => {
-  const one = planCluster(wish).network
-  const other = planCluster({ ...wish, networkIndex: 2 }).network
+  const one = planCluster(options).network
+  const other = planCluster({ ...options, networkIndex: 2 }).network
   t.not(one?.nodeCidr, other?.nodeCidr)
   t.not(one?.podCidr, other?.podCidr)
 })
 
 void t.test('a node runs in its network namespace, everything else on the host', async (t) => {
-  const cluster = planCluster(wish)
+  const cluster = planCluster(options)
   const input = {
     cluster,
     paths: clusterPaths('/d'),
@@ -88,7 +88,7 @@ void t.test('a node runs in its network namespace, everything else on the host',
 })
 
 void t.test('nodes reach every apiserver across the bridge, controllers over loopback', async (t) => {
-  const cluster = planCluster(wish)
+  const cluster = planCluster(options)
   const input = {
     cluster,
     paths: clusterPaths('/d'),
@@ -105,7 +105,7 @@ void t.test('nodes reach every apiserver across the bridge, controllers over loo
 })
 
 void t.test('every certificate is issued for the identity that its process needs', async (t) => {
-  const byName = new Map(planCertificates(planCluster(wish)).map((spec) => [spec.name, spec]))
+  const byName = new Map(planCertificates(planCluster(options)).map((spec) => [spec.name, spec]))
   t.match(byName.get('n1'), {
     commonName: 'system:node:n1',
     organizations: ['system:nodes'],
@@ -120,7 +120,7 @@ void t.test('every certificate is issued for the identity that its process needs
 })
 
 void t.test('with two IP families each process that has an address has one of each', async (t) => {
-  const cluster = planCluster({ ...wish, isDualStack: true })
+  const cluster = planCluster({ ...options, isDualStack: true })
   const input = { cluster, paths: clusterPaths('/x'), nodePath: 'node', entry: 'skedia' }
   const flagsOf = (name: string, pattern: RegExp) => {
     const spec = cluster.processes.find((one) => one.name === name)

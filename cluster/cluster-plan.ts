@@ -32,7 +32,7 @@ const proxyHealthPort = 10256
 const loopback = '127.0.0.1'
 const serviceCidr = '10.96.0.0/16'
 
-export interface PlanWish {
+export interface PlanOptions {
   readonly name: string
   readonly id: string
   readonly token: string
@@ -54,26 +54,26 @@ export interface PlanWish {
 }
 
 /** The whole cluster as it should be. */
-export function planCluster(wish: PlanWish): ClusterFile {
-  const network = wish.networkIndex === undefined ? undefined : planNetwork(wish, wish.networkIndex)
+export function planCluster(options: PlanOptions): ClusterFile {
+  const network = options.networkIndex === undefined ? undefined : planNetwork(options, options.networkIndex)
   return {
     version: clusterFileVersion,
-    name: wish.name,
-    id: wish.id,
-    token: wish.token,
-    createdAt: wish.createdAt,
-    skediaVersion: wish.skediaVersion,
-    shape: wish.shape,
-    basePort: wish.basePort,
+    name: options.name,
+    id: options.id,
+    token: options.token,
+    createdAt: options.createdAt,
+    skediaVersion: options.skediaVersion,
+    shape: options.shape,
+    basePort: options.basePort,
     serviceCidr,
-    runtime: wish.runtime,
+    runtime: options.runtime,
     network,
-    ...(wish.etcd ? { etcd: wish.etcd } : {}),
-    ...(wish.featureGates ? { featureGates: wish.featureGates } : {}),
-    ...(wish.schedulerConfig ? { schedulerConfig: wish.schedulerConfig } : {}),
-    ...(wish.dnsUpstreams ? { dnsUpstreams: wish.dnsUpstreams } : {}),
-    ...(wish.nodeSettings ? { nodeSettings: wish.nodeSettings } : {}),
-    processes: planProcesses(wish, network),
+    ...(options.etcd ? { etcd: options.etcd } : {}),
+    ...(options.featureGates ? { featureGates: options.featureGates } : {}),
+    ...(options.schedulerConfig ? { schedulerConfig: options.schedulerConfig } : {}),
+    ...(options.dnsUpstreams ? { dnsUpstreams: options.dnsUpstreams } : {}),
+    ...(options.nodeSettings ? { nodeSettings: options.nodeSettings } : {}),
+    processes: planProcesses(options, network),
   }
 }
 
@@ -84,30 +84,30 @@ export function hostPorts(cluster: ClusterFile): readonly { readonly name: strin
     .flatMap((spec) => Object.values(spec.ports).map((port) => ({ name: spec.name, port })))
 }
 
-function planNetwork(wish: PlanWish, index: number): ClusterNetwork {
+function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   const subnet = `10.${64 + index}`
   const pods = `10.${244 - index}`
   // The same numbers, so that people recognise them: fd00:10:64::11, fd00:10:244:1::/64.
   const [subnet6, pods6] = [`fd00:10:${64 + index}`, `fd00:10:${244 - index}`]
-  const nodes: NodeNetworkSpec[] = numbers(wish.shape.nodes).map((i) => ({
+  const nodes: NodeNetworkSpec[] = numbers(options.shape.nodes).map((i) => ({
     node: `n${i}`,
-    namespace: `sk-${wish.id}-n${i}`,
+    namespace: `sk-${options.id}-n${i}`,
     address: `${subnet}.0.${10 + i}`,
     podCidr: `${pods}.${i}.0/24`,
-    ...(wish.isDualStack
+    ...(options.isDualStack
       ? { ipv6: { address: `${subnet6}::${10 + i}`, podCidr: `${pods6}:${i}::/64` } }
       : {}),
   }))
   return {
     index,
-    bridge: `sk${wish.id}br`,
+    bridge: `sk${options.id}br`,
     bridgeAddress: `${subnet}.0.1`,
     nodeCidr: `${subnet}.0.0/16`,
     podCidr: `${pods}.0.0/16`,
     dnsAddress: serviceCidr.replace(/\.\d+\/\d+$/, '.10'),
     balancerCidr: `${subnet}.128.0/17`,
     nodes,
-    ...(wish.isDualStack
+    ...(options.isDualStack
       ? {
           ipv6: { bridgeAddress: `${subnet6}::1`, podCidr: `${pods6}::/48`, serviceCidr: 'fd00:10:96::/112' },
         }
@@ -115,8 +115,8 @@ function planNetwork(wish: PlanWish, index: number): ClusterNetwork {
   }
 }
 
-function planProcesses(wish: PlanWish, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
-  const { shape, basePort } = wish
+function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
+  const { shape, basePort } = options
   let next = basePort + 30
   const take = () => next++
   const spec = (name: string, kind: ProcessKind, ports: Record<string, number>): ProcessSpec => ({

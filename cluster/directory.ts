@@ -41,13 +41,13 @@ export function prepareDirectory(files: Files, dir: string): ClusterFile | undef
 
 /** Takes the cluster for this process. @throws CliError E_ALREADY_RUNNING */
 export function lockDirectory(
-  powers: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
+  platform: { readonly disk: Disk; readonly files: Files; readonly processes: Processes },
   options: { readonly dir: string; readonly name: string },
 ): { release(): void } {
   const paths = clusterPaths(options.dir)
-  const running = readControlFile(powers, paths.control)
+  const running = readControlFile(platform, paths.control)
   try {
-    if (running === undefined) return powers.disk.lock(paths.run)
+    if (running === undefined) return platform.disk.lock(paths.run)
   } catch (error) {
     if (!(error instanceof DiskError) || error.code !== 'ELOCKED') throw error
     throw alreadyRunning(options.name, error.message)

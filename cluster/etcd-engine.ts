@@ -3,7 +3,7 @@
  * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's
  * business.
  */
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { MemberStatus, StoreClient } from '../store/client/index.ts'
 import type { EtcdEngine } from './cluster-file.ts'
 import { openStore, readStoreTls, type StoreFlags, type StoreServers } from './store-connection.ts'
@@ -27,7 +27,7 @@ export function etcdFlags(engine: EtcdEngine): readonly string[] {
 }
 
 /** A client of it. @throws CliError when a file cannot be read */
-export function openEtcdEngine(powers: Powers, engine: EtcdEngine): StoreClient {
+export function openEtcdEngine(platform: Platform, engine: EtcdEngine): StoreClient {
   const flags: StoreFlags = {
     etcdServers: serversOf(engine),
     ...(engine.caFile === undefined ? {} : { etcdCafile: engine.caFile }),
@@ -35,7 +35,7 @@ export function openEtcdEngine(powers: Powers, engine: EtcdEngine): StoreClient 
     ...(engine.keyFile === undefined ? {} : { etcdKeyfile: engine.keyFile }),
     etcdPrefix: '/registry',
   }
-  return openStore(powers, flags, readStoreTls(powers.files, flags))
+  return openStore(platform, flags, readStoreTls(platform.files, flags))
 }
 
 /** `up` validated the URLs: they share one scheme, and each has a port. */

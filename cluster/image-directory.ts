@@ -1,5 +1,5 @@
 /** A cluster's images: one store that all of its nodes share. */
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { clusterPaths } from './cluster-file.ts'
 import type { Shell } from './shell.ts'
 
@@ -14,22 +14,22 @@ export function ociArchitecture(shell: Shell): string {
  * a cluster without them is a cluster all the same.
  */
 export async function ensureFirstImages(
-  powers: Powers,
+  platform: Platform,
   shell: Shell,
   dir: string,
 ): Promise<string | undefined> {
   const { images } = clusterPaths(dir)
   const marker = `${images}/.first-images`
-  if (powers.files.exists(marker)) return undefined
-  const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => powers.files.exists(path))
+  if (platform.files.exists(marker)) return undefined
+  const busybox = ['/bin/busybox', '/usr/bin/busybox'].find((path) => platform.files.exists(path))
   if (busybox === undefined)
     return 'skedia.local/web:1 is not there, because busybox is missing (apt-get install busybox-static)'
   const { buildWebImages } = await import('../kubelet/images/index.ts')
-  await buildWebImages(powers, {
+  await buildWebImages(platform, {
     directory: images,
     architecture: ociArchitecture(shell),
     busyboxPath: busybox,
   })
-  powers.files.write(marker, 'skedia.local/web:1 skedia.local/web:2\n')
+  platform.files.write(marker, 'skedia.local/web:1 skedia.local/web:2\n')
   return undefined
 }

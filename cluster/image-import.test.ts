@@ -1,25 +1,25 @@
 import t from 'tap'
 import { writeLayout } from '../kubelet/images/image-build.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { importImage } from './image-import.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 void t.test('an image comes from the first program that has it; otherwise each says why not', async (t) => {
   const dir = t.testdir()
   const config = { directory: `${dir}/images`, architecture: 'amd64' }
-  await writeLayout(powers, `${dir}/layout`, [
+  await writeLayout(platform, `${dir}/layout`, [
     { name: 'localhost/app:dev', architecture: 'amd64', layers: [], config: {} },
   ])
   const save = `#!/bin/sh\n[ "$1 $5" = "save app:dev" ] && exec tar -C ${dir}/layout -cf "$3" .\necho "no such image" >&2; exit 1\n`
-  powers.files.write(`${dir}/podman`, save, { mode: 0o755 })
+  platform.files.write(`${dir}/podman`, save, { mode: 0o755 })
   const programs = [`${dir}/docker`, `${dir}/podman`]
-  t.match(await importImage(powers, config, { name: 'app:dev', programs }), [
+  t.match(await importImage(platform, config, { name: 'app:dev', programs }), [
     { names: ['docker.io/library/app:dev'] },
   ])
-  await t.rejects(importImage(powers, config, { name: 'other:1', programs }), {
+  await t.rejects(importImage(platform, config, { name: 'other:1', programs }), {
     code: 'E_IMAGE',
     found: /docker is not installed; .*no such image/,
   })
-  t.same(powers.files.list(`${dir}/images/tmp`), [])
+  t.same(platform.files.list(`${dir}/images/tmp`), [])
 })

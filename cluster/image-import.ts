@@ -1,7 +1,7 @@
 /** Copies images from the machine's docker or podman into a cluster's store, by way of `save`. */
 import {
   type Image,
-  type ImagePowers,
+  type ImagePlatform,
   type ImageStoreConfig,
   loadImages,
   openImageStore,
@@ -14,25 +14,25 @@ const saveTimeoutMs = 30 * 60_000
 
 /** Takes the image from the first of `programs` that has it. @throws CliError with what each of them said */
 export async function importImage(
-  powers: ImagePowers,
+  platform: ImagePlatform,
   config: ImageStoreConfig,
   { name, programs }: { readonly name: string; readonly programs: readonly string[] },
 ): Promise<readonly Image[]> {
-  const path = openImageStore(powers, config).temporaryPath()
+  const path = openImageStore(platform, config).temporaryPath()
   const failures: string[] = []
   for (const command of programs) {
     try {
-      await powers.processes.run({
+      await platform.processes.run({
         command,
         args: ['save', '-o', path, '--', name],
         timeoutMs: saveTimeoutMs,
       })
-      return await loadImages(powers, config, { path, name })
+      return await loadImages(platform, config, { path, name })
     } catch (error) {
       const isMissing = error instanceof ProcessError && error.code === 'ENOENT'
       failures.push(isMissing ? `${command} is not installed` : messageOf(error))
     } finally {
-      powers.files.remove(path)
+      platform.files.remove(path)
     }
   }
   throw new CliError({

@@ -1,8 +1,8 @@
 import t from 'tap'
 import { parseKubeconfig } from '../client/kubeconfig.ts'
-import { type KubeconfigWish, kubeconfigText } from './kubeconfig-file.ts'
+import { type KubeconfigOptions, kubeconfigText } from './kubeconfig-file.ts'
 
-const wish: KubeconfigWish = {
+const options: KubeconfigOptions = {
   name: 'skedia-blue',
   server: 'https://127.0.0.1:6443',
   credentials: { type: 'embedded', ca: 'CA\n', certificate: 'CERT\n', key: 'KEY\n' },
@@ -11,7 +11,7 @@ const wish: KubeconfigWish = {
 void t.test('both forms are read back as the same identity', async (t) => {
   for (const form of ['yaml', 'json'] as const) {
     t.match(
-      await parseKubeconfig(kubeconfigText(wish, form)),
+      await parseKubeconfig(kubeconfigText(options, form)),
       {
         contextName: 'skedia-blue',
         server: 'https://127.0.0.1:6443',
@@ -27,7 +27,7 @@ void t.test('paths with blanks and colons survive', async (t) => {
   const credentials = { type: 'files' as const, ca: path, certificate: path, key: path }
   const readFile = (asked: string) => `content of ${asked}`
   for (const form of ['yaml', 'json'] as const) {
-    const context = await parseKubeconfig(kubeconfigText({ ...wish, credentials }, form), { readFile })
+    const context = await parseKubeconfig(kubeconfigText({ ...options, credentials }, form), { readFile })
     t.equal(context.tls.certificateAuthority, `content of ${path}`, form)
   }
 })

@@ -1,5 +1,5 @@
 /** Kubeconfig files as text, in the shape that kubectl writes (client-go `clientcmd/api/v1`). */
-export interface KubeconfigWish {
+export interface KubeconfigOptions {
   /** Names cluster, user and context. */
   readonly name: string
   readonly server: string
@@ -10,12 +10,14 @@ export interface KubeconfigWish {
 }
 
 /** The file's text: YAML for people; `json` for components, which then need no YAML library to start. */
-export function kubeconfigText(wish: KubeconfigWish, form: 'yaml' | 'json' = 'yaml'): string {
-  return form === 'json' ? `${JSON.stringify(kubeconfigObject(wish), undefined, 2)}\n` : kubeconfigYaml(wish)
+export function kubeconfigText(options: KubeconfigOptions, form: 'yaml' | 'json' = 'yaml'): string {
+  return form === 'json'
+    ? `${JSON.stringify(kubeconfigObject(options), undefined, 2)}\n`
+    : kubeconfigYaml(options)
 }
 
 /** The file's content as data. */
-export function kubeconfigObject({ name, server, credentials }: KubeconfigWish) {
+export function kubeconfigObject({ name, server, credentials }: KubeconfigOptions) {
   const field = (key: string, value: string) =>
     credentials.type === 'embedded' ? { [`${key}-data`]: encodeBase64(value) } : { [key]: value }
   const user = {
@@ -33,8 +35,8 @@ export function kubeconfigObject({ name, server, credentials }: KubeconfigWish) 
 }
 
 /** JSON strings are YAML strings, so any path is safe. */
-function kubeconfigYaml(wish: KubeconfigWish): string {
-  const { clusters, users, contexts } = kubeconfigObject(wish)
+function kubeconfigYaml(options: KubeconfigOptions): string {
+  const { clusters, users, contexts } = kubeconfigObject(options)
   const fields = (object: object, indent: string) =>
     Object.entries(object)
       .map(([key, value]) => `${indent}${key}: ${plain(String(value))}\n`)
@@ -46,7 +48,7 @@ function kubeconfigYaml(wish: KubeconfigWish): string {
   ) =>
     `${name}:\n${entries.map((entry) => `- name: ${entry.name}\n  ${body}:\n${fields(Object(entry[body]), '    ')}`).join('')}`
   return [
-    `apiVersion: v1\nkind: Config\ncurrent-context: ${wish.name}\n`,
+    `apiVersion: v1\nkind: Config\ncurrent-context: ${options.name}\n`,
     list('clusters', 'cluster', clusters),
     list('users', 'user', users),
     list('contexts', 'context', contexts),

@@ -23,17 +23,17 @@ const pluginDirs = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni']
 const askedForFake = 'asked for with --runtime fake'
 
 /** What was asked for when the cluster was last started, for a start that asks for nothing. */
-export function runtimeWishOf(existing: ClusterFile | undefined): string {
+export function requestedRuntimeOf(existing: ClusterFile | undefined): string {
   return existing?.runtime.reason === askedForFake ? 'fake' : 'auto'
 }
 
 /** Which runtime the nodes get. @throws CliError when runc was demanded and something is missing */
-export function chooseRuntime(shell: Shell, files: Files, wished: string): RuntimeChoice {
-  if (wished === 'fake') return { kind: 'fake', reason: askedForFake }
+export function chooseRuntime(shell: Shell, files: Files, requested: string): RuntimeChoice {
+  if (requested === 'fake') return { kind: 'fake', reason: askedForFake }
   const missing = missingForRunc(shell, files)
   if (missing.length === 0) return { kind: 'runc' }
   const reason = `${missing.join(', ')} missing`
-  if (wished !== 'runc') return { kind: 'fake', reason }
+  if (requested !== 'runc') return { kind: 'fake', reason }
   throw new CliError({
     code: 'E_PERMISSION',
     message: 'cannot run pods with runc',

@@ -25,7 +25,7 @@ class CountingMaker implements CertificateMaker {
   authorities = 0
   leaves = 0
   tokenKeys = 0
-  createAuthority = async ({ commonName }: { commonName: string }) => {
+  createCa = async ({ commonName }: { commonName: string }) => {
     this.authorities += 1
     return { certificate: `authority ${commonName}`, privateKey: 'key' }
   }

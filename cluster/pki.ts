@@ -5,17 +5,12 @@
  */
 import type { Files } from '../platform/files.ts'
 import type { TlsIdentity } from '../platform/network.ts'
-import {
-  type AuthorityName,
-  authorityNames,
-  type CertificateSpec,
-  planCertificates,
-} from './certificate-plan.ts'
+import { type CaName, caNames, type CertificateSpec, planCertificates } from './certificate-plan.ts'
 import { type ClusterFile, clusterPaths } from './cluster-file.ts'
 
 /** What `platform/node/certificates` offers; loaded only when something has to be issued. */
 export interface CertificateMaker {
-  createAuthority(options: { commonName: string }): Promise<KeyPair>
+  createCa(options: { commonName: string }): Promise<KeyPair>
   issueCertificate(
     authority: KeyPair,
     options: Omit<CertificateSpec, 'name' | 'authority'> & { days: number },
@@ -52,7 +47,7 @@ export async function ensurePki(options: {
   const isFirst = !files.exists(`${pki}/sa.key`)
   if (due.length === 0 && !isFirst) return { issued: 0, kept: specs.length }
   const maker = await options.loadMaker()
-  const authorities = await ensureAuthorities(files, pki, cluster, maker)
+  const authorities = await ensureCas(files, pki, cluster, maker)
   if (isFirst) {
     const tokenKey = maker.createTokenKey()
     files.write(`${pki}/sa.pub`, tokenKey.publicKey)
@@ -87,7 +82,7 @@ export function clusterIdentity(
   files: Files,
   dir: string,
   name: string,
-  authority: AuthorityName = 'ca',
+  authority: CaName = 'ca',
 ): TlsIdentity {
   const pki = clusterPaths(dir).pki
   return readIdentity(files, {
@@ -97,24 +92,24 @@ export function clusterIdentity(
   })
 }
 
-async function ensureAuthorities(
+async function ensureCas(
   files: Files,
   pki: string,
   cluster: ClusterFile,
   maker: CertificateMaker,
-): Promise<Readonly<Record<AuthorityName, KeyPair>>> {
-  const ensure = async (name: AuthorityName): Promise<KeyPair> => {
+): Promise<Readonly<Record<CaName, KeyPair>>> {
+  const ensure = async (name: CaName): Promise<KeyPair> => {
     if (files.exists(`${pki}/${name}.key`)) {
       return {
         certificate: files.readText(`${pki}/${name}.crt`),
         privateKey: files.readText(`${pki}/${name}.key`),
       }
     }
-    const pair = await maker.createAuthority({ commonName: `skedia-${cluster.name}-${name}` })
+    const pair = await maker.createCa({ commonName: `skedia-${cluster.name}-${name}` })
     writePair(files, `${pki}/${name}`, pair)
     return pair
   }
-  const [ca, frontProxyCa, storeCa, peerCa] = await Promise.all(authorityNames.map(ensure))
+  const [ca, frontProxyCa, storeCa, peerCa] = await Promise.all(caNames.map(ensure))
   if (!ca || !frontProxyCa || !storeCa || !peerCa) throw new Error('an authority was not made')
   return { ca, 'front-proxy-ca': frontProxyCa, 'store-ca': storeCa, 'peer-ca': peerCa }
 }

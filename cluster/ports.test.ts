@@ -5,7 +5,7 @@ import { chooseBasePort, defaultBasePort } from './ports.ts'
 import { FakeProcesses } from './testing/fakes.ts'
 
 /** A loopback on which some ports are taken. */
-function powersWith(taken: readonly number[]) {
+function platformWith(taken: readonly number[]) {
   const refuse = () => Promise.reject(new Error('not in this test'))
   const network: Network = {
     listenClients: refuse,
@@ -34,8 +34,8 @@ const plan = (basePort: number) => [
 ]
 
 void t.test('the default is taken when it is free', async (t) => {
-  const chosen = await chooseBasePort(powersWith([]), {
-    wished: undefined,
+  const chosen = await chooseBasePort(platformWith([]), {
+    requested: undefined,
     reserved: new Set(),
     plan,
   })
@@ -43,8 +43,8 @@ void t.test('the default is taken when it is free', async (t) => {
 })
 
 void t.test('a busy port moves the cluster to the next range and is named', async (t) => {
-  const chosen = await chooseBasePort(powersWith([6454]), {
-    wished: undefined,
+  const chosen = await chooseBasePort(platformWith([6454]), {
+    requested: undefined,
     reserved: new Set(),
     plan,
   })
@@ -52,8 +52,8 @@ void t.test('a busy port moves the cluster to the next range and is named', asyn
 })
 
 void t.test('ports of a stopped cluster stay its own', async (t) => {
-  const chosen = await chooseBasePort(powersWith([]), {
-    wished: undefined,
+  const chosen = await chooseBasePort(platformWith([]), {
+    requested: undefined,
     reserved: new Set([6443]),
     plan,
   })
@@ -61,8 +61,8 @@ void t.test('ports of a stopped cluster stay its own', async (t) => {
 })
 
 void t.test('a busy port in a range that was asked for is an error', async (t) => {
-  const choosing = chooseBasePort(powersWith([9011]), {
-    wished: 9000,
+  const choosing = chooseBasePort(platformWith([9011]), {
+    requested: 9000,
     reserved: new Set(),
     plan,
   })

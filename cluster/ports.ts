@@ -23,18 +23,18 @@ export interface PortHolder extends NamedPort {
   readonly holder: string
 }
 
-export interface PortPowers {
+export interface PortPlatform {
   readonly network: Network
   readonly processes: Processes
 }
 
 /** Those of `ports` on which loopback already answers to someone. */
 export async function busyPorts(
-  powers: PortPowers,
+  platform: PortPlatform,
   ports: readonly NamedPort[],
 ): Promise<readonly NamedPort[]> {
   const checked = await Promise.all(
-    ports.map(async (named) => ((await isFree(powers.network, named.port)) ? undefined : named)),
+    ports.map(async (named) => ((await isFree(platform.network, named.port)) ? undefined : named)),
   )
   return checked.filter((named) => named !== undefined)
 }
@@ -77,10 +77,10 @@ export async function holderOf(processes: Processes, port: number): Promise<stri
 
 /** Finds a base from which `plan`'s ports are all free, and what stood in the way of the first. */
 export async function chooseBasePort(
-  powers: PortPowers,
+  platform: PortPlatform,
   options: {
     /** Set when the user named it: then a conflict is an error. */
-    readonly wished: number | undefined
+    readonly requested: number | undefined
     /** Ports that other clusters keep for themselves. */
     readonly reserved: ReadonlySet<number>
     /** The ports of a cluster at that base. */
@@ -88,15 +88,15 @@ export async function chooseBasePort(
   },
 ): Promise<{ readonly basePort: number; readonly conflict: PortHolder | undefined }> {
   let conflict: PortHolder | undefined
-  const first = options.wished ?? defaultBasePort
+  const first = options.requested ?? defaultBasePort
   for (let block = 0; block < blocksMax; block += 1) {
     const basePort = first + block * portBlockSize
     const ports = options.plan(basePort)
     const kept = ports.find((named) => options.reserved.has(named.port))
-    const busy = kept ?? (await busyPorts(powers, ports))[0]
+    const busy = kept ?? (await busyPorts(platform, ports))[0]
     if (busy === undefined) return { basePort, conflict }
-    const holder = kept ? 'another cluster of this machine' : await holderOf(powers.processes, busy.port)
-    if (options.wished !== undefined) throw portInUse({ ...busy, holder }, basePort + portBlockSize)
+    const holder = kept ? 'another cluster of this machine' : await holderOf(platform.processes, busy.port)
+    if (options.requested !== undefined) throw portInUse({ ...busy, holder }, basePort + portBlockSize)
     conflict ??= { ...busy, holder }
   }
   throw portInUse(conflict ?? { name: 'f1', port: first, holder: 'another process' }, first + 10_000)

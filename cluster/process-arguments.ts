@@ -233,7 +233,7 @@ function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readon
 }
 
 /** Where the front finds the apiservers. */
-export function frontBackends(cluster: ClusterFile): readonly Address[] {
+export function loadBalancerBackends(cluster: ClusterFile): readonly Address[] {
   return processesOfKind(cluster, 'apiserver').map((one) => ({ host: one.host, port: portOf(one, 'secure') }))
 }
 
@@ -248,7 +248,7 @@ function frontFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[]
   return [
     `--listen-address=${spec.host}:${portOf(spec, 'secure')}`,
     ...(input.sharesFront ? [`--listen-descriptor=${firstInherited}`] : []),
-    `--backends=${frontBackends(cluster).map(formatAddress).join(',')}`,
+    `--backends=${loadBalancerBackends(cluster).map(formatAddress).join(',')}`,
     `--ca-file=${paths.pki}/ca.crt`,
     `--cert-file=${paths.pki}/front.crt`,
     `--key-file=${paths.pki}/front.key`,

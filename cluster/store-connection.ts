@@ -1,7 +1,7 @@
 /** Opens a client for the store that the `--etcd-*` settings describe. */
 import type { Files } from '../platform/files.ts'
 import type { Address, TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import {
   createEtcdClient,
   createStoreClient,
@@ -30,15 +30,15 @@ export interface StoreFlags {
 
 /** A client for the store that the flags name. `tls`: as `readStoreTls` gave it. */
 export function openStore(
-  powers: Powers,
+  platform: Platform,
   flags: StoreFlags,
   tls: Partial<TlsIdentity> | undefined,
 ): StoreClient {
   const { scheme, addresses: endpoints } = flags.etcdServers
   const store =
     scheme === 'skedia'
-      ? createStoreClient(powers, { endpoints, tls })
-      : createEtcdClient(powers, { endpoints, tls: scheme === 'https' ? (tls ?? {}) : undefined })
+      ? createStoreClient(platform, { endpoints, tls })
+      : createEtcdClient(platform, { endpoints, tls: scheme === 'https' ? (tls ?? {}) : undefined })
   if (flags.etcdPrefix === registryPrefix) return store
   return withKeyPrefix(store, { from: registryPrefix, to: flags.etcdPrefix })
 }

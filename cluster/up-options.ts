@@ -2,10 +2,10 @@
 
 import { formatTime, sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { CliError } from './cli-error.ts'
 import type { ClusterFile, ClusterShape, EtcdEngine, RuntimeChoice } from './cluster-file.ts'
-import { hostPorts, type PlanWish, planCluster } from './cluster-plan.ts'
+import { hostPorts, type PlanOptions, planCluster } from './cluster-plan.ts'
 import { allClusters } from './location.ts'
 import { chooseNetworkIndex } from './network/node-network.ts'
 import { type NodeSettings, settleNodeSettings } from './node-settings.ts'
@@ -15,7 +15,7 @@ import type { Shell } from './shell.ts'
 import { version } from './version.ts'
 
 /** What the flags say; undefined: as it was, or the default. */
-export interface UpWish extends NodeSettings {
+export interface UpOptions extends NodeSettings {
   readonly name: string
   readonly members?: number | undefined
   readonly apiservers?: number | undefined
@@ -36,67 +36,69 @@ const settleTimeoutMs = 1_000
 const defaultShape: ClusterShape = { members: 3, apiservers: 2, nodes: 1, fakeNodes: 0 }
 
 /** The cluster as it shall be, and the port that stood in the way, if one did. @throws CliError */
-export async function settleCluster(
-  powers: Powers,
+export async function resolveCluster(
+  platform: Platform,
   shell: Shell,
   options: {
-    readonly wish: UpWish
+    readonly requested: UpOptions
     readonly dir: string
     readonly existing: ClusterFile | undefined
     readonly runtime: RuntimeChoice
   },
 ): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
-  const { wish, existing, runtime } = options
+  const { requested, existing, runtime } = options
   const schedulerConfig = await settleSchedulerConfig(
     shell,
-    wish.schedulerConfig ?? existing?.schedulerConfig,
+    requested.schedulerConfig ?? existing?.schedulerConfig,
   )
-  const nodeSettings = settleNodeSettings(powers.files, {
-    asked: wish,
+  const nodeSettings = settleNodeSettings(platform.files, {
+    asked: requested,
     before: existing?.nodeSettings,
     cwd: shell.cwd,
   })
-  const others = allClusters(shell, powers.files).filter((found) => found.dir !== options.dir)
+  const others = allClusters(shell, platform.files).filter((found) => found.dir !== options.dir)
   const networkIndex =
     runtime.kind === 'fake'
       ? undefined
       : await settleNetwork(
-          powers,
+          platform,
           existing,
           others.map((one) => one.cluster),
         )
-  const plan = (basePort: number): PlanWish => ({
-    name: existing?.name ?? wish.name,
-    id: existing?.id ?? toHex(powers.random.bytes(3)),
-    token: existing?.token ?? toHex(powers.random.bytes(16)),
-    createdAt: existing?.createdAt ?? formatTime(powers.clock.wallMs()),
+  const plan = (basePort: number): PlanOptions => ({
+    name: existing?.name ?? requested.name,
+    id: existing?.id ?? toHex(platform.random.bytes(3)),
+    token: existing?.token ?? toHex(platform.random.bytes(16)),
+    createdAt: existing?.createdAt ?? formatTime(platform.clock.wallMs()),
     skediaVersion: version,
-    shape: settleShape(wish, existing),
+    shape: settleShape(requested, existing),
     basePort,
     runtime,
     networkIndex,
-    etcd: wish.etcd ?? existing?.etcd,
-    dnsUpstreams: wish.dnsUpstreams ?? existing?.dnsUpstreams,
+    etcd: requested.etcd ?? existing?.etcd,
+    dnsUpstreams: requested.dnsUpstreams ?? existing?.dnsUpstreams,
     schedulerConfig,
-    featureGates: wish.featureGates ?? existing?.featureGates,
+    featureGates: requested.featureGates ?? existing?.featureGates,
     nodeSettings,
     isDualStack:
-      wish.ipFamily === undefined ? existing?.network?.ipv6 !== undefined : wish.ipFamily === 'dual',
+      requested.ipFamily === undefined
+        ? existing?.network?.ipv6 !== undefined
+        : requested.ipFamily === 'dual',
   })
-  if (existing && (wish.basePort ?? existing.basePort) === existing.basePort) {
+  if (existing && (requested.basePort ?? existing.basePort) === existing.basePort) {
     const same = planCluster(plan(existing.basePort))
-    const busy = await stillBusy(powers, hostPorts(same))
+    const busy = await stillBusy(platform, hostPorts(same))
     if (busy === undefined) return { cluster: same, conflict: undefined }
-    const conflict = { ...busy, holder: await holderOf(powers.processes, busy.port) }
-    const { basePort } = await chooseBasePort(powers, searchOptions(undefined))
+    const conflict = { ...busy, holder: await holderOf(platform.processes, busy.port) }
+    const { basePort } = await chooseBasePort(platform, searchOptions(undefined))
     return { cluster: planCluster(plan(basePort)), conflict }
   }
-  const { basePort, conflict } = await chooseBasePort(powers, searchOptions(wish.basePort))
+  const { basePort, conflict } = await chooseBasePort(platform, searchOptions(requested.basePort))
   return { cluster: planCluster(plan(basePort)), conflict }
 
-  function searchOptions(wished: number | undefined) {
+  function searchOptions(requested: number | undefined) {
     return {
-      wished,
+      requested,
       reserved: new Set(others.flatMap((found) => hostPorts(found.cluster).map((named) => named.port))),
       plan: (basePort: number) => hostPorts(planCluster(plan(basePort))),
     }
@@ -107,12 +109,12 @@ export async function settleCluster(
  * A port that stays busy. A process of an earlier run that was just killed may hold its sockets for a moment
  * after its main thread is gone: that is no reason to move a cluster.
  */
-async function stillBusy(powers: Powers, ports: readonly NamedPort[]): Promise<NamedPort | undefined> {
-  const deadlineMs = powers.clock.monotonicMs() + settleTimeoutMs
+async function stillBusy(platform: Platform, ports: readonly NamedPort[]): Promise<NamedPort | undefined> {
+  const deadlineMs = platform.clock.monotonicMs() + settleTimeoutMs
   for (;;) {
-    const [busy] = await busyPorts(powers, ports)
-    if (busy === undefined || powers.clock.monotonicMs() > deadlineMs) return busy
-    await sleep(powers.clock, 20)
+    const [busy] = await busyPorts(platform, ports)
+    if (busy === undefined || platform.clock.monotonicMs() > deadlineMs) return busy
+    await sleep(platform.clock, 20)
   }
 }
 
@@ -127,15 +129,15 @@ async function settleSchedulerConfig(shell: Shell, path: string | undefined): Pr
 }
 
 /** Members are fixed at creation; everything else may grow and shrink from one start to the next. */
-function settleShape(wish: UpWish, existing: ClusterFile | undefined): ClusterShape {
-  const before = existing?.shape ?? (wish.etcd ? { ...defaultShape, members: 0 } : defaultShape)
-  if (existing !== undefined && wish.etcd !== undefined && existing.etcd === undefined)
+function settleShape(requested: UpOptions, existing: ClusterFile | undefined): ClusterShape {
+  const before = existing?.shape ?? (requested.etcd ? { ...defaultShape, members: 0 } : defaultShape)
+  if (existing !== undefined && requested.etcd !== undefined && existing.etcd === undefined)
     throw hasOwnStore(existing)
   const shape = {
-    members: wish.members ?? before.members,
-    apiservers: wish.apiservers ?? before.apiservers,
-    nodes: wish.nodes ?? before.nodes,
-    fakeNodes: wish.fakeNodes ?? before.fakeNodes,
+    members: requested.members ?? before.members,
+    apiservers: requested.apiservers ?? before.apiservers,
+    nodes: requested.nodes ?? before.nodes,
+    fakeNodes: requested.fakeNodes ?? before.fakeNodes,
   }
   if (existing === undefined || existing.shape.members === shape.members) return shape
   throw new CliError({
@@ -162,10 +164,10 @@ function hasOwnStore(existing: ClusterFile): CliError {
 }
 
 async function settleNetwork(
-  powers: Powers,
+  platform: Platform,
   existing: ClusterFile | undefined,
   others: readonly ClusterFile[],
 ): Promise<number> {
   if (existing?.network !== undefined) return existing.network.index
-  return chooseNetworkIndex(powers, new Set(others.flatMap((cluster) => cluster.network?.index ?? [])))
+  return chooseNetworkIndex(platform, new Set(others.flatMap((cluster) => cluster.network?.index ?? [])))
 }

@@ -6,7 +6,7 @@
 import { isArray, valueAt } from '../api/meta/json.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { TlsIdentity } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { ClusterFile } from './cluster-file.ts'
 import { endpointOf } from './configuration.ts'
 import { fetchText } from './health/http-text.ts'
@@ -32,17 +32,17 @@ const kinds = [
 ] as const
 
 /** One sentence for the terminal; undefined when nothing has woken up. Never throws. */
-export async function awakened(
-  powers: Pick<Powers, 'clock' | 'network'>,
+export async function upgradeNotice(
+  platform: Pick<Platform, 'clock' | 'network'>,
   { cluster, before }: { readonly cluster: ClusterFile; readonly before: ClusterFile | undefined },
   adminTls: TlsIdentity,
 ): Promise<string | undefined> {
   if (before?.skediaVersion !== sleepingRelease) return undefined
-  const client = powers.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
   const request = (path: string) => ({ method: 'GET', url: `${endpointOf(cluster)}${path}`, timeoutMs })
   try {
     const answers = await Promise.all(
-      kinds.map(async (path) => described(path, (await fetchText(powers, client, request(path))).text)),
+      kinds.map(async (path) => described(path, (await fetchText(platform, client, request(path))).text)),
     )
     const found = answers.filter((answer) => answer !== undefined)
     if (found.length === 0) return undefined

@@ -58,21 +58,21 @@ const objects: readonly (readonly [string, string, object])[] = [
 void t.test('controllers do their work with the rights of their own accounts', async (t) => {
   const sim = new SimWorld(51n)
   const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
-  const powers = world.powersOn('c1')
+  const platform = world.platformOn('c1')
   const servers = ['https://a1:6443']
-  const root = createApiClient(powers, {
+  const root = createApiClient(platform, {
     servers,
     tls: simIdentity(authority, 'system:kube-controller-manager'),
     userAgent: 'manager',
   })
-  const accounts = createAccountClients(powers, {
+  const accounts = createAccountClients(platform, {
     root,
     namespace: 'kube-system',
     servers,
     certificateAuthority: authority,
     userAgent: 'manager',
   })
-  const manager = await startControllerManager(powers, {
+  const manager = await startControllerManager(platform, {
     identity: 'c1',
     client: root,
     clientOf: (account) => accounts.for(account),

@@ -1,6 +1,6 @@
 /** The front door of the controllers. */
 export { controllers as controllerCatalog } from './catalog.ts'
-export type { ControllerManagerConfig, ControllerPowers } from './framework/controller.ts'
+export type { ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
 export {
   type ControllerManager,
   type ControllerManagerStatus,

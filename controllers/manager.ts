@@ -8,11 +8,11 @@
  */
 import { runLeaderElection } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import type { Component } from '../platform/powers.ts'
+import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { controllers } from './catalog.ts'
 import { createContext } from './framework/context.ts'
-import type { Controller, ControllerManagerConfig, ControllerPowers } from './framework/controller.ts'
+import type { Controller, ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
 import { poolsOf } from './node-ipam.ts'
 
 /** The Lease in kube-system. */
@@ -51,19 +51,19 @@ export function chooseControllers(
 
 /** Starts a manager; it serves (stands by) when the promise resolves. */
 export async function startControllerManager(
-  powers: ControllerPowers,
+  platform: ControllerPlatform,
   config: ControllerManagerConfig,
 ): Promise<ControllerManager> {
   const chosen = chooseControllers([...controllers, ...(config.cloudControllers ?? [])], config.controllers)
   poolsOf(config) // a wrong cluster CIDR is refused now, not when the lead is won
   let isRunning = false
-  const election = runLeaderElection(powers, {
+  const election = runLeaderElection(platform, {
     client: config.client,
     leaseName,
     identity: config.identity,
     timings: config.leaderElection,
     onStartedLeading: async (signal) => {
-      await runTerm(powers, config, { chosen, signal, onRunning: () => (isRunning = true) })
+      await runTerm(platform, config, { chosen, signal, onRunning: () => (isRunning = true) })
       isRunning = false
     },
   })
@@ -81,15 +81,15 @@ export async function startControllerManager(
 
 /** One term of leadership: resolves when `signal` has aborted and everything has ended. */
 async function runTerm(
-  powers: ControllerPowers,
+  platform: ControllerPlatform,
   config: ControllerManagerConfig,
   term: { chosen: readonly Controller[]; signal: AbortSignal; onRunning: () => void },
 ): Promise<void> {
   const tasks = new TaskGroup((error, name) => {
-    powers.log.error('a controller task failed', { task: name, error: messageOf(error) })
-    powers.fatal(error)
+    platform.log.error('a controller task failed', { task: name, error: messageOf(error) })
+    platform.fatal(error)
   })
-  const running = createContext(powers, config, tasks)
+  const running = createContext(platform, config, tasks)
   const ended = new Promise<void>((resolve) => {
     if (term.signal.aborted) resolve()
     term.signal.addEventListener('abort', () => resolve(), { once: true })
@@ -99,7 +99,7 @@ async function runTerm(
     const started = running.start().then(term.onRunning)
     // A term may end before its caches are filled; the start then rejects with the group's end.
     started.catch((error: unknown) => {
-      if (!tasks.isClosed) powers.fatal(error instanceof Error ? error : new Error(String(error)))
+      if (!tasks.isClosed) platform.fatal(error instanceof Error ? error : new Error(String(error)))
     })
     await ended
   } finally {

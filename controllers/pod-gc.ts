@@ -96,7 +96,7 @@ async function findGoneNodes(
   missingSinceMs: Map<string, number>,
   options: { pods: readonly Pod[]; hasNode: (name: string) => boolean; signal: AbortSignal },
 ): Promise<ReadonlySet<string>> {
-  const nowMs = context.powers.clock.monotonicMs()
+  const nowMs = context.platform.clock.monotonicMs()
   const named = new Set(options.pods.filter(isPodScheduled).map(({ spec }) => spec?.nodeName ?? ''))
   for (const name of missingSinceMs.keys())
     if (!named.has(name) || options.hasNode(name)) missingSinceMs.delete(name)

@@ -120,7 +120,7 @@ export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Co
         const owner = controllerOf(set)
         return owner ? [owner.uid] : []
       })
-      const expectations = new Expectations(context.powers.clock)
+      const expectations = new Expectations(context.platform.clock)
       const queue = context.reconciler(kind.resource.kind.toLowerCase(), {
         reconcile: (key, signal) => reconcile({ context, kind, expectations, key, signal }),
       })

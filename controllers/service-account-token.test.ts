@@ -39,7 +39,7 @@ t.test('a token is three parts that the public key verifies', (t) => {
   const { crypto } = new SimWorld(1n).startProcess({
     name: 'p',
     machine: new SimWorld(1n).machine('p'),
-  }).powers
+  }).platform
   const key = simTokenKey('tokens')
   const [header = '', claims = '', signature = ''] = signToken(crypto, key.privateKey, { sub: 'x' }).split(
     '.',

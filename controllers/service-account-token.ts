@@ -118,7 +118,7 @@ async function reconcile(
   const account =
     cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
   const sign = (claims: Readonly<Record<string, string>>) =>
-    signToken(context.powers.crypto, privateKey, claims)
+    signToken(context.platform.crypto, privateKey, claims)
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
   const resource = context.client.resource(secrets, namespace)
   const { uid, resourceVersion } = secret.metadata

@@ -3,11 +3,11 @@ import { SimWorld } from '../platform/sim/index.ts'
 import { Feed } from './feed.ts'
 import type { StreamEvent } from './protocol.ts'
 import { emptyRecording, readEvents, record } from './recording.ts'
-import { frameAt, hello, objectsWith } from './testing/made-up.ts'
+import { frameAt, hello, objectsWith } from './testing/fixtures.ts'
 
 function setUp() {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'supervisor', machine: world.machine('host') }).powers
+  const { clock } = world.startProcess({ name: 'supervisor', machine: world.machine('host') }).platform
   const observers: { publish: (event: StreamEvent) => void; isClosed: boolean }[] = []
   const feed = new Feed(clock, (publish) => {
     const observer = { publish, isClosed: false }

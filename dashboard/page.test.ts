@@ -4,8 +4,8 @@
 import t from 'tap'
 import type { Command } from './protocol.ts'
 import { openPage } from './testing/browser.ts'
-import { frameAt, objectsWith } from './testing/made-up.ts'
-import { serveMadeUp } from './testing/made-up-server.ts'
+import { frameAt, objectsWith } from './testing/fixtures.ts'
+import { serveMadeUp } from './testing/fake-server.ts'
 
 const timeout = 200_000
 t.setTimeout(timeout)

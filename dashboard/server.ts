@@ -10,7 +10,7 @@
 import { fieldOf } from '../api/meta/json.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpResponse } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { Feed, type Observe } from './feed.ts'
 import { pageFiles } from './page-files.ts'
 import { clusterActions, type Command, linkActions, memberActions, processActions } from './protocol.ts'
@@ -40,18 +40,18 @@ const policy =
 
 /** `pageDir` holds the built page. */
 export function createDashboard(
-  powers: Pick<Powers, 'clock' | 'files'>,
+  platform: Pick<Platform, 'clock' | 'files'>,
   subject: Subject,
   pageDir: string,
 ): Dashboard {
-  const feed = new Feed(powers.clock, subject.observe)
+  const feed = new Feed(platform.clock, subject.observe)
   return {
     answer: async (request) => {
       const { method } = request
       const url = new URL(`http://localhost${request.url}`)
       const file = method === 'GET' ? pageFiles.get(url.pathname) : undefined
       if (file !== undefined)
-        return respond(200, file.type, powers.files.readBytes(`${pageDir}/${file.name}`))
+        return respond(200, file.type, platform.files.readBytes(`${pageDir}/${file.name}`))
       switch (`${method} ${url.pathname}`) {
         case 'GET /events':
           return respond(200, 'application/x-ndjson', feed.subscribe())

@@ -1,7 +1,7 @@
 import t from 'tap'
 import type { Frame } from './protocol.ts'
 import { tell } from './story.ts'
-import { frameAt, killedTick } from './testing/made-up.ts'
+import { frameAt, killedTick } from './testing/fixtures.ts'
 
 const storyOf = (...frames: readonly Frame[]) =>
   frames.flatMap((frame, index) => tell(frames[index - 1], frame)).map(({ text }) => text)

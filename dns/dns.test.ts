@@ -29,14 +29,14 @@ interface Setup {
 async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<Setup> {
   const world = await testWorld(seed)
   const { process: host } = world.client('n1')
-  host.powers.files.makeDirectory('/node')
+  host.platform.files.makeDirectory('/node')
   const { process: pod } = world.client('pod')
   const start: Setup['start'] = (name, withInformers) => {
     const process = world.world.startProcess({ name, machine: host.machine })
     const { client } = world.client(`${name}-client`)
-    const tasks = new TaskGroup((error) => process.powers.fatal(error))
-    const informers = withInformers ? createInformers(process.powers, client, tasks) : undefined
-    const dns = startDns(process.powers, {
+    const tasks = new TaskGroup((error) => process.platform.fatal(error))
+    const informers = withInformers ? createInformers(process.platform, client, tasks) : undefined
+    const dns = startDns(process.platform, {
       address,
       domain: 'cluster.local',
       upstreams,
@@ -48,7 +48,7 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
   }
   const keeper = start('p1', true)
   const ask: Setup['ask'] = (name, more = {}) =>
-    world.settle(lookUp(pod.powers.network, { server: address, name, ...more }))
+    world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
   world.cluster.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
   await world.until(() => keeper.dns.isServing(), 'the keeper')
   return { world, keeper, ask, start }
@@ -117,7 +117,7 @@ void t.test('other names are asked outside once, and what has no answer there ha
   const outsideAddress = { host: 'outside', port: 53 }
   const { world, ask } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
   const { process } = world.client('outside')
-  const outside = await startOutside(process.powers.network, outsideAddress, outsideRecords)
+  const outside = await startOutside(process.platform.network, outsideAddress, outsideRecords)
   t.same((await ask('example.org')).records, ['A 192.0.2.1'])
   t.same((await ask('EXAMPLE.org')).records, ['A 192.0.2.1'])
   t.same(outside.asked, ['example.org'], 'it is remembered')
@@ -153,22 +153,22 @@ void t.test('a server that asks us what we ask it is refused: questions do not g
 void t.test('name servers that only the host’s loopback has are reached by way of the relay', async (t) => {
   const world = await testWorld(8n)
   const { process: host } = world.client('host')
-  host.powers.files.makeDirectory('/etc')
-  host.powers.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
-  await startOutside(host.powers.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
-  const relay = startRelay(host.powers, { host: 'bridge', port: 53 })
+  host.platform.files.makeDirectory('/etc')
+  host.platform.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
+  await startOutside(host.platform.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
+  const relay = startRelay(host.platform, { host: 'bridge', port: 53 })
   const { process: node } = world.client('n1')
-  node.powers.files.makeDirectory('/etc')
-  node.powers.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
-  const tasks = new TaskGroup((error) => node.powers.fatal(error))
-  const informers = createInformers(node.powers, world.client('n1-client').client, tasks)
+  node.platform.files.makeDirectory('/etc')
+  node.platform.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
+  const tasks = new TaskGroup((error) => node.platform.fatal(error))
+  const informers = createInformers(node.platform, world.client('n1-client').client, tasks)
   const config = { address, domain: 'cluster.local', upstreams: undefined, stateFile: undefined, informers }
-  const dns = startDns(node.powers, { ...config, relay: 'bridge' })
+  const dns = startDns(node.platform, { ...config, relay: 'bridge' })
   informers.start()
   await world.until(() => dns.isServing(), 'the name server')
   await world.world.run(500)
-  const { powers } = world.client('pod').process
-  const answer = await world.settle(lookUp(powers.network, { server: address, name: 'example.org' }))
+  const { platform } = world.client('pod').process
+  const answer = await world.settle(lookUp(platform.network, { server: address, name: 'example.org' }))
   t.same(answer.records, ['A 192.0.2.1'])
   await world.settle(relay.close())
   t.same(world.world.violations, [])

@@ -6,13 +6,13 @@ import type { Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
-import type { Component, Powers } from '../platform/powers.ts'
+import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { LastKnownNames, type WatchedNames, watchNames } from './name-sources.ts'
 import { NameServer } from './name-server.ts'
 import type { Names } from './names.ts'
-import { Seat } from './seat.ts'
+import { FailoverListener } from './failover-listener.ts'
 import { followUpstreams } from './upstreams.ts'
 
 export interface DnsConfig {
@@ -34,7 +34,7 @@ export interface Dns extends Component {
   isServing(): boolean
 }
 
-export type DnsPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'files' | 'log'>
+export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log'>
 
 const pollMs = 20
 /** Writing may take a fiftieth of the time. */
@@ -42,16 +42,16 @@ const writeShare = 50
 const writeIntervalMinMs = 500
 
 /** Opens its address in the background: it may not be there yet. */
-export function startDns(powers: DnsPowers, config: DnsConfig): Dns {
-  const { clock, files } = powers
+export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
+  const { clock, files } = platform
   const watched = config.informers && watchNames(config.informers)
   const written = config.stateFile === undefined ? undefined : new LastKnownNames(files, config.stateFile)
-  const identity = uuid(powers.random)
+  const identity = uuid(platform.random)
   const names = (): Names | undefined => (watched?.hasSynced() ? watched.table() : written?.read())
-  const server = new NameServer(powers, {
+  const server = new NameServer(platform, {
     zone: { domain: config.domain.toLowerCase(), serverAddress: config.address.host },
     identity,
-    upstreams: followUpstreams(powers, {
+    upstreams: followUpstreams(platform, {
       named: config.upstreams,
       relay: config.relay,
       ownAddress: config.address.host,
@@ -64,14 +64,14 @@ export function startDns(powers: DnsPowers, config: DnsConfig): Dns {
       }
     },
   })
-  const seat = new Seat(powers, {
+  const seat = new FailoverListener(platform, {
     address: config.address,
     isKeeper: watched !== undefined,
     identity,
     respond: (bytes, from, transport) => server.respond(bytes, from, transport),
   })
-  const tasks = new TaskGroup((error) => powers.log.warn('names are no longer written down', { error }))
-  if (watched && written) tasks.run('writing', (signal) => keepWritten(powers, watched, written, signal))
+  const tasks = new TaskGroup((error) => platform.log.warn('names are no longer written down', { error }))
+  if (watched && written) tasks.run('writing', (signal) => keepWritten(platform, watched, written, signal))
   seat.start()
   return {
     isServing: () => seat.isServing,
@@ -83,12 +83,12 @@ export function startDns(powers: DnsPowers, config: DnsConfig): Dns {
 
 /** After every change, but not all the time. */
 async function keepWritten(
-  powers: DnsPowers,
+  platform: DnsPlatform,
   watched: WatchedNames,
   written: LastKnownNames,
   signal: AbortSignal,
 ): Promise<void> {
-  const { clock, log } = powers
+  const { clock, log } = platform
   let version = -1
   for (;;) {
     const startMs = clock.monotonicMs()

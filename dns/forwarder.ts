@@ -19,14 +19,14 @@ export interface ForwarderOptions {
   readonly upstreams: () => readonly Address[]
 }
 
-export type ForwarderPowers = {
+export type ForwarderPlatform = {
   readonly clock: Clock
   readonly random: Random
   readonly network: Pick<Network, 'openDatagrams' | 'dialBytes'>
 }
 
 /** A server that says nothing for so long is asked no further. */
-const patienceMs = 1_000
+const waitMsMax = 1_000
 /** Clients give up after five seconds. */
 const roundsMax = 2
 const avoidMs = 10_000
@@ -43,15 +43,15 @@ interface Remembered {
 }
 
 export class Forwarder {
-  readonly #powers: ForwarderPowers
+  readonly #platform: ForwarderPlatform
   readonly #options: ForwarderOptions
   readonly #remembered = new Map<string, Remembered>()
   readonly #inFlight = new Map<string, Promise<Uint8Array | undefined>>()
   /** When a server last kept silent. */
   readonly #silentMs = new Map<string, number>()
 
-  constructor(powers: ForwarderPowers, options: ForwarderOptions) {
-    this.#powers = powers
+  constructor(platform: ForwarderPlatform, options: ForwarderOptions) {
+    this.#platform = platform
     this.#options = options
   }
 
@@ -80,7 +80,7 @@ export class Forwarder {
   #recall(key: string): Uint8Array | undefined {
     const found = this.#remembered.get(key)
     if (found === undefined) return undefined
-    const ageMs = this.#powers.clock.monotonicMs() - found.atMs
+    const ageMs = this.#platform.clock.monotonicMs() - found.atMs
     if (ageMs < found.lifetimeMs) return aged(found.reply, Math.floor(ageMs / 1000))
     this.#remembered.delete(key)
     return undefined
@@ -92,7 +92,7 @@ export class Forwarder {
     if (lifetimeMs === 0 || this.#remembered.has(key)) return
     const [oldest] = this.#remembered.keys()
     if (this.#remembered.size >= rememberedMax && oldest !== undefined) this.#remembered.delete(oldest)
-    this.#remembered.set(key, { reply, atMs: this.#powers.clock.monotonicMs(), lifetimeMs })
+    this.#remembered.set(key, { reply, atMs: this.#platform.clock.monotonicMs(), lifetimeMs })
   }
 
   async #askAll(query: Query): Promise<Uint8Array | undefined> {
@@ -101,7 +101,7 @@ export class Forwarder {
       for (const server of this.#inOrder()) {
         const reply = await this.#askOne(server, query)
         if (reply === undefined) {
-          this.#silentMs.set(formatAddress(server), this.#powers.clock.monotonicMs())
+          this.#silentMs.set(formatAddress(server), this.#platform.clock.monotonicMs())
           continue
         }
         if ((viewOf(reply).getUint16(2) & 15) !== serverFailure) return reply
@@ -113,7 +113,7 @@ export class Forwarder {
   }
 
   #inOrder(): readonly Address[] {
-    const nowMs = this.#powers.clock.monotonicMs()
+    const nowMs = this.#platform.clock.monotonicMs()
     const isSilent = (server: Address) => {
       const sinceMs = this.#silentMs.get(formatAddress(server))
       return sinceMs !== undefined && nowMs - sinceMs < avoidMs
@@ -123,7 +123,7 @@ export class Forwarder {
   }
 
   async #askOne(server: Address, query: Query): Promise<Uint8Array | undefined> {
-    const id = this.#powers.random.int(0x10000)
+    const id = this.#platform.random.int(0x10000)
     try {
       const reply = await this.#overDatagrams(server, query, id)
       if (reply === undefined || !isTruncated(reply)) return checked(reply)
@@ -138,14 +138,14 @@ export class Forwarder {
     const answered = new Promise<Uint8Array | undefined>((resolve) => {
       settle = resolve
     })
-    const port = await this.#powers.network.openDatagrams({
+    const port = await this.#platform.network.openDatagrams({
       address: { host: server.host.includes(':') ? '::' : '0.0.0.0', port: 0 },
       onDatagram: (bytes, from) => {
         const isFromServer = from.port === server.port && from.host === server.host
         if (isFromServer && isReplyTo(bytes, query, id)) settle(bytes.slice())
       },
     })
-    const timer = this.#powers.clock.setTimer(patienceMs, () => settle(undefined))
+    const timer = this.#platform.clock.setTimer(waitMsMax, () => settle(undefined))
     try {
       port.send(writeQuery(query, id), server)
       return await answered
@@ -156,14 +156,14 @@ export class Forwarder {
   }
 
   async #overStream(server: Address, query: Query, id: number): Promise<Uint8Array | undefined> {
-    const { clock, network } = this.#powers
-    const connection = await network.dialBytes({ address: server, timeoutMs: patienceMs })
+    const { clock, network } = this.#platform
+    const connection = await network.dialBytes({ address: server, timeoutMs: waitMsMax })
     const late = new AbortController()
     try {
       const reply = firstReply(connection, query, id)
       reply.catch(() => {}) // the time may be over first
       await connection.write(framed(writeQuery(query, id)))
-      return await Promise.race([reply, sleep(clock, patienceMs, late.signal).then(() => undefined)])
+      return await Promise.race([reply, sleep(clock, waitMsMax, late.signal).then(() => undefined)])
     } finally {
       late.abort(new Error('the other server has answered'))
       connection.cancel()

@@ -6,7 +6,7 @@ import type { Answer, RecordType } from 'dns-packet'
 import { withDeadline } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
 import { answerQuestion, authorityOf, type Reply, type ZoneFacts } from './answer.ts'
-import { Forwarder, type ForwarderOptions, type ForwarderPowers } from './forwarder.ts'
+import { Forwarder, type ForwarderOptions, type ForwarderPlatform } from './forwarder.ts'
 import {
   type Query,
   queryFor,
@@ -37,14 +37,14 @@ const namesTimeoutMs = 4_000
 const followsMax = 8
 
 export class NameServer {
-  readonly #powers: ForwarderPowers
+  readonly #platform: ForwarderPlatform
   readonly #options: NameServerOptions
   readonly #forwarder: Forwarder
 
-  constructor(powers: ForwarderPowers, options: NameServerOptions) {
-    this.#powers = powers
+  constructor(platform: ForwarderPlatform, options: NameServerOptions) {
+    this.#platform = platform
     this.#options = options
-    this.#forwarder = new Forwarder(powers, options)
+    this.#forwarder = new Forwarder(platform, options)
   }
 
   /** Undefined for what deserves no answer. */
@@ -80,7 +80,7 @@ export class NameServer {
   }
 
   async #names(): Promise<Names | undefined> {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     try {
       return await withDeadline(
         { clock, timeoutMs: namesTimeoutMs, attempted: 'the first list of Services' },
@@ -123,7 +123,7 @@ export class NameServer {
   /** Many clients take the first of several addresses: each is to be the first now and then. */
   #mixed(answers: readonly Answer[]): readonly Answer[] {
     if (answers.length < 2) return answers
-    const start = this.#powers.random.int(answers.length)
+    const start = this.#platform.random.int(answers.length)
     return [...answers.slice(start), ...answers.slice(0, start)]
   }
 }

@@ -5,39 +5,39 @@
  */
 import { sleep } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
-import type { Component, Powers } from '../platform/powers.ts'
+import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
 import { isLocalOnly, isLoopback, nameServersIn, resolverText } from '../platform/resolver-file.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { NameServer } from './name-server.ts'
 import { NameTable } from './names.ts'
-import { Seat } from './seat.ts'
+import { FailoverListener } from './failover-listener.ts'
 
-type RelayPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'files' | 'log'>
+type RelayPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log'>
 
 const lookMs = 5_000
 const dnsPort = 53
 
 /** Opens `address` once the machine's resolv.conf names nobody else; the address may appear later. */
-export function startRelay(powers: RelayPowers, address: Address): Component {
+export function startRelay(platform: RelayPlatform, address: Address): Component {
   const tasks = new TaskGroup((error) =>
-    powers.log.warn('the name servers of the loopback are out of reach', { error }),
+    platform.log.warn('the name servers of the loopback are out of reach', { error }),
   )
-  let seat: Seat | undefined
+  let seat: FailoverListener | undefined
   tasks.run('relay', async (signal) => {
-    while (!isLocalOnly(resolverText(powers.files))) await sleep(powers.clock, lookMs, signal)
-    const identity = uuid(powers.random)
-    const server = new NameServer(powers, {
+    while (!isLocalOnly(resolverText(platform.files))) await sleep(platform.clock, lookMs, signal)
+    const identity = uuid(platform.random)
+    const server = new NameServer(platform, {
       zone: undefined,
       names: async () => new NameTable(),
       identity,
       upstreams: () =>
-        nameServersIn(resolverText(powers.files))
+        nameServersIn(resolverText(platform.files))
           .filter(isLoopback)
           .map((host) => ({ host, port: dnsPort })),
     })
     const respond = server.respond.bind(server)
-    seat = new Seat(powers, { address, isKeeper: true, identity, respond })
+    seat = new FailoverListener(platform, { address, isKeeper: true, identity, respond })
     seat.start()
   })
   return {

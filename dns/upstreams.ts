@@ -14,7 +14,7 @@ const dnsPort = 53
 
 /** The servers of this moment. `ownAddress` is never among them: that would be a question to itself. */
 export function followUpstreams(
-  powers: { readonly clock: Clock; readonly files: Files; readonly log: Log },
+  platform: { readonly clock: Clock; readonly files: Files; readonly log: Log },
   options: {
     readonly named: readonly Address[] | undefined
     /** Reaches servers that only the host's loopback has. */
@@ -28,16 +28,16 @@ export function followUpstreams(
   let readMs: number | undefined
   let hasWarned = false
   return () => {
-    const nowMs = powers.clock.monotonicMs()
+    const nowMs = platform.clock.monotonicMs()
     if (readMs !== undefined && nowMs - readMs < rereadMs) return known
     readMs = nowMs
-    const listed = nameServersIn(resolverText(powers.files, relay))
+    const listed = nameServersIn(resolverText(platform.files, relay))
     known = listed
       .filter((host) => !isLoopback(host) && host !== ownAddress)
       .map((host) => ({ host, port: dnsPort }))
     if (known.length === 0 && !hasWarned) {
       hasWarned = true
-      powers.log.warn('names outside of the cluster cannot be found: no name server that pods can reach', {
+      platform.log.warn('names outside of the cluster cannot be found: no name server that pods can reach', {
         found: listed.join(' ') || 'an empty resolv.conf',
         fix: 'skedia up --dns-upstream <ip>',
       })

@@ -10,7 +10,7 @@ const optType = 41
 const soaType = 6
 const truncatedBit = 0x02
 
-interface RecordPlace {
+interface RecordOffset {
   /** 0: answers, 1: authorities, 2: additionals. */
   readonly section: number
   readonly type: number
@@ -59,9 +59,9 @@ export function endOfQuestion(bytes: Uint8Array): number {
 }
 
 /** All records, in order. @throws WireError */
-function recordPlaces(bytes: Uint8Array): readonly RecordPlace[] {
+function recordOffsets(bytes: Uint8Array): readonly RecordOffset[] {
   const view = viewOf(bytes)
-  const places: RecordPlace[] = []
+  const places: RecordOffset[] = []
   let at = endOfQuestion(bytes)
   for (let section = 0; section < 3; section += 1) {
     for (let left = view.getUint16(6 + 2 * section); left > 0; left -= 1) {
@@ -82,7 +82,7 @@ function recordPlaces(bytes: Uint8Array): readonly RecordPlace[] {
  */
 export function fitted(bytes: Uint8Array, sizeMax: number): Uint8Array {
   if (bytes.length <= sizeMax) return bytes
-  const places = recordPlaces(bytes)
+  const places = recordOffsets(bytes)
   const opt = places.find(({ type, section }) => type === optType && section === 2)
   const room = sizeMax - (opt ? opt.end - opt.start : 0)
   const answers = places.filter(({ section }) => section === 0)
@@ -103,7 +103,7 @@ export function fitted(bytes: Uint8Array, sizeMax: number): Uint8Array {
 /** For how many seconds the answer holds: that of its shortest record; for "no", as RFC 2308 says. */
 export function lifetimeSeconds(bytes: Uint8Array): number {
   const view = viewOf(bytes)
-  const places = recordPlaces(bytes).filter(({ type }) => type !== optType)
+  const places = recordOffsets(bytes).filter(({ type }) => type !== optType)
   const answers = places.filter(({ section }) => section === 0)
   if (answers.length > 0) return Math.min(...answers.map(({ ttlAt }) => view.getUint32(ttlAt)))
   const authority = places.find(({ type, section }) => type === soaType && section === 1)
@@ -115,7 +115,7 @@ export function lifetimeSeconds(bytes: Uint8Array): number {
 export function aged(bytes: Uint8Array, seconds: number): Uint8Array {
   const copy = bytes.slice()
   const view = viewOf(copy)
-  for (const { type, ttlAt } of recordPlaces(copy))
+  for (const { type, ttlAt } of recordOffsets(copy))
     if (type !== optType) view.setUint32(ttlAt, Math.max(0, view.getUint32(ttlAt) - seconds))
   return copy
 }

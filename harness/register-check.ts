@@ -8,7 +8,7 @@ import type { ConsistencyCheck, StoreClients } from '../cluster/observer/consist
 import { numberMax, ScratchKeys } from '../cluster/observer/scratch-keys.ts'
 import type { Verdict } from '../dashboard/index.ts'
 import { sleep } from '../platform/clock.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { checkLinearizable } from './checkers/linearizable.ts'
 import { steps } from './history/history.ts'
 import { Recorder } from './history/recorder.ts'
@@ -21,16 +21,16 @@ const requestTimeoutMs = 1_000
 const deadEndsMax = 20_000
 
 export class RegisterCheck implements ConsistencyCheck {
-  readonly #powers: Pick<Powers, 'clock' | 'random'>
+  readonly #platform: Pick<Platform, 'clock' | 'random'>
   readonly #clients: StoreClients
   readonly #keys: ScratchKeys
   #round = 0
   #verdict: Verdict = { checked: 0, undecided: 0, violation: null }
 
-  constructor(powers: Pick<Powers, 'clock' | 'random'>, clients: StoreClients) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'clock' | 'random'>, clients: StoreClients) {
+    this.#platform = platform
     this.#clients = clients
-    this.#keys = new ScratchKeys('registers', powers.clock.wallMs())
+    this.#keys = new ScratchKeys('registers', platform.clock.wallMs())
   }
 
   get verdict(): Verdict {
@@ -40,7 +40,7 @@ export class RegisterCheck implements ConsistencyCheck {
   /** One call at a time. */
   async runRound(signal: AbortSignal): Promise<void> {
     const prefix = `${this.#keys.keyOf(++this.#round)}/`
-    const recorder = new Recorder(this.#powers.clock)
+    const recorder = new Recorder(this.#platform.clock)
     const sessions = [...this.#clients.members].map(
       ([name, client]) => new StoreSession(client, { name, prefix }),
     )
@@ -63,7 +63,7 @@ export class RegisterCheck implements ConsistencyCheck {
   }
 
   async #useRegister(recorder: Recorder, session: StoreSession, signal: AbortSignal): Promise<void> {
-    const { clock, random } = this.#powers
+    const { clock, random } = this.#platform
     const key = 'register'
     const endMs = clock.monotonicMs() + roundMs
     while (clock.monotonicMs() < endMs) {

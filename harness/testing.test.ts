@@ -13,7 +13,10 @@ t.test('a simulated run holds, and is the same run when it is replayed from its 
   t.ok(linearizable(run))
   const kept = readRun(createNodeFiles(), keep(run, 'one', runs))
   t.match(await replayRun(kept), { note: /same history/, run: { verdict: { result: 'held' } } })
-  await t.rejects(replayRun({ ...kept, scenario: {} }), { name: 'RunFolderError', message: /scenario.scope/ })
+  await t.rejects(replayRun({ ...kept, scenario: {} }), {
+    name: 'RunDirectoryError',
+    message: /scenario.scope/,
+  })
 })
 
 t.test("a task's wrong belief fails the property", async (t) => {

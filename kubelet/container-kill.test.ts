@@ -13,7 +13,7 @@ t.test('stop signals are named as images write them', async (t) => {
 
 t.test('a grace may become shorter, but not less than it takes to hear the signal', async (t) => {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).powers
+  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const nowMs = clock.wallMs()
   const grace = new Grace(clock, nowMs + 30_000)
   grace.shorten(nowMs + 10_000)

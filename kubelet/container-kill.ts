@@ -87,18 +87,18 @@ export async function killContainer(context: WorkerContext, request: KillRequest
   }
   if (grace.remainingMs > 0) await runPreStop(context, request)
   await runtime.kill(record.id, await stopSignalOf(context, record, container))
-  grace.holdUntil(context.powers.clock.wallMs() + graceMinMs)
+  grace.holdUntil(context.platform.clock.wallMs() + graceMinMs)
   while (grace.remainingMs > 0 && !(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason
     await grace.wait(grace.remainingMs, signal)
   }
-  const killedAtMs = context.powers.clock.monotonicMs()
+  const killedAtMs = context.platform.clock.monotonicMs()
   while (!(await hasEnded(context, record.id))) {
     if (signal.aborted) throw signal.reason
     await runtime.kill(record.id, 'SIGKILL')
     if (await hasEnded(context, record.id)) break
     await grace.wait(1000, signal)
-    if (context.powers.clock.monotonicMs() - killedAtMs > killedTimeoutMs) {
+    if (context.platform.clock.monotonicMs() - killedAtMs > killedTimeoutMs) {
       throw new Error(
         `container ${record.containerName} has not ended ${killedTimeoutMs / 1000} s after SIGKILL: it hangs in the kernel`,
       )

@@ -39,7 +39,7 @@ export type StartResult =
 
 /** The same container and attempt always have the same id, so no second one can be made by mistake. */
 export function containerIdOf(context: WorkerContext, podUid: string, name: string, attempt: number): string {
-  const bytes = context.powers.crypto.digest(`${podUid}/${name}/${attempt}`)
+  const bytes = context.platform.crypto.digest(`${podUid}/${name}/${attempt}`)
   return toHex(bytes)
 }
 

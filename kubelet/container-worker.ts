@@ -142,7 +142,7 @@ export class ContainerWorker implements ContainerWork {
       } catch (error) {
         // The plan asks for the same again at once, and a runtime that is down would be called without a
         // pause.
-        await sleep(this.#side.context.powers.clock, quickBackoff.initialMs, signal)
+        await sleep(this.#side.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {
         this.#operation = undefined
@@ -184,7 +184,7 @@ export class ContainerWorker implements ContainerWork {
     if ('waiting' in result) return this.#fail(result.waiting, result.isQuick ? quickBackoff : slowBackoff)
     this.#failure = undefined
     this.#hookFailure = result.hookFailure
-    if (attempt > 0) this.#crashBackoff = nextBackoff(this.#crashBackoff, context.powers.clock.wallMs())
+    if (attempt > 0) this.#crashBackoff = nextBackoff(this.#crashBackoff, context.platform.clock.wallMs())
   }
 
   async #resize(container: Container, record: ContainerRecord): Promise<void> {
@@ -208,7 +208,7 @@ export class ContainerWorker implements ContainerWork {
   async #kill(action: Extract<PodAction, { kind: 'kill-container' }>, signal: AbortSignal): Promise<void> {
     const { record, container, deadlineMs, reason } = action
     const { context } = this.#side
-    const grace = new Grace(context.powers.clock, deadlineMs)
+    const grace = new Grace(context.platform.clock, deadlineMs)
     this.#grace = grace
     const probe = this.findings?.failure?.probe ?? 'liveness'
     const messages: Readonly<Record<string, string>> = {
@@ -235,7 +235,7 @@ export class ContainerWorker implements ContainerWork {
   }
 
   #fail(waiting: Waiting, limits: BackoffLimits): void {
-    const nowMs = this.#side.context.powers.clock.wallMs()
+    const nowMs = this.#side.context.platform.clock.wallMs()
     this.#failure = { atMs: nowMs, backoff: nextBackoff(this.#failure?.backoff, nowMs, limits), waiting }
   }
 

@@ -3,7 +3,7 @@ import { messageOf } from '../platform/assert.ts'
 import {
   linuxMachineOf,
   type LinuxNodeHostOptions,
-  type LinuxNodePowers,
+  type LinuxNodePlatform,
   logDirDefault,
 } from './linux-node-host.ts'
 import type { NodeHost } from './node-host.ts'
@@ -26,15 +26,20 @@ interface CriNodeHostOptions
 
 /** Connects to the runtime and takes up what this node has in it. @throws Error when it does not answer */
 export async function createCriNodeHost(
-  powers: LinuxNodePowers,
+  platform: LinuxNodePlatform,
   options: CriNodeHostOptions,
 ): Promise<NodeHost<RemoteRuntime>> {
-  const { files, network } = powers
+  const { files, network } = platform
   const { endpoint, rootDir, podCidr, logDir = logDirDefault } = options
   files.makeDirectory(rootDir, { mode: 0o711 })
-  const machine = linuxMachineOf(powers, options, await machineFacts(powers, rootDir))
+  const machine = linuxMachineOf(platform, options, await machineFacts(platform, rootDir))
   const client = new RpcClient(network, endpoint)
-  const common = { ...powers, ...options, client, logs: new ContainerLogs({ ...powers, rootDir, logDir }) }
+  const common = {
+    ...platform,
+    ...options,
+    client,
+    logs: new ContainerLogs({ ...platform, rootDir, logDir }),
+  }
   try {
     const { name = 'cri', version = 'unknown' } = await client.call(cri.version, {})
     await client.call(cri.updateConfig, { config: { network: { podCidr } } })

@@ -2,13 +2,13 @@
 import { mkdtempSync } from 'node:fs'
 import t from 'tap'
 import { mountPointsUnder, unmountUnder } from '../platform/mounts.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { createLinuxNodeHost } from './linux-node-host.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'error' })
-const { files, processes } = powers
+const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+const { files, processes } = platform
 const dir = mkdtempSync('/tmp/skedia-safety-')
 const userFile = `${dir}/user/sub/file`
 files.makeDirectory(`${dir}/user/sub`)
@@ -16,7 +16,7 @@ files.write(userFile, 'precious')
 files.makeDirectory(`${dir}/real`)
 files.symlink('real', `${dir}/link`)
 t.teardown(async () => {
-  await unmountUnder(powers, dir)
+  await unmountUnder(platform, dir)
   files.remove(dir)
 })
 
@@ -52,7 +52,7 @@ t.test('a persistent volume is not deleted through a bind mount', async (t) => {
   const host = new LinuxStorageHost({ files, processes, rootDir: `${dir}/real` })
   await processes.run({ command: 'mount', args: ['--bind', `${dir}/user`, path], timeoutMs: 10_000 })
   await t.rejects(host.removeFolder(path), /is a mount point/)
-  await unmountUnder(powers, path)
+  await unmountUnder(platform, path)
   await host.removeFolder(path)
   t.same([files.exists(path), files.exists(userFile)], [false, true])
 })
@@ -66,7 +66,7 @@ t.test('a stray container directory kills no process that mentions its name or r
     `${rootDir}/containers/${name}/shim.json`,
     JSON.stringify({ shimPid: bystander.pid, shimStartTicks: 1 }),
   )
-  const host = await createLinuxNodeHost(powers, {
+  const host = await createLinuxNodeHost(platform, {
     rootDir,
     logDir: `${dir}/log`,
     podCidr: '10.251.0.0/24',

@@ -44,7 +44,7 @@ export async function ensureImage(
 ): Promise<{ readonly image: Image } | { readonly waiting: Waiting }> {
   const { container, pod, reference, signal } = options
   const name = container.image ?? ''
-  const { events, host, powers } = context
+  const { events, host, platform } = context
   try {
     const present = await host.images.find(name)
     const decision = pullDecision(
@@ -63,9 +63,9 @@ export async function ensureImage(
       return { image: present }
     }
     events.eventFor(reference, 'Normal', 'Pulling', `Pulling image "${name}"`)
-    const startedMs = powers.clock.monotonicMs()
+    const startedMs = platform.clock.monotonicMs()
     const image = await pullWith(context, name, await credentialsFor(context, pod, name, signal), signal)
-    const took = ((powers.clock.monotonicMs() - startedMs) / 1000).toFixed(3)
+    const took = ((platform.clock.monotonicMs() - startedMs) / 1000).toFixed(3)
     events.eventFor(
       reference,
       'Normal',

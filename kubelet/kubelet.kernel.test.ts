@@ -15,7 +15,7 @@ import { containerOf } from './testing/pod-fixtures.ts'
 import { RealNode, script } from './testing/real-node.ts'
 
 const node: RealNode<NodeHost<OciRuntime>> = new RealNode(() =>
-  createLinuxNodeHost(node.powers, {
+  createLinuxNodeHost(node.platform, {
     ...node.machine,
     runtimeRoot: `${node.dir}/runc`,
     runtimeHandlers: { second: 'runc' },
@@ -23,7 +23,7 @@ const node: RealNode<NodeHost<OciRuntime>> = new RealNode(() =>
 )
 
 t.before(async () => {
-  await buildWebImages(node.powers, {
+  await buildWebImages(node.platform, {
     directory: `${node.machine.rootDir}/images`,
     architecture: machineArchitecture(),
   })
@@ -98,11 +98,11 @@ t.test("a RuntimeClass's handler chooses the runtime", async (t) => {
   })
   await node.create('other', { runtimeClassName: 'other' })
   await node.untilPod('other', 'to run', isPodReady)
-  t.same(node.powers.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
+  t.same(node.platform.files.list(`${node.dir}/skedia-second`), [await node.idOf('other')])
 })
 
 t.test('the mirror pod of a host process has its log, and no exec', async (t) => {
-  const { files } = node.powers
+  const { files } = node.platform
   const logFile = `${node.dir}/m1.log`
   const isShown = async () =>
     (await node.pods.list()).items.some(({ metadata }) => metadata.name === 'store-m1')
@@ -140,10 +140,10 @@ t.test('a node that stops runs preStop, sends the stop signal, and ends sidecars
     containers: [containerOf('c', { ...listening('USR1'), lifecycle })],
   })
   await node.untilPod('last', 'to run', isPodReady)
-  await node.until('both traps', async () => node.powers.files.readText(path) === 'up\nup\n')
+  await node.until('both traps', async () => node.platform.files.readText(path) === 'up\nup\n')
   await node.stop()
-  await askContainersToEnd(node.powers, node.machine.rootDir)
-  t.equal(node.powers.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
+  await askContainersToEnd(node.platform, node.machine.rootDir)
+  t.equal(node.platform.files.readText(path), 'up\nup\nhook\nUSR1\nTERM\n')
   await node.start()
 })
 

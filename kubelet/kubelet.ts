@@ -19,7 +19,7 @@ import {
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Listener } from '../platform/network.ts'
-import type { Component } from '../platform/powers.ts'
+import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { CsiRegistry } from './csi/csi-registry.ts'
 import { CsiVolumes } from './csi/csi-volumes.ts'
@@ -41,7 +41,7 @@ import { Stats } from './stats/stats.ts'
 import { startServer } from './streaming/server.ts'
 import { NodeStorage } from './volumes/node-storage.ts'
 import type { WorkerContext } from './worker-context.ts'
-import type { KubeletPowers } from './powers.ts'
+import type { KubeletPlatform } from './platform.ts'
 
 /** How often manifests and the list of host processes are read. */
 const filesPeriodMs = 1000
@@ -60,18 +60,18 @@ export interface Kubelet extends Component {
  * @throws NetworkError when its port is taken; Error when the runtime does not answer
  */
 export async function startKubelet(
-  powers: KubeletPowers,
+  platform: KubeletPlatform,
   config: KubeletConfig,
   host: NodeHost,
 ): Promise<Kubelet> {
   const [facts, runtime] = await Promise.all([host.facts(), host.runtime.info()])
-  const kubelet = new RunningKubelet({ powers, config, host, facts, runtime })
+  const kubelet = new RunningKubelet({ platform, config, host, facts, runtime })
   await kubelet.start()
   return kubelet
 }
 
 interface KubeletParts {
-  readonly powers: KubeletPowers
+  readonly platform: KubeletPlatform
   readonly config: KubeletConfig
   readonly host: NodeHost
   readonly facts: MachineFacts
@@ -99,21 +99,21 @@ class RunningKubelet implements Kubelet {
   #mayStart = false
 
   constructor(parts: KubeletParts) {
-    const { powers, config, host, runtime } = parts
+    const { platform, config, host, runtime } = parts
     const { client } = config
     this.#parts = parts
     this.#tasks = new TaskGroup((error, name) =>
-      powers.log.error('a task of the kubelet failed', { task: name, error: messageOf(error) }),
+      platform.log.error('a task of the kubelet failed', { task: name, error: messageOf(error) }),
     )
-    this.#events = createEventRecorder(powers, client, { component: 'kubelet', host: config.nodeName })
-    this.#informers = createInformers(powers, client, this.#tasks)
+    this.#events = createEventRecorder(platform, client, { component: 'kubelet', host: config.nodeName })
+    this.#informers = createInformers(platform, client, this.#tasks)
     this.#pods = this.#informers.for(pods, { fieldSelector: `spec.nodeName=${config.nodeName}` })
     this.#services = this.#informers.for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
-    this.#status = new StatusManager({ client, clock: powers.clock, log: powers.log })
-    this.#mirrors = new MirrorPods({ powers, client, informer: this.#pods, status: this.#status })
+    this.#status = new StatusManager({ client, clock: platform.clock, log: platform.log })
+    this.#mirrors = new MirrorPods({ platform, client, informer: this.#pods, status: this.#status })
     this.#agent = new NodeAgent({
-      powers,
+      platform,
       config,
       client,
       host,
@@ -126,12 +126,12 @@ class RunningKubelet implements Kubelet {
       onRegistered: () => {
         this.#isRegistered = true
         this.#drivers?.start()
-        powers.log.info('node registered', { node: config.nodeName, runtime: runtime.version })
+        platform.log.info('node registered', { node: config.nodeName, runtime: runtime.version })
       },
     })
     this.#drivers =
       host.csi &&
-      new CsiRegistry({ powers, client, nodeName: config.nodeName, host: host.csi, tasks: this.#tasks })
+      new CsiRegistry({ platform, client, nodeName: config.nodeName, host: host.csi, tasks: this.#tasks })
     const allocatable = allocatableOf(config, capacityOf(config, parts.facts))
     this.#context = this.#contextOf(allocatable)
     this.#manager = new PodManager({
@@ -155,7 +155,7 @@ class RunningKubelet implements Kubelet {
   }
 
   async start(): Promise<void> {
-    const { powers, config, host } = this.#parts
+    const { platform, config, host } = this.#parts
     const { port, hostProcessesFile } = config
     const hostProcesses =
       hostProcessesFile === undefined ? undefined : new HostProcesses(this.#context, hostProcessesFile)
@@ -183,7 +183,7 @@ class RunningKubelet implements Kubelet {
     })
     this.#agent.start()
     this.#tasks.run('eviction', (signal) => this.#eviction.run(signal))
-    this.#tasks.run('image clean-up', (signal) => cleanImages(powers, host, signal))
+    this.#tasks.run('image clean-up', (signal) => cleanImages(platform, host, signal))
     this.#informers.start()
     this.#tasks.run('first list', async (signal) => {
       await this.#informers.waitForSync(signal)
@@ -209,7 +209,7 @@ class RunningKubelet implements Kubelet {
     if (staticPods === undefined)
       for (const pod of this.#manager.pods.filter(isStaticPod)) this.#manager.delete(pod)
     const sources = [staticPods, hostProcesses].filter((source) => source !== undefined)
-    const { clock, log } = this.#parts.powers
+    const { clock, log } = this.#parts.platform
     const periodMs = sources.length > 0 ? filesPeriodMs : idlePeriodMs
     let hasLooked = false
     this.#tasks.run('pods from files', async (signal) => {
@@ -237,17 +237,17 @@ class RunningKubelet implements Kubelet {
   }
 
   #contextOf(allocatable: Readonly<Record<string, string>>): WorkerContext {
-    const { powers, config, host, facts, runtime } = this.#parts
+    const { platform, config, host, facts, runtime } = this.#parts
     const hostIPs = [config.address, config.otherAddress].filter((ip) => ip !== undefined)
-    const common = { client: config.client, crypto: powers.crypto, nodeName: config.nodeName }
+    const common = { client: config.client, crypto: platform.crypto, nodeName: config.nodeName }
     return {
-      powers,
+      platform,
       config,
       host,
       client: config.client,
       storage: new NodeStorage({
         ...common,
-        clock: powers.clock,
+        clock: platform.clock,
         rootDir: config.rootDir,
         host: host.storage,
         volumes: host.volumes,
@@ -256,7 +256,7 @@ class RunningKubelet implements Kubelet {
       }),
       devices: runtime.isReal
         ? new DeviceManager({
-            powers,
+            platform,
             tasks: this.#tasks,
             directory: `${config.rootDir}/device-plugins`,
             isActive: (podUid) => this.#manager.worker(podUid)?.isFinished === false,

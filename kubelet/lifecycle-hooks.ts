@@ -22,7 +22,7 @@ export async function runHook(
 ): Promise<void> {
   const { handler, container, containerId, podIP, signal } = options
   const timeoutMs = options.timeoutMs ?? timeoutMsMax
-  const { host, powers } = context
+  const { host, platform } = context
   if (handler.exec !== undefined) {
     const { exitCode, output } = await host.runtime.exec(containerId, handler.exec.command ?? [], {
       timeoutMs,
@@ -40,6 +40,6 @@ export async function runHook(
     )
     await host.network.get({ url, headers, timeoutMs, signal })
   } else if (handler.sleep !== undefined) {
-    await sleep(powers.clock, Math.min(handler.sleep.seconds * 1000, timeoutMs), signal)
+    await sleep(platform.clock, Math.min(handler.sleep.seconds * 1000, timeoutMs), signal)
   }
 }

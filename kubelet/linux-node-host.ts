@@ -1,7 +1,7 @@
 /** A real machine: runc below shims, overlayfs, CNI, volumes on disk. */
 import type { Pod } from '../api/types.ts'
 import type { Files } from '../platform/files.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { resolverText } from '../platform/resolver-file.ts'
 import { LinuxCsiHost } from './csi/linux-csi-host.ts'
 import { openImageStore } from './images/index.ts'
@@ -43,21 +43,21 @@ export interface LinuxNodeHostOptions {
   readonly registryAuthority?: string | undefined
 }
 
-export type LinuxNodePowers = Pick<Powers, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
+export type LinuxNodePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
 export const logDirDefault = '/var/log'
 const pluginDirsDefault = ['/usr/lib/cni', '/opt/cni/bin']
 
 /** Opens the machine over its directory. @throws Error that says what is missing */
 export async function createLinuxNodeHost(
-  powers: LinuxNodePowers,
+  platform: LinuxNodePlatform,
   options: LinuxNodeHostOptions,
 ): Promise<NodeHost<OciRuntime>> {
-  const { clock, files, processes, log, network } = powers
+  const { clock, files, processes, log, network } = platform
   const { rootDir, logDir = logDirDefault } = options
   checkPrograms(files, options.runtime ?? 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
-  const facts = await machineFacts(powers, rootDir)
+  const facts = await machineFacts(platform, rootDir)
   const runtime = await openLinuxRuntime({
     clock,
     processes,
@@ -72,7 +72,7 @@ export async function createLinuxNodeHost(
   })
   return {
     runtime,
-    images: openImageStore(powers, {
+    images: openImageStore(platform, {
       directory: options.imagesDir ?? `${rootDir}/images`,
       architecture: facts.architecture,
       registryMirrors: options.registryMirrors,
@@ -90,17 +90,17 @@ export async function createLinuxNodeHost(
       mtu: options.mtu,
       connectInside,
     }),
-    ...linuxMachineOf(powers, options, facts),
+    ...linuxMachineOf(platform, options, facts),
   }
 }
 
 /** The parts of a Linux machine that are the same with every runtime. */
 export function linuxMachineOf(
-  powers: LinuxNodePowers,
+  platform: LinuxNodePlatform,
   options: Pick<LinuxNodeHostOptions, 'rootDir' | 'logDir' | 'dnsRelay'>,
   facts: MachineFacts,
 ): Omit<NodeHost, 'runtime' | 'images' | 'network'> {
-  const { files, processes } = powers
+  const { files, processes } = platform
   const { rootDir, logDir = logDirDefault } = options
   return {
     volumes: new LinuxVolumeHost({ files, processes, rootDir, views: logViews({ rootDir, logDir }) }),
@@ -108,7 +108,7 @@ export function linuxMachineOf(
     csi: new LinuxCsiHost({ files, processes, rootDir }),
     checkpoints: createFileCheckpoints(files, `${rootDir}/checkpoints`),
     facts: async () => facts,
-    usage: () => machineUsage(powers, rootDir),
+    usage: () => machineUsage(platform, rootDir),
     resolvConf: () => resolverText(files, options.dnsRelay),
     hosts: () => (files.exists('/etc/hosts') ? files.readText('/etc/hosts') : ''),
   }

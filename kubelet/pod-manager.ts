@@ -82,7 +82,7 @@ export class PodManager {
 
   /** Takes up what runs already; clears what belongs to no known pod. Before the first `add`. */
   async adopt(): Promise<void> {
-    const { host, powers, storage } = this.#options.context
+    const { host, platform, storage } = this.#options.context
     const [records, sandboxes, checkpoints] = await Promise.all([
       host.runtime.list(),
       host.network.list(),
@@ -99,12 +99,12 @@ export class PodManager {
       if (known.has(uid)) continue
       // A storage driver that is needed for it may not be there yet: then the next start clears it.
       await storage.removePod(uid).catch((error: unknown) => {
-        powers.log.warn('volumes of a former pod stay', { podUid: uid, error: messageOf(error) })
+        platform.log.warn('volumes of a former pod stay', { podUid: uid, error: messageOf(error) })
       })
     }
     for (const pod of checkpoints) this.#start(pod, await this.#newest(sandboxes, pod))
     if (checkpoints.length > 0)
-      powers.log.info('took up pods of an earlier kubelet', { pods: checkpoints.length })
+      platform.log.info('took up pods of an earlier kubelet', { pods: checkpoints.length })
   }
 
   /** The API, or a manifest, has this pod for this node. */
@@ -150,7 +150,7 @@ export class PodManager {
     const { context } = this.#options
     if (!isPodTerminal(pod)) this.#checkpoint(pod)
     this.#start(pod, undefined)
-    context.powers.log.debug('pod came in', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
+    context.platform.log.debug('pod came in', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
   }
 
   /** The API, or the manifest, has this pod no more. */
@@ -273,7 +273,7 @@ export class PodManager {
 
   #reject(pod: Pod, { reason, message }: Rejection): void {
     const { context } = this.#options
-    const startTime = formatTime(context.powers.clock.wallMs())
+    const startTime = formatTime(context.platform.clock.wallMs())
     const refusal = { phase: 'Failed', reason, message, startTime, qosClass: qosClass(pod) }
     this.#rejected.set(pod.metadata.uid ?? '', refusal)
     context.events.event(pod, 'Warning', reason, message)
@@ -292,7 +292,7 @@ export class PodManager {
     this.#entries.delete(uid)
     this.#disposing.add(uid)
     tasks.run('dispose of a pod', async () => {
-      const { host, powers } = context
+      const { host, platform } = context
       await entry.worker.close()
       try {
         for (const record of await host.runtime.list(uid)) await host.runtime.remove(record.id)
@@ -300,7 +300,7 @@ export class PodManager {
         await context.storage.removePod(uid)
         await host.checkpoints.remove(uid)
       } catch (error) {
-        powers.log.error('a pod left something behind; the next start clears it', {
+        platform.log.error('a pod left something behind; the next start clears it', {
           pod: entry.worker.pod.metadata.name,
           error: messageOf(error),
         })

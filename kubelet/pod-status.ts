@@ -156,16 +156,16 @@ function conditionsOf(input: WithPhase): readonly PodCondition[] {
 
 /** Two conditions that are there only while they are true. */
 function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
-  const underWay = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].filter(
+  const inFlight = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].filter(
     (container) => {
       const record = shownRecord(observed, container.name)
       return record?.state === 'running' && resizeOf(container, record.resources) !== 'none'
     },
   )
-  const failure = underWay.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
+  const failure = inFlight.map(({ name }) => observed.work.get(name)?.failure?.waiting).find(Boolean)
   return [
     ...(resizePending === undefined ? [] : [{ type: 'PodResizePending', status: 'True', ...resizePending }]),
-    ...(underWay.length === 0
+    ...(inFlight.length === 0
       ? []
       : [
           {

@@ -87,7 +87,7 @@ export class PodWorker {
   /** Does nothing before `notify`. */
   constructor(options: PodWorkerOptions) {
     const { context, pod } = options
-    const { log, clock } = context.powers
+    const { log, clock } = context.platform
     this.#context = context
     this.#pod = pod
     this.#sandbox = options.sandbox
@@ -160,7 +160,7 @@ export class PodWorker {
 
   /** The pod must end. Asked again with less grace, it ends sooner. */
   terminate(options: { readonly graceSeconds: number; readonly failure?: Termination['failure'] }): void {
-    const nowMs = this.#context.powers.clock.wallMs()
+    const nowMs = this.#context.platform.clock.wallMs()
     const { graceSeconds, failure } = options
     const deadlineMs = nowMs + graceSeconds * 1000
     const current = this.#termination
@@ -199,7 +199,7 @@ export class PodWorker {
   }
 
   async #pass(): Promise<void> {
-    const { clock } = this.#context.powers
+    const { clock } = this.#context.platform
     const uid = this.#pod.metadata.uid ?? ''
     const containers = await this.#context.host.runtime.list(uid)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
@@ -250,7 +250,7 @@ export class PodWorker {
     const seconds = this.#pod.spec?.activeDeadlineSeconds
     const startMs = parseTime(this.#status?.startTime ?? '')
     if (seconds === undefined || startMs === undefined || this.#termination !== undefined) return
-    if (this.#context.powers.clock.wallMs() < startMs + seconds * 1000) return
+    if (this.#context.platform.clock.wallMs() < startMs + seconds * 1000) return
     const message = 'Pod was active on the node longer than the specified deadline'
     this.#context.events.eventFor(referenceTo(this.#pod), 'Normal', 'DeadlineExceeded', message)
     this.terminate({
@@ -284,7 +284,7 @@ export class PodWorker {
       try {
         await work()
       } catch (error) {
-        await sleep(this.#context.powers.clock, quickBackoff.initialMs, signal)
+        await sleep(this.#context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {
         this.#sandboxOperation = undefined
@@ -294,10 +294,10 @@ export class PodWorker {
   }
 
   async #createSandbox(): Promise<void> {
-    const { host, powers, events, config } = this.#context
+    const { host, platform, events, config } = this.#context
     const { metadata, spec } = this.#pod
-    const nowMs = powers.clock.wallMs()
-    const bytes = powers.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
+    const nowMs = platform.clock.wallMs()
+    const bytes = platform.crypto.digest(`${metadata.uid}/sandbox/${nowMs}`)
     const id = toHex(bytes).slice(0, 40)
     // Beside the network; whoever starts a container waits for them and hears what went wrong.
     void this.#loadVolumes()
@@ -323,7 +323,7 @@ export class PodWorker {
         'FailedCreatePodSandBox',
         `Failed to create pod sandbox: ${message}`,
       )
-      const atMs = powers.clock.wallMs()
+      const atMs = platform.clock.wallMs()
       this.#sandboxFailure = {
         atMs,
         backoff: nextBackoff(this.#sandboxFailure?.backoff, atMs, quickBackoff),
@@ -417,6 +417,6 @@ export class PodWorker {
   #wakeAfter(delayMs: number): void {
     this.#timer?.cancel()
     if (this.#tasks.isClosed) return
-    this.#timer = this.#context.powers.clock.setTimer(Math.min(delayMs, wakeMaxMs), () => this.notify())
+    this.#timer = this.#context.platform.clock.setTimer(Math.min(delayMs, wakeMaxMs), () => this.notify())
   }
 }

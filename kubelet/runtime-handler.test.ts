@@ -9,7 +9,7 @@ import { podOf } from './testing/pod-fixtures.ts'
 
 t.test('a pod gets the runtime that its class names, or none', async (t) => {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).powers
+  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const client = new MemoryApi(clock)
   const host = createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' })
   for (const handler of ['', 'gvisor']) {

@@ -8,9 +8,9 @@ import { podOf } from './testing/pod-fixtures.ts'
 
 async function place() {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
-  const api = new MemoryApi(powers.clock)
-  const manager = new StatusManager({ client: api, clock: powers.clock, log: powers.log })
+  const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
+  const api = new MemoryApi(platform.clock)
+  const manager = new StatusManager({ client: api, clock: platform.clock, log: platform.log })
   const client = api.resource(pods, 'default')
   const pod = await client.create(podOf())
   return { world, api, manager, client, pod }

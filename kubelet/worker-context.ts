@@ -8,10 +8,10 @@ import type { NodeStorage } from './volumes/node-storage.ts'
 import type { DeviceManager } from './devices/device-manager.ts'
 import type { HugePagePool } from './huge-pages.ts'
 import type { Sandbox } from './network/pod-network.ts'
-import type { KubeletPowers } from './powers.ts'
+import type { KubeletPlatform } from './platform.ts'
 
 export interface WorkerContext {
-  readonly powers: KubeletPowers
+  readonly platform: KubeletPlatform
   readonly config: KubeletConfig
   readonly host: NodeHost
   readonly client: ApiClient

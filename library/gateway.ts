@@ -5,7 +5,7 @@ import { formatKubeconfig } from '../client/index.ts'
 import { adminIdentity, apiserverUrl } from '../harness/sim/components.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpClient, HttpRequest, HttpResponse, Network } from '../platform/network.ts'
-import { createAuthority, issueCertificate } from '../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../platform/node/certificates.ts'
 import type { PendingCalls } from './memory-backend.ts'
 import type { MemoryCluster } from './memory-cluster.ts'
 
@@ -20,14 +20,14 @@ export async function openGateway(
   cluster: MemoryCluster,
   calls: PendingCalls,
 ): Promise<{ readonly kubeconfig: string; close(): Promise<void> }> {
-  const authority = await createAuthority({ commonName: 'skedia' })
+  const authority = await createCa({ commonName: 'skedia' })
   const leaf = await issueCertificate(authority, {
     commonName: 'admin',
     ipAddresses: [host],
     usages: ['server', 'client'],
   })
   const tls = { ...leaf, certificateAuthority: authority.certificate }
-  const { network } = cluster.powers
+  const { network } = cluster.platform
   const { certificateAuthority } = adminIdentity
   const asAdmin = network.httpClient({ tls: adminIdentity, connectTimeoutMs })
   const asNobody = network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs })

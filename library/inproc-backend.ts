@@ -8,7 +8,7 @@ import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Backend } from './backend.ts'
 import { openGateway, withLoopback } from './gateway.ts'
@@ -19,7 +19,7 @@ import type { Settings } from './settings.ts'
 const stepMsMax = 20
 
 export async function startInprocBackend(settings: Settings): Promise<Backend> {
-  const real = createNodePowers({ component: 'library', logLevel: 'silent' })
+  const real = createNodePlatform({ component: 'library', logLevel: 'silent' })
   const { clock, files } = real
   const startMs = clock.monotonicMs()
   const world = new SimWorld(BigInt(`0x${toHex(real.random.bytes(8))}`), { startMs: clock.wallMs() })

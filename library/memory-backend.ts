@@ -13,7 +13,7 @@ export function memoryBackend(
   cluster: MemoryCluster,
   track: Track,
 ): Omit<Backend, 'kubeconfig' | 'kubeconfigPath' | 'close'> {
-  const { clock } = cluster.powers
+  const { clock } = cluster.platform
   return {
     client: trackedClient(cluster.client, track),
     clock,

@@ -8,7 +8,7 @@ import { guardService } from '../harness/sim/zombie-guard.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Network } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
 import { createStoreClient } from '../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../store/index.ts'
@@ -27,7 +27,7 @@ interface Program {
 
 export class MemoryCluster {
   /** Of the test, on a host that no fault touches. */
-  readonly powers: Powers
+  readonly platform: Platform
   readonly client: ApiClient
   readonly #world: SimWorld
   readonly #memberNames: readonly string[]
@@ -43,9 +43,9 @@ export class MemoryCluster {
     this.#world = world
     this.#memberNames = numbered('m', settings.members)
     this.#apiservers = apiservers
-    this.powers = this.#newProcess('test').powers
+    this.platform = this.#newProcess('test').platform
     this.client = components.simApiClient(
-      { powers: this.powers, apiservers },
+      { platform: this.platform, apiservers },
       components.adminIdentity,
       'skedia',
     )
@@ -54,25 +54,25 @@ export class MemoryCluster {
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
-      add(name, async ({ powers }) => {
-        const store = createStoreClient(powers, { endpoints, tls: undefined })
-        const network = apiserverNetwork(powers.network)
+      add(name, async ({ platform }) => {
+        const store = createStoreClient(platform, { endpoints, tls: undefined })
+        const network = apiserverNetwork(platform.network)
         this.#lastApiserver = await components.startSimApiserver(
-          { ...powers, network },
+          { ...platform, network },
           { name, store },
           keyName,
         )
       })
     }
     for (const name of ['c1', 'c2'])
-      add(name, ({ powers }) => components.startSimControllers({ powers, name, apiservers }))
+      add(name, ({ platform }) => components.startSimControllers({ platform, name, apiservers }))
     for (const name of ['s1', 's2'])
-      add(name, ({ powers }) => components.startSimScheduler({ powers, name, apiservers }))
+      add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers }))
     for (const name of numbered('n', settings.nodes)) {
-      const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).powers, name)
+      const host = components.createSimNodeHost(this.#newProcess(`${name}-hardware`).platform, name)
       add(name, (process) =>
         components.startSimKubelet(
-          { powers: process.powers, name, apiservers },
+          { platform: process.platform, name, apiservers },
           guardService(process, host),
           kubeletPort,
         ),
@@ -83,11 +83,11 @@ export class MemoryCluster {
   /** The API's clients come last: refused before its roles exist, they would back off for a second. */
   start(): void {
     for (const name of [...this.#memberNames, ...this.#apiservers]) this.act('start', name)
-    this.#startClients().catch(this.powers.fatal)
+    this.#startClients().catch(this.platform.fatal)
   }
 
   async #startClients(): Promise<void> {
-    while (!this.#lastApiserver?.isReady()) await sleep(this.powers.clock, 5)
+    while (!this.#lastApiserver?.isReady()) await sleep(this.platform.clock, 5)
     for (const name of this.#programs.keys()) this.act('start', name)
   }
 
@@ -141,7 +141,7 @@ export class MemoryCluster {
   #spawn(name: string, program: Program): void {
     const process = this.#newProcess(name)
     this.#processes.set(name, process)
-    program.start(process).catch(process.powers.fatal)
+    program.start(process).catch(process.platform.fatal)
   }
 
   #newProcess(name: string): SimProcess {
@@ -149,9 +149,9 @@ export class MemoryCluster {
   }
 
   #memberProgram(name: string): Program {
-    const backend = new MemoryBackendHost({ clock: this.#newProcess(`${name}-hardware`).powers.clock })
+    const backend = new MemoryBackendHost({ clock: this.#newProcess(`${name}-hardware`).platform.clock })
     const start = async (process: SimProcess): Promise<void> => {
-      const member = await startStoreMember(process.powers, {
+      const member = await startStoreMember(process.platform, {
         name,
         dataDir: '/data',
         initialCluster: this.#memberNames.map((host) => ({ name: host, address: { host, port: peerPort } })),

@@ -7,7 +7,7 @@ import { setTimeout } from 'node:timers/promises'
 import t from 'tap'
 import { createApiClient, parseKubeconfig } from '../client/index.ts'
 import { createSelfSigned } from '../platform/node/certificates.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
 import { clusterConformance, configMap } from './cluster.conformance.ts'
 import { resources, startCluster } from './index.ts'
 import { readManifests } from './manifests.ts'
@@ -41,8 +41,8 @@ t.test('in this process, real clients come in and webhooks on loopback are calle
   })
   const { server, tls } = await parseKubeconfig(cluster.kubeconfig, { readFile: () => '' })
   const mapsWith = (identity: typeof tls) => {
-    const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
-    const client = createApiClient(powers, { servers: [server], tls: identity, userAgent: 'test' })
+    const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
+    const client = createApiClient(platform, { servers: [server], tls: identity, userAgent: 'test' })
     t.teardown(() => client.close())
     return client.resource(resources.configMaps, 'default')
   }

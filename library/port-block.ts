@@ -5,7 +5,7 @@
 import { portBlockSize } from '../cluster/cluster-plan.ts'
 import { busyPorts, holdPort } from '../cluster/ports.ts'
 import { sleep } from '../platform/clock.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 
 /** Below NodePorts, and below the ports that systems give to outgoing connections. */
 const range = { first: 10_000, end: 30_000 }
@@ -15,15 +15,15 @@ export interface PortBlock {
   release(): Promise<void>
 }
 
-export async function claimPortBlock(powers: Powers): Promise<PortBlock> {
+export async function claimPortBlock(platform: Platform): Promise<PortBlock> {
   for (let basePort = range.first + 1; basePort + portBlockSize < range.end; basePort += portBlockSize + 1) {
-    const claim = await holdPort(powers.network, basePort - 1)
+    const claim = await holdPort(platform.network, basePort - 1)
     if (claim === undefined) continue
     const ports = Array.from({ length: portBlockSize }, (_, offset) => ({
       name: '',
       port: basePort + offset,
     }))
-    if ((await busyPorts(powers, ports)).length === 0) return { basePort, release: () => claim.close() }
+    if ((await busyPorts(platform, ports)).length === 0) return { basePort, release: () => claim.close() }
     await claim.close()
   }
   throw new Error(
@@ -32,13 +32,17 @@ export async function claimPortBlock(powers: Powers): Promise<PortBlock> {
 }
 
 /** Runs `work` while no other caller on this machine does, by the same kind of claim. */
-export async function exclusively<T>(powers: Powers, timeoutMs: number, work: () => Promise<T>): Promise<T> {
-  const deadlineMs = powers.clock.monotonicMs() + timeoutMs
+export async function exclusively<T>(
+  platform: Platform,
+  timeoutMs: number,
+  work: () => Promise<T>,
+): Promise<T> {
+  const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   const port = range.end - 1
-  while (powers.clock.monotonicMs() < deadlineMs) {
-    const claim = await holdPort(powers.network, port)
+  while (platform.clock.monotonicMs() < deadlineMs) {
+    const claim = await holdPort(platform.network, port)
     if (claim) return work().finally(() => claim.close())
-    await sleep(powers.clock, 50)
+    await sleep(platform.clock, 50)
   }
   throw new Error(
     `waited ${timeoutMs} ms for another cluster's start, which holds port ${port}; raise timeoutMs`,

@@ -10,8 +10,8 @@ import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
 import { demandControl } from '../cluster/supervisor/control-client.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
-import { createNodePowers } from '../platform/node/powers.ts'
-import type { Powers } from '../platform/powers.ts'
+import { createNodePlatform } from '../platform/node/platform.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { ChildProcess } from '../platform/processes.ts'
 import type { Backend } from './backend.ts'
 import { claimPortBlock, exclusively } from './port-block.ts'
@@ -22,19 +22,20 @@ import type { ProcessState } from './types.ts'
 const closeTimeoutMs = 30_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
-  const powers = createNodePowers({ component: 'library', logLevel: 'silent' })
-  const ports = await claimPortBlock(powers)
+  const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
+  const ports = await claimPortBlock(platform)
   const dir = mkdtempSync(`${tmpdir()}/skedia-`)
   let child: ChildProcess | undefined
   const stop = async (): Promise<void> => {
-    const timer = powers.clock.setTimer(closeTimeoutMs, () => child?.kill('SIGKILL'))
+    const timer = platform.clock.setTimer(closeTimeoutMs, () => child?.kill('SIGKILL'))
     child?.kill('SIGTERM')
     await child?.exited
     timer.cancel()
     await ports.release()
     // The supervisor removes the folder, unless it was killed or never got that far.
-    if (!powers.files.exists(clusterPaths(dir).clusterFile)) powers.files.remove(dir)
-    else await powers.processes.run({ ...skedia('down', '--purge', '--dir', dir), timeoutMs: closeTimeoutMs })
+    if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
+    else
+      await platform.processes.run({ ...skedia('down', '--purge', '--dir', dir), timeoutMs: closeTimeoutMs })
   }
   try {
     const { members, apiservers, nodes, runtime } = settings
@@ -51,12 +52,12 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     }
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
     const start = async (): Promise<void> => {
-      child = await powers.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
+      child = await platform.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
       await untilAnnounced(child, settings.signal)
     }
     // Real nodes take the machine's first free address range: two starts at once would take the same.
-    await (runtime === 'runc' ? exclusively(powers, settings.timeoutMs, start) : start())
-    return connect(powers, dir, stop)
+    await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
+    return connect(platform, dir, stop)
   } catch (error) {
     await stop()
     throw error
@@ -91,12 +92,12 @@ function untilAnnounced(child: ChildProcess, signal: AbortSignal | undefined): P
   }).finally(() => settled.abort())
 }
 
-function connect(powers: Powers, dir: string, stop: () => Promise<void>): Backend {
-  const { clock, files } = powers
+function connect(platform: Platform, dir: string, stop: () => Promise<void>): Backend {
+  const { clock, files } = platform
   const cluster = defined(readClusterFile(files, dir), 'the file of a running cluster')
-  const control = demandControl(powers, { dir, cluster })
+  const control = demandControl(platform, { dir, cluster })
   const tls = clusterIdentity(files, dir, 'admin')
-  const client = createApiClient(powers, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
+  const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
   const { kubeconfig } = clusterPaths(dir)
   const closed = new AbortController()
   return {

@@ -101,7 +101,7 @@ export class PasswordError extends Error {
 }
 
 /** What a signed certificate shall be besides what its request says. */
-export interface CertificateWish {
+export interface CertificateOptions {
   /** A certificate request (PKCS #10) as PEM. Subject, alternative names and public key are taken from it. */
   readonly request: string
   /** By Kubernetes' names: `client auth`, `digital signature`… */
@@ -114,5 +114,5 @@ export interface CertificateWish {
 /** An authority that signs certificate requests. */
 export interface CertificateSigner {
   /** The certificate as PEM. @throws when the asker does not hold the key that the request is for */
-  sign(wish: CertificateWish): Promise<string>
+  sign(options: CertificateOptions): Promise<string>
 }

@@ -18,7 +18,7 @@ const echo: GrpcHandler = (call) => {
   call.onMessage = (message) => call.reply(message)
 }
 
-interface Wishes {
+interface ServerOptions {
   readonly grpc?: GrpcHandler
   readonly http?: HttpHandler
   readonly onFrames?: (connection: FrameConnection) => void
@@ -26,19 +26,19 @@ interface Wishes {
   readonly isPlain?: boolean
 }
 
-async function serve(under: NetworkUnderTest, wishes: Wishes) {
+async function serve(under: NetworkUnderTest, requested: ServerOptions) {
   const { server, client, host, identity, settle } = under
-  const isPlain = wishes.isPlain ?? false
+  const isPlain = requested.isPlain ?? false
   const tls = isPlain
     ? undefined
-    : { ...identity, clientCertificates: wishes.clientCertificates ?? ('required' as const) }
+    : { ...identity, clientCertificates: requested.clientCertificates ?? ('required' as const) }
   const listener = await server.listenClients({
     address: { host, port: 0 },
     tls,
     frameBytesMax,
-    onFrames: wishes.onFrames ?? (() => {}),
-    http: wishes.http ?? refuseHttp,
-    grpc: wishes.grpc ?? echo,
+    onFrames: requested.onFrames ?? (() => {}),
+    http: requested.http ?? refuseHttp,
+    grpc: requested.grpc ?? echo,
     messageBytesMax,
   })
   const open = (): GrpcChannel =>

@@ -5,10 +5,10 @@ import { nameServersIn, resolverText } from './resolver-file.ts'
 /** The servers that count on a machine with these files. */
 function serversOf(files: Readonly<Record<string, string>>, relay?: string): readonly string[] {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'one', machine: world.machine('one') })
-  for (const directory of ['/etc', '/run/systemd/resolve']) powers.files.makeDirectory(directory)
-  for (const [path, text] of Object.entries(files)) powers.files.write(path, text)
-  return nameServersIn(resolverText(powers.files, relay))
+  const { platform } = world.startProcess({ name: 'one', machine: world.machine('one') })
+  for (const directory of ['/etc', '/run/systemd/resolve']) platform.files.makeDirectory(directory)
+  for (const [path, text] of Object.entries(files)) platform.files.write(path, text)
+  return nameServersIn(resolverText(platform.files, relay))
 }
 
 const usual = '/etc/resolv.conf'

@@ -6,8 +6,8 @@ import { TaskGroup } from './tasks.ts'
 
 function world() {
   const simulated = new SimWorld(1n)
-  const { powers } = simulated.startProcess({ name: 'p', machine: simulated.machine('p') })
-  return { simulated, clock: powers.clock }
+  const { platform } = simulated.startProcess({ name: 'p', machine: simulated.machine('p') })
+  return { simulated, clock: platform.clock }
 }
 
 t.test('closing a group aborts its tasks and waits for each', async (t) => {

@@ -6,7 +6,7 @@ import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { type IpvsTable, ipvsDevice, ipvsFirewall, ipvsJumps, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { iptablesInput, iptablesRemoval, missingJumps, serviceChainsIn } from './iptables.ts'
-import { nftScripts, removalScript, servicesPlaces } from './nft-script.ts'
+import { nftScripts, removalScript, serviceTables } from './nft-script.ts'
 import { type NetworkFacts, type NftTable, nftTable } from './nftables.ts'
 import type { VirtualService } from './rules.ts'
 
@@ -58,7 +58,7 @@ const nftProbe = [
 ].join('\n')
 
 export function nftablesDialect(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Dialect {
-  const place = servicesPlaces[family]
+  const place = serviceTables[family]
   let applied: NftTable | undefined
   const shortDigest = remembered((text) => digest(text).slice(0, 8))
   return {

@@ -6,7 +6,7 @@
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpResponse, Listener } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { groupSlices } from './rules.ts'
 
 export interface HealthPort {
@@ -49,12 +49,12 @@ interface Open {
 
 /** Keeps those ports open. */
 export class HealthPorts {
-  readonly #powers: Pick<Powers, 'network' | 'log'>
+  readonly #platform: Pick<Platform, 'network' | 'log'>
   readonly #host: string
   readonly #open = new Map<number, Open>()
 
-  constructor(powers: Pick<Powers, 'network' | 'log'>, host: string) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'network' | 'log'>, host: string) {
+    this.#platform = platform
     this.#host = host
   }
 
@@ -78,7 +78,7 @@ export class HealthPorts {
 
   async #listen(state: HealthPort): Promise<void> {
     try {
-      const listener = await this.#powers.network.listenHttp({
+      const listener = await this.#platform.network.listenHttp({
         address: { host: this.#host, port: state.port },
         tls: undefined,
         handler: { request: async () => this.#answer(state.port) },
@@ -87,7 +87,12 @@ export class HealthPorts {
     } catch (error) {
       const { namespace, name, port } = state
       const found = messageOf(error)
-      this.#powers.log.warn('load balancers cannot ask for a Service here', { namespace, name, port, found })
+      this.#platform.log.warn('load balancers cannot ask for a Service here', {
+        namespace,
+        name,
+        port,
+        found,
+      })
     }
   }
 

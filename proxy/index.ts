@@ -7,7 +7,7 @@ export {
   type ProxyConfig,
   type ProxyHealth,
   type ProxyMode,
-  type ProxyPowers,
+  type ProxyPlatform,
   removeProxyRules,
   startProxy,
 } from './proxy.ts'

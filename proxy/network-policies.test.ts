@@ -42,12 +42,12 @@ async function setup(seed: bigint) {
   world.cluster.set(pods, podOf('web', '10.244.1.5'))
   const { process, client } = world.client('p1')
   const informers = createInformers(
-    process.powers,
+    process.platform,
     client,
-    new TaskGroup((error) => process.powers.fatal(error)),
+    new TaskGroup((error) => process.platform.fatal(error)),
   )
   const kernel = createFakeKernelRules()
-  startNetworkPolicies(process.powers, { nodeName: 'n1', informers, kernel, dnsAddress: '10.96.0.10' })
+  startNetworkPolicies(process.platform, { nodeName: 'n1', informers, kernel, dnsAddress: '10.96.0.10' })
   informers.start()
   const told = (text: string, what: string) =>
     world.until(() => kernel.nftScripts.join('\n').includes(text), what, 1_000)

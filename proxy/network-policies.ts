@@ -11,10 +11,10 @@ import type { Namespace, NetworkPolicy, Node, Pod } from '../api/types.ts'
 import type { Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
-import type { Component, Powers } from '../platform/powers.ts'
+import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import type { KernelRules } from './kernel-rules.ts'
-import { type NftPlace, nftScripts, removalScript } from './nft-script.ts'
+import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
 import type { NftTable } from './nftables.ts'
 import { type Gate, gatesOf, type PolicyPod, policyPodOf } from './policies.ts'
 import { policyTable } from './policy-nftables.ts'
@@ -30,7 +30,7 @@ export interface NetworkPoliciesConfig {
   readonly dnsAddress: string | undefined
 }
 
-type PolicyPowers = Pick<Powers, 'clock' | 'crypto' | 'log' | 'fatal'>
+type PolicyPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'fatal'>
 
 const minSyncMs = 50
 const maxSyncMs = 30_000
@@ -39,15 +39,15 @@ const pollMs = 20
 const comment = 'who may talk to the pods of this node'
 
 /** One table per IP family; that of IPv6 appears with the first pod that has such an address. */
-export const policiesPlaces: Readonly<Record<IpFamily, NftPlace>> = {
+export const policyTables: Readonly<Record<IpFamily, NftTableId>> = {
   IPv4: { table: 'ip kube-network-policies', comment },
   IPv6: { table: 'ip6 kube-network-policies', comment },
 }
 const allFamilies: readonly IpFamily[] = ['IPv4', 'IPv6']
 
 /** Begins to watch; rules follow within a moment of each change. */
-export function startNetworkPolicies(powers: PolicyPowers, config: NetworkPoliciesConfig): Component {
-  const worker = new PolicyWorker(powers, config)
+export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPoliciesConfig): Component {
+  const worker = new PolicyWorker(platform, config)
   worker.start()
   return { close: () => worker.close() }
 }
@@ -58,7 +58,7 @@ interface Followed {
 }
 
 class PolicyWorker {
-  readonly #powers: PolicyPowers
+  readonly #platform: PolicyPlatform
   readonly #config: NetworkPoliciesConfig
   readonly #tasks: TaskGroup
   readonly #loop: SyncLoop
@@ -71,21 +71,21 @@ class PolicyWorker {
   readonly #tables = new Set<IpFamily>(allFamilies)
   #hasWarned = false
 
-  constructor(powers: PolicyPowers, config: NetworkPoliciesConfig) {
-    this.#powers = powers
+  constructor(platform: PolicyPlatform, config: NetworkPoliciesConfig) {
+    this.#platform = platform
     this.#config = config
-    this.#tasks = new TaskGroup((error) => powers.fatal(error))
+    this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#policies = config.informers.for(networkPolicies)
     this.#node = config.informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
-    const digest = digestWith(powers.crypto)
+    const digest = digestWith(platform.crypto)
     this.#digest = (text) => digest(text).slice(0, 8)
     this.#loop = new SyncLoop({
-      clock: powers.clock,
+      clock: platform.clock,
       minIntervalMs: minSyncMs,
       maxIntervalMs: maxSyncMs,
       sync: (isRegular) => this.#sync(isRegular),
       onFailure: (error, failures, retryMs) =>
-        powers.log.error('network policies are not in effect', {
+        platform.log.error('network policies are not in effect', {
           error: messageOf(error),
           failures,
           retryMs,
@@ -97,7 +97,7 @@ class PolicyWorker {
     const touch = () => this.#loop.touch()
     this.#policies.onChange({ add: touch, update: touch, delete: touch })
     this.#tasks.run('network policies', async (signal) => {
-      while (!this.#policies.hasSynced()) await sleep(this.#powers.clock, pollMs, signal)
+      while (!this.#policies.hasSynced()) await sleep(this.#platform.clock, pollMs, signal)
       touch()
       await this.#loop.run(signal)
     })
@@ -123,7 +123,7 @@ class PolicyWorker {
   }
 
   async #apply(family: IpFamily, next: NftTable): Promise<void> {
-    const { apply, cleanUp } = nftScripts(this.#applied.get(family), next, policiesPlaces[family])
+    const { apply, cleanUp } = nftScripts(this.#applied.get(family), next, policyTables[family])
     this.#applied.delete(family)
     this.#tables.add(family)
     if (apply !== '') await this.#config.kernel.nft(apply)
@@ -135,7 +135,7 @@ class PolicyWorker {
     if (!this.#tables.has(family)) return
     const isOurs = this.#applied.delete(family)
     try {
-      await this.#config.kernel.nft(removalScript(policiesPlaces[family]))
+      await this.#config.kernel.nft(removalScript(policyTables[family]))
     } catch (error) {
       if (isOurs) throw error // else nft does not work here, and there was nothing to remove
     }
@@ -162,7 +162,7 @@ class PolicyWorker {
     const isFiltered = filtered.every((one) => one)
     if (!isFiltered && !this.#hasWarned) {
       this.#hasWarned = true
-      this.#powers.log.warn('network policies do not hold between pods of this node', {
+      this.#platform.log.warn('network policies do not hold between pods of this node', {
         found: 'bridged packets do not pass netfilter: the kernel lacks br_netfilter',
       })
     }
@@ -202,7 +202,7 @@ class PolicyWorker {
 
   async #verify(family: IpFamily): Promise<void> {
     try {
-      await this.#config.kernel.nft(`list chain ${policiesPlaces[family].table} ingress-forward\n`)
+      await this.#config.kernel.nft(`list chain ${policyTables[family].table} ingress-forward\n`)
     } catch {
       this.#applied.delete(family)
     }

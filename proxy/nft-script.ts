@@ -9,7 +9,7 @@ import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { NftChain, NftTable } from './nftables.ts'
 
 /** Family and name, and what `nft list ruleset` says it is for. */
-export interface NftPlace {
+export interface NftTableId {
   readonly table: string
   readonly comment: string
 }
@@ -17,7 +17,7 @@ export interface NftPlace {
 const comment = 'rules for Services, kept by kube-proxy'
 
 /** As upstream names them. */
-export const servicesPlaces: Readonly<Record<IpFamily, NftPlace>> = {
+export const serviceTables: Readonly<Record<IpFamily, NftTableId>> = {
   IPv4: { table: 'ip kube-proxy', comment },
   IPv6: { table: 'ip6 kube-proxy', comment },
 }
@@ -30,7 +30,7 @@ export interface NftScripts {
 }
 
 /** Removes the table, whether it is there or not. */
-export function removalScript({ table }: NftPlace): string {
+export function removalScript({ table }: NftTableId): string {
   return `add table ${table}\ndelete table ${table}\n`
 }
 
@@ -38,7 +38,7 @@ export function removalScript({ table }: NftPlace): string {
 export function nftScripts(
   previous: NftTable | undefined,
   next: NftTable,
-  place: NftPlace = servicesPlaces.IPv4,
+  place: NftTableId = serviceTables.IPv4,
 ): NftScripts {
   const { table } = place
   const lines: string[] = []

@@ -5,7 +5,7 @@ import t from 'tap'
 import type { NetworkPolicySpec } from '../api/types.ts'
 import { createNodeCrypto } from '../platform/node/crypto.ts'
 import { createNodeProcesses } from '../platform/node/processes.ts'
-import { policiesPlaces } from './network-policies.ts'
+import { policyTables } from './network-policies.ts'
 import { nftScripts } from './nft-script.ts'
 import type { NftTable } from './nftables.ts'
 import { createKernelRules } from './node-kernel-rules.ts'
@@ -40,7 +40,7 @@ async function enforce(spec: NetworkPolicySpec): Promise<void> {
   const gates = gatesOf({ policies: [policy], pods, namespaces: new Map(), nodeName: 'n1' })
   const localPods = indexes.map((index) => node.podIp(index))
   const next = policyTable(gates, { family: 'IPv4', localPods, podCidr }, digest)
-  const { apply, cleanUp } = nftScripts(applied, next, policiesPlaces.IPv4)
+  const { apply, cleanUp } = nftScripts(applied, next, policyTables.IPv4)
   if (apply !== '') await kernel.nft(apply)
   if (cleanUp !== '') await kernel.nft(cleanUp)
   applied = next
@@ -110,7 +110,7 @@ void t.test('the kernel takes the table of IPv6 too', async (t) => {
   const localPods = indexes.map((index) => node.podIpv6(index))
   const network = { family: 'IPv6', localPods, podCidr: 'fd00:213::/64' } as const
   await kernel.filterBridges('IPv6')
-  await kernel.nft(nftScripts(undefined, policyTable(gates, network, digest), policiesPlaces.IPv6).apply)
+  await kernel.nft(nftScripts(undefined, policyTable(gates, network, digest), policyTables.IPv6).apply)
   t.equal(await node.ask('pod3', `[${node.podIpv6(2)}]:8080`, 1), 'pod2')
   t.equal(await node.ask('pod1', `[${node.podIpv6(2)}]:8080`, 1), '')
 })

@@ -29,9 +29,9 @@ async function setup(
     spec: { podCIDR: '10.244.1.0/24' },
   })
   const { process, client } = world.client('p1')
-  const tasks = new TaskGroup((error) => process.powers.fatal(error))
-  const informers = createInformers(process.powers, client, tasks)
-  const proxy = await startProxy(process.powers, {
+  const tasks = new TaskGroup((error) => process.platform.fatal(error))
+  const informers = createInformers(process.platform, client, tasks)
+  const proxy = await startProxy(process.platform, {
     nodeName: 'n1',
     informers,
     mode: 'nftables',
@@ -136,7 +136,7 @@ void t.test('health is served over HTTP, 503 until the first success', async (t)
   const kernel = createFakeKernelRules()
   const { world } = await setup(7n, { healthz: { host: 'p1', port: 10256 } }, kernel)
   const { process } = world.client('curl')
-  const http = process.powers.network.httpClient({ connectTimeoutMs: 1000 })
+  const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
   const ask = async () => {
     const response = await http.request({ method: 'GET', url: 'http://p1:10256/healthz' })
     await readAll(response.body, { sizeBytesMax: 4096, signal: new AbortController().signal })
@@ -150,7 +150,7 @@ void t.test('health is served over HTTP, 503 until the first success', async (t)
 void t.test('clean-up asks for the removal of everything in both dialects', async (t) => {
   const { world, kernel } = await setup(8n)
   const { process } = world.client('cleaner')
-  await removeProxyRules(process.powers, kernel)
+  await removeProxyRules(process.platform, kernel)
   for (const table of ['ip kube-proxy', 'ip6 kube-proxy'])
     t.ok(kernel.nftScripts.includes(`add table ${table}\ndelete table ${table}\n`), table)
 })
@@ -160,7 +160,7 @@ void t.test('a load balancer learns at the health port whether this node has end
   const spec = { type: 'LoadBalancer', externalTrafficPolicy: 'Local', healthCheckNodePort: 31_000 }
   world.cluster.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')
-  const http = process.powers.network.httpClient({ connectTimeoutMs: 1000 })
+  const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
   const ask = async () => {
     const { status, headers, body } = await http.request({
       method: 'GET',

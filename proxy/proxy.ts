@@ -13,7 +13,7 @@ import { messageOf } from '../platform/assert.ts'
 import { formatTime } from '../platform/clock.ts'
 import type { Crypto } from '../platform/crypto.ts'
 import type { Address, HttpResponse, Listener } from '../platform/network.ts'
-import type { Component, Powers } from '../platform/powers.ts'
+import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { type Dialect, type Digest, iptablesDialect, ipvsDialect, nftablesDialect } from './dialects.ts'
 import { FamilyRules, zoneOf } from './family-rules.ts'
@@ -61,8 +61,8 @@ export interface Proxy extends Component {
   readonly healthzAddress: Address | undefined
 }
 
-export type ProxyPowers = Pick<
-  Powers,
+export type ProxyPlatform = Pick<
+  Platform,
   'clock' | 'random' | 'crypto' | 'network' | 'log' | 'metrics' | 'fatal'
 >
 
@@ -73,13 +73,13 @@ const defaultMaxSyncMs = 30_000
  * Resolves when the kernel's abilities are known and the watching has begun; needs no reachable apiserver.
  * @throws when neither nftables nor iptables work here, with both answers
  */
-export async function startProxy(powers: ProxyPowers, config: ProxyConfig): Promise<Proxy> {
-  const dialect = await chooseDialect(powers, config)
-  const worker = new ProxyWorker(powers, config, {
+export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): Promise<Proxy> {
+  const dialect = await chooseDialect(platform, config)
+  const worker = new ProxyWorker(platform, config, {
     IPv4: dialect,
-    IPv6: await ipv6Dialect(powers, config, dialect),
+    IPv6: await ipv6Dialect(platform, config, dialect),
   })
-  const listener = config.healthz && (await serveHealth(powers, config.healthz, () => worker.health()))
+  const listener = config.healthz && (await serveHealth(platform, config.healthz, () => worker.health()))
   worker.start()
   return {
     mode: worker.mode,
@@ -94,23 +94,23 @@ export async function startProxy(powers: ProxyPowers, config: ProxyConfig): Prom
 
 /** Removes what any earlier proxy has told this kernel, in both dialects. Missing tools are fine. */
 export async function removeProxyRules(
-  powers: Pick<Powers, 'crypto' | 'log'>,
+  platform: Pick<Platform, 'crypto' | 'log'>,
   kernel: KernelRules,
 ): Promise<void> {
-  const digest = digestWith(powers.crypto)
+  const digest = digestWith(platform.crypto)
   const families = (['IPv4', 'IPv6'] as const).map((family) => nftablesDialect(kernel, digest, family))
   for (const dialect of [...families, iptablesDialect(kernel, digest)]) {
     try {
       await dialect.cleanup()
     } catch (error) {
-      powers.log.debug(`${dialect.name}: nothing cleaned up`, { error: messageOf(error) })
+      platform.log.debug(`${dialect.name}: nothing cleaned up`, { error: messageOf(error) })
     }
   }
 }
 
-async function chooseDialect(powers: ProxyPowers, config: ProxyConfig): Promise<Dialect | undefined> {
+async function chooseDialect(platform: ProxyPlatform, config: ProxyConfig): Promise<Dialect | undefined> {
   if (config.mode === 'none') return undefined
-  const digest = digestWith(powers.crypto)
+  const digest = digestWith(platform.crypto)
   const nft = nftablesDialect(config.kernel, digest)
   const iptables = iptablesDialect(config.kernel, digest)
   const failures: string[] = []
@@ -123,7 +123,7 @@ async function chooseDialect(powers: ProxyPowers, config: ProxyConfig): Promise<
     try {
       await dialect.probe()
       if (failures.length > 0) {
-        powers.log.warn('nftables does not work on this kernel: using iptables instead', {
+        platform.log.warn('nftables does not work on this kernel: using iptables instead', {
           found: failures.join('; '),
         })
       }
@@ -147,24 +147,24 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
 
 /** Only nftables does IPv6 here. */
 async function ipv6Dialect(
-  powers: ProxyPowers,
+  platform: ProxyPlatform,
   config: ProxyConfig,
   chosen: Dialect | undefined,
 ): Promise<Dialect | undefined> {
   if (chosen?.name !== 'nftables') return undefined
-  const dialect = nftablesDialect(config.kernel, digestWith(powers.crypto), 'IPv6')
+  const dialect = nftablesDialect(config.kernel, digestWith(platform.crypto), 'IPv6')
   try {
     await dialect.cleanup()
     return dialect
   } catch (error) {
-    powers.log.debug('this kernel has no rules for IPv6', { error: messageOf(error) })
+    platform.log.debug('this kernel has no rules for IPv6', { error: messageOf(error) })
     return undefined
   }
 }
 
 class ProxyWorker {
   readonly mode: ProxyMode
-  readonly #powers: ProxyPowers
+  readonly #platform: ProxyPlatform
   readonly #config: ProxyConfig
   readonly #families: readonly FamilyRules[]
   readonly #tasks: TaskGroup
@@ -173,28 +173,28 @@ class ProxyWorker {
   readonly #healthPorts: HealthPorts
 
   constructor(
-    powers: ProxyPowers,
+    platform: ProxyPlatform,
     config: ProxyConfig,
     dialects: Readonly<Record<IpFamily, Dialect | undefined>>,
   ) {
-    this.#powers = powers
+    this.#platform = platform
     this.#config = config
     this.mode = dialects.IPv4?.name ?? 'none'
     const families: readonly IpFamily[] = this.mode === 'none' ? [] : ['IPv4', 'IPv6']
     this.#families = families.map(
       (family) =>
-        new FamilyRules({ log: powers.log, kernel: config.kernel, family, dialect: dialects[family] }),
+        new FamilyRules({ log: platform.log, kernel: config.kernel, family, dialect: dialects[family] }),
     )
-    this.#tasks = new TaskGroup((error) => powers.fatal(error))
+    this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#maxSyncMs = config.maxSyncMs ?? defaultMaxSyncMs
-    this.#healthPorts = new HealthPorts(powers, config.nodeAddress ?? '0.0.0.0')
+    this.#healthPorts = new HealthPorts(platform, config.nodeAddress ?? '0.0.0.0')
     this.#loop = new SyncLoop({
-      clock: powers.clock,
+      clock: platform.clock,
       minIntervalMs: config.minSyncMs ?? defaultMinSyncMs,
       maxIntervalMs: this.#maxSyncMs,
       sync: (isRegular) => this.#sync(isRegular),
       onFailure: (error, failures, retryMs) =>
-        powers.log.error('could not change the rules', { error: messageOf(error), failures, retryMs }),
+        platform.log.error('could not change the rules', { error: messageOf(error), failures, retryMs }),
     })
   }
 
@@ -234,7 +234,7 @@ class ProxyWorker {
   }
 
   health(): ProxyHealth {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     const nowMs = clock.monotonicMs()
     const { dirtySinceMs, lastSyncedMs } = this.#loop
     const isLate = dirtySinceMs !== undefined && nowMs - dirtySinceMs > 2 * this.#maxSyncMs
@@ -282,19 +282,19 @@ export function digestWith(crypto: Crypto): Digest {
 }
 
 async function serveHealth(
-  powers: ProxyPowers,
+  platform: ProxyPlatform,
   address: Address,
   health: () => ProxyHealth,
 ): Promise<Listener> {
   const respond = (url: string): HttpResponse => {
     const headers = { 'content-type': 'application/json' }
     const { isHealthy, lastUpdated } = health()
-    const body = JSON.stringify({ lastUpdated, currentTime: formatTime(powers.clock.wallMs()) })
+    const body = JSON.stringify({ lastUpdated, currentTime: formatTime(platform.clock.wallMs()) })
     const [path] = url.split('?')
     if (path === '/livez' || path === '/healthz') return { status: isHealthy ? 200 : 503, headers, body }
     return { status: 404, headers: { 'content-type': 'text/plain' }, body: '404 page not found\n' }
   }
-  return powers.network.listenHttp({
+  return platform.network.listenHttp({
     address,
     tls: undefined,
     handler: { request: async (request) => respond(request.url) },

@@ -21,7 +21,7 @@ export function watchCluster(
   tasks: TaskGroup,
   options: Omit<CoreOptions, 'listers' | 'findPod'>,
 ): ClusterView {
-  const informers = createInformers(options.powers, client, tasks)
+  const informers = createInformers(options.platform, client, tasks)
   const listers = createListers(informers)
   const sources = {
     nodes: informers.for(nodes),

@@ -5,7 +5,7 @@
 import type { Pod } from '../api/types.ts'
 import {
   type ApiClient,
-  type ClientPowers,
+  type ClientPlatform,
   createEventRecorder,
   type EventRecorder,
   referenceTo,
@@ -23,11 +23,11 @@ interface Recorders {
 export class PodEvents {
   readonly #recorders: readonly Recorders[]
 
-  constructor(powers: ClientPowers, client: ApiClient, { profiles }: SchedulerSettings) {
-    const explaining = { ...powers, random: powers.random.fork('explanations') }
+  constructor(platform: ClientPlatform, client: ApiClient, { profiles }: SchedulerSettings) {
+    const explaining = { ...platform, random: platform.random.fork('explanations') }
     this.#recorders = profiles.map(({ schedulerName: component }) => ({
       component,
-      outcomes: createEventRecorder(powers, client, { component }),
+      outcomes: createEventRecorder(platform, client, { component }),
       explanations: createEventRecorder(explaining, client, { component }),
     }))
   }

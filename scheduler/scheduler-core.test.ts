@@ -9,8 +9,8 @@ import { bindingsMax } from './scheduler-core.ts'
 import { nodeOf, podOf } from './testing/objects.ts'
 
 function clusterIn(world: SimWorld): FakeCluster {
-  const { powers } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  return new FakeCluster({ powers, run: (durationMs) => world.run(durationMs) })
+  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
+  return new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
 }
 
 async function withCluster(seed: bigint, work: (cluster: FakeCluster) => Promise<void>): Promise<void> {
@@ -245,7 +245,7 @@ void t.test(
         for (const name of ['n1', 'n2', 'n3']) cluster.setNode(nodeOf({ name, cpu: '10' }))
         plans.forEach((plan, index) => {
           const name = `p${index}`
-          const { clock } = cluster.powers
+          const { clock } = cluster.platform
           clock.setTimer(plan.atMs, () => {
             cluster.setPod(podOf({ name, cpu: String(plan.cpu), priority: plan.priority }))
             if (plan.livesMs !== undefined)

@@ -12,7 +12,7 @@ import type { Pod, PodCondition } from '../api/types.ts'
 import { type RateLimit, TokenBucket } from '../client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { formatTime, sleep } from '../platform/clock.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { Random } from '../platform/random.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { bindPod, type BindingOutcome } from './binding-cycle.ts'
@@ -38,10 +38,10 @@ import type { SchedulerApi } from './scheduler-api.ts'
 import { chooseNode, type Choice, type Cycle, type Rotation } from './scheduling-cycle.ts'
 import { StatusWriter } from './status-writer.ts'
 
-export type SchedulerPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'log' | 'metrics' | 'fatal'>
+export type SchedulerPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log' | 'metrics' | 'fatal'>
 
 export interface CoreOptions {
-  readonly powers: SchedulerPowers
+  readonly platform: SchedulerPlatform
   readonly api: SchedulerApi
   readonly listers: Listers
   readonly settings: SchedulerSettings
@@ -97,21 +97,21 @@ export class SchedulerCore {
   #onBindingEnd: (() => void) | undefined
 
   constructor(options: CoreOptions) {
-    const { powers, api, listers, settings } = options
+    const { platform, api, listers, settings } = options
     this.#options = options
-    this.#tasks = new TaskGroup((error) => powers.fatal(error))
-    this.#statuses = new StatusWriter({ api, tasks: this.#tasks, log: powers.log })
-    this.#metrics = createSchedulerMetrics(powers.metrics)
-    this.cache = new SchedulerCache(powers.clock)
-    this.#random = powers.random.fork('scheduler')
-    this.#explanations = new TokenBucket(powers.clock, explanationRate)
+    this.#tasks = new TaskGroup((error) => platform.fatal(error))
+    this.#statuses = new StatusWriter({ api, tasks: this.#tasks, log: platform.log })
+    this.#metrics = createSchedulerMetrics(platform.metrics)
+    this.cache = new SchedulerCache(platform.clock)
+    this.#random = platform.random.fork('scheduler')
+    this.#explanations = new TokenBucket(platform.clock, explanationRate)
     this.#extenders = new Extenders(
-      settings.extenders.map((extender) => new HttpExtender(powers, extender)),
-      powers.log,
+      settings.extenders.map((extender) => new HttpExtender(platform, extender)),
+      platform.log,
     )
     this.queue = new SchedulingQueue({
       ...settings.backoff,
-      clock: powers.clock,
+      clock: platform.clock,
       // There is one queue-sort plugin and every profile must have it, so all give the same order.
       less: (a, b) => this.#frameworkOf(a.info).less(a, b),
       preEnqueue: (pod) => this.#frameworkOf(pod).preEnqueue(pod),
@@ -125,9 +125,9 @@ export class SchedulerCore {
       listers,
       api,
       activate: (uid) => this.queue.activate(uid),
-      clock: powers.clock,
-      random: powers.random.fork('scheduler plugins'),
-      log: powers.log,
+      clock: platform.clock,
+      random: platform.random.fork('scheduler plugins'),
+      log: platform.log,
       tasks: this.#tasks,
     }
     this.#profiles = new Map(
@@ -154,7 +154,7 @@ export class SchedulerCore {
 
   /** Schedules until `signal` aborts; then ends what is under way. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#options.powers
+    const { clock } = this.#options.platform
     this.#tasks.run('expire assumed pods', (ending) => this.#expireLoop(ending))
     try {
       for (let inRow = 1; !signal.aborted; inRow += 1) {
@@ -185,10 +185,10 @@ export class SchedulerCore {
       this.queue.done(info.uid)
       return
     }
-    const startedMs = this.#options.powers.clock.monotonicMs()
+    const startedMs = this.#options.platform.clock.monotonicMs()
     const state = new CycleState()
     const decision = await this.#decide(info, state, signal).catch(errorFailure)
-    this.#metrics.cycleMs(this.#options.powers.clock.monotonicMs() - startedMs)
+    this.#metrics.cycleMs(this.#options.platform.clock.monotonicMs() - startedMs)
     // While extenders answered, the term may have ended, and the pod may have gone or been bound by another.
     if (signal.aborted || this.#isNotOurs(info)) this.queue.done(info.uid)
     else if ('nodeName' in decision) this.#commit(queued, state, decision.nodeName)
@@ -249,9 +249,9 @@ export class SchedulerCore {
     this.#bindings += place
     this.#tasks.run(`bind ${pod.key}`, async (signal) => {
       try {
-        const { api, powers } = this.#options
+        const { api, platform } = this.#options
         const outcome = await bindPod(
-          { framework, extenders: this.#extenders, state, pod, nodeName, api, clock: powers.clock },
+          { framework, extenders: this.#extenders, state, pod, nodeName, api, clock: platform.clock },
           signal,
         )
         if (!signal.aborted) this.#settle({ queued, state, pod, nodeName }, outcome)
@@ -270,7 +270,7 @@ export class SchedulerCore {
     if (outcome.kind === 'bound') {
       this.cache.finishBinding(pod.uid)
       this.queue.done(pod.uid)
-      this.#metrics.scheduled(this.#options.powers.clock.monotonicMs() - queued.firstSeenMs)
+      this.#metrics.scheduled(this.#options.platform.clock.monotonicMs() - queued.firstSeenMs)
       const message = `Successfully assigned ${pod.key} to ${nodeName}`
       this.#options.api.event(pod, { type: 'Normal', reason: 'Scheduled', message })
       return
@@ -279,7 +279,7 @@ export class SchedulerCore {
     if (outcome.kind === 'failed') this.#park(queued, bindFailure(outcome.error))
     else if (outcome.kind === 'rejected') this.#park(queued, rejectionFailure(outcome.rejection))
     else {
-      this.#options.powers.log.info(`pod ${pod.key} was not bound to ${nodeName}: it is ${outcome.kind}`)
+      this.#options.platform.log.info(`pod ${pod.key} was not bound to ${nodeName}: it is ${outcome.kind}`)
       this.queue.done(pod.uid)
     }
   }
@@ -302,17 +302,17 @@ export class SchedulerCore {
       this.queue.nominator.nominate(info, failure.nominatedNodeName)
     this.queue.requeue(queued, info, failure)
     this.#metrics.failed(failure.reason)
-    const { api, powers } = this.#options
+    const { api, platform } = this.#options
     const message = truncated(failure.message)
     api.event(info, { type: 'Warning', reason: 'FailedScheduling', message })
-    powers.log.debug(`pod ${info.key} was not scheduled`, { reason: failure.reason, message })
+    platform.log.debug(`pod ${info.key} was not scheduled`, { reason: failure.reason, message })
     this.#writeStatus(info, failure)
   }
 
   #writeStatus(info: PodInfo, failure: Failure): void {
     const { status } = info.pod
     const previous = status?.conditions?.find(({ type }) => type === 'PodScheduled')
-    const now = formatTime(this.#options.powers.clock.wallMs())
+    const now = formatTime(this.#options.platform.clock.wallMs())
     const condition: PodCondition = {
       type: 'PodScheduled',
       status: 'False',
@@ -370,9 +370,9 @@ export class SchedulerCore {
 
   async #expireLoop(signal: AbortSignal): Promise<void> {
     for (;;) {
-      await sleep(this.#options.powers.clock, expiryCheckMs, signal)
+      await sleep(this.#options.platform.clock, expiryCheckMs, signal)
       for (const pod of this.cache.expireAssumed()) {
-        this.#options.powers.log.warn(
+        this.#options.platform.log.warn(
           `no informer ever confirmed that pod ${pod.key} was bound; its room is free again`,
         )
         this.queue.move({ resource: 'assignedPod', action: 'delete', previous: pod.pod })

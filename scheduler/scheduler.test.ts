@@ -18,7 +18,7 @@ interface Replica {
 
 async function replica(world: TestWorld, identity: string): Promise<Replica> {
   const { process, client } = world.client(identity)
-  return { process, scheduler: await startScheduler(process.powers, { identity, client }) }
+  return { process, scheduler: await startScheduler(process.platform, { identity, client }) }
 }
 
 /** Binds to n1 whoever asks, and loses the answer in a conflict, as a proxy between the two may. */
@@ -92,7 +92,7 @@ void t.test('without leader election it schedules and takes no Lease', async (t)
   const { process, client } = world.client('s1')
   world.cluster.set(nodes, nodeOf({ name: 'n1' }))
   world.cluster.set(pods, podOf({ name: 'p' }))
-  const scheduler = await startScheduler(process.powers, {
+  const scheduler = await startScheduler(process.platform, {
     identity: 's1',
     client,
     leaderElection: { isEnabled: false },
@@ -110,7 +110,11 @@ void t.test('a dry run does not count a placed pod against itself, and preempts 
   const before = world.cluster.all(pods)
   const explain = (pod: Pod) =>
     world.settle(
-      decideAgain(process.powers, { client, settings: defaultSettings(), pod }, new AbortController().signal),
+      decideAgain(
+        process.platform,
+        { client, settings: defaultSettings(), pod },
+        new AbortController().signal,
+      ),
     )
   t.match(await Promise.all(before.map(explain)), [{ chosen: 'n1' }])
   t.match(await explain(podOf({ name: 'urgent', cpu: '1', priority: 9 })), {

@@ -3,14 +3,14 @@
  * holds its Lease. Replicas that do not lead do nothing else.
  */
 import { type ApiClient, type LeaderElectionTimings, runLeaderElection } from '../client/index.ts'
-import type { Component } from '../platform/powers.ts'
+import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { watchCluster } from './cluster-view.ts'
 import { defaultSettings } from './configuration/plugin-selection.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
 import { PodEvents } from './pod-events.ts'
 import { createSchedulerApi } from './scheduler-api.ts'
-import type { SchedulerPowers } from './scheduler-core.ts'
+import type { SchedulerPlatform } from './scheduler-core.ts'
 
 export interface SchedulerConfig {
   /** Unique among replicas: the Lease names it. */
@@ -31,7 +31,10 @@ export interface Scheduler extends Component {
 }
 
 /** Starts to contend for leadership. Needs no reachable apiserver to start; it waits for one. */
-export async function startScheduler(powers: SchedulerPowers, config: SchedulerConfig): Promise<Scheduler> {
+export async function startScheduler(
+  platform: SchedulerPlatform,
+  config: SchedulerConfig,
+): Promise<Scheduler> {
   const { client, identity, settings = defaultSettings() } = config
   const {
     isEnabled = true,
@@ -39,17 +42,17 @@ export async function startScheduler(powers: SchedulerPowers, config: SchedulerC
     leaseNamespace,
     ...timings
   } = config.leaderElection ?? {}
-  const tasks = new TaskGroup((error) => powers.fatal(error))
-  const events = new PodEvents(powers, client, settings)
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const events = new PodEvents(platform, client, settings)
   const api = createSchedulerApi(client, (pod, event) => events.record(pod, event))
-  const view = watchCluster(client, tasks, { powers, api, settings })
+  const view = watchCluster(client, tasks, { platform, api, settings })
   const lead = (signal: AbortSignal): Promise<void> =>
     view.withCore(signal, (core) => {
-      powers.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
+      platform.log.info('scheduling', { identity, nodes: core.cache.nodesTotal, ...core.queue.lengths })
       return core.run(signal)
     })
   const election = isEnabled
-    ? runLeaderElection(powers, {
+    ? runLeaderElection(platform, {
         client,
         leaseName,
         namespace: leaseNamespace,

@@ -11,7 +11,7 @@ import { watchCluster } from './cluster-view.ts'
 import type { SchedulerSettings } from './configuration/settings.ts'
 import { type Explanation, explanationReason, recordedExplanation } from './explanation.ts'
 import { createSchedulerApi } from './scheduler-api.ts'
-import type { SchedulerPowers } from './scheduler-core.ts'
+import type { SchedulerPlatform } from './scheduler-core.ts'
 
 /**
  * The newest record of a decision about the pod, if it agrees with where the pod is.
@@ -38,7 +38,7 @@ export async function findRecordedDecision(
  * @throws the signal's reason
  */
 export async function decideAgain(
-  powers: SchedulerPowers,
+  platform: SchedulerPlatform,
   question: { readonly client: ApiClient; readonly settings: SchedulerSettings; readonly pod: Pod },
   signal: AbortSignal,
 ): Promise<Explanation | undefined> {
@@ -47,9 +47,9 @@ export async function decideAgain(
     ...profile,
     percentageOfNodesToScore: 100,
   }))
-  const tasks = new TaskGroup((error) => powers.fatal(error))
+  const tasks = new TaskGroup((error) => platform.fatal(error))
   const api = createSchedulerApi(client, () => {})
-  const view = watchCluster(client, tasks, { powers, api, settings: { profiles, extenders: [] } })
+  const view = watchCluster(client, tasks, { platform, api, settings: { profiles, extenders: [] } })
   const unplaced = withNodeName(podInfoOf({ ...pod, status: {} }), '')
   try {
     return await view.withCore(signal, async (core) => {

@@ -2,7 +2,7 @@
  * A store cluster in a simulated world, for the tests of this room: production members on pretended machines.
  */
 import { defined } from '../platform/assert.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { seededRandom } from '../platform/random.ts'
 import { type SimProcess, SimWorld, simIdentity } from '../platform/sim/index.ts'
 import type { BackendHost } from './backend/backend.ts'
@@ -27,7 +27,7 @@ export interface FixtureOptions {
   /** Stands before each member's backend, at each start. */
   readonly backend?: (host: MemoryBackendHost, name: string) => BackendHost
   /** Replaces some of each member's powers, at each start. */
-  readonly powers?: (powers: Powers, name: string) => Powers
+  readonly platform?: (platform: Platform, name: string) => Platform
 }
 
 const tls = simIdentity('store ca', 'member', [])
@@ -53,7 +53,7 @@ export class ClusterFixture {
       name: `${name}-disk`,
       machine: this.world.machine(`${name}-disk`),
     })
-    const host = new MemoryBackendHost({ clock: disk.powers.clock })
+    const host = new MemoryBackendHost({ clock: disk.platform.clock })
     return { name, process, host, config, member: undefined }
   }
 
@@ -75,8 +75,8 @@ export class ClusterFixture {
 
   async startMember(at: FixtureMember): Promise<void> {
     const { process } = at
-    const { powers } = process
-    const starting = startStoreMember(this.#options.powers?.(powers, at.name) ?? powers, {
+    const { platform } = process
+    const starting = startStoreMember(this.#options.platform?.(platform, at.name) ?? platform, {
       name: at.name,
       dataDir: '/data',
       initialCluster: this.#names.map((name) => ({ name, address: { host: name, port: 2380 } })),
@@ -114,8 +114,8 @@ export class ClusterFixture {
   }
 
   client(name = 'client', hosts: readonly string[] = this.#names): StoreClient {
-    const { powers } = this.world.startProcess({ name, machine: this.world.machine(name) })
-    return createStoreClient(powers, {
+    const { platform } = this.world.startProcess({ name, machine: this.world.machine(name) })
+    return createStoreClient(platform, {
       endpoints: hosts.map((host) => ({ host, port: 2379 })),
       tls: simIdentity('store ca', name),
     })

@@ -27,8 +27,8 @@ class Return {
       config: {
         raftTuning: { snapshotEntries: 8, catchUpEntries: 2, walSegmentBytes: 1024, snapshotChunkBytes: 512 },
       },
-      powers: (powers, name) =>
-        name === 'm3' && this.#points ? { ...powers, disk: this.#points.disk(powers.disk) } : powers,
+      platform: (platform, name) =>
+        name === 'm3' && this.#points ? { ...platform, disk: this.#points.disk(platform.disk) } : platform,
       backend: (host, name) => (name === 'm3' && this.#points ? crashingHost(host, this.#points) : host),
     })
   }

@@ -50,7 +50,7 @@ class Life {
       seed: 1n,
       members: 1,
       config: { raftTuning: { snapshotEntries: 3, catchUpEntries: 1, walSegmentBytes: 768 } },
-      powers: (powers) => ({ ...powers, disk: this.#points.disk(powers.disk) }),
+      platform: (platform) => ({ ...platform, disk: this.#points.disk(platform.disk) }),
       backend: (host) => crashingHost(host, this.#points),
     })
     this.client = this.cluster.client()

@@ -9,7 +9,7 @@ import t from 'tap'
 import { silentLog } from '../platform/log.ts'
 import { createNodeClock } from '../platform/node/clock.ts'
 import { createNodeDisk } from '../platform/node/disk.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import { Identity } from '../raft/driver/identity.ts'
 import { toLogIndex, toMemberId, toTerm } from '../raft/index.ts'
@@ -30,31 +30,31 @@ t.setTimeout(120_000)
 
 interface SmallFile {
   readonly path: string
-  readonly write: (powers: Powers) => void
+  readonly write: (platform: Platform) => void
   /** What the file says, as text. @throws when it is refused */
-  readonly read: (powers: Powers) => string
+  readonly read: (platform: Platform) => string
 }
 
 const memberId = toMemberId('00000000000000aa')
-const raftIdentity = ({ disk, random }: Powers) =>
+const raftIdentity = ({ disk, random }: Platform) =>
   Identity.open({ disk, random, directory: '/data/wal', clusterId: 'c0ffee', memberId })
 
 const smallFiles: readonly SmallFile[] = [
   {
     path: '/data/identity',
-    write: (powers) => openIdentity(powers, { directory: '/data', name: 'm1', clusterToken: 'token' }),
-    read: (powers) =>
-      JSON.stringify(openIdentity(powers, { directory: '/data', name: 'm1', clusterToken: 'token' })),
+    write: (platform) => openIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' }),
+    read: (platform) =>
+      JSON.stringify(openIdentity(platform, { directory: '/data', name: 'm1', clusterToken: 'token' })),
   },
   {
     path: '/data/wal/raft.json',
-    write: (powers) => {
-      const identity = raftIdentity(powers)
+    write: (platform) => {
+      const identity = raftIdentity(platform)
       identity.markInitialised()
       identity.rememberStore(toMemberId('00000000000000bb'), '0b5e1c66-0000-4000-8000-00000000beef')
     },
-    read: (powers) => {
-      const identity = raftIdentity(powers)
+    read: (platform) => {
+      const identity = raftIdentity(platform)
       const peer = identity.rememberStore(toMemberId('00000000000000bb'), 'another')
       return [identity.storeUuid, identity.isInitialised, peer].join(' ')
     },
@@ -81,16 +81,16 @@ function* harms(content: Uint8Array): Generator<readonly [what: string, bytes: U
 for (const { path, write, read } of smallFiles) {
   void t.test(`${path}, cut or flipped anywhere, says what it said or is refused by name`, async (t) => {
     const world = new SimWorld(1n)
-    const { powers } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
-    write(powers)
-    const wanted = read(powers)
-    const content = powers.disk.readFile(path)
+    const { platform } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
+    write(platform)
+    const wanted = read(platform)
+    const content = platform.disk.readFile(path)
     const name = path.split('/').at(-1) ?? ''
     let refused = 0
     for (const [what, bytes] of harms(content)) {
-      powers.disk.replaceFile(path, bytes)
+      platform.disk.replaceFile(path, bytes)
       try {
-        const found = read(powers)
+        const found = read(platform)
         if (found !== wanted) t.fail(`${what}: ${found} instead of ${wanted}`)
       } catch (error) {
         refused += 1
@@ -106,8 +106,8 @@ for (const { path, write, read } of smallFiles) {
 const clock = createNodeClock()
 
 function openMachine(directory: string): Promise<StoreMachine> {
-  const powers = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
-  return openStoreMachine(powers, { directory, host: createLevelHost({ directory, clock }) })
+  const platform = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
+  return openStoreMachine(platform, { directory, host: createLevelHost({ directory, clock }) })
 }
 
 function picture({ state }: StoreMachine): string {

@@ -123,18 +123,18 @@ const confState: ConfState = {
 class Bench {
   readonly world = new SimWorld(1n)
   readonly host = new MemoryBackendHost({
-    clock: this.world.startProcess({ name: 'disk', machine: this.world.machine('disk') }).powers.clock,
+    clock: this.world.startProcess({ name: 'disk', machine: this.world.machine('disk') }).platform.clock,
   })
   #lives = 0
 
   open(): Promise<StoreMachine> {
     this.#lives += 1
     this.host.kill()
-    const { powers } = this.world.startProcess({
+    const { platform } = this.world.startProcess({
       name: `life ${this.#lives}`,
       machine: this.world.machine('m'),
     })
-    return openStoreMachine(powers, { directory: '/data', host: this.host })
+    return openStoreMachine(platform, { directory: '/data', host: this.host })
   }
 
   fill(machine: StoreMachine, to: number, value: string): void {

@@ -151,7 +151,7 @@ export async function storm(seed: number, rounds: number): Promise<string | unde
   }
   const clients = ['c1', 'c2', 'c3', 'c4'].map((name) => cluster.client(name))
   const [first, second, third, fourth] = clients
-  const { clock } = world.startProcess({ name: 'pace', machine: world.machine('pace') }).powers
+  const { clock } = world.startProcess({ name: 'pace', machine: world.machine('pace') }).platform
   const pause = () => new Promise<void>((resolve) => clock.setTimer(5 + random.int(20), resolve))
   const workers = [
     writeOn(defined(first, 'c1'), 1, ledger, pause),

@@ -44,11 +44,11 @@ async function oldCluster(seed: bigint, ending: Ending): Promise<ClusterFixture>
     seed,
     config: { initialClusterToken: 'upgrade', raftTuning: { snapshotEntries: 40, catchUpEntries: 20 } },
     // Member ids are digests: the pretended ones are others.
-    powers: (powers) => ({ ...powers, crypto: createNodeCrypto() }),
+    platform: (platform) => ({ ...platform, crypto: createNodeCrypto() }),
   })
   for (const member of cluster.members) {
     for (const [path, content] of filesOf(ending, member.name)) {
-      if (!path.startsWith('db-')) member.process.powers.disk.replaceFile(`/data/${path}`, content)
+      if (!path.startsWith('db-')) member.process.platform.disk.replaceFile(`/data/${path}`, content)
     }
     const { database, entries } = await backendOf(ending, member.name)
     const backend = await member.host.open(database, { onFailure: () => {} })
@@ -105,8 +105,8 @@ for (const ending of ['clean', 'killed'] as const) {
 void t.test('a member opens its own LevelDB of level 1 in place', async (t) => {
   const { directory, remove } = layOut('clean', 'm1')
   const host = createLevelHost({ directory, clock: createNodeClock() })
-  const powers = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
-  const machine = await openStoreMachine(powers, { directory, host })
+  const platform = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
+  const machine = await openStoreMachine(platform, { directory, host })
   t.same(linesIn(machine), wanted)
   t.equal(machine.state.mvcc.revision, release.picture.revision)
   await machine.close()
@@ -160,10 +160,10 @@ void t.test(
     const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
     const convert = async (crashAt: number | undefined, seed: number) => {
       const bench = new Bench(BigInt(seed))
-      const { powers } = bench.process
-      powers.disk.makeDirectory('/data')
-      powers.disk.syncDirectory('/')
-      powers.disk.replaceFile('/data/checkpoint', checkpoint)
+      const { platform } = bench.process
+      platform.disk.makeDirectory('/data')
+      platform.disk.syncDirectory('/')
+      platform.disk.replaceFile('/data/checkpoint', checkpoint)
       const backend = await bench.host.open(database, { onFailure: () => {} })
       backend.write(entries.map(([key, value]) => ({ key, value })))
       backend.checkpoint(() => {})
@@ -172,7 +172,7 @@ void t.test(
       const points = new CrashPoints(crashAt, () => {})
       points.arm()
       const options = { directory: '/data', host: crashingHost(bench.host, points) }
-      openStoreMachine({ ...powers, disk: points.disk(powers.disk) }, options).catch((error: unknown) => {
+      openStoreMachine({ ...platform, disk: points.disk(platform.disk) }, options).catch((error: unknown) => {
         if (!points.isDown) t.error(error)
       })
       await bench.world.run(100)

@@ -12,10 +12,10 @@ import { join } from 'node:path'
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
 
 /** What `exports` in package.json names. */
-export const frontDoors = ['library/index.ts', 'harness/testing.ts']
+export const entryPoints = ['library/index.ts', 'harness/testing.ts']
 
 /** Every entry lies flat beside its chunks, where `new URL('./x.js', import.meta.url)` finds the others. */
-const entries = [...frontDoors, 'cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']
+const entries = [...entryPoints, 'cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']
 
 /** Packages of CommonJS ask for Node's own modules by `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"

@@ -2,16 +2,16 @@
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { frontDoors } from './bundle.mjs'
+import { entryPoints } from './bundle.mjs'
 
 export function writeDeclarations(root, compiler) {
   const [all, shipped, project] = ['declarations', 'types', 'declarations.json'].map((name) => join(root, 'dist', name))
   const compilerOptions = { outDir: all, declaration: true, emitDeclarationOnly: true, noCheck: true, incremental: false, tsBuildInfoFile: null }
-  const files = frontDoors.map((path) => join(root, path))
+  const files = entryPoints.map((path) => join(root, path))
   writeFileSync(project, JSON.stringify({ extends: '../tsconfig.json', compilerOptions, files, include: [] }))
   execFileSync(process.execPath, [compiler, '-p', project], { stdio: 'inherit' })
   rmSync(shipped, { recursive: true, force: true })
-  const needed = new Set(frontDoors)
+  const needed = new Set(entryPoints)
   for (const source of needed) {
     const declaration = source.replace(/\.ts$/, '.d.ts')
     cpSync(join(all, declaration), join(shipped, declaration))

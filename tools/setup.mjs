@@ -14,7 +14,7 @@ import { fileURLToPath } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
-const roomsWithSources = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
+const sourceDirectories = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
 
 /** What the node needs of the system: the program that is looked for, its Debian package, and why. */
 const systemPackages = [
@@ -125,7 +125,7 @@ function* walk(directory) {
 
 function newestSourceMs() {
   let newest = Math.max(modifiedMs(join(root, 'tsconfig.json')), modifiedMs(join(root, 'package-lock.json')))
-  for (const room of roomsWithSources) {
+  for (const room of sourceDirectories) {
     const directory = join(root, room)
     if (!existsSync(directory)) continue
     for (const path of walk(directory)) newest = Math.max(newest, modifiedMs(path))
@@ -144,7 +144,7 @@ function removeStale(dist) {
 
 /** Everything beside the sources that the running code reads: test data and generated tables. */
 function copyData(dist) {
-  for (const room of roomsWithSources) {
+  for (const room of sourceDirectories) {
     const directory = join(root, room)
     if (!existsSync(directory)) continue
     for (const path of walk(directory)) {

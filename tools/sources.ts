@@ -2,7 +2,7 @@
 import { readdirSync } from 'node:fs'
 
 /** The top-level folders that hold TypeScript. */
-export function rooms(): readonly string[] {
+export function moduleNames(): readonly string[] {
   return [...new Set(sourcePaths().map((path) => path.slice(0, path.indexOf('/'))))]
 }
 

@@ -5,7 +5,7 @@
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { rooms, sourcePaths } from './sources.ts'
+import { moduleNames, sourcePaths } from './sources.ts'
 
 const root = process.cwd()
 
@@ -173,7 +173,7 @@ const entryPatterns: Readonly<Record<string, RegExp>> = {
   'apiserver/authz/catalog.ts': /^export (?:class|function) (\w+)(?: implements|\([^)]*\):) Authorizer /gm,
   'apiserver/registry/hook-catalog.ts': /^export function (\w+)\([^)]*\): ResourceHook /gm,
   'apiserver/subresources/catalog.ts': /^export (?:async )?function (\w+)\([^)]*\): Promise<HttpResponse> /gm,
-  'cli/catalog.ts': /^export const (\w+)(?:: Verb\b| = \w+Verb\()/gm,
+  'cli/catalog.ts': /^export const (\w+)(?:: Subcommand\b| = \w+Command\()/gm,
   'controllers/catalog.ts': /^export const (\w+)(?:: Controller\b| = \w+Controller\b)/gm,
   'scheduler/plugins/catalog.ts': /^export function (\w+)\([^)]*\): Plugin /gm,
 }
@@ -202,9 +202,9 @@ function checkCatalogues(sources: readonly Source[]): string[] {
     })
 }
 
-function checkRoomReadmes(): string[] {
-  const missing = rooms().filter((room) => !existsSync(join(root, room, 'README.md')))
-  return missing.map((room) => `${room}/: no README.md`)
+function checkModuleReadmes(): string[] {
+  const missing = moduleNames().filter((moduleName) => !existsSync(join(root, moduleName, 'README.md')))
+  return missing.map((moduleName) => `${moduleName}/: no README.md`)
 }
 
 /** Each path that the reading path names exists. */
@@ -231,7 +231,7 @@ const problems = [
   ...checkHeaders(sources),
   ...checkTests(sources),
   ...checkCatalogues(sources),
-  ...checkRoomReadmes(),
+  ...checkModuleReadmes(),
   ...checkReadingPath(),
 ]
 for (const problem of problems) process.stdout.write(`${problem}\n`)

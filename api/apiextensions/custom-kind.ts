@@ -18,7 +18,7 @@ import type {
 import { resourceProblems, updateProblems } from './custom-validation.ts'
 import { asSchema, type Schema } from './json-schema.ts'
 import { printerColumns } from './printer-columns.ts'
-import { settle } from './settle.ts'
+import { pruneAndDefault } from './prune-and-default.ts'
 import { compareVersions } from './versions.ts'
 
 /** Converts objects of one definition to another version: what a webhook does. */
@@ -92,7 +92,7 @@ export function customKind(
       updatesUnconditionally: false,
       ...(scale === undefined ? {} : { scale: scalePaths(scale) }),
       ...deprecationOf(definition, version),
-      setDefaults: (object) => trusted<KubeObject>(settle(object, schema, true)),
+      setDefaults: (object) => trusted<KubeObject>(pruneAndDefault(object, schema, true)),
       prepareForCreate: hasStatus ? withoutStatus : (object) => object,
       validate: (object, onCost) => resourceProblems(object, { ...problems, onCost }),
       judgesChanges: true,
@@ -172,9 +172,9 @@ function storedFormOf(
     ]),
   )
   const filled = (object: KubeObject) =>
-    trusted<KubeObject>(settle(object, schemas.get(object.apiVersion) ?? everything, true))
+    trusted<KubeObject>(pruneAndDefault(object, schemas.get(object.apiVersion) ?? everything, true))
   const pruned = (object: KubeObject, to: Schema) =>
-    trusted<KubeObject>(settle(object, to, true, { withoutDefaults: true }))
+    trusted<KubeObject>(pruneAndDefault(object, to, true, { withoutDefaults: true }))
   const read = (object: KubeObject) => {
     const settled = filled(object)
     return object.apiVersion === own ? settled : pruned({ ...settled, apiVersion: own }, schema)

@@ -8,7 +8,7 @@ import { deepEqual } from '../meta/json.ts'
 import { embeddedProblems } from './embedded-resources.ts'
 import { reaching, type Schema } from './json-schema.ts'
 import { listProblems } from './list-validation.ts'
-import { settle } from './settle.ts'
+import { pruneAndDefault } from './prune-and-default.ts'
 import { valueProblems } from './value-validation.ts'
 
 const reachesDefaults = reaching(({ default: value }) => value !== undefined && value !== null)
@@ -27,7 +27,7 @@ function ownProblems(schema: Schema, path: string): readonly FieldError[] {
   const { default: value } = schema
   if (value === undefined || value === null) return []
   const isResource = schema['x-kubernetes-embedded-resource'] === true
-  const settled = settle(value, schema, isResource, { withoutDefaults: true })
+  const settled = pruneAndDefault(value, schema, isResource, { withoutDefaults: true })
   if (!deepEqual(settled, value)) return [invalidValue(path, value, 'must not have unknown fields')]
   return [
     ...valueProblems(value, schema, path),

@@ -29,7 +29,7 @@ export interface Schema extends Simple {
 export type { ValidationRule }
 
 /** Where a schema stands. */
-export interface SchemaPlace {
+export interface SchemaLocation {
   readonly path: string
   readonly level: 'root' | 'item' | 'field'
   /** Inside of apiVersion, kind or metadata of a resource. */

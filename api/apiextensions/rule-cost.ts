@@ -6,7 +6,7 @@
 import { occurrencesMax, schemaExtent } from '../cel/schema-extent.ts'
 import { collect, type Problems } from '../meta/field-checks.ts'
 import { forbiddenField } from '../meta/field-error.ts'
-import type { Schema, SchemaPlace } from './json-schema.ts'
+import type { Schema, SchemaLocation } from './json-schema.ts'
 import { compiledRules } from './rules.ts'
 
 const expressionCostMax = 10_000_000
@@ -21,7 +21,7 @@ export interface ExpressionCost {
 }
 
 /** The worst cases of the expressions of one schema, those below it aside. */
-export function ruleCosts(schema: Schema, place: SchemaPlace): readonly ExpressionCost[] {
+export function ruleCosts(schema: Schema, place: SchemaLocation): readonly ExpressionCost[] {
   const extent = schemaExtent(schema)
   const occurrences = Number.isFinite(place.occurrences) ? place.occurrences : occurrencesMax(schema)
   return compiledRules(schema, place.level === 'root').flatMap(

@@ -5,7 +5,7 @@
 import { type FieldError, invalidValue, notSupported, required } from '../meta/field-error.ts'
 import type { ValidationRule } from '../types.ts'
 import { fieldPathSchema } from './field-path.ts'
-import type { Schema, SchemaPlace } from './json-schema.ts'
+import type { Schema, SchemaLocation } from './json-schema.ts'
 import { type CompiledRule, compiledRules } from './rules.ts'
 
 const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvalid', 'FieldValueRequired']
@@ -13,7 +13,7 @@ const reasons = ['FieldValueDuplicate', 'FieldValueForbidden', 'FieldValueInvali
 /** @param isBroken something at or below the schema is wrong: a compiler would only say so again */
 export function ruleDefinitionProblems(
   schema: Schema,
-  place: SchemaPlace,
+  place: SchemaLocation,
   isBroken: boolean,
 ): readonly FieldError[] {
   const rules = schema['x-kubernetes-validations'] ?? []
@@ -52,7 +52,11 @@ function textProblems(rule: ValidationRule, schema: Schema, path: string): reado
   return problems
 }
 
-function compilerProblems(compiled: CompiledRule, place: SchemaPlace, path: string): readonly FieldError[] {
+function compilerProblems(
+  compiled: CompiledRule,
+  place: SchemaLocation,
+  path: string,
+): readonly FieldError[] {
   const { rule, problem, messageProblem, usesOldSelf } = compiled
   const problems: FieldError[] = []
   if (problem !== undefined) problems.push(invalidValue(`${path}.rule`, rule, problem))

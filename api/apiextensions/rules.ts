@@ -104,7 +104,7 @@ interface Old {
 }
 
 /** Where a walk stands. */
-interface Place {
+interface Location {
   readonly path: string
   readonly isRoot: boolean
   /** What `oldSelf` is. */
@@ -126,14 +126,14 @@ class Run {
   }
 
   /** Every rule at or below a value. */
-  walk(value: unknown, schema: Schema, place: Place): void {
+  walk(value: unknown, schema: Schema, place: Location): void {
     if (value === null || value === undefined || !reachesRules(schema)) return
     this.#runRules(value, schema, place)
     if (isArray(value)) this.#walkList(value, schema, place)
     else if (isObject(value)) this.#walkObject(value, schema, place)
   }
 
-  #walkList(list: readonly unknown[], schema: Schema, place: Place): void {
+  #walkList(list: readonly unknown[], schema: Schema, place: Location): void {
     const { items } = schema
     if (items === undefined) return
     const oldOf = oldItems(schema, place.old)
@@ -149,7 +149,7 @@ class Run {
     }
   }
 
-  #walkObject(object: JsonObject, schema: Schema, place: Place): void {
+  #walkObject(object: JsonObject, schema: Schema, place: Location): void {
     const values = valueSchema(schema)
     for (const [name, value] of Object.entries(object)) {
       const own = ownProperty(schema, name)
@@ -165,7 +165,7 @@ class Run {
     }
   }
 
-  #runRules(value: unknown, schema: Schema, place: Place): void {
+  #runRules(value: unknown, schema: Schema, place: Location): void {
     const rules = compiledRules(schema, place.isRoot)
     if (rules.length === 0) return
     const isResource = place.isRoot || schema['x-kubernetes-embedded-resource'] === true
@@ -243,7 +243,7 @@ interface RuleInput {
   readonly self: CelValue
   readonly oldSelf: CelValue | undefined
   readonly schema: Schema
-  readonly place: Place
+  readonly place: Location
 }
 
 function variablesOf({ self, oldSelf }: RuleInput, isOptional: boolean): Variables {

@@ -19,7 +19,7 @@ import {
   ownProperty,
   preserves,
   type Schema,
-  type SchemaPlace,
+  type SchemaLocation,
   valueSchema,
 } from './json-schema.ts'
 import { listTypeProblems } from './list-type-validation.ts'
@@ -51,7 +51,7 @@ export function* schemaProblems(
   }
   if (schema.nullable === true)
     problems.push(forbiddenField(`${path}.nullable`, 'nullable cannot be true at the root'))
-  const root: SchemaPlace = {
+  const root: SchemaLocation = {
     path,
     level: 'root',
     isInsideMeta: false,
@@ -59,8 +59,8 @@ export function* schemaProblems(
     uncorrelatable: undefined,
     occurrences: 1,
   }
-  const ruled: (readonly [Schema, SchemaPlace])[] = []
-  const pending: (readonly [Schema, SchemaPlace])[] = [[schema, root]]
+  const ruled: (readonly [Schema, SchemaLocation])[] = []
+  const pending: (readonly [Schema, SchemaLocation])[] = [[schema, root]]
   for (let next = pending.pop(); next !== undefined; next = pending.pop()) {
     yield
     const [part, place] = next
@@ -82,7 +82,7 @@ export function* schemaProblems(
 }
 
 /** What is wrong with one schema, those below it aside. */
-function problemsAt(schema: Schema, place: SchemaPlace): readonly FieldError[] {
+function problemsAt(schema: Schema, place: SchemaLocation): readonly FieldError[] {
   const { path } = place
   return [
     ...unsupported(schema, place),
@@ -92,9 +92,9 @@ function problemsAt(schema: Schema, place: SchemaPlace): readonly FieldError[] {
   ]
 }
 
-function partsBelow(schema: Schema, place: SchemaPlace): (readonly [Schema, SchemaPlace])[] {
+function partsBelow(schema: Schema, place: SchemaLocation): (readonly [Schema, SchemaLocation])[] {
   const { path, level } = place
-  const parts: (readonly [Schema, SchemaPlace])[] = []
+  const parts: (readonly [Schema, SchemaLocation])[] = []
   const values = valueSchema(schema)
   const occurrences = place.occurrences * ((values ? schema.maxProperties : schema.maxItems) ?? Infinity)
   if (values !== undefined) {
@@ -140,7 +140,10 @@ const notThere = [
 ] as const
 
 /** What OpenAPI knows and custom resources do not. */
-function unsupported(schema: Schema, { path, noDefaults, isInsideMeta }: SchemaPlace): readonly FieldError[] {
+function unsupported(
+  schema: Schema,
+  { path, noDefaults, isInsideMeta }: SchemaLocation,
+): readonly FieldError[] {
   const problems: FieldError[] = notThere
     .filter((name) => schema[name] !== undefined && schema[name] !== '')
     .map((name) => forbiddenField(`${path}.${name}`, `${name} is not supported`))
@@ -168,14 +171,14 @@ function unsupported(schema: Schema, { path, noDefaults, isInsideMeta }: SchemaP
   return problems
 }
 
-const emptyTypeTexts: Readonly<Record<SchemaPlace['level'], string>> = {
+const emptyTypeTexts: Readonly<Record<SchemaLocation['level'], string>> = {
   root: 'must not be empty at the root',
   item: 'must not be empty for specified array items',
   field: 'must not be empty for specified object fields',
 }
 
 /** That every value has one known form. */
-function shapeProblems(schema: Schema, place: SchemaPlace): readonly FieldError[] {
+function shapeProblems(schema: Schema, place: SchemaLocation): readonly FieldError[] {
   const { path, level } = place
   const { type = '', additionalProperties, properties = {} } = schema
   const problems: FieldError[] = []
@@ -233,7 +236,7 @@ function intOrStringProblems(schema: Schema, path: string): readonly FieldError[
 /** apiVersion, kind and metadata of a resource have the types they have everywhere. */
 function metaProblems(
   schema: Schema,
-  { path, level }: SchemaPlace,
+  { path, level }: SchemaLocation,
   isEmbedded: boolean,
 ): readonly FieldError[] {
   if (level !== 'root' && !isEmbedded) return []

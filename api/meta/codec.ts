@@ -6,7 +6,7 @@
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
 import type { Schema } from '../apiextensions/json-schema.ts'
-import { settle } from '../apiextensions/settle.ts'
+import { pruneAndDefault } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper } from './duplicate-fields.ts'
 import { FieldTypeError, decodeFields, decodePart } from './field-decoding.ts'
@@ -199,7 +199,7 @@ interface FieldsResult {
 /** A custom resource by its schema: unknown fields go, defaults come. */
 function settleCustom(body: Record<string, unknown>, schema: Schema, unknownOfMetadata: readonly string[]) {
   const unknownFields: string[] = []
-  const object = trusted<KubeObject>(settle(body, schema, true, { unknownFields }))
+  const object = trusted<KubeObject>(pruneAndDefault(body, schema, true, { unknownFields }))
   return { object, unknownFields: [...unknownOfMetadata, ...unknownFields.sort()] }
 }
 
@@ -300,7 +300,7 @@ export function decodeIntent(
     )
   const { object, unknownFields: found } = decodeObject(value, expected, { isIntent: true })
   const unknownFields = [...found]
-  if (schema) settle(object, schema, true, { unknownFields, withoutDefaults: true })
+  if (schema) pruneAndDefault(object, schema, true, { unknownFields, withoutDefaults: true })
   if (unknownFields.length === 0) return judged(object, expected, duplicates, fieldValidation)
   const { apiVersion, kind, metadata } = object
   const subject = `${metadata.namespace ?? ''}/${metadata.name ?? ''}; ${apiVersion}, Kind=${kind}`

@@ -29,7 +29,7 @@ interface Context {
 }
 
 /** Where a value stands: `path` with indexes for strict errors, `goPath` without for type errors. */
-interface Place {
+interface Location {
   readonly path: string
   readonly goPath: string
   /** Name of the Go struct that holds the field. */
@@ -79,12 +79,12 @@ function goType(type: TypeSchema): string {
   }
 }
 
-function mismatch(value: unknown, type: TypeSchema, place: Place, found = goKind(value)): never {
+function mismatch(value: unknown, type: TypeSchema, place: Location, found = goKind(value)): never {
   const field = place.goPath === '' ? 'value' : `struct field ${place.struct}.${place.goPath}`
   throw new FieldTypeError(`json: cannot unmarshal ${found} into Go ${field} of type ${goType(type)}`)
 }
 
-function decodeInteger(value: unknown, type: TypeSchema, place: Place): number {
+function decodeInteger(value: unknown, type: TypeSchema, place: Location): number {
   if (typeof value !== 'number') return mismatch(value, type, place)
   const isTooLarge = type.kind === 'int32' && (value > int32Max || value < -int32Max - 1)
   if (!Number.isInteger(value) || isTooLarge) return mismatch(value, type, place, `number ${value}`)
@@ -93,7 +93,7 @@ function decodeInteger(value: unknown, type: TypeSchema, place: Place): number {
 
 const base64 = /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=)?$/
 
-function decodeBytes(value: unknown, type: TypeSchema, place: Place): string {
+function decodeBytes(value: unknown, type: TypeSchema, place: Location): string {
   if (typeof value !== 'string') return mismatch(value, type, place)
   const text = value.replace(/[\r\n]/g, '')
   if (!base64.test(text)) {
@@ -105,7 +105,7 @@ function decodeBytes(value: unknown, type: TypeSchema, place: Place): string {
   return text
 }
 
-function decodeTimeText(value: unknown, type: TypeSchema, place: Place): string {
+function decodeTimeText(value: unknown, type: TypeSchema, place: Location): string {
   if (typeof value !== 'string') return mismatch(value, type, place)
   if (parseTime(value) === undefined) {
     const layout = type.kind === 'time' ? '2006-01-02T15:04:05Z07:00' : '2006-01-02T15:04:05.000000Z07:00'
@@ -147,7 +147,7 @@ function decodeQuantityText(value: unknown): string {
 function decodeScalar(
   value: unknown,
   type: TypeSchema & { readonly kind: ScalarKind },
-  place: Place,
+  place: Location,
 ): unknown {
   switch (type.kind) {
     case 'string':
@@ -198,23 +198,23 @@ function zeroOf(type: TypeSchema): unknown {
   }
 }
 
-function decodeList(list: unknown[], item: TypeSchema, place: Place, context: Context): void {
+function decodeList(list: unknown[], item: TypeSchema, place: Location, context: Context): void {
   for (let i = 0; i < list.length; i += 1) {
     const value = list[i]
-    const itemPlace = { ...place, path: `${place.path}[${i}]` }
-    list[i] = value === null ? zeroOf(item) : decodeValue(value, item, itemPlace, context)
+    const itemLocation = { ...place, path: `${place.path}[${i}]` }
+    list[i] = value === null ? zeroOf(item) : decodeValue(value, item, itemLocation, context)
   }
 }
 
-function decodeMap(map: MutableObject, type: TypeSchema, place: Place, context: Context): void {
+function decodeMap(map: MutableObject, type: TypeSchema, place: Location, context: Context): void {
   for (const key of Object.keys(map)) {
     const value = map[key]
-    const valuePlace = { ...place, path: `${place.path}.${key}` }
-    map[key] = value === null ? zeroOf(type) : decodeValue(value, type, valuePlace, context)
+    const valueLocation = { ...place, path: `${place.path}.${key}` }
+    map[key] = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
   }
 }
 
-function decodeValue(value: unknown, type: TypeSchema, place: Place, context: Context): unknown {
+function decodeValue(value: unknown, type: TypeSchema, place: Location, context: Context): unknown {
   switch (type.kind) {
     case 'struct': {
       if (!isObject(value)) return mismatch(value, type, place)
@@ -253,7 +253,12 @@ function zeroOverwrites(field: FieldSchema): boolean {
   return field.type.kind === 'map' ? field.isAtomicMap : !field.default
 }
 
-function decodeStruct(object: MutableObject, definition: Definition, place: Place, context: Context): void {
+function decodeStruct(
+  object: MutableObject,
+  definition: Definition,
+  place: Location,
+  context: Context,
+): void {
   const struct = shortName(definition.name)
   for (const name of Object.keys(object)) {
     const field = definition.fields.get(name)

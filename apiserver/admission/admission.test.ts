@@ -169,7 +169,7 @@ void t.test('a pod waits a moment for the default account of its namespace', asy
     metadata: { name: 'default', namespace: 'default' },
   }
   world
-    .powersOn('controller')
+    .platformOn('controller')
     .clock.setTimer(500, () =>
       world.store.put('/registry/serviceaccounts/default/default', JSON.stringify(account)),
     )

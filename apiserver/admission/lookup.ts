@@ -11,12 +11,12 @@ export interface Lookup {
   readonly cachers: CacherSet
 }
 
-type Place = Pick<Kind, 'storagePath' | 'namespaced'>
+type StorageLocation = Pick<Kind, 'storagePath' | 'namespaced'>
 
 /** One object, perhaps a little old if it is there; surely absent if it is not. */
 export async function findObject(
   lookup: Lookup,
-  kind: Place,
+  kind: StorageLocation,
   namespace: string,
   name: string,
 ): Promise<KubeObject | undefined> {
@@ -30,7 +30,7 @@ export async function findObject(
 /** All objects of a namespace (or of all), perhaps a little old. */
 export async function listObjectsOf(
   lookup: Lookup,
-  kind: Place,
+  kind: StorageLocation,
   namespace: string | undefined,
 ): Promise<readonly KubeObject[]> {
   const cacher = lookup.cachers.for(kind)

@@ -57,7 +57,7 @@ async function started() {
 /** The other server: tells its resources, and repeats what it was sent otherwise. */
 async function answerFor(world: ServerWorld, asked: HttpRequest[], told: object = resources): Promise<void> {
   await world.settle(
-    world.powersOn(podAddress).network.listenHttp({
+    world.platformOn(podAddress).network.listenHttp({
       address: { host: podAddress, port: 8443 },
       tls: world.identity('meters.default.svc'),
       handler: {

@@ -25,7 +25,7 @@ import {
   type HttpUpgrade,
   type TlsIdentity,
 } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { User } from '../authn/user.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
 import type { Exchange } from '../pipeline/exchange.ts'
@@ -47,7 +47,7 @@ import {
 } from './remote-api.ts'
 
 export interface AggregatorParts {
-  readonly powers: Pick<Powers, 'clock' | 'log' | 'network'>
+  readonly platform: Pick<Platform, 'clock' | 'log' | 'network'>
   readonly cachers: CacherSet
   readonly registry: RegistryParts
   readonly resolve: ResolveService
@@ -103,7 +103,7 @@ export class Aggregator {
   async openApiV2(signal: AbortSignal): Promise<readonly RemoteOpenApi[]> {
     await this.#parts.cachers.for(kind).waitFor(0, checkTimeoutMs, signal)
     this.#take()
-    const nowMs = this.#parts.powers.clock.monotonicMs()
+    const nowMs = this.#parts.platform.clock.monotonicMs()
     const documents = [...this.#known.values()].map((known) => {
       if (known.openApi === undefined || nowMs - known.openApi.askedAtMs >= recheckMs)
         known.openApi = { askedAtMs: nowMs, document: this.#askOpenApi(known) }
@@ -170,7 +170,7 @@ export class Aggregator {
 
   /** Keeps availability up to date until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts.powers
+    const { clock } = this.#parts.platform
     while (!signal.aborted) {
       await sleep(clock, turnMs, signal)
       this.#take()
@@ -212,7 +212,7 @@ export class Aggregator {
 
   #clientOf(api: RemoteApi): HttpClient {
     const tls = { ...this.#parts.proxyTls, certificateAuthority: undefined, ...api.tls }
-    return this.#parts.powers.network.httpClient({ tls: withoutUndefined(tls), connectTimeoutMs })
+    return this.#parts.platform.network.httpClient({ tls: withoutUndefined(tls), connectTimeoutMs })
   }
 
   async #reach(api: RemoteApi): Promise<{ readonly client: HttpClient; readonly address: Address }> {
@@ -230,7 +230,7 @@ export class Aggregator {
       await this.#check(known, signal)
     } catch (error) {
       if (signal.aborted) return
-      this.#parts.powers.log.info('an APIService was not checked', {
+      this.#parts.platform.log.info('an APIService was not checked', {
         name: known.api.name,
         error: messageOf(error),
       })
@@ -238,7 +238,7 @@ export class Aggregator {
   }
 
   async #check(known: Known, signal: AbortSignal): Promise<void> {
-    const { clock } = this.#parts.powers
+    const { clock } = this.#parts.platform
     known.checkedAtMs = clock.monotonicMs()
     const before = known.resources
     const finding = await this.#ask(known, signal)
@@ -275,7 +275,7 @@ export class Aggregator {
       const address = await this.#parts.resolve(api.service)
       return parseOpenApi(api, await this.#get(known, `https://${formatAddress(address)}/openapi/v2`))
     } catch (error) {
-      this.#parts.powers.log.info('OpenAPI v2 lacks an APIService', {
+      this.#parts.platform.log.info('OpenAPI v2 lacks an APIService', {
         name: api.name,
         error: messageOf(error),
       })
@@ -284,7 +284,7 @@ export class Aggregator {
   }
 
   #get({ api, client }: Known, url: string, parent?: AbortSignal): Promise<string> {
-    const { clock } = this.#parts.powers
+    const { clock } = this.#parts.platform
     return withDeadline(
       { clock, timeoutMs: checkTimeoutMs, attempted: `GET ${url}`, parent },
       async (signal) => {
@@ -298,7 +298,7 @@ export class Aggregator {
   }
 
   async #report(name: string, finding: Finding): Promise<void> {
-    const now = formatTime(this.#parts.powers.clock.wallMs())
+    const now = formatTime(this.#parts.platform.clock.wallMs())
     const scope = {
       kind,
       namespace: '',

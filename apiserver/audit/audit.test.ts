@@ -56,7 +56,7 @@ void t.test('a policy that says nothing, or not what it means, is refused', (t) 
 async function audited(rules: string) {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   const sent: Body[] = []
-  const collector = world.powersOn('collector').network.listenHttp({
+  const collector = world.platformOn('collector').network.listenHttp({
     address: { host: 'collector', port: 80 },
     tls: undefined,
     handler: {
@@ -87,7 +87,7 @@ async function audited(rules: string) {
   await world.world.runUntil(() => server.isReady(), 10_000)
   const logged = (): readonly Body[] =>
     world
-      .powersOn('a1')
+      .platformOn('a1')
       .files.readText('/log/audit.log')
       .trim()
       .split('\n')
@@ -151,12 +151,12 @@ void t.test('a watch is written down when it starts and when it ends', async (t)
 
 void t.test('a full log is put aside, so many stay, and only a plain file is ever put aside', (t) => {
   const world = new SimWorld(7n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const files = createNodeFiles()
   const folder = t.testdir()
   const options = { path: `${folder}/audit.log`, sizeMbMax: 1, backupsMax: 2, ageDaysMax: 0 }
-  let wallMs = powers.clock.wallMs()
-  const clock = { ...powers.clock, wallMs: () => (wallMs += 1_000) }
+  let wallMs = platform.clock.wallMs()
+  const clock = { ...platform.clock, wallMs: () => (wallMs += 1_000) }
   const sink = createLogSink({ clock, files, log: silentLog }, options)
   for (let i = 0; i < 6; i += 1) sink.write({ i, text: 'x'.repeat(700_000) })
   const names = files.list(folder)

@@ -3,8 +3,8 @@ import { createHmac, generateKeyPairSync } from 'node:crypto'
 import { createServer, type Server } from 'node:https'
 import Provider from 'oidc-provider'
 import t from 'tap'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { claimsProblem, foreignTokens, type IssuerConfig } from './foreign-tokens.ts'
 
 const client = {
@@ -24,7 +24,7 @@ function listen(server: Server): Promise<number> {
 }
 
 async function started() {
-  const authority = await createAuthority({ commonName: 'provider-ca' })
+  const authority = await createCa({ commonName: 'provider-ca' })
   const { certificate: cert, privateKey: key } = await issueCertificate(authority, {
     commonName: 'provider',
     ipAddresses: ['127.0.0.1'],
@@ -54,8 +54,8 @@ async function started() {
     },
   })
   server.on('request', provider.callback())
-  const powers = createNodePowers({ component: 'test', logLevel: 'error' })
-  const http = powers.network.httpClient({
+  const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+  const http = platform.network.httpClient({
     tls: { certificateAuthority: authority.certificate },
     connectTimeoutMs: 5_000,
   })
@@ -72,16 +72,16 @@ async function started() {
     server.closeAllConnections()
     await new Promise((resolve) => server.close(resolve))
   }
-  return { url, powers, tokenFor, close, certificateAuthority: authority.certificate }
+  return { url, platform, tokenFor, close, certificateAuthority: authority.certificate }
 }
 
 void t.test('tokens of an OpenID provider name users', async (t) => {
-  const { url, powers, tokenFor, close, certificateAuthority } = await started()
+  const { url, platform, tokenFor, close, certificateAuthority } = await started()
   const config: IssuerConfig = {
     issuer: { url, certificateAuthority, audiences: ['urn:cluster'] },
     claimMappings: { username: { claim: 'sub', prefix: 'oidc:' }, groups: { claim: 'groups' } },
   }
-  const tokens = foreignTokens(powers, [config])
+  const tokens = foreignTokens(platform, [config])
   const token = await tokenFor('urn:cluster')
   t.match(await tokens.userOf(token), { name: 'oidc:robot', groups: ['devs', 'ops'] })
   t.equal(await tokens.userOf(await tokenFor('urn:other')), undefined, 'it is for somebody else')
@@ -94,9 +94,9 @@ void t.test('tokens of an OpenID provider name users', async (t) => {
   const symmetric = `${Buffer.from('{"alg":"HS256"}').toString('base64url')}.${body}`
   const forged = createHmac('sha256', '').update(symmetric).digest('base64url')
   t.equal(await tokens.userOf(`${symmetric}.${forged}`), undefined, 'a public key is no secret')
-  const strict = foreignTokens(powers, [{ ...config, signingAlgorithms: ['RS256'] }])
+  const strict = foreignTokens(platform, [{ ...config, signingAlgorithms: ['RS256'] }])
   t.equal(await strict.userOf(token), undefined, 'signed in a way that is not allowed')
-  const astray = foreignTokens(powers, [
+  const astray = foreignTokens(platform, [
     { ...config, issuer: { ...config.issuer, certificateAuthority: undefined } },
   ])
   t.equal(await astray.userOf(token), undefined, 'the provider cannot prove who it is')

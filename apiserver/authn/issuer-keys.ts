@@ -15,7 +15,7 @@ const refetchMsMin = 10_000
 const documentBytesMax = 1024 * 1024
 const keysMax = 100
 
-export interface IssuerPlace {
+export interface IssuerLocation {
   readonly url: string
   /** Where the discovery document is, when not below `url`. */
   readonly discoveryUrl: string | undefined
@@ -28,12 +28,12 @@ interface Key {
 
 export class IssuerKeys {
   readonly #parts: { readonly clock: Clock; readonly crypto: Crypto; readonly http: HttpClient }
-  readonly #place: IssuerPlace
+  readonly #place: IssuerLocation
   #keys: readonly Key[] = []
   #fetchedMs: number | undefined
   #pending: Promise<void> | undefined
 
-  constructor(parts: { clock: Clock; crypto: Crypto; http: HttpClient }, place: IssuerPlace) {
+  constructor(parts: { clock: Clock; crypto: Crypto; http: HttpClient }, place: IssuerLocation) {
     this.#parts = parts
     this.#place = place
   }

@@ -9,13 +9,13 @@ const issuer = 'https://issuer'
 
 function setUp() {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const key = simTokenKey('one')
   const objects = new Map<string, KubeObject>()
   const add = (kind: string, name: string, uid: string, more: object = {}) =>
     objects.set(`${kind} ${name}`, asObject({ kind, metadata: { name, uid }, ...more }))
   const tokens = new ServiceAccountTokens(
-    powers,
+    platform,
     { privateKey: key.privateKey, publicKeys: [key.publicKey], issuer, audiences: [issuer, 'api'] },
     { get: (kind, _namespace, name) => Promise.resolve(objects.get(`${kind} ${name}`)) },
   )
@@ -29,7 +29,7 @@ function setUp() {
     bound: undefined,
     node: undefined,
   }
-  return { world, powers, key, objects, add, tokens, spec }
+  return { world, platform, key, objects, add, tokens, spec }
 }
 
 void t.test('a token is its account until it expires', async (t) => {
@@ -46,7 +46,7 @@ void t.test('a token is its account until it expires', async (t) => {
 })
 
 void t.test('a token of another key, issuer or audience, or changed by a letter, is nobody', async (t) => {
-  const { powers, key, tokens, spec } = setUp()
+  const { platform, key, tokens, spec } = setUp()
   const { token } = tokens.issue(spec)
   const [head = '', body = '', signature = ''] = token.split('.')
   const flipped = `${head}.${body.slice(0, -2)}${body.endsWith('A') ? 'BB' : 'AA'}.${signature}`
@@ -54,25 +54,25 @@ void t.test('a token of another key, issuer or audience, or changed by a letter,
     t.equal(await tokens.authenticate(text, []), undefined)
   const other = simTokenKey('another')
   const forged = signJwt(
-    powers.crypto,
+    platform.crypto,
     { method: 'RS256', privateKey: other.privateKey, keyId: 'x' },
     { iss: issuer },
   )
   t.equal(await tokens.authenticate(forged, []), undefined)
   const signer = { method: 'RS256' as const, privateKey: key.privateKey, keyId: tokens.keyId() }
-  const claims = verifyJwt(powers.crypto, { method: 'RS256', publicKeys: [key.publicKey] }, token) ?? {}
-  t.ok(await tokens.authenticate(signJwt(powers.crypto, signer, claims), []))
+  const claims = verifyJwt(platform.crypto, { method: 'RS256', publicKeys: [key.publicKey] }, token) ?? {}
+  t.ok(await tokens.authenticate(signJwt(platform.crypto, signer, claims), []))
   t.equal(
-    await tokens.authenticate(signJwt(powers.crypto, signer, { ...claims, iss: 'other' }), []),
+    await tokens.authenticate(signJwt(platform.crypto, signer, { ...claims, iss: 'other' }), []),
     undefined,
   )
   t.equal(
-    await tokens.authenticate(signJwt(powers.crypto, signer, { ...claims, aud: ['other'] }), []),
+    await tokens.authenticate(signJwt(platform.crypto, signer, { ...claims, aud: ['other'] }), []),
     undefined,
   )
   t.equal(await tokens.authenticate(token, ['elsewhere']), undefined)
   t.ok(await tokens.authenticate(tokens.issue({ ...spec, audiences: ['elsewhere'] }).token, ['elsewhere']))
-  t.equal(tokens.keyId(), keyIdOf(powers.crypto, powers.crypto.publicKeyOf(key.privateKey)))
+  t.equal(tokens.keyId(), keyIdOf(platform.crypto, platform.crypto.publicKeyOf(key.privateKey)))
 })
 
 void t.test('a bound token ends with what it is bound to, and an account made anew is another', async (t) => {
@@ -116,8 +116,8 @@ void t.test('a token that is bound to a node ends with the node', async (t) => {
 })
 
 void t.test('tokens outlive the beginning of a deletion by a minute', async (t) => {
-  const { world, powers, tokens, spec, add } = setUp()
-  const deletionTimestamp = new Date(powers.clock.wallMs()).toISOString()
+  const { world, platform, tokens, spec, add } = setUp()
+  const deletionTimestamp = new Date(platform.clock.wallMs()).toISOString()
   const { token } = tokens.issue(spec)
   add('ServiceAccount', 'robot', 'sa-1', { metadata: { name: 'robot', uid: 'sa-1', deletionTimestamp } })
   await world.run(50_000)
@@ -127,10 +127,10 @@ void t.test('tokens outlive the beginning of a deletion by a minute', async (t) 
 })
 
 void t.test('a token from a Secret lives as long as the Secret holds it', async (t) => {
-  const { world, powers, key, tokens, add } = setUp()
+  const { world, platform, key, tokens, add } = setUp()
   const prefix = 'kubernetes.io/serviceaccount/'
   const token = signJwt(
-    powers.crypto,
+    platform.crypto,
     { method: 'RS256' as const, privateKey: key.privateKey, keyId: tokens.keyId() },
     {
       iss: 'kubernetes/serviceaccount',

@@ -63,7 +63,7 @@ export interface BoundObjects {
 }
 
 export class ServiceAccountTokens implements TokenAuthenticator {
-  readonly #powers: { readonly clock: Clock; readonly crypto: Crypto; readonly random: Random }
+  readonly #platform: { readonly clock: Clock; readonly crypto: Crypto; readonly random: Random }
   readonly #keys: TokenKeys
   readonly #objects: BoundObjects
   readonly #verdicts = new Map<
@@ -73,18 +73,18 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   #keyId: string | undefined
 
   constructor(
-    powers: { clock: Clock; crypto: Crypto; random: Random },
+    platform: { clock: Clock; crypto: Crypto; random: Random },
     keys: TokenKeys,
     objects: BoundObjects,
   ) {
-    this.#powers = powers
+    this.#platform = platform
     this.#keys = keys
     this.#objects = objects
   }
 
   /** A new token and when it expires (ms since the epoch). */
   issue(spec: TokenSpec): { readonly token: string; readonly expiresMs: number } {
-    const now = Math.floor(this.#powers.clock.wallMs() / 1000)
+    const now = Math.floor(this.#platform.clock.wallMs() / 1000)
     const expires = now + spec.expirationSeconds
     const bound = spec.bound && {
       [spec.bound.kind.toLowerCase()]: { name: spec.bound.name, uid: spec.bound.uid },
@@ -94,7 +94,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
       exp: expires,
       iat: now,
       iss: this.#keys.issuer,
-      jti: uuid(this.#powers.random),
+      jti: uuid(this.#platform.random),
       'kubernetes.io': {
         namespace: spec.namespace,
         ...(spec.node && spec.bound?.kind === 'Pod' ? { node: spec.node } : {}),
@@ -106,7 +106,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
     }
     const key = { privateKey: this.#keys.privateKey, keyId: this.keyId() }
     return {
-      token: signJwt(this.#powers.crypto, { ...key, method: 'RS256' }, claims),
+      token: signJwt(this.#platform.crypto, { ...key, method: 'RS256' }, claims),
       expiresMs: expires * 1000,
     }
   }
@@ -118,7 +118,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
 
   /** The id of the signing key. */
   keyId(): string {
-    const { crypto } = this.#powers
+    const { crypto } = this.#platform
     this.#keyId ??= keyIdOf(crypto, crypto.publicKeyOf(this.#keys.privateKey))
     return this.#keyId
   }
@@ -126,11 +126,11 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   /** Whether an object still vouches for tokens that are bound to it. */
   isGoodFor(object: KubeObject): boolean {
     const deletion = object.metadata.deletionTimestamp
-    return deletion === undefined || this.#powers.clock.wallMs() < (parseTime(deletion) ?? 0) + farewellMs
+    return deletion === undefined || this.#platform.clock.wallMs() < (parseTime(deletion) ?? 0) + farewellMs
   }
 
   async authenticate(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined> {
-    const nowMs = this.#powers.clock.monotonicMs()
+    const nowMs = this.#platform.clock.monotonicMs()
     const key = `${audiences.join(' ')} ${token}`
     const known = this.#verdicts.get(key)
     if (known && nowMs < known.untilMs) return known.verdict
@@ -150,7 +150,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
 
   async #verify(token: string, audiences: readonly string[]): Promise<TokenVerdict | undefined> {
     const claims = verifyJwt(
-      this.#powers.crypto,
+      this.#platform.crypto,
       { method: 'RS256', publicKeys: this.#keys.publicKeys },
       token,
     )
@@ -199,7 +199,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   }
 
   #isTimely(claims: Claims): boolean {
-    const now = this.#powers.clock.wallMs() / 1000
+    const now = this.#platform.clock.wallMs() / 1000
     const { exp, nbf } = claims
     return (
       typeof exp === 'number' &&

@@ -39,7 +39,7 @@ void t.test('another server says who has a token, and what they may', async (t) 
   } as const
   const asked: string[] = []
   const listener = await world.settle(
-    world.powersOn('guard').network.listenHttp({
+    world.platformOn('guard').network.listenHttp({
       address: { host: 'guard', port: 8080 },
       tls: undefined,
       handler: {

@@ -63,7 +63,7 @@ void t.test(
     const [rules] = parseAuthorizationConfiguration(fileOf({ type: 'Webhook', name: 'guard', webhook }))
     if (rules?.type !== 'Webhook') throw new Error('no webhook')
     const sim = new SimWorld(63n)
-    const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).powers
+    const { clock, log } = sim.startProcess({ name: 'a1', machine: sim.machine('a1') }).platform
     let asked = 0
     const ask = () => {
       asked += 1

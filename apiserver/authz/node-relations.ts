@@ -28,13 +28,13 @@ export interface NamedObject {
   readonly name: string
 }
 
-interface Place {
+interface StorageLocation {
   readonly storagePath: string
   readonly namespaced: boolean
 }
 
 /** The objects of a kind, in one namespace or in all. */
-type Read = (kind: Place, namespace: string | undefined) => Promise<readonly StoredObject[]>
+type Read = (kind: StorageLocation, namespace: string | undefined) => Promise<readonly StoredObject[]>
 
 export class NodeRelations {
   readonly #cachers: CacherSet

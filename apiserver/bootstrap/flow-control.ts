@@ -33,7 +33,7 @@ const retryMs = 1_000
 
 /** Looks after the objects until the signal aborts. */
 export async function keepFlowObjects(parts: Parts, signal: AbortSignal): Promise<void> {
-  const { clock, log } = parts.powers
+  const { clock, log } = parts.platform
   while (!signal.aborted) {
     try {
       await ensureUntilChange(parts, signal)
@@ -62,7 +62,7 @@ async function ensureUntilChange(parts: Parts, signal: AbortSignal): Promise<voi
   try {
     await ensureFlowObjects(parts)
     await withDeadline(
-      { clock: parts.powers.clock, timeoutMs: lookMs, attempted: 'wait for a change', parent: signal },
+      { clock: parts.platform.clock, timeoutMs: lookMs, attempted: 'wait for a change', parent: signal },
       (patient) => untilAborted(Promise.race(watchers.map((watcher) => watcher.read(1))), patient),
     )
   } catch (error) {
@@ -78,7 +78,7 @@ export async function ensureFlowObjects(parts: Parts): Promise<void> {
   await ensureSpecs(parts, schemaKind, flowSchemaObjects.map(asObject))
   const [levels, schemas] = await Promise.all([listOf(parts, levelKind), listOf(parts, schemaKind)])
   const names = new Set(levels.map(({ metadata }) => metadata.name))
-  const nowText = formatTime(parts.powers.clock.wallMs())
+  const nowText = formatTime(parts.platform.clock.wallMs())
   await Promise.all(
     schemas.map(async (object) => {
       const wanted = withDangling(trusted(object), names, nowText)

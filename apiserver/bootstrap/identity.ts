@@ -35,9 +35,9 @@ export async function runIdentity(parts: Parts, signal: AbortSignal): Promise<vo
       await renew(parts)
       await reconcileEndpoints(parts)
     } catch (error) {
-      parts.powers.log.warn('identity Lease or endpoints were not renewed', { error: messageOf(error) })
+      parts.platform.log.warn('identity Lease or endpoints were not renewed', { error: messageOf(error) })
     }
-    await sleep(parts.powers.clock, renewMs, signal)
+    await sleep(parts.platform.clock, renewMs, signal)
   }
 }
 
@@ -50,11 +50,11 @@ export async function removeOwnLease(parts: Parts): Promise<void> {
   }
   try {
     await withDeadline(
-      { clock: parts.powers.clock, timeoutMs: goodbyeMs, attempted: 'removal of the identity Lease' },
+      { clock: parts.platform.clock, timeoutMs: goodbyeMs, attempted: 'removal of the identity Lease' },
       (signal) => untilAborted(leave(), signal),
     )
   } catch (error) {
-    parts.powers.log.info('the identity Lease stays until it runs out', { error: messageOf(error) })
+    parts.platform.log.info('the identity Lease stays until it runs out', { error: messageOf(error) })
   }
 }
 
@@ -76,7 +76,7 @@ async function renew(parts: Parts): Promise<void> {
     spec: {
       holderIdentity: leaseName(parts),
       leaseDurationSeconds: livenessMs / 1000,
-      renewTime: formatMicroTime(parts.powers.clock.wallMs()),
+      renewTime: formatMicroTime(parts.platform.clock.wallMs()),
     },
   })
   await ensureObject(parts, anyKind(leases), fresh, (current) =>
@@ -95,7 +95,7 @@ async function renew(parts: Parts): Promise<void> {
 async function reconcileEndpoints(parts: Parts): Promise<void> {
   const prefix = collectionPrefix(leases, namespace)
   const { objects } = await parts.storage.list({ prefix })
-  const nowMs = parts.powers.clock.wallMs()
+  const nowMs = parts.platform.clock.wallMs()
   // An apiserver on loopback is reached by nobody else: it has no place among endpoints, and validation
   // refuses it.
   const alive = liveAddresses(

@@ -21,7 +21,7 @@ const bookmarkIntervalMs = 60_000
 const progressSettleMs = 500
 
 export class CacherSet {
-  readonly #powers: { readonly clock: Clock; readonly log: Log }
+  readonly #platform: { readonly clock: Clock; readonly log: Log }
   readonly #store: StoreClient
   readonly #tasks: TaskGroup
   readonly #revisions: RevisionReader
@@ -30,7 +30,7 @@ export class CacherSet {
   readonly #dropped = new Map<string, AbortController>()
 
   constructor(
-    powers: { clock: Clock; log: Log },
+    platform: { clock: Clock; log: Log },
     store: StoreClient,
     revisions: RevisionReader,
     tasks: TaskGroup,
@@ -38,7 +38,7 @@ export class CacherSet {
   ) {
     this.#transformer = transformer
     this.#revisions = revisions
-    this.#powers = powers
+    this.#platform = platform
     this.#store = store
     this.#tasks = tasks
     tasks.run('bookmarks', (signal) => this.#sendBookmarks(signal))
@@ -53,7 +53,7 @@ export class CacherSet {
     const known = this.#cachers.get(prefix)
     if (known) return known
     const cacher = new Cacher({
-      ...this.#powers,
+      ...this.#platform,
       store: this.#store,
       prefix,
       transformer: this.#transformer,
@@ -97,9 +97,9 @@ export class CacherSet {
 
   async #sendBookmarks(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await sleep(this.#powers.clock, bookmarkIntervalMs - progressSettleMs, signal)
+      await sleep(this.#platform.clock, bookmarkIntervalMs - progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.requestProgress()
-      await sleep(this.#powers.clock, progressSettleMs, signal)
+      await sleep(this.#platform.clock, progressSettleMs, signal)
       for (const cacher of this.#cachers.values()) cacher.sendBookmarks()
     }
   }

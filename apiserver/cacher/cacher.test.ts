@@ -36,9 +36,9 @@ function isRed(object: StoredObject): boolean {
 
 async function running(store: MemoryStore, ringLimits?: RingLimits) {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const cacher = new Cacher({
-    clock: powers.clock,
+    clock: platform.clock,
     log: silentLog,
     store,
     prefix,
@@ -221,8 +221,8 @@ void t.test('a first watch from an old revision finds its history in the store',
   store.put(`${prefix}default/a`, pod('a', 'blue'))
   store.remove(`${prefix}default/a`)
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
-  const cacher = new Cacher({ clock: powers.clock, log: silentLog, store, prefix })
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  const cacher = new Cacher({ clock: platform.clock, log: silentLog, store, prefix })
   cacher.hintStart(first)
   const tasks = new TaskGroup(() => {})
   tasks.run('cacher', (signal) => cacher.run(signal))

@@ -68,7 +68,7 @@ async function started(change: (object: Json) => Json = (object) => object) {
       return { status: 200, headers: { 'content-type': 'application/json' }, body }
     },
   }
-  const { network } = world.powersOn('hook')
+  const { network } = world.platformOn('hook')
   const address = { host: 'hook', port: 8443 }
   await world.settle(network.listenHttp({ address, tls: world.identity('hook'), handler }))
   t.equal((await world.call('POST', definitions, converted)).status, 201)

@@ -18,17 +18,17 @@ const timeoutMs = 30_000
 /** The converter of a definition; undefined when its versions differ in nothing but their name. */
 export function webhookConverter(
   definition: CustomResourceDefinition,
-  powers: { readonly random: Random; readonly webhooks: Pick<WebhookClient, 'ask'> },
+  platform: { readonly random: Random; readonly webhooks: Pick<WebhookClient, 'ask'> },
 ): ConvertObjects | undefined {
   const { conversion } = definition.spec
   const client = conversion?.strategy === 'Webhook' ? conversion.webhook?.clientConfig : undefined
   if (client === undefined) return undefined
   return async (objects, apiVersion) => {
     try {
-      const uid = uuid(powers.random)
+      const uid = uuid(platform.random)
       const request = { uid, desiredAPIVersion: apiVersion, objects }
       const review = { kind: 'ConversionReview', apiVersion: 'apiextensions.k8s.io/v1', request }
-      const answer = await powers.webhooks.ask(client, { body: review, timeoutMs })
+      const answer = await platform.webhooks.ask(client, { body: review, timeoutMs })
       return convertedObjects(answer, { uid, apiVersion, objects })
     } catch (error) {
       const [first] = objects

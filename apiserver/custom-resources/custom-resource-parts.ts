@@ -1,5 +1,5 @@
 /** What following definitions and emptying them work with. */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { ReadSources } from '../cacher/fresh-objects.ts'
 import type { KindRegistry } from '../kind-registry.ts'
@@ -7,7 +7,7 @@ import type { RegistryParts } from '../registry/registry-parts.ts'
 import type { WebhookClient } from '../webhooks/webhook-client.ts'
 
 export interface CustomResourceParts extends ReadSources {
-  readonly powers: Pick<Powers, 'clock' | 'log' | 'random'>
+  readonly platform: Pick<Platform, 'clock' | 'log' | 'random'>
   readonly tasks: TaskGroup
   readonly kinds: KindRegistry
   readonly registry: RegistryParts

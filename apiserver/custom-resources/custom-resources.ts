@@ -53,8 +53,8 @@ export class CustomResources {
 
   constructor(parts: CustomResourceParts) {
     this.#parts = parts
-    this.#random = parts.powers.random.fork('conversion reviews')
-    this.#queue = new GroupQueue(parts.powers, parts.tasks, (group, names, signal) =>
+    this.#random = parts.platform.random.fork('conversion reviews')
+    this.#queue = new GroupQueue(parts.platform, parts.tasks, (group, names, signal) =>
       this.#settle(group, names, signal),
     )
   }
@@ -79,13 +79,13 @@ export class CustomResources {
       await this.catchUp(signal)
     } catch (error) {
       if (signal.aborted) throw error
-      this.#parts.powers.log.info('documents may lack new custom resources', { error: messageOf(error) })
+      this.#parts.platform.log.info('documents may lack new custom resources', { error: messageOf(error) })
     }
   }
 
   /** Follows the definitions until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#parts.powers
+    const { clock, log } = this.#parts.platform
     while (!signal.aborted) {
       try {
         await this.#follow(signal)
@@ -195,7 +195,7 @@ export class CustomResources {
   }
 
   async #settleStatus(name: string, definition: CustomResourceDefinition): Promise<void> {
-    const now = formatTime(this.#parts.powers.clock.wallMs())
+    const now = formatTime(this.#parts.platform.clock.wallMs())
     const plan = (current: CustomResourceDefinition) =>
       plannedStatus(current, this.#takenBeside(current), now)
     if (plan(definition) === definition.status) return
@@ -225,7 +225,7 @@ export class CustomResources {
       try {
         for (let found = this.#leavingDefinition(name); found; found = this.#leavingDefinition(name)) {
           await this.#removeInstances(name, found, signal)
-          await sleep(this.#parts.powers.clock, retryMs, signal)
+          await sleep(this.#parts.platform.clock, retryMs, signal)
         }
       } finally {
         this.#leaving.delete(name)
@@ -251,7 +251,7 @@ export class CustomResources {
       else await release(this.#parts.registry, name, scopeOf)
     } catch (error) {
       signal.throwIfAborted()
-      this.#parts.powers.log.info('instances are removed again', { name, error: messageOf(error) })
+      this.#parts.platform.log.info('instances are removed again', { name, error: messageOf(error) })
     }
   }
 }

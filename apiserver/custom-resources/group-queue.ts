@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 
 const groupsMax = 16
@@ -13,14 +13,14 @@ const retryMs = 1_000
 type Work = (group: string, names: ReadonlySet<string>, signal: AbortSignal) => Promise<void>
 
 export class GroupQueue {
-  readonly #powers: Pick<Powers, 'clock' | 'log'>
+  readonly #platform: Pick<Platform, 'clock' | 'log'>
   readonly #tasks: TaskGroup
   readonly #work: Work
   readonly #waiting = new Map<string, Set<string>>()
   readonly #busy = new Set<string>()
 
-  constructor(powers: Pick<Powers, 'clock' | 'log'>, tasks: TaskGroup, work: Work) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'clock' | 'log'>, tasks: TaskGroup, work: Work) {
+    this.#platform = platform
     this.#tasks = tasks
     this.#work = work
   }
@@ -47,8 +47,8 @@ export class GroupQueue {
       await this.#work(group, names, signal)
     } catch (error) {
       signal.throwIfAborted()
-      this.#powers.log.info('names are looked at again', { group, error: messageOf(error) })
-      await sleep(this.#powers.clock, retryMs, signal)
+      this.#platform.log.info('names are looked at again', { group, error: messageOf(error) })
+      await sleep(this.#platform.clock, retryMs, signal)
       failed = names
     } finally {
       this.#busy.delete(group)

@@ -11,7 +11,7 @@ import { measuredStore } from '../storage/measured-store.ts'
 
 function clock() {
   const world = new SimWorld(7n)
-  return world.startProcess({ name: 'a1', machine: world.machine('a1') }).powers.clock
+  return world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock
 }
 
 void t.test('health says which check fails to everybody, and why at the check itself', async (t) => {

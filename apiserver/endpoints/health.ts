@@ -29,7 +29,7 @@ const store: Check = {
   run: async (parts) => {
     try {
       await withDeadline(
-        { clock: parts.powers.clock, timeoutMs: storeAnswerMs, attempted: 'read from the store' },
+        { clock: parts.platform.clock, timeoutMs: storeAnswerMs, attempted: 'read from the store' },
         (signal) => untilAborted(parts.revisions.current(), signal),
       )
       return undefined

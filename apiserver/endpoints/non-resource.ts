@@ -54,7 +54,7 @@ const rootPaths = [
 ]
 
 async function metrics(parts: Parts): Promise<HttpResponse> {
-  return text(await parts.powers.metrics.expose())
+  return text(await parts.platform.metrics.expose())
 }
 
 /** In Prometheus' format. */

@@ -17,11 +17,11 @@ export function serveOpenId(parts: Parts, path: string): HttpResponse | undefine
     })
   if (path !== '/openid/v1/jwks') return undefined
   // A key file may also hold a certificate, as envtest's does, or the private key.
-  const publicKeys = serviceAccountKey.publicKeys.map((pem) => parts.powers.crypto.publicKeyOf(pem))
+  const publicKeys = serviceAccountKey.publicKeys.map((pem) => parts.platform.crypto.publicKeyOf(pem))
   const keys = publicKeys.map((pem) => ({
     use: 'sig',
     kty: 'RSA',
-    kid: keyIdOf(parts.powers.crypto, pem),
+    kid: keyIdOf(parts.platform.crypto, pem),
     alg: 'RS256',
     ...rsaPublicJwk(pem),
   }))

@@ -6,7 +6,7 @@ import { kindPrefix } from '../storage/keys.ts'
 import { versionInfo } from './version.ts'
 
 /** Exposes the watch caches and the build. */
-export function exposeServer({ powers: { metrics }, cachers, kinds }: Parts): void {
+export function exposeServer({ platform: { metrics }, cachers, kinds }: Parts): void {
   const labels = ['resource']
   const objects = metrics.gauge({
     name: 'apiserver_storage_objects',

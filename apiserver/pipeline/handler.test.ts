@@ -16,16 +16,16 @@ const nothingYet: ByteSource = { read: () => new Promise(() => {}), cancel: () =
 
 function setUp(parts: Partial<HandlerParts> = {}) {
   const world = new SimWorld(7n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
   const metrics = createNodeMetrics()
   const handler = createHandler({
-    clock: powers.clock,
+    clock: platform.clock,
     log: silentLog,
     random: seededRandom(7n),
     metrics,
     authenticator: { authenticate: () => Promise.resolve(jane) },
     authorizer: { authorize: () => Promise.resolve({ allowed: true, reason: '' }) },
-    flow: flowOf(powers.clock),
+    flow: flowOf(platform.clock),
     requestTimeoutMs: 60_000,
     isInstalled: ({ resource }) => resource === 'configmaps',
     route: () => Promise.resolve({ status: 200, headers: {}, body: 'ok' }),

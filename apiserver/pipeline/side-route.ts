@@ -3,10 +3,10 @@ import type { SideServer } from '../config.ts'
 import type { Exchange, Route } from './exchange.ts'
 import { isLongRunning } from './long-running.ts'
 import { readBody, sourceOf } from './read-body.ts'
-import { TooMuchHere, weigh, weighBody } from './weigh.ts'
+import { OffloadRequired, weigh, weighBody } from './weigh.ts'
 
 /** `here`, but what would hold the event loop for long is served by `side`. */
-export function besideFor(side: SideServer, here: Route): Route {
+export function withOffloading(side: SideServer, here: Route): Route {
   return async (exchange) => {
     const { http, info, user, signal, warnings } = exchange
     if (isLongRunning(info)) return await here(exchange)
@@ -14,10 +14,10 @@ export function besideFor(side: SideServer, here: Route): Route {
     const again = (): Exchange => ({ ...exchange, http: { ...http, body: sourceOf(body) } })
     try {
       weighBody(body, http.headers['content-type'])
-      if (info.path.startsWith('/openapi/v2')) throw new TooMuchHere('convert', 0)
+      if (info.path.startsWith('/openapi/v2')) throw new OffloadRequired('convert', 0)
       return await here({ ...again(), weigh })
     } catch (error) {
-      if (!(error instanceof TooMuchHere)) throw error
+      if (!(error instanceof OffloadRequired)) throw error
     }
     // The request begins anew, and gives its warnings again.
     warnings.length = 0

@@ -26,19 +26,19 @@ const msMax = 25
 
 export type Work = keyof typeof msPerMebi
 
-/** @throws TooMuchHere */
+/** @throws OffloadRequired */
 export type Weigh = (work: Work, units: number) => void
 
 /** This request would hold the event loop for too long. */
-export class TooMuchHere extends Error {
+export class OffloadRequired extends Error {
   constructor(work: Work, units: number) {
     super(`${work} ${units}`)
-    this.name = 'TooMuchHere'
+    this.name = 'OffloadRequired'
   }
 }
 
 export const weigh: Weigh = (work, units) => {
-  if ((units / 2 ** 20) * msPerMebi[work] > msMax) throw new TooMuchHere(work, units)
+  if ((units / 2 ** 20) * msPerMebi[work] > msMax) throw new OffloadRequired(work, units)
 }
 
 /** Weighs an answer that is made of stored objects. Plain JSON is copied as it is stored. */
@@ -51,7 +51,9 @@ export function weighAnswer(
   request.weigh?.(mediaType === 'application/yaml' ? 'writeYaml' : 'convert', bytes)
 }
 
-/** Weighs a request's body. What kubectl sends as YAML is JSON, and is read as that. @throws TooMuchHere */
+/**
+ * Weighs a request's body. What kubectl sends as YAML is JSON, and is read as that. @throws OffloadRequired
+ */
 export function weighBody(body: Uint8Array, contentType = ''): void {
   weigh('write', body.length)
   if (!/yaml/i.test(contentType) || isJson(body)) return

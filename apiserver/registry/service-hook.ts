@@ -286,14 +286,14 @@ async function withPorts(
 async function takePort(
   allocators: Allocators,
   ledger: Ledger,
-  wish: {
+  requested: {
     readonly held: ReadonlySet<string>
     readonly item: string
     readonly nodePort: number
     readonly field: string
   },
 ): Promise<void> {
-  const { held, item, nodePort, field } = wish
+  const { held, item, nodePort, field } = requested
   if (held.has(item) || ledger.takenPorts.includes(item)) return
   const isInRange = nodePort >= nodePortMin && nodePort <= nodePortMax
   if (isInRange && (await tryTake(allocators.ports, ledger, ledger.takenPorts, item))) return

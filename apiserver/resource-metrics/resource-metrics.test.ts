@@ -38,7 +38,7 @@ async function started(): Promise<ServerWorld> {
     pods: [{ podRef: { name: 'on-n1', namespace: 'default' }, containers: [{ name: 'c', ...used(200) }] }],
   }
   await world.settle(
-    world.powersOn('n1').network.listenHttp({
+    world.platformOn('n1').network.listenHttp({
       address: { host: 'n1', port: 10_250 },
       tls: world.identity('system:node:n1'),
       handler: { request: async () => ({ status: 200, headers: {}, body: JSON.stringify(summary) }) },

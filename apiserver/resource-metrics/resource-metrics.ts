@@ -132,7 +132,7 @@ async function ask(
   { signal: parent }: ResourceExchange,
   names: readonly string[],
 ): Promise<ReadonlyMap<string, Summary>> {
-  const { clock, log } = parts.powers
+  const { clock, log } = parts.platform
   const answers = await Promise.all(
     names.map(async (name) => {
       const deadline = {

@@ -42,17 +42,17 @@ export async function compactOnce(store: StoreClient, state: CompactorState): Pr
 
 /** Runs rounds until the signal aborts. A failed round is logged and tried again in the next. */
 export async function runCompactor(
-  powers: { readonly clock: Clock; readonly log: Log },
+  platform: { readonly clock: Clock; readonly log: Log },
   options: { readonly store: StoreClient; readonly intervalMs: number },
   signal: AbortSignal,
 ): Promise<void> {
   let state: CompactorState = { version: 0, revision: 0 }
   while (!signal.aborted) {
-    await sleep(powers.clock, options.intervalMs, signal)
+    await sleep(platform.clock, options.intervalMs, signal)
     try {
       state = await compactOnce(options.store, state)
     } catch (error) {
-      powers.log.warn('compaction round failed, trying again in the next', { error: String(error) })
+      platform.log.warn('compaction round failed, trying again in the next', { error: String(error) })
     }
   }
 }

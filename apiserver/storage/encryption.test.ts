@@ -1,9 +1,9 @@
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { parseEncryptionConfiguration } from './encryption-configuration.ts'
 import { createTransformer, keysOf, refuseEncrypted } from './value-transformer.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 const encoder = new TextEncoder()
 const place = '/registry/secrets/default/a'
 const plain = encoder.encode('{"apiVersion":"v1","kind":"Secret","metadata":{"name":"a"}}')
@@ -19,7 +19,7 @@ function configuration(resources: string, ...providers: readonly string[]): stri
 }
 
 function transformer(resources: string, ...providers: readonly string[]) {
-  return createTransformer(powers, parseEncryptionConfiguration(configuration(resources, ...providers)))
+  return createTransformer(platform, parseEncryptionConfiguration(configuration(resources, ...providers)))
 }
 
 // Made by the openssl tool: its IV, then aes-256-cbc, as upstream's aes.go lays them out.

@@ -6,7 +6,7 @@ import { type JsonObject, trusted } from '../../api/meta/json.ts'
 import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { kmsMethods, kmsService } from './kms-messages.ts'
 
 const annotation = encodeMessage(
@@ -18,14 +18,14 @@ export class TestKmsPlugin {
   keyId = 'first'
   isDown = false
   readonly calls = { Status: 0, Encrypt: 0, Decrypt: 0 }
-  readonly #powers: Powers
+  readonly #platform: Platform
 
-  constructor(powers: Powers) {
-    this.#powers = powers
+  constructor(platform: Platform) {
+    this.#platform = platform
   }
 
   listen(socketPath: string): Promise<Listener> {
-    return this.#powers.network.listenClients({
+    return this.#platform.network.listenClients({
       address: { host: socketPath, port: 0 },
       tls: undefined,
       frameBytesMax: 0,
@@ -45,7 +45,7 @@ export class TestKmsPlugin {
 
   #answer(method: keyof typeof kmsMethods, request: JsonObject): JsonObject {
     this.calls[method] += 1
-    const { crypto } = this.#powers
+    const { crypto } = this.#platform
     const keyId = String(request['keyId'] ?? this.keyId)
     const key = { cipher: 'aes-gcm', key: crypto.digest(keyId), authenticated: annotation } as const
     if (method === 'Status') return { version: 'v2', healthz: 'ok', keyId }

@@ -15,7 +15,7 @@ import { messageOf } from '../../platform/assert.ts'
 import { deriveKey } from '../../platform/ciphers.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { GrpcChannel } from '../../platform/grpc.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { uuid } from '../../platform/random.ts'
 import type { KmsPlugin } from './encryption-configuration.ts'
 import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'
@@ -29,7 +29,7 @@ const infoBytes = 32
 const seedsMax = 10_000
 const messageBytesMax = 64 * 1024
 
-export type KmsPowers = Pick<Powers, 'clock' | 'crypto' | 'log' | 'network' | 'random'>
+export type KmsPlatform = Pick<Platform, 'clock' | 'crypto' | 'log' | 'network' | 'random'>
 
 interface Seed {
   readonly secret: Uint8Array
@@ -39,7 +39,7 @@ interface Seed {
 }
 
 export class Kms {
-  readonly #powers: KmsPowers
+  readonly #platform: KmsPlatform
   readonly #plugin: KmsPlugin
   readonly #channel: GrpcChannel
   readonly #secrets = new Map<string, Promise<Uint8Array>>()
@@ -47,10 +47,10 @@ export class Kms {
   #firstPoll: Promise<void> | undefined
   #problem: string | undefined
 
-  constructor(powers: KmsPowers, plugin: KmsPlugin) {
-    this.#powers = powers
+  constructor(platform: KmsPlatform, plugin: KmsPlugin) {
+    this.#platform = platform
     this.#plugin = plugin
-    this.#channel = powers.network.grpcChannel({
+    this.#channel = platform.network.grpcChannel({
       address: { host: plugin.socketPath, port: 0 },
       connectTimeoutMs: plugin.timeoutMs,
       messageBytesMax,
@@ -62,7 +62,7 @@ export class Kms {
     signal.addEventListener('abort', () => this.#channel.close(), { once: true })
     for (;;) {
       const isHealthy = (await this.problem()) === undefined
-      await sleep(this.#powers.clock, isHealthy ? healthyPollMs : unhealthyPollMs, signal)
+      await sleep(this.#platform.clock, isHealthy ? healthyPollMs : unhealthyPollMs, signal)
       await this.#poll()
     }
   }
@@ -76,7 +76,7 @@ export class Kms {
 
   /** The envelope of a value. @throws ApiError 500 when the plugin has not been healthy lately */
   async seal(authenticated: Uint8Array, value: Uint8Array): Promise<Uint8Array> {
-    const { clock, crypto } = this.#powers
+    const { clock, crypto } = this.#platform
     const problem = await this.problem()
     const seed = this.#seed
     if (!seed || clock.monotonicMs() > seed.expiresAtMs)
@@ -105,7 +105,7 @@ export class Kms {
     const secret = await this.#secretOf(wrapped)
     const isSeed = wrapped['isSeed'] === true
     const key = isSeed ? deriveKey(secret, data.subarray(0, infoBytes)) : secret
-    const value = this.#powers.crypto.decrypt(
+    const value = this.#platform.crypto.decrypt(
       { cipher: 'aes-gcm', key, authenticated },
       data.subarray(isSeed ? infoBytes : 0),
     )
@@ -113,7 +113,7 @@ export class Kms {
   }
 
   async #poll(): Promise<void> {
-    const { clock, log } = this.#powers
+    const { clock, log } = this.#platform
     try {
       const { version, healthz, keyId } = await this.#call('Status', {})
       if (version !== 'v2' && version !== 'v2beta1')
@@ -131,7 +131,7 @@ export class Kms {
   }
 
   async #drawSeed(keyId: string): Promise<Omit<Seed, 'expiresAtMs'>> {
-    const secret = this.#powers.crypto.randomBytes(seedBytes)
+    const secret = this.#platform.crypto.randomBytes(seedBytes)
     const answer = await this.#call('Encrypt', { plaintext: secret })
     if (answer['keyId'] !== keyId || answer['ciphertext'] === undefined)
       throw new Error(`it did not encrypt with the key ${keyId} that its status names`)
@@ -163,7 +163,7 @@ export class Kms {
 
   async #call(method: keyof typeof kmsMethods, fields: JsonObject): Promise<JsonObject> {
     const { request, response } = kmsMethods[method]
-    const message = encodeMessage(request, { ...fields, uid: uuid(this.#powers.random) })
+    const message = encodeMessage(request, { ...fields, uid: uuid(this.#platform.random) })
     return decodeMessage(
       response,
       await this.#channel.unary(kmsService + method, message, { timeoutMs: this.#plugin.timeoutMs }),

@@ -40,10 +40,10 @@ storageConformance('the native client', async () => {
   const cluster = new ClusterFixture({ seed })
   await cluster.start()
   const client = cluster.client()
-  const { powers } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
+  const { platform } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
   return {
     client,
-    clock: powers.clock,
+    clock: platform.clock,
     prefix: '/registry/things/',
     settle: (promise) => cluster.settle(promise),
     close: () => cluster.settle(client.close()),

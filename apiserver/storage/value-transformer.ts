@@ -14,7 +14,7 @@ import { internalError } from '../../api/meta/status.ts'
 import type { CipherKey, Crypto } from '../../platform/crypto.ts'
 import type { EncryptionRule, LocalKey, StorageKey } from './encryption-configuration.ts'
 import { keyBytes, keyText } from './keys.ts'
-import { Kms, type KmsPowers } from './kms.ts'
+import { Kms, type KmsPlatform } from './kms.ts'
 
 interface Opened {
   readonly value: Uint8Array
@@ -48,16 +48,16 @@ const plainText: Cipher = {
 }
 
 /** A transformer for all objects; those that no rule names are stored in plain text. */
-export function createTransformer(powers: KmsPowers, rules: readonly EncryptionRule[]): ValueTransformer {
+export function createTransformer(platform: KmsPlatform, rules: readonly EncryptionRule[]): ValueTransformer {
   const plugins: Kms[] = []
   const ciphers = new Map<StorageKey, Cipher>()
   for (const key of rules.flatMap(({ keys }) => keys)) {
     if (key.provider === 'kms') {
-      const plugin = new Kms(powers, key)
+      const plugin = new Kms(platform, key)
       plugins.push(plugin)
       ciphers.set(key, prefixed(`k8s:enc:kms:v2:${key.name}:`, plugin))
     } else if (key.provider !== 'identity')
-      ciphers.set(key, prefixed(`k8s:enc:${key.provider}:v1:${key.name}:`, localCipher(powers.crypto, key)))
+      ciphers.set(key, prefixed(`k8s:enc:${key.provider}:v1:${key.name}:`, localCipher(platform.crypto, key)))
   }
   const resources = storedResources()
   const ciphersFor = (place: string): readonly Cipher[] => {

@@ -28,7 +28,7 @@ export async function serveApproval(parts: Parts, request: ResourceExchange): Pr
   encodeContext(parts, request)
   const call = writeCall(request, 'approval')
   const change = await readChange(parts, request, call)
-  const nowText = formatTime(parts.powers.clock.wallMs())
+  const nowText = formatTime(parts.platform.clock.wallMs())
   const outcome = await updateObject(parts.registry, call.scope, name, {
     apply: (current) => {
       const next = decided(current, change.apply(current), nowText)

@@ -19,7 +19,7 @@ import { updateObject } from '../registry/update.ts'
 import { admitted } from './admitted.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, writeCall } from '../verbs/write-scope.ts'
+import { checkNameAndNamespace, writeCall } from '../verbs/write-scope.ts'
 
 /** What a Binding asks for. */
 export interface BindingRequest {
@@ -51,11 +51,11 @@ async function readBinding(request: ResourceExchange): Promise<KubeObject> {
 }
 
 async function bindPod(parts: Parts, request: ResourceExchange, sent: KubeObject): Promise<HttpResponse> {
-  checkPlace(request, sent)
+  checkNameAndNamespace(request, sent)
   const context = encodeContext(parts, request)
   const scope = { ...writeCall(request, 'binding').scope, isAdmitted: true }
   const binding = parseBinding(await admitted(parts, request, { object: sent, dryRun: scope.dryRun }))
-  const nowText = formatTime(parts.powers.clock.wallMs())
+  const nowText = formatTime(parts.platform.clock.wallMs())
   await updateObject(parts.registry, scope, request.info.name, {
     apply: (pod) => bind(request, pod, binding, nowText),
   })

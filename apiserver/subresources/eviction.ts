@@ -31,7 +31,7 @@ import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
 import { admitted } from './admitted.ts'
 import { parseDeleteOptions } from '../verbs/write-options.ts'
-import { checkPlace, writeCall } from '../verbs/write-scope.ts'
+import { checkNameAndNamespace, writeCall } from '../verbs/write-scope.ts'
 
 const encoder = new TextEncoder()
 const retrySeconds = 10
@@ -44,7 +44,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
   const body = await readBody(http.body)
   const expected = { group: 'policy', version: 'v1', kind: 'Eviction' }
   const sent = decode(body, http.headers['content-type'] ?? '', expected).object
-  checkPlace(request, sent)
+  checkNameAndNamespace(request, sent)
   const { scope } = writeCall(request, 'eviction')
   const dryRun = deletionOf(request, sent).dryRun || scope.dryRun
   const eviction = await admitted(parts, request, { object: sent, dryRun })
@@ -64,7 +64,7 @@ export async function serveEviction(parts: Parts, request: ResourceExchange): Pr
         ...options,
         preconditions: { ...options.preconditions, uid },
       })
-      return marked(trusted<Pod>(current), formatTime(parts.powers.clock.wallMs()))
+      return marked(trusted<Pod>(current), formatTime(parts.platform.clock.wallMs()))
     },
   })
   await deleteObject(parts.registry, { ...write, subresource: '' }, info.name, {
@@ -108,7 +108,7 @@ async function spendBudgets(
   pod: KubeObject,
   dryRun: boolean,
 ): Promise<void> {
-  const { storage, registry, powers } = parts
+  const { storage, registry, platform } = parts
   const kind = anyKind(podDisruptionBudgets)
   const prefix = collectionPrefix(kind, request.info.namespace)
   const { objects } = await storage.list({ prefix })
@@ -129,7 +129,7 @@ async function spendBudgets(
   if (isSpareUnready(trusted<Pod>(pod), trusted<PodDisruptionBudget>(budget))) return
   const { scope } = writeCall(request, 'status')
   const name = budget.metadata.name ?? ''
-  const nowText = formatTime(powers.clock.wallMs())
+  const nowText = formatTime(platform.clock.wallMs())
   try {
     await updateObject(registry, { ...scope, kind, dryRun, isAdmitted: true }, name, {
       apply: (current) => spend(current, pod.metadata.name ?? '', nowText),

@@ -6,7 +6,7 @@ import type { Parts } from '../parts.ts'
 import { updateObject } from '../registry/update.ts'
 import { asObject } from '../storage/parse.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, readObject, writeCall, writeResponse } from '../verbs/write-scope.ts'
+import { checkNameAndNamespace, readObject, writeCall, writeResponse } from '../verbs/write-scope.ts'
 
 /** @throws ApiError 400, 404, 405, 409 */
 export async function serveFinalize(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
@@ -14,7 +14,7 @@ export async function serveFinalize(parts: Parts, request: ResourceExchange): Pr
   encodeContext(parts, request)
   const { scope, options } = writeCall(request, 'finalize')
   const given = await readObject(request, options)
-  checkPlace(request, given)
+  checkNameAndNamespace(request, given)
   const finalizers = fieldOf(given['spec'], 'finalizers') ?? []
   const outcome = await updateObject(parts.registry, scope, request.info.name, {
     apply: (current) =>

@@ -18,26 +18,33 @@ import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange
 import { writeCall, writeResponse } from '../verbs/write-scope.ts'
 
 /** One door: the part of a given pod that it takes, and what may be wrong with the change. */
-interface Door {
+interface PodSubresource {
   readonly takeOver: (current: Pod, given: Pod) => Pod
   readonly problemsOf: (next: Pod, previous: Pod) => readonly FieldError[]
 }
 
-const ephemeralDoor: Door = { takeOver: withEphemeralContainers, problemsOf: ephemeralProblems }
-const resizeDoor: Door = { takeOver: withResources, problemsOf: resizeProblems }
+const ephemeralContainersSubresource: PodSubresource = {
+  takeOver: withEphemeralContainers,
+  problemsOf: ephemeralProblems,
+}
+const resizeSubresource: PodSubresource = { takeOver: withResources, problemsOf: resizeProblems }
 
 /** GET, PUT, PATCH pods/{name}/ephemeralcontainers. */
 export function serveEphemeralContainers(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  return servePart(parts, request, ephemeralDoor)
+  return servePart(parts, request, ephemeralContainersSubresource)
 }
 
 /** GET, PUT, PATCH pods/{name}/resize. */
 export function serveResize(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
-  return servePart(parts, request, resizeDoor)
+  return servePart(parts, request, resizeSubresource)
 }
 
 /** @throws ApiError 404, 405, 409, 422 */
-async function servePart(parts: Parts, request: ResourceExchange, door: Door): Promise<HttpResponse> {
+async function servePart(
+  parts: Parts,
+  request: ResourceExchange,
+  door: PodSubresource,
+): Promise<HttpResponse> {
   const { info } = request
   if (info.verb === 'get') return await getVerb(parts, request)
   if (info.verb !== 'update' && info.verb !== 'patch') throw methodNotSupported(request.kind, info.verb)

@@ -28,7 +28,7 @@ export interface Target {
 
 /** @throws ApiError 400, 404, 503 */
 export async function targetOf(parts: Parts, request: ResourceExchange): Promise<Target> {
-  const place = parsePlace(request.info.name)
+  const place = parseTargetName(request.info.name)
   switch (request.kind.resource) {
     case 'nodes':
       return await nodeTarget(parts, place)
@@ -39,7 +39,7 @@ export async function targetOf(parts: Parts, request: ResourceExchange): Promise
   }
 }
 
-interface Place {
+interface TargetName {
   readonly scheme: 'http' | 'https'
   readonly name: string
   /** A number, a Service port's name, or '' for the first. */
@@ -47,7 +47,7 @@ interface Place {
 }
 
 /** `name`, `name:port`, `scheme:name:port`. @throws ApiError 400 */
-export function parsePlace(text: string): Place {
+export function parseTargetName(text: string): TargetName {
   const parts = text.split(':')
   const [scheme = '', name = '', port = ''] = parts.length === 3 ? parts : ['', ...parts]
   if (parts.length > 3 || name === '' || !['', 'http', 'https'].includes(scheme))
@@ -57,7 +57,7 @@ export function parsePlace(text: string): Place {
   return { scheme: scheme === 'https' ? 'https' : 'http', name, port }
 }
 
-async function nodeTarget(parts: Parts, { scheme, name, port }: Place): Promise<Target> {
+async function nodeTarget(parts: Parts, { scheme, name, port }: TargetName): Promise<Target> {
   const kubelet = await kubeletAddress(parts, name)
   // A node of a one-machine cluster may be on loopback: its certificate is verified, and the API server's
   // own certificate towards kubelets opens nothing else.
@@ -67,7 +67,7 @@ async function nodeTarget(parts: Parts, { scheme, name, port }: Place): Promise<
   return { client: parts.plain, base: `${scheme}://${formatAddress({ ...kubelet, port: portNumber(port) })}` }
 }
 
-async function podUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
+async function podUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
   const pod = trusted<Pod>(await findNamed(parts, request, place.name))
   const host = pod.status?.podIP ?? ''
   if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
@@ -87,7 +87,7 @@ async function findNamed(parts: Parts, request: ResourceExchange, name: string):
   return await findSubject(parts, { ...request, info: { ...request.info, name } })
 }
 
-async function serviceUrl(parts: Parts, request: ResourceExchange, place: Place): Promise<string> {
+async function serviceUrl(parts: Parts, request: ResourceExchange, place: TargetName): Promise<string> {
   const { namespace } = request.info
   const service = trusted<Service>(await findNamed(parts, request, place.name))
   const wanted = (service.spec?.ports ?? []).find(

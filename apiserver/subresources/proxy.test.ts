@@ -4,7 +4,7 @@ import { headersBack } from '../forwarded-headers.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import { ServerWorld } from '../server.fixture.ts'
 import { withProxiedLinks } from './proxy-links.ts'
-import { parsePlace } from './proxy-target.ts'
+import { parseTargetName } from './proxy-target.ts'
 
 const core = '/api/v1/namespaces/default'
 const slices = '/apis/discovery.k8s.io/v1/namespaces/default/endpointslices'
@@ -30,7 +30,7 @@ async function started(): Promise<ServerWorld> {
     spec: { ports: [{ name: 'http', port: 80, targetPort: 8080 }] },
   })
   await world.settle(
-    world.powersOn('10.1.0.5').network.listenHttp({
+    world.platformOn('10.1.0.5').network.listenHttp({
       address: { host: '10.1.0.5', port: 8080 },
       tls: undefined,
       handler: { request: async ({ url }) => ({ status: 200, headers: {}, body: `asked for ${url}` }) },
@@ -40,10 +40,11 @@ async function started(): Promise<ServerWorld> {
 }
 
 void t.test('a proxy target is a name, a name with a port, or a scheme with both', (t) => {
-  t.match(parsePlace('a'), { scheme: 'http', name: 'a', port: '' })
-  t.match(parsePlace('a:80'), { scheme: 'http', name: 'a', port: '80' })
-  t.match(parsePlace('https:a:web'), { scheme: 'https', name: 'a', port: 'web' })
-  for (const text of ['a:b:c:d', 'ftp:a:21', ':80', '']) t.throws(() => parsePlace(text), { code: 400 }, text)
+  t.match(parseTargetName('a'), { scheme: 'http', name: 'a', port: '' })
+  t.match(parseTargetName('a:80'), { scheme: 'http', name: 'a', port: '80' })
+  t.match(parseTargetName('https:a:web'), { scheme: 'https', name: 'a', port: 'web' })
+  for (const text of ['a:b:c:d', 'ftp:a:21', ':80', ''])
+    t.throws(() => parseTargetName(text), { code: 400 }, text)
   t.end()
 })
 
@@ -89,7 +90,7 @@ void t.test(
     const world = await started()
     const asked: Readonly<Record<string, string>>[] = []
     await world.settle(
-      world.powersOn('10.1.0.5').network.listenHttp({
+      world.platformOn('10.1.0.5').network.listenHttp({
         address: { host: '10.1.0.5', port: 443 },
         tls: simIdentity('an authority of its own', 'web'),
         handler: {

@@ -20,7 +20,7 @@ import { applyIntent, readIntent } from '../verbs/apply.ts'
 import { readChange } from '../verbs/change.ts'
 import { admitted } from './admitted.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, type WriteCall, writeCall } from '../verbs/write-scope.ts'
+import { checkNameAndNamespace, type WriteCall, writeCall } from '../verbs/write-scope.ts'
 
 const scaleDefinition = 'io.k8s.api.autoscaling.v1.Scale'
 const scaleGvk = { group: 'autoscaling', version: 'v1', kind: 'Scale' }
@@ -74,7 +74,7 @@ async function readScaleChange(
 }
 
 async function changeScale(
-  parts: Pick<Parts, 'powers' | 'registry'>,
+  parts: Pick<Parts, 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const paths = pathsOf(request)
@@ -101,7 +101,7 @@ async function changeScale(
 }
 
 function replicasOf(request: ResourceExchange, scale: KubeObject): number {
-  checkPlace(request, scale)
+  checkNameAndNamespace(request, scale)
   const replicas = fieldOf(scale['spec'], 'replicas') ?? 0
   if (typeof replicas === 'number' && Number.isSafeInteger(replicas) && replicas >= 0) return replicas
   throw invalid({ group: scaleGvk.group, resource: scaleGvk.kind }, request.info.name, [

@@ -51,7 +51,7 @@ async function echo(connection: ByteConnection): Promise<void> {
 
 async function addKubelet(world: ServerWorld): Promise<string[]> {
   const seen: string[] = []
-  const { network } = world.powersOn('n1')
+  const { network } = world.platformOn('n1')
   await world.settle(
     network.listenHttp({
       address: { host: 'n1', port: 10250 },
@@ -85,7 +85,7 @@ void t.test('logs and exec are between the client and the kubelet', async (t) =>
   t.equal((await world.call('GET', `${pods}/nope/log`)).status, 404)
   t.equal((await world.call('GET', '/api/v1/nodes/n1/proxy/stats/summary?x=1')).text, 'line 1\nline 2\n')
   t.match(seen[1], /GET \/stats\/summary\?x=1$/)
-  const client = world.powersOn('client').network.httpClient({
+  const client = world.platformOn('client').network.httpClient({
     tls: world.identity('kubernetes-admin', ['system:masters']),
     connectTimeoutMs: 1000,
   })

@@ -20,7 +20,7 @@ import { asObject } from '../storage/parse.ts'
 import { admitted } from './admitted.ts'
 import { encodedResponse } from '../verbs/encode.ts'
 import { encodeContext, type ResourceExchange } from '../verbs/resource-exchange.ts'
-import { checkPlace, writeCall } from '../verbs/write-scope.ts'
+import { checkNameAndNamespace, writeCall } from '../verbs/write-scope.ts'
 
 const expirationSecondsMin = 600
 const expirationSecondsMax = 2 ** 32
@@ -32,7 +32,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
   const context = encodeContext(parts, request)
   const { dryRun } = writeCall(request, 'token').options
   const sent = await readTokenRequest(request)
-  checkPlace(request, sent)
+  checkNameAndNamespace(request, sent)
   const given = await admitted(parts, request, { object: sent, dryRun })
   const account = await lookUp(parts, request, request.kind, request.info.name)
   if (!parts.tokens.isGoodFor(account))
@@ -47,7 +47,7 @@ export async function serveToken(parts: Parts, request: ResourceExchange): Promi
     metadata: {
       name: request.info.name,
       namespace: request.info.namespace,
-      creationTimestamp: formatTime(parts.powers.clock.wallMs()),
+      creationTimestamp: formatTime(parts.platform.clock.wallMs()),
     },
     spec: {
       audiences: spec.audiences.length > 0 ? spec.audiences : parts.tokens.audiences,

@@ -10,14 +10,14 @@ import { readBody } from '../pipeline/read-body.ts'
 import { writerOf } from '../registry/field-managers.ts'
 import type { WriteScope } from '../registry/scope.ts'
 import { bodyKind, type ResourceExchange } from './resource-exchange.ts'
-import { checkPlace, type WriteCall } from './write-scope.ts'
+import { checkNameAndNamespace, type WriteCall } from './write-scope.ts'
 
 /** @throws ApiError 400, 413 */
 export async function readIntent(request: ResourceExchange, { options }: WriteCall): Promise<KubeObject> {
   const bytes = await readBody(request.http.body)
   const { object, warnings } = decodeIntent(bytes, bodyKind(request.kind), options.fieldValidation)
   request.warnings.push(...warnings)
-  checkPlace(request, object)
+  checkNameAndNamespace(request, object)
   return object
 }
 

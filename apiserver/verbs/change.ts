@@ -17,7 +17,7 @@ import { readBody } from '../pipeline/read-body.ts'
 import { applyIntent, readIntent } from './apply.ts'
 import { bodyKind, type ResourceExchange } from './resource-exchange.ts'
 import { applyPatchType } from './write-options.ts'
-import { checkPlace, readObject, type WriteCall } from './write-scope.ts'
+import { checkNameAndNamespace, readObject, type WriteCall } from './write-scope.ts'
 
 export interface RequestedChange {
   /** Called again after a lost race. @throws ApiError 400, 409, 422 */
@@ -38,7 +38,7 @@ export async function readChange(
 ): Promise<RequestedChange> {
   if (request.info.verb === 'update') {
     const object = await readObject(request, call.options)
-    checkPlace(request, object)
+    checkNameAndNamespace(request, object)
     return { apply: () => object, ...(request.kind.createsOnUpdate ? { create: () => object } : {}) }
   }
   if (call.scope.isApply) {

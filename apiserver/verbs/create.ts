@@ -7,7 +7,7 @@ import { readObject, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 409, 413, 415, 422 */
 export async function createVerb(
-  parts: Pick<Parts, 'powers' | 'registry'>,
+  parts: Pick<Parts, 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   encodeContext(parts, request)

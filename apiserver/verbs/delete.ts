@@ -16,7 +16,7 @@ import { writeCall } from './write-scope.ts'
 
 /** @throws ApiError 400, 404, 409 */
 export async function deleteVerb(
-  parts: Pick<Parts, 'powers' | 'registry'>,
+  parts: Pick<Parts, 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const { kind, info, http } = request
@@ -47,7 +47,7 @@ function successOf(request: ResourceExchange, { object }: DeleteOutcome) {
 
 /** Deletes what is selected now, one after the other. @throws ApiError 400 */
 export async function deleteCollectionVerb(
-  parts: ReadSources & Pick<Parts, 'powers' | 'registry'>,
+  parts: ReadSources & Pick<Parts, 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const { kind, info, http, signal } = request
@@ -67,5 +67,5 @@ export async function deleteCollectionVerb(
       if (!isNotFound(error)) throw error
     }
   }
-  return await listResponse(parts.powers.clock, context, list)
+  return await listResponse(parts.platform.clock, context, list)
 }

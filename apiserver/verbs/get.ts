@@ -15,7 +15,7 @@ import { encodeContext, type ResourceExchange } from './resource-exchange.ts'
 
 /** @throws ApiError 404, 504 */
 export async function getVerb(
-  parts: ReadSources & Pick<Parts, 'powers'>,
+  parts: ReadSources & Pick<Parts, 'platform'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const { kind, info } = request

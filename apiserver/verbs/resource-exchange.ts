@@ -18,7 +18,7 @@ export function bodyKind({ group, version, kind, schema }: Kind): ExpectedKind {
 
 /** How the response is to be encoded. @throws ApiError 406 */
 export function encodeContext(
-  parts: Pick<Parts, 'powers'>,
+  parts: Pick<Parts, 'platform'>,
   { kind, http, info }: ResourceExchange,
 ): EncodeContext {
   const hasProtobuf = findDefinition(kind.definition) !== undefined
@@ -26,6 +26,6 @@ export function encodeContext(
     kind,
     representation: negotiate(http.headers['accept'], { transforms: true, hasProtobuf }),
     query: info.query,
-    nowMs: parts.powers.clock.wallMs(),
+    nowMs: parts.platform.clock.wallMs(),
   }
 }

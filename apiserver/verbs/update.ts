@@ -11,7 +11,7 @@ import { demandCreate, writeCall, writeResponse } from './write-scope.ts'
 
 /** @throws ApiError 400, 403, 404, 409, 413, 415, 422 */
 export async function updateVerb(
-  parts: Pick<Parts, 'authorizer' | 'powers' | 'registry'>,
+  parts: Pick<Parts, 'authorizer' | 'platform' | 'registry'>,
   request: ResourceExchange,
 ): Promise<HttpResponse> {
   const { name, subresource } = request.info

@@ -46,7 +46,7 @@ export interface WatchRequest {
 
 /** The response whose body is the stream. @throws ApiError 400, 504 */
 export async function watchObjects(
-  powers: { readonly clock: Clock; readonly random: Random },
+  platform: { readonly clock: Clock; readonly random: Random },
   sources: ReadSources,
   request: WatchRequest,
 ): Promise<HttpResponse> {
@@ -58,8 +58,8 @@ export async function watchObjects(
   try {
     const present = await becomeFresh(sources, cacher, request, revision)
     const watcher = startWatcher(cacher, request, revision, present)
-    const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + powers.random.float())
-    const body = new WatchBody({ clock: powers.clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
+    const seconds = options.timeoutSeconds || minRequestTimeoutSeconds * (1 + platform.random.float())
+    const body = new WatchBody({ clock: platform.clock, cacher, watcher, request, timeoutMs: seconds * 1000 })
     return { status: 200, headers, body }
   } catch (error) {
     if (!(error instanceof RevisionTooOld)) throw error

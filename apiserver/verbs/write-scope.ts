@@ -55,7 +55,7 @@ export async function readObject(request: ResourceExchange, options: WriteOption
  * Checks that a body is of the object that the URL names, for it was the URL that was authorized. What a body
  * leaves out is the URL's. @throws ApiError 400
  */
-export function checkPlace(
+export function checkNameAndNamespace(
   { kind, info }: Pick<ResourceExchange, 'kind' | 'info'>,
   { metadata, kind: bodyKind }: KubeObject,
 ): void {
@@ -83,7 +83,7 @@ export async function demandCreate(
 
 /** What a write left, as a response. */
 export function writeResponse(
-  parts: Pick<Parts, 'powers'>,
+  parts: Pick<Parts, 'platform'>,
   request: ResourceExchange,
   outcome: WriteOutcome,
 ): HttpResponse {

@@ -8,12 +8,12 @@ import type { Shell } from '../../cluster/shell.ts'
 import { type FaultFamily, faultFamilies, runCheck, timeMsMin } from '../../harness/jepsen/index.ts'
 import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../harness/report/index.ts'
 import { formatTime } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { parseDuration } from '../components/leader-election-flags.ts'
 import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, wholeNumber } from './cluster-flags.ts'
 
 interface CheckFlags extends TargetFlags {
@@ -28,7 +28,7 @@ interface CheckFlags extends TargetFlags {
 const timeMsMax = 3_600_000
 
 /** The verb. */
-export const check: Verb = {
+export const check: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .option(
@@ -59,12 +59,12 @@ export const check: Verb = {
       .option('--runs <path>', 'where runs are kept', 'runs')
       .option('--json', 'the verdict as one JSON object')
       .addHelpText('after', '\nExit codes: 0 held, 1 violated, 2 inconclusive or nothing was tested.')
-      .action(() => choose((shell) => runVerb(shell, command.opts<CheckFlags>())))
+      .action(() => choose((shell) => runSubcommand(shell, command.opts<CheckFlags>())))
   },
 }
 
-async function runVerb(shell: Shell, flags: CheckFlags): Promise<number> {
-  const powers = createNodePowers({ component: 'check', logLevel: 'silent' })
+async function runSubcommand(shell: Shell, flags: CheckFlags): Promise<number> {
+  const platform = createNodePlatform({ component: 'check', logLevel: 'silent' })
   const interrupt = new AbortController()
   const onSignal = (): void => {
     if (!interrupt.signal.aborted) shell.stderr.write('\n ! interrupted: ending the faults and cleaning up\n')
@@ -74,12 +74,12 @@ async function runVerb(shell: Shell, flags: CheckFlags): Promise<number> {
     shell.onSignal(signal, onSignal),
   )
   try {
-    const run = await perform(shell, powers, flags, interrupt.signal)
-    const name = `check-${formatTime(powers.clock.wallMs()).replace(/[-:]/g, '')}-${powers.processes.pid}`
+    const run = await perform(shell, platform, flags, interrupt.signal)
+    const name = `check-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}-${platform.processes.pid}`
     const isKept = flags.report || run.verdict.result !== 'held'
     return concludeRun(shell, run, {
       json: flags.json,
-      keep: () => (isKept ? writeRun(powers.files, absolute(shell, flags.runs), name, run) : undefined),
+      keep: () => (isKept ? writeRun(platform.files, absolute(shell, flags.runs), name, run) : undefined),
     })
   } catch (error) {
     // Exit code 1 must mean a violation and nothing else.
@@ -91,9 +91,14 @@ async function runVerb(shell: Shell, flags: CheckFlags): Promise<number> {
   }
 }
 
-async function perform(shell: Shell, powers: Powers, flags: CheckFlags, signal: AbortSignal): Promise<Run> {
-  const { time: timeMs, clients, seed = powers.random.int(1_000_000) } = flags
-  const target = chooseTarget(shell, powers, flags)
+async function perform(
+  shell: Shell,
+  platform: Platform,
+  flags: CheckFlags,
+  signal: AbortSignal,
+): Promise<Run> {
+  const { time: timeMs, clients, seed = platform.random.int(1_000_000) } = flags
+  const target = chooseTarget(shell, platform, flags)
   // A short run without --faults takes as many as fit.
   const families =
     flags.faults ??
@@ -110,7 +115,7 @@ async function perform(shell: Shell, powers: Powers, flags: CheckFlags, signal: 
   if (timeMs < timeMsMin(families))
     onWarning(`not every fault fits: a conclusive run needs --time ${Math.ceil(timeMsMin(families) / 1000)}s`)
   try {
-    return await runCheck(powers, subject, {
+    return await runCheck(platform, subject, {
       families,
       timeMs,
       clients,
@@ -120,7 +125,7 @@ async function perform(shell: Shell, powers: Powers, flags: CheckFlags, signal: 
       command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
       onStrike: (strike) => say(timedLine(strike.startMs, describeStrike(strike))),
       onProgress: (done) => {
-        progress ??= new Progress(powers.clock, shell.stderr)
+        progress ??= new Progress(platform.clock, shell.stderr)
         progress.update({ ...done, unit: 'operations' })
       },
     })

@@ -5,8 +5,8 @@
 import { type Command, InvalidArgumentError } from 'commander'
 import { type FoundCluster, findCluster } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 
 export interface ClusterFlags {
   readonly name?: string
@@ -24,9 +24,9 @@ export function addClusterFlags(command: Command): Command {
 export function openCluster(
   shell: Shell,
   flags: ClusterFlags,
-): { readonly powers: Powers; readonly found: FoundCluster } {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-  return { powers, found: findCluster(shell, powers.files, flags) }
+): { readonly platform: Platform; readonly found: FoundCluster } {
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  return { platform, found: findCluster(shell, platform.files, flags) }
 }
 
 /** A parser for a flag's value. */

@@ -9,7 +9,7 @@ import { allClusters } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { commandOf } from '../command-line.ts'
-import type { Verb, VerbEntry } from '../subcommand.ts'
+import type { Subcommand, SubcommandEntry } from '../subcommand.ts'
 
 const scripts = {
   bash: [
@@ -31,7 +31,7 @@ const scripts = {
 }
 
 /** The verb that completes the verbs of `catalog`. */
-export function completion(catalog: readonly VerbEntry[]): Verb {
+export function completion(catalog: readonly SubcommandEntry[]): Subcommand {
   return {
     define: (command, choose) => {
       for (const [name, lines] of Object.entries(scripts))
@@ -60,15 +60,15 @@ function print(shell: Shell, lines: readonly string[]): number {
 /** What may stand in the place of the last word of `typed`. */
 async function wordsAfter(
   shell: Shell,
-  catalog: readonly VerbEntry[],
+  catalog: readonly SubcommandEntry[],
   typed: readonly string[],
 ): Promise<readonly string[]> {
   const before = typed.slice(0, -1)
   if (before.length === 0) return catalog.map(({ name }) => name)
   const entry = catalog.find(({ name }) => name === before[0])
   if (entry === undefined) return []
-  const verb = await commandOf(entry, shell.stdout, () => {})
-  const command = verb.commands.find((child) => child.name() === before[1]) ?? verb
+  const subcommand = await commandOf(entry, shell.stdout, () => {})
+  const command = subcommand.commands.find((child) => child.name() === before[1]) ?? subcommand
   const option = command.options.find(
     ({ long, short, required }) => required && [long, short].includes(before.at(-1)),
   )

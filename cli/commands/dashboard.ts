@@ -3,16 +3,16 @@ import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
 import { notRunning } from '../../cluster/supervisor/control-client.ts'
 import { dashboardLink, readControlFile } from '../../cluster/supervisor/control-file.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 /** The verb. */
-export const dashboard: Verb = {
+export const dashboard: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command).action(() =>
       choose(async (shell) => {
-        const { powers, found } = openCluster(shell, command.opts<ClusterFlags>())
-        const control = readControlFile(powers, clusterPaths(found.dir).control)
+        const { platform, found } = openCluster(shell, command.opts<ClusterFlags>())
+        const control = readControlFile(platform, clusterPaths(found.dir).control)
         if (control === undefined) throw notRunning(found)
         shell.stdout.write(`${dashboardLink(control)}\n`)
         return exitCodes.ok

@@ -4,16 +4,19 @@
  */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { checkMachine, renderFindings } from '../diagnosis/machine-checks.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 /** The verb. */
-export const doctor: Verb = {
+export const doctor: Subcommand = {
   define: (command, choose) => {
     command.option('--json', 'the findings as one JSON object').action(({ json }: { json?: boolean }) =>
       choose(async (shell) => {
-        const findings = await checkMachine(shell, createNodePowers({ component: 'cli', logLevel: 'silent' }))
+        const findings = await checkMachine(
+          shell,
+          createNodePlatform({ component: 'cli', logLevel: 'silent' }),
+        )
         shell.stdout.write(json ? `${JSON.stringify({ v: 1, findings })}\n` : renderFindings(findings))
         return findings.some(({ result }) => result === 'broken') ? exitCodes.failed : exitCodes.ok
       }),

@@ -11,9 +11,9 @@ import type { Shell } from '../../cluster/shell.ts'
 import { connectControl } from '../../cluster/supervisor/control-client.ts'
 import { endLeftovers } from '../../cluster/supervisor/leftovers.ts'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
-import type { Verb } from '../subcommand.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 interface DownFlags extends ClusterFlags {
@@ -27,7 +27,7 @@ const stopTimeoutMs = 30_000
 const pollMs = 20
 
 /** The verb. */
-export const down: Verb = {
+export const down: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .option('--purge', 'remove everything that the cluster left, its data too')
@@ -38,13 +38,13 @@ export const down: Verb = {
 }
 
 async function runDown(shell: Shell, flags: DownFlags): Promise<number> {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-  const targets = flags.all ? allClusters(shell, powers.files) : [openCluster(shell, flags).found]
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  const targets = flags.all ? allClusters(shell, platform.files) : [openCluster(shell, flags).found]
   for (const found of targets) {
-    const startMs = powers.clock.monotonicMs()
-    await stopCluster(powers, found, flags.purge === true)
-    if (flags.purge) await purge(powers, shell, found)
-    const ms = Math.round(powers.clock.monotonicMs() - startMs)
+    const startMs = platform.clock.monotonicMs()
+    await stopCluster(platform, found, flags.purge === true)
+    if (flags.purge) await purge(platform, shell, found)
+    const ms = Math.round(platform.clock.monotonicMs() - startMs)
     shell.stdout.write(
       flags.json ? `${JSON.stringify(resultOf(found, flags, ms))}\n` : sentence(found, flags, ms),
     )
@@ -65,24 +65,24 @@ function sentence(found: FoundCluster, flags: DownFlags, ms: number): string {
 }
 
 /** Asks the supervisor; ends by force what does not stop, and what a killed supervisor left. */
-async function stopCluster(powers: Powers, found: FoundCluster, isPurge: boolean): Promise<void> {
-  const control = connectControl(powers, found)
+async function stopCluster(platform: Platform, found: FoundCluster, isPurge: boolean): Promise<void> {
+  const control = connectControl(platform, found)
   if (control !== undefined) {
     await control.stop()
-    const deadlineMs = powers.clock.monotonicMs() + stopTimeoutMs
+    const deadlineMs = platform.clock.monotonicMs() + stopTimeoutMs
     while (control.isAlive()) {
-      if (powers.clock.monotonicMs() > deadlineMs) powers.processes.kill(control.supervisorPid, 'SIGKILL')
-      await sleep(powers.clock, pollMs)
+      if (platform.clock.monotonicMs() > deadlineMs) platform.processes.kill(control.supervisorPid, 'SIGKILL')
+      await sleep(platform.clock, pollMs)
     }
     control.close()
   }
-  await endLeftovers(powers, clusterPaths(found.dir).children)
+  await endLeftovers(platform, clusterPaths(found.dir).children)
   // What is about to be deleted need not be closed in order.
-  await (isPurge ? endPods : stopPods)(powers, found)
+  await (isPurge ? endPods : stopPods)(platform, found)
 }
 
 /** Removes a cluster whose processes have ended. */
-export async function purge(powers: Powers, shell: Shell, found: FoundCluster): Promise<void> {
+export async function purge(platform: Platform, shell: Shell, found: FoundCluster): Promise<void> {
   if (found.cluster.network !== undefined && shell.uid !== 0) {
     throw new CliError({
       code: 'E_PERMISSION',
@@ -91,13 +91,13 @@ export async function purge(powers: Powers, shell: Shell, found: FoundCluster): 
       fixes: [{ command: `sudo ${shell.entry} down --purge --dir ${found.dir}` }],
     })
   }
-  await removeNodes(powers, found)
+  await removeNodes(platform, found)
   const { mergedInto } = clusterPaths(found.dir)
-  if (powers.files.exists(mergedInto)) {
+  if (platform.files.exists(mergedInto)) {
     const { removeContext } = await import('../../cluster/user-kubeconfig.ts')
-    const problem = removeContext(powers.files, found, powers.files.readText(mergedInto))
+    const problem = removeContext(platform.files, found, platform.files.readText(mergedInto))
     if (problem !== undefined) shell.stderr.write(` ! ${problem}\n`)
   }
-  powers.files.remove(found.dir)
-  forgetCluster(shell, powers.files, found)
+  platform.files.remove(found.dir)
+  forgetCluster(shell, platform.files, found)
 }

@@ -6,12 +6,12 @@
 import { exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 const programs = { 'kube-apiserver': 'apiserver', etcd: 'store' } as const
 
 /** The verb. */
-export const envtest: Verb = {
+export const envtest: Subcommand = {
   define: (command, choose) => {
     command
       .argument('<dir>', 'the folder; made where it is missing')

@@ -5,11 +5,11 @@ import type { Shell } from '../../cluster/shell.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { FilesError } from '../../platform/files.ts'
 import { collectReport, type ReportFile } from '../diagnosis/bug-report.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 /** The verb. */
-export const exportReport: Verb = {
+export const exportReport: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .argument('[file]', 'the archive (default: <cluster>-<time>.tar.gz)')
@@ -20,14 +20,14 @@ export const exportReport: Verb = {
 }
 
 async function runExport(shell: Shell, flags: ClusterFlags, file: string | undefined): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
-  const folder = `${found.cluster.name}-${formatTime(powers.clock.wallMs()).replace(/[-:]/g, '')}`
+  const { platform, found } = openCluster(shell, flags)
+  const folder = `${found.cluster.name}-${formatTime(platform.clock.wallMs()).replace(/[-:]/g, '')}`
   const path = file?.startsWith('/') ? file : `${shell.cwd}/${file ?? `${folder}.tar.gz`}`
-  if (powers.files.exists(path)) throw unwritable(path, 'it exists already')
-  const files = await collectReport(shell, powers, found)
+  if (platform.files.exists(path)) throw unwritable(path, 'it exists already')
+  const files = await collectReport(shell, platform, found)
   const archive = await tarGzip(folder, files)
   try {
-    powers.files.write(path, archive, { mode: 0o600 })
+    platform.files.write(path, archive, { mode: 0o600 })
   } catch (error) {
     throw error instanceof FilesError ? unwritable(path, error.code) : error
   }

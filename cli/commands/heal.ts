@@ -1,5 +1,5 @@
 /** `skedia heal`: mend what `cut` has cut. */
-import { mendVerb } from '../faults/recovery-command.ts'
+import { recoveryCommand } from '../faults/recovery-command.ts'
 
 /** The verb. */
-export const heal = mendVerb({ action: 'heal', done: 'is linked again' })
+export const heal = recoveryCommand({ action: 'heal', done: 'is linked again' })

@@ -8,7 +8,7 @@ import type { Shell } from '../../cluster/shell.ts'
 import { type Image, loadImages, openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { renderTable } from '../output/table.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 interface ImageFlags extends ClusterFlags {
@@ -18,7 +18,7 @@ interface ImageFlags extends ClusterFlags {
 }
 
 /** The verb. */
-export const image: Verb = {
+export const image: Subcommand = {
   define: (command, choose) => {
     const load = command
       .command('load')
@@ -42,11 +42,11 @@ export const image: Verb = {
 }
 
 async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
+  const { platform, found } = openCluster(shell, flags)
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
   try {
-    const images = await loadImages(powers, config, {
+    const images = await loadImages(platform, config, {
       path: absolute,
       ...(flags.tag ? { name: flags.tag } : {}),
     })
@@ -64,11 +64,11 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
 }
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
+  const { platform, found } = openCluster(shell, flags)
   const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
   const images: Image[] = []
-  for (const name of names) images.push(...(await importImage(powers, config, { name, programs })))
+  for (const name of names) images.push(...(await importImage(platform, config, { name, programs })))
   tellLoaded(shell, flags, images)
   return exitCodes.ok
 }
@@ -83,8 +83,8 @@ function tellLoaded(shell: Shell, flags: ImageFlags, images: readonly Image[]): 
 }
 
 async function runList(shell: Shell, flags: ImageFlags): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
-  const store = openImageStore(powers, {
+  const { platform, found } = openCluster(shell, flags)
+  const store = openImageStore(platform, {
     directory: clusterPaths(found.dir).images,
     architecture: ociArchitecture(shell),
   })

@@ -2,20 +2,20 @@
 
 import { exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 /** The verb. */
-export const kubeconfig: Verb = {
+export const kubeconfig: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .option('--raw', 'the file itself')
       .action(() =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { raw?: boolean }>()
-          const { powers, found } = openCluster(shell, flags)
+          const { platform, found } = openCluster(shell, flags)
           const path = clusterPaths(found.dir).kubeconfig
-          shell.stdout.write(flags.raw ? powers.files.readText(path) : `${path}\n`)
+          shell.stdout.write(flags.raw ? platform.files.readText(path) : `${path}\n`)
           return exitCodes.ok
         }),
       )

@@ -6,9 +6,9 @@ import type { FoundCluster } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { lastLines, parseLogLine, renderLogLine } from '../../cluster/supervisor/log-files.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { outputForm, paint } from '../output/steps.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 interface LogsFlags extends ClusterFlags {
@@ -22,7 +22,7 @@ const pollMs = 200
 const colours = ['cyan', 'green', 'yellow', 'red', 'bold', 'dim'] as const
 
 /** The verb. */
-export const logs: Verb = {
+export const logs: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .argument('[process]', 'one process only: m1, a1, c1, s1, n1, p1, f1, supervisor')
@@ -37,15 +37,15 @@ export const logs: Verb = {
 }
 
 async function runLogs(shell: Shell, flags: LogsFlags, process: string | undefined): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
+  const { platform, found } = openCluster(shell, flags)
   const names = namesOf(found, process)
   const show = painter(shell, flags, names)
   const tail = Number(flags.tail) || 0
   const positions = new Map<string, number>()
   const first = names.flatMap((name) => {
     const path = pathOf(found, name)
-    positions.set(name, powers.files.stat(path)?.sizeBytes ?? 0)
-    return lastLines(powers.files, path, tail).map((line) => ({ name, line }))
+    positions.set(name, platform.files.stat(path)?.sizeBytes ?? 0)
+    return lastLines(platform.files, path, tail).map((line) => ({ name, line }))
   })
   for (const { name, line } of inOrder(first)) shell.stdout.write(show(name, line))
   if (!flags.follow) return exitCodes.ok
@@ -53,10 +53,10 @@ async function runLogs(shell: Shell, flags: LogsFlags, process: string | undefin
   for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => stopping.abort())
   while (!stopping.signal.aborted) {
     const fresh = names.flatMap((name) =>
-      readOn(powers, found, name, positions).map((line) => ({ name, line })),
+      readOn(platform, found, name, positions).map((line) => ({ name, line })),
     )
     for (const { name, line } of inOrder(fresh)) shell.stdout.write(show(name, line))
-    await sleep(powers.clock, pollMs, stopping.signal).catch(() => {}) // Ctrl-C ends the following
+    await sleep(platform.clock, pollMs, stopping.signal).catch(() => {}) // Ctrl-C ends the following
   }
   return exitCodes.ok
 }
@@ -73,17 +73,17 @@ function pathOf(found: FoundCluster, name: string): string {
 
 /** Whole lines that came since the last look. */
 function readOn(
-  powers: Powers,
+  platform: Platform,
   found: FoundCluster,
   name: string,
   positions: Map<string, number>,
 ): readonly string[] {
   const path = pathOf(found, name)
-  const size = powers.files.stat(path)?.sizeBytes ?? 0
+  const size = platform.files.stat(path)?.sizeBytes ?? 0
   const known = positions.get(name) ?? 0
   const from = size < known ? 0 : known // a new file took the place of one that had grown too large
   if (size === from) return []
-  const bytes = powers.files.readBytes(path, { position: from, length: size - from })
+  const bytes = platform.files.readBytes(path, { position: from, length: size - from })
   const end = bytes.lastIndexOf(10) + 1
   positions.set(name, from + end)
   return new TextDecoder()

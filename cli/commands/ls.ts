@@ -5,20 +5,20 @@ import { clusterPaths } from '../../cluster/cluster-file.ts'
 import { endpointOf } from '../../cluster/configuration.ts'
 import { allClusters, type FoundCluster } from '../../cluster/location.ts'
 import { readControlFile } from '../../cluster/supervisor/control-file.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 /** The verb. */
-export const ls: Verb = {
+export const ls: Subcommand = {
   define: (command, choose) => {
     command
       .addOption(new Option('-o, --output <form>', 'text or json').choices(['text', 'json']).default('text'))
       .action(() =>
         choose(async (shell) => {
-          const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-          const rows = allClusters(shell, powers.files).map((found) => describe(powers, found))
+          const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+          const rows = allClusters(shell, platform.files).map((found) => describe(platform, found))
           if (command.opts<{ output: string }>().output === 'json') {
             shell.stdout.write(`${JSON.stringify({ v: 1, clusters: rows }, undefined, 2)}\n`)
           } else if (rows.length === 0) {
@@ -42,10 +42,10 @@ export const ls: Verb = {
   },
 }
 
-function describe(powers: Powers, { cluster, dir }: FoundCluster) {
+function describe(platform: Platform, { cluster, dir }: FoundCluster) {
   return {
     name: cluster.name,
-    state: readControlFile(powers, clusterPaths(dir).control) === undefined ? 'stopped' : 'running',
+    state: readControlFile(platform, clusterPaths(dir).control) === undefined ? 'stopped' : 'running',
     endpoint: endpointOf(cluster),
     members: cluster.shape.members,
     nodes: cluster.shape.nodes + cluster.shape.fakeNodes,

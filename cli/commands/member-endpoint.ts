@@ -1,7 +1,7 @@
 /** How a verb reaches one running store member, or one of an etcd: its flags and its channel. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { GrpcChannel } from '../../platform/grpc.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { parseStoreUrl, type StoreUrl } from '../components/store/flags.ts'
 
 export interface EndpointFlags {
@@ -42,17 +42,17 @@ function parseUser(text: string): EndpointFlags['user'] {
 }
 
 /** To be closed. @throws FilesError when a certificate cannot be read */
-export function openChannel(powers: Powers, flags: EndpointFlags): GrpcChannel {
+export function openChannel(platform: Platform, flags: EndpointFlags): GrpcChannel {
   const { address, isSecure } = flags.endpoints
-  return powers.network.grpcChannel({
+  return platform.network.grpcChannel({
     address,
-    tls: isSecure ? identityOf(powers, flags) : undefined,
+    tls: isSecure ? identityOf(platform, flags) : undefined,
     connectTimeoutMs,
     messageBytesMax,
   })
 }
 
-function identityOf({ files }: Powers, { cacert, cert, key }: EndpointFlags) {
+function identityOf({ files }: Platform, { cacert, cert, key }: EndpointFlags) {
   return {
     ...(cacert === undefined ? {} : { certificateAuthority: files.readText(cacert) }),
     ...(cert === undefined ? {} : { certificate: files.readText(cert) }),

@@ -7,10 +7,10 @@ import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { GrpcError } from '../../platform/grpc.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { replaceMember } from '../../store/index.ts'
 import { parseUrls, type StoreUrl } from '../components/store/flags.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
 
 interface ReplaceFlags extends EndpointFlags {
@@ -18,7 +18,7 @@ interface ReplaceFlags extends EndpointFlags {
 }
 
 /** The verb. */
-export const member: Verb = {
+export const member: Subcommand = {
   define: (command, choose) => {
     const replace = command
       .command('replace')
@@ -39,11 +39,11 @@ async function runReplace(
   flags: ReplaceFlags,
   { id, name }: { readonly id: string; readonly name: string },
 ): Promise<number> {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const peerUrls = flags.peerUrls.map(({ address, isSecure }) => {
     return `${isSecure ? 'https' : 'http'}://${address.host}:${address.port}`
   })
-  const channel = openChannel(powers, flags)
+  const channel = openChannel(platform, flags)
   try {
     const { added, members } = await replaceMember(channel, { user: flags.user, remove: id, peerUrls })
     const others = members.filter((each) => each.id !== added && each.name !== '')

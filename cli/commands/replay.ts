@@ -3,11 +3,11 @@
 import { CliError } from '../../cluster/cli-error.ts'
 import { absolute } from '../../cluster/location.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { RunFolderError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'
+import { RunDirectoryError, readRun, replayRun, stepsText } from '../../harness/report/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { installFatalHandlers } from '../../platform/node/powers.ts'
+import { installFatalHandlers } from '../../platform/node/platform.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 interface ReplayFlags {
   readonly operations?: boolean
@@ -15,7 +15,7 @@ interface ReplayFlags {
 }
 
 /** The verb. */
-export const replay: Verb = {
+export const replay: Subcommand = {
   define: (command, choose) => {
     command
       .argument('[folder]', 'a run that skedia check or the simulation has kept', 'runs/latest')
@@ -37,7 +37,7 @@ async function runReplay(shell: Shell, folder: string, flags: ReplayFlags): Prom
       )
     return concludeRun(shell, run, { json: flags.json, keep: () => folder })
   } catch (cause) {
-    if (!(cause instanceof RunFolderError)) throw cause
+    if (!(cause instanceof RunDirectoryError)) throw cause
     const fixes = [{ command: 'skedia check --report', why: 'makes a run and keeps it' }]
     throw new CliError({
       code: 'E_USAGE',

@@ -1,5 +1,5 @@
 /** `skedia resume`: SIGCONT after `pause`. */
-import { mendVerb } from '../faults/recovery-command.ts'
+import { recoveryCommand } from '../faults/recovery-command.ts'
 
 /** The verb. */
-export const resume = mendVerb({ action: 'resume', done: 'goes on' })
+export const resume = recoveryCommand({ action: 'resume', done: 'goes on' })

@@ -5,8 +5,8 @@ import type { Shell } from '../../cluster/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { DiskFile } from '../../platform/disk.ts'
 import { GrpcError } from '../../platform/grpc.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import {
   type ByteSource,
   DataDirectoryError,
@@ -20,7 +20,7 @@ import {
 } from '../../store/index.ts'
 import { parseMembers, parseUrls, positive, type StoreUrl } from '../components/store/flags.ts'
 import { renderTable } from '../output/table.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
 
 interface StatusFlags {
@@ -40,7 +40,7 @@ interface RestoreFlags {
 const checkFix: Fix = { command: 'skedia snapshot status FILE', why: 'whether a snapshot is whole' }
 
 /** The verb. */
-export const snapshot: Verb = {
+export const snapshot: Subcommand = {
   define: (command, choose) => {
     const save = command.command('save').description('fetch a snapshot from a running member')
     defineSave(save).action((file: string) =>
@@ -88,8 +88,8 @@ function defineRestore(command: Command): Command {
     .option('--skip-hash-check', 'take a file without a digest: the database file of an etcd')
 }
 
-function openPowers(): Powers {
-  return createNodePowers({ component: 'cli', logLevel: 'silent' })
+function openPlatform(): Platform {
+  return createNodePlatform({ component: 'cli', logLevel: 'silent' })
 }
 
 function absolute(shell: Shell, path: string): string {
@@ -97,19 +97,19 @@ function absolute(shell: Shell, path: string): string {
 }
 
 async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promise<number> {
-  const powers = openPowers()
+  const platform = openPlatform()
   const path = absolute(shell, file)
   const part = `${path}.part`
   try {
-    powers.disk.remove(part)
-    const target = powers.disk.open(part, { create: true })
-    const sizeBytes = await fetchTo(powers, flags, target)
-    powers.disk.rename(part, path)
-    powers.disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/')
+    platform.disk.remove(part)
+    const target = platform.disk.open(part, { create: true })
+    const sizeBytes = await fetchTo(platform, flags, target)
+    platform.disk.rename(part, path)
+    platform.disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/')
     shell.stdout.write(`Snapshot of ${sizeBytes} bytes saved at ${path}\n`)
     return exitCodes.ok
   } catch (error) {
-    powers.disk.remove(part)
+    platform.disk.remove(part)
     const { address } = flags.endpoints
     throw snapshotError(`cannot save a snapshot of ${address.host}:${address.port} at ${path}`, error, {
       command: 'skedia snapshot save --help',
@@ -118,8 +118,8 @@ async function runSave(shell: Shell, flags: EndpointFlags, file: string): Promis
   }
 }
 
-async function fetchTo(powers: Powers, flags: EndpointFlags, target: DiskFile): Promise<number> {
-  const channel = openChannel(powers, flags)
+async function fetchTo(platform: Platform, flags: EndpointFlags, target: DiskFile): Promise<number> {
+  const channel = openChannel(platform, flags)
   let position = 0
   try {
     const sizeBytes = await fetchSnapshot(channel, {
@@ -138,7 +138,7 @@ async function fetchTo(powers: Powers, flags: EndpointFlags, target: DiskFile): 
 }
 
 /** The file as the store reads it. */
-function openSource({ disk }: Powers, path: string): { readonly source: ByteSource; close(): void } {
+function openSource({ disk }: Platform, path: string): { readonly source: ByteSource; close(): void } {
   const file = disk.open(path)
   return {
     source: {
@@ -151,12 +151,12 @@ function openSource({ disk }: Powers, path: string): { readonly source: ByteSour
 }
 
 async function runStatus(shell: Shell, flags: StatusFlags, file: string): Promise<number> {
-  const powers = openPowers()
+  const platform = openPlatform()
   const path = absolute(shell, file)
   try {
-    const { source, close } = openSource(powers, path)
+    const { source, close } = openSource(platform, path)
     try {
-      shell.stdout.write(statusText(readSnapshotStatus(powers.crypto, source), flags.writeOut))
+      shell.stdout.write(statusText(readSnapshotStatus(platform.crypto, source), flags.writeOut))
     } finally {
       close()
     }
@@ -193,7 +193,7 @@ function sizeText(bytes: number): string {
 }
 
 async function runRestore(shell: Shell, flags: RestoreFlags, file: string): Promise<number> {
-  const powers = openPowers()
+  const platform = openPlatform()
   const path = absolute(shell, file)
   const directory = absolute(shell, flags.dataDir ?? `${flags.name}.skedia`)
   const names = flags.initialCluster?.map(({ name }) => name) ?? [flags.name]
@@ -208,9 +208,9 @@ async function runRestore(shell: Shell, flags: RestoreFlags, file: string): Prom
     })
   }
   try {
-    const { source, close } = openSource(powers, path)
+    const { source, close } = openSource(platform, path)
     try {
-      const restored = await restoreSnapshot(powers, {
+      const restored = await restoreSnapshot(platform, {
         source,
         directory,
         host: 'level',

@@ -1,5 +1,5 @@
 /** `skedia start`: start what `kill` took down. */
-import { mendVerb } from '../faults/recovery-command.ts'
+import { recoveryCommand } from '../faults/recovery-command.ts'
 
 /** The verb. */
-export const start = mendVerb({ action: 'start', done: 'started' })
+export const start = recoveryCommand({ action: 'start', done: 'started' })

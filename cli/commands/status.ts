@@ -4,11 +4,11 @@ import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { nameFlag } from '../../cluster/hints.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { renderStatus } from '../output/status-text.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 /** The verb. */
-export const status: Verb = {
+export const status: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .addOption(new Option('-o, --output <form>', 'text or json').choices(['text', 'json']).default('text'))
@@ -16,8 +16,8 @@ export const status: Verb = {
       .action(() =>
         choose(async (shell) => {
           const flags = command.opts<ClusterFlags & { output: string; json?: boolean }>()
-          const { powers, found } = openCluster(shell, flags)
-          const control = connectControl(powers, found)
+          const { platform, found } = openCluster(shell, flags)
+          const control = connectControl(platform, found)
           if (control === undefined) {
             const { message, found: seen, fixes } = notRunning(found)
             throw new CliError({

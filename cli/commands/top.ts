@@ -10,7 +10,7 @@ import { NetworkError } from '../../platform/network.ts'
 import { outputForm, paint } from '../output/steps.ts'
 import { controlSequence } from '../output/terminal.ts'
 import { renderTop } from '../output/top-screen.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
 
 interface TopFlags extends ClusterFlags {
@@ -33,7 +33,7 @@ const screen = {
 }
 
 /** The verb. */
-export const top: Verb = {
+export const top: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .addOption(
@@ -47,8 +47,8 @@ export const top: Verb = {
 }
 
 async function runTop(shell: Shell, flags: TopFlags): Promise<number> {
-  const { powers, found } = openCluster(shell, flags)
-  const control = demandControl(powers, found)
+  const { platform, found } = openCluster(shell, flags)
+  const control = demandControl(platform, found)
   const quit = new AbortController()
   for (const signal of ['SIGINT', 'SIGTERM'] as const) shell.onSignal(signal, () => quit.abort())
   try {

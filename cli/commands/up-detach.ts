@@ -11,8 +11,8 @@ import type { Shell } from '../../cluster/shell.ts'
 import { type Step } from '../../cluster/supervisor/bring-up.ts'
 import { version } from '../../cluster/version.ts'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { ProcessExit } from '../../platform/processes.ts'
 import { type ReadyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, renderNote, renderStep } from '../output/steps.ts'
@@ -28,24 +28,24 @@ export interface DetachOptions {
 
 /** @returns the exit code of the whole */
 export async function detach(shell: Shell, options: DetachOptions): Promise<number> {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-  const existing = prepareDirectory(powers.files, options.dir)
-  lockDirectory(powers, { dir: options.dir, name: existing?.name ?? options.name }).release()
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  const existing = prepareDirectory(platform.files, options.dir)
+  lockDirectory(platform, { dir: options.dir, name: existing?.name ?? options.name }).release()
   const log = `${clusterPaths(options.dir).logs}/supervisor.log`
   // The dashboard's token passes through this file.
-  powers.files.write(log, '', { append: true, mode: 0o600 })
-  powers.files.chmod(log, 0o600)
-  const from = powers.files.stat(log)?.sizeBytes ?? 0
+  platform.files.write(log, '', { append: true, mode: 0o600 })
+  platform.files.chmod(log, 0o600)
+  const from = platform.files.stat(log)?.sizeBytes ?? 0
   if (options.form !== 'json' && !options.isQuiet) {
     shell.stdout.write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
   }
-  const child = await powers.processes.spawn({
+  const child = await platform.processes.spawn({
     command: shell.nodePath,
     args: [shell.entry, ...shell.args.filter((arg) => !ownFlags.has(arg)), '--json'],
     dieWithParent: false,
     output: { file: log },
   })
-  return follow(shell, powers, options, { path: log, from, exited: child.exited })
+  return follow(shell, platform, options, { path: log, from, exited: child.exited })
 }
 
 /** Flags of this side only. */
@@ -53,7 +53,7 @@ const ownFlags = new Set(['--detach', '--json', '--plain', '--no-color', '-q', '
 
 async function follow(
   shell: Shell,
-  powers: Powers,
+  platform: Platform,
   options: DetachOptions,
   log: { readonly path: string; readonly from: number; readonly exited: Promise<ProcessExit> },
 ): Promise<number> {
@@ -65,10 +65,10 @@ async function follow(
   let rest = ''
   for (;;) {
     const isLast = hasEnded
-    const size = powers.files.stat(log.path)?.sizeBytes ?? 0
+    const size = platform.files.stat(log.path)?.sizeBytes ?? 0
     if (size > position) {
       rest += new TextDecoder().decode(
-        powers.files.readBytes(log.path, { position, length: size - position }),
+        platform.files.readBytes(log.path, { position, length: size - position }),
       )
       position = size
     }
@@ -79,7 +79,7 @@ async function follow(
       if (code !== undefined) return code
     }
     if (isLast) throw supervisorEnded(options, log.path)
-    await sleep(powers.clock, pollMs)
+    await sleep(platform.clock, pollMs)
   }
 }
 

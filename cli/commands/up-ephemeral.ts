@@ -4,7 +4,7 @@ import { CliError } from '../../cluster/cli-error.ts'
 import { readClusterFile } from '../../cluster/cluster-file.ts'
 import { lockDirectory } from '../../cluster/directory.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { purge } from './down.ts'
 
 export function ephemeralOption(): Option {
@@ -14,8 +14,8 @@ export function ephemeralOption(): Option {
 
 /** @throws CliError when `dir` holds a cluster already */
 export async function runEphemeral(shell: Shell, dir: string, run: () => Promise<number>): Promise<number> {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-  const existing = readClusterFile(powers.files, dir)
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  const existing = readClusterFile(platform.files, dir)
   if (existing !== undefined) {
     throw new CliError({
       code: 'E_USAGE',
@@ -27,11 +27,11 @@ export async function runEphemeral(shell: Shell, dir: string, run: () => Promise
   try {
     return await run()
   } finally {
-    const cluster = readClusterFile(powers.files, dir)
+    const cluster = readClusterFile(platform.files, dir)
     if (cluster !== undefined) {
       // Throws if another `up` took the directory first: the cluster is then that one's.
-      lockDirectory(powers, { dir, name: cluster.name }).release()
-      await purge(powers, shell, { dir, cluster })
+      lockDirectory(platform, { dir, name: cluster.name }).release()
+      await purge(platform, shell, { dir, cluster })
     }
   }
 }

@@ -18,13 +18,13 @@ import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { watchParent } from '../../platform/node/parent.ts'
-import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
+import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
 import { parseUpstreams } from '../components/dns-flags.ts'
 import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
 import { describeStore, parseServers } from '../components/store-access.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, outputForm, renderNote, renderStep } from '../output/steps.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { wholeNumber } from './cluster-flags.ts'
 import { detach } from './up-detach.ts'
 import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
@@ -57,7 +57,7 @@ interface UpFlags extends NodeSettings {
 }
 
 /** The verb. */
-export const up: Verb = {
+export const up: Subcommand = {
   define: (command: Command, choose) => {
     command
       .option('--name <name>', `the cluster's name (default: ${defaultName})`)
@@ -147,7 +147,7 @@ async function stayInForeground(
   const write = (text: string) => {
     if (!flags.quiet) shell.stdout.write(text)
   }
-  const powers = createNodePowers({ component: 'supervisor', logLevel: 'silent' })
+  const platform = createNodePlatform({ component: 'supervisor', logLevel: 'silent' })
   installFatalHandlers((error) => {
     shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
     shell.exit(exitCodes.bug)
@@ -170,10 +170,10 @@ async function stayInForeground(
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
   const running = await bringUp({
     shell,
-    powers,
+    platform,
     dir,
     loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
-    wish: {
+    requested: {
       ...flags,
       name: flags.name ?? defaultName,
       etcd: etcdOf(shell, flags),
@@ -194,9 +194,9 @@ async function stayInForeground(
   const code = announce(shell, running, form)
   await asked
   if (form !== 'json') write('\nstopping: processes, then pods (Ctrl-C again kills at once)\n')
-  const startMs = powers.clock.monotonicMs()
+  const startMs = platform.clock.monotonicMs()
   await running.stop()
-  const stopMs = Math.round(powers.clock.monotonicMs() - startMs)
+  const stopMs = Math.round(platform.clock.monotonicMs() - startMs)
   write(
     form === 'json'
       ? `${JSON.stringify({ v: 1, type: 'stopped', ms: stopMs })}\n`

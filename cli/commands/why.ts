@@ -13,8 +13,8 @@ import { schedulerConfigurationAt } from '../../cluster/scheduler-configuration.
 import type { Shell } from '../../cluster/shell.ts'
 import { DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import {
   decideAgain,
   defaultSettings,
@@ -23,7 +23,7 @@ import {
 } from '../../scheduler/index.ts'
 import { clientOf, readApiAccess } from '../components/api-access.ts'
 import { renderWhy, type WhyReport } from '../output/why-text.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, type ClusterFlags } from './cluster-flags.ts'
 
 interface WhyFlags extends ClusterFlags {
@@ -35,7 +35,7 @@ interface WhyFlags extends ClusterFlags {
 }
 
 interface Inquiry {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly client: ApiClient
   readonly pod: Pod
   /** The scheduler's configuration file. */
@@ -45,7 +45,7 @@ interface Inquiry {
 const listTimeoutMs = 30_000
 
 /** The verb. */
-export const why: Verb = {
+export const why: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
       .argument('<pod>', 'its name')
@@ -66,12 +66,12 @@ export const why: Verb = {
 }
 
 async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<number> {
-  const powers = createNodePowers({ component: 'cli', logLevel: 'silent' })
-  const found = flags.kubeconfig === undefined ? findCluster(shell, powers.files, flags) : undefined
+  const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
+  const found = flags.kubeconfig === undefined ? findCluster(shell, platform.files, flags) : undefined
   const kubeconfig = found ? clusterPaths(found.dir).kubeconfig : (flags.kubeconfig ?? '')
   const access = await readApiAccess({ kubeconfig })
   const namespace = flags.namespace ?? access.context.namespace ?? 'default'
-  const client = clientOf(powers, access, 'skedia-why')
+  const client = clientOf(platform, access, 'skedia-why')
   try {
     const pod = await client.resource(pods, namespace).get(name)
     const recorded = flags.now || flags.config ? undefined : await findRecordedDecision(client, pod)
@@ -84,7 +84,7 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
       message: findCondition(pod.status?.conditions, 'PodScheduled')?.message,
       schedulerName: pod.spec?.schedulerName,
       recordedAt: recorded?.time,
-      explanation: recorded?.explanation ?? (await dryRun({ powers, client, pod, config })),
+      explanation: recorded?.explanation ?? (await dryRun({ platform, client, pod, config })),
     }
     shell.stdout.write(flags.json ? `${JSON.stringify({ v: 1, ...report })}\n` : renderWhy(report))
     return exitCodes.ok
@@ -107,11 +107,11 @@ async function runWhy(shell: Shell, name: string, flags: WhyFlags): Promise<numb
   }
 }
 
-async function dryRun({ powers, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
+async function dryRun({ platform, client, pod, config }: Inquiry): Promise<Explanation | undefined> {
   const settings =
     config === undefined ? defaultSettings() : (await schedulerConfigurationAt(config)).settings
   const attempted = "list nodes, pods and volumes, which takes a scheduler's rights to read"
-  return withDeadline({ clock: powers.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>
-    decideAgain(powers, { client, settings, pod }, signal),
+  return withDeadline({ clock: platform.clock, timeoutMs: listTimeoutMs, attempted }, (signal) =>
+    decideAgain(platform, { client, settings, pod }, signal),
   )
 }

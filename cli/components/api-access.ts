@@ -11,7 +11,7 @@ import {
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 
 export interface ApiAccessFlags {
   readonly kubeconfig: string
@@ -64,20 +64,20 @@ export async function readApiAccess(flags: ApiAccessFlags): Promise<ApiAccess> {
 
 /** A client with the identity of the kubeconfig. @throws CliError */
 export async function apiClientFrom(
-  powers: Powers,
+  platform: Platform,
   flags: ApiAccessFlags,
   userAgent: string,
 ): Promise<ApiClient> {
-  return clientOf(powers, await readApiAccess(flags), userAgent)
+  return clientOf(platform, await readApiAccess(flags), userAgent)
 }
 
 /** The same for what has been read already. */
 export function clientOf(
-  powers: Powers,
+  platform: Platform,
   { servers, context, rateLimit }: ApiAccess,
   userAgent: string,
 ): ApiClient {
-  return createApiClient(powers, {
+  return createApiClient(platform, {
     servers,
     tls: context.tls,
     userAgent,

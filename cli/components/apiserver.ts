@@ -13,8 +13,8 @@ import { readIdentity } from '../../cluster/pki.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { openStore, readStoreTls, type StoreFlags } from '../../cluster/store-connection.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Powers } from '../../platform/powers.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Platform } from '../../platform/platform.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAccess } from './access-flags.ts'
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
@@ -64,7 +64,7 @@ export interface ApiserverFlags
 }
 
 /** The verb. */
-export const apiserver: Verb = {
+export const apiserver: Subcommand = {
   define: (command, choose) => {
     command
       .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
@@ -146,10 +146,10 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
     shell,
     name: nameOf(flags),
     flags,
-    start: async (powers) => {
+    start: async (platform) => {
       const side = createSideThread(flags)
-      const config: ApiserverConfig = { ...configOf(powers, flags, credentials), ...serving, side }
-      const running = await startApiserver(powers, config)
+      const config: ApiserverConfig = { ...configOf(platform, flags, credentials), ...serving, side }
+      const running = await startApiserver(platform, config)
       return {
         isReady: () => running.isReady(),
         detail: () => ({ store: describeStore(flags) }),
@@ -170,7 +170,7 @@ function readDescriptions(path: string): DescriptionTable {
 
 /** What the flags say, with a client for the store. */
 export function configOf(
-  powers: Powers,
+  platform: Platform,
   flags: ApiserverFlags,
   credentials = readCredentials(flags),
 ): ApiserverConfig {
@@ -181,9 +181,9 @@ export function configOf(
     name: nameOf(flags),
     bindAddresses,
     advertiseAddress: { host: advertised, port: flags.securePort },
-    tls: liveIdentity(powers, { ...servingFiles(flags), authority: flags.clientCaFile }),
+    tls: liveIdentity(platform, { ...servingFiles(flags), authority: flags.clientCaFile }),
     clientCa: credentials.tls.certificateAuthority,
-    store: openStore(powers, flags, credentials.storeTls),
+    store: openStore(platform, flags, credentials.storeTls),
     serviceAccountKey: credentials.serviceAccountKey,
     serviceAccountIssuer: flags.serviceAccountIssuer,
     apiAudiences: flags.apiAudiences,

@@ -4,7 +4,7 @@ import { type CloudController, cloudControllers, createLocalCloud } from '../../
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 
 export interface CloudFlags {
   readonly cloudProvider: 'external' | 'local'
@@ -26,12 +26,12 @@ export function addCloudFlags(command: Command): Command {
 }
 
 /** The controllers of that cloud. @throws CliError */
-export function cloudControllersFrom(powers: Powers, flags: CloudFlags): readonly CloudController[] {
+export function cloudControllersFrom(platform: Platform, flags: CloudFlags): readonly CloudController[] {
   if (flags.cloudProvider === 'external') return []
   const path = flags.cloudConfig ?? ''
   const text = readFlagFile(createNodeFiles(), '--cloud-config', path)
   try {
-    return cloudControllers(createLocalCloud(powers, configIn(JSON.parse(text))))
+    return cloudControllers(createLocalCloud(platform, configIn(JSON.parse(text))))
   } catch (error) {
     throw new CliError({
       code: 'E_COMPONENT',

@@ -3,7 +3,7 @@ import { createAccountClients } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { startControllerManager } from '../../controllers/index.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './cloud-flags.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
@@ -34,7 +34,7 @@ interface ControllerManagerFlags
 const userAgent = 'skedia-controller-manager'
 
 /** The verb. */
-export const controllerManager: Verb = {
+export const controllerManager: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
       .option('--controllers <name,…>', '* is all, -name leaves one out', '*')
@@ -58,11 +58,11 @@ export const controllerManager: Verb = {
           shell,
           name: flags.identity ?? 'controller-manager',
           flags,
-          start: async (powers) => {
+          start: async (platform) => {
             const access = await readApiAccess(flags)
-            const client = clientOf(powers, access, userAgent)
+            const client = clientOf(platform, access, userAgent)
             const accounts = flags.useServiceAccountCredentials
-              ? createAccountClients(powers, {
+              ? createAccountClients(platform, {
                   root: client,
                   namespace: 'kube-system',
                   servers: access.servers,
@@ -71,8 +71,8 @@ export const controllerManager: Verb = {
                 })
               : undefined
             const key = flags.serviceAccountPrivateKeyFile
-            const manager = await startControllerManager(powers, {
-              identity: flags.identity ?? defaultLeaderIdentity(powers.random),
+            const manager = await startControllerManager(platform, {
+              identity: flags.identity ?? defaultLeaderIdentity(platform.random),
               client,
               ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
               controllers: flags.controllers.split(','),
@@ -86,7 +86,7 @@ export const controllerManager: Verb = {
               nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
               ...signingFrom(flags),
               leaderElection: leaderElectionTimingsOf(flags),
-              cloudControllers: cloudControllersFrom(powers, flags),
+              cloudControllers: cloudControllersFrom(platform, flags),
             })
             return {
               isLeading: () => manager.isLeading(),

@@ -5,9 +5,9 @@
 import { createInformers, type Informers } from '../../client/index.ts'
 import { type Dns, startDns } from '../../dns/index.ts'
 import type { Address } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
@@ -15,12 +15,12 @@ import { runComponent } from './run-component.ts'
 
 /** Without informers it stands by. */
 export function startDnsWith(
-  powers: Powers,
+  platform: Platform,
   flags: DnsFlags,
   address: Address,
   informers: Informers | undefined,
 ): Dns {
-  return startDns(powers, {
+  return startDns(platform, {
     address,
     domain: flags.clusterDomain,
     upstreams: flags.dnsUpstream,
@@ -30,28 +30,28 @@ export function startDnsWith(
   })
 }
 
-interface DnsVerbFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+interface DnsCommandFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
   readonly listenAddress: Address
 }
 
 /** The verb. */
-export const dns: Verb = {
+export const dns: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
       .option('--listen-address <ip:port>', 'UDP and TCP', parseAddress, { host: '127.0.0.1', port: 5353 })
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
     addComponentFlags(addDnsFlags(command)).action(() =>
       choose((shell) => {
-        const flags = command.opts<DnsVerbFlags>()
+        const flags = command.opts<DnsCommandFlags>()
         return runComponent({
           shell,
           name: 'dns',
           flags,
-          start: async (powers) => {
-            const client = await apiClientFrom(powers, flags, 'skedia-dns')
-            const tasks = new TaskGroup((error) => powers.fatal(error))
-            const informers = createInformers(powers, client, tasks)
-            const running = startDnsWith(powers, flags, flags.listenAddress, informers)
+          start: async (platform) => {
+            const client = await apiClientFrom(platform, flags, 'skedia-dns')
+            const tasks = new TaskGroup((error) => platform.fatal(error))
+            const informers = createInformers(platform, client, tasks)
+            const running = startDnsWith(platform, flags, flags.listenAddress, informers)
             informers.start()
             return {
               isReady: () => running.isServing(),

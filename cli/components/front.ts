@@ -4,14 +4,14 @@
  */
 
 import { readFlagFile } from '../../cluster/flag-file.ts'
-import { type Front, startFront } from '../../cluster/load-balancer/load-balancer.ts'
+import { type LoadBalancer, startLoadBalancer } from '../../cluster/load-balancer/load-balancer.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress } from './component-flags.ts'
 import { dnsPort } from './dns-flags.ts'
 import { runComponent } from './run-component.ts'
@@ -31,7 +31,7 @@ interface FrontFlags extends ComponentFlags {
 }
 
 /** The verb. */
-export const front: Verb = {
+export const front: Subcommand = {
   define: (command, choose) => {
     command
       .requiredOption('--listen-address <ip:port>', 'where clients connect', parseAddress)
@@ -57,8 +57,8 @@ export const front: Verb = {
           shell,
           name: 'front',
           flags,
-          start: async (powers) => {
-            const running = await startFront(powers, {
+          start: async (platform) => {
+            const running = await startLoadBalancer(platform, {
               listen: flags.listenAddress,
               descriptor: flags.listenDescriptor,
               backends: flags.backends,
@@ -69,11 +69,11 @@ export const front: Verb = {
               },
             })
             const closing = new AbortController()
-            const errands = untilReady(powers, running, closing.signal)
-              .then(() => runErrands(powers, flags))
+            const errands = untilReady(platform, running, closing.signal)
+              .then(() => runErrands(platform, flags))
               .catch((error: unknown) => {
                 if (!closing.signal.aborted)
-                  powers.log.error('the host does without node ports and name servers for pods', {
+                  platform.log.error('the host does without node ports and name servers for pods', {
                     error: messageOf(error),
                   })
               })
@@ -93,13 +93,13 @@ export const front: Verb = {
   },
 }
 
-async function untilReady(powers: Powers, running: Front, signal: AbortSignal): Promise<void> {
-  while (!running.isReady()) await sleep(powers.clock, readyPollMs, signal)
+async function untilReady(platform: Platform, running: LoadBalancer, signal: AbortSignal): Promise<void> {
+  while (!running.isReady()) await sleep(platform.clock, readyPollMs, signal)
 }
 
 /** Loaded and started once an apiserver is ready: the front itself is what everybody else waits for. */
-async function runErrands(powers: Powers, flags: FrontFlags): Promise<Component> {
-  const started = [await relayNames(powers, flags), await followNodePorts(powers, flags)]
+async function runErrands(platform: Platform, flags: FrontFlags): Promise<Component> {
+  const started = [await relayNames(platform, flags), await followNodePorts(platform, flags)]
   return {
     close: async () => {
       for (const errand of started) await errand?.close()
@@ -107,23 +107,23 @@ async function runErrands(powers: Powers, flags: FrontFlags): Promise<Component>
   }
 }
 
-async function relayNames(powers: Powers, { dnsRelay }: FrontFlags): Promise<Component | undefined> {
+async function relayNames(platform: Platform, { dnsRelay }: FrontFlags): Promise<Component | undefined> {
   if (dnsRelay === undefined) return undefined
   const { startRelay } = await import('../../dns/index.ts')
-  return startRelay(powers, { host: dnsRelay, port: dnsPort })
+  return startRelay(platform, { host: dnsRelay, port: dnsPort })
 }
 
-async function followNodePorts(powers: Powers, flags: FrontFlags): Promise<Component | undefined> {
+async function followNodePorts(platform: Platform, flags: FrontFlags): Promise<Component | undefined> {
   const { kubeconfig, master } = flags
   if (kubeconfig === undefined) return undefined
   const { apiClientFrom } = await import('./api-access.ts')
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
   const { startNodePorts } = await import('../../cluster/load-balancer/node-ports.ts')
-  const client = await apiClientFrom(powers, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
-  const tasks = new TaskGroup((error) => powers.log.warn('node ports are no longer followed', { error }))
-  const informers = createInformers(powers, client, tasks)
-  const events = createEventRecorder(powers, client, { component: 'front' })
-  const running = startNodePorts(powers, { informers, events, host: '127.0.0.1' })
+  const client = await apiClientFrom(platform, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
+  const tasks = new TaskGroup((error) => platform.log.warn('node ports are no longer followed', { error }))
+  const informers = createInformers(platform, client, tasks)
+  const events = createEventRecorder(platform, client, { component: 'front' })
+  const running = startNodePorts(platform, { informers, events, host: '127.0.0.1' })
   informers.start()
   return {
     close: async () => {

@@ -21,8 +21,8 @@ import {
 } from '../../kubelet/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parsePort } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
@@ -54,7 +54,7 @@ interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSet
 }
 
 /** The verb. */
-export const kubelet: Verb = {
+export const kubelet: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
       .option('--hostname-override <name>', "the Node object's name", 'n1')
@@ -156,15 +156,15 @@ function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
     shell,
     name: isMany ? 'fake' : flags.hostnameOverride,
     flags,
-    start: (powers) => (isMany ? startFakes(powers, flags) : startOne(powers, flags)),
+    start: (platform) => (isMany ? startFakes(platform, flags) : startOne(platform, flags)),
   })
 }
 
-async function startOne(powers: Powers, flags: KubeletFlags): Promise<Component> {
-  const client = await apiClientFrom(powers, flags, 'skedia-kubelet')
-  const host = await hostOf(powers, flags)
+async function startOne(platform: Platform, flags: KubeletFlags): Promise<Component> {
+  const client = await apiClientFrom(platform, flags, 'skedia-kubelet')
+  const host = await hostOf(platform, flags)
   const running = await startKubelet(
-    powers,
+    platform,
     {
       ...configOf(flags),
       client,
@@ -172,7 +172,7 @@ async function startOne(powers: Powers, flags: KubeletFlags): Promise<Component>
     },
     host,
   )
-  const standby = await standbyDns(powers, flags)
+  const standby = await standbyDns(platform, flags)
   return {
     close: async () => {
       await standby?.close()
@@ -184,11 +184,11 @@ async function startOne(powers: Powers, flags: KubeletFlags): Promise<Component>
 }
 
 /** The node's name server is in another process; this one answers while that is gone. */
-async function standbyDns(powers: Powers, flags: KubeletFlags): Promise<Component | undefined> {
+async function standbyDns(platform: Platform, flags: KubeletFlags): Promise<Component | undefined> {
   const [host] = flags.clusterDns?.split(',') ?? []
   if (host === undefined || flags.dnsStateFile === undefined) return undefined
   const { startDnsWith } = await import('./dns.ts')
-  return startDnsWith(powers, flags, { host, port: dnsPort }, undefined)
+  return startDnsWith(platform, flags, { host, port: dnsPort }, undefined)
 }
 
 function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTls'> {
@@ -212,8 +212,8 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
   }
 }
 
-async function hostOf(powers: Powers, flags: KubeletFlags): Promise<NodeHost> {
-  if (flags.containerRuntime === 'fake') return createFakeNodeHost(powers, { podCidr: flags.podCidr })
+async function hostOf(platform: Platform, flags: KubeletFlags): Promise<NodeHost> {
+  if (flags.containerRuntime === 'fake') return createFakeNodeHost(platform, { podCidr: flags.podCidr })
   const {
     containerRuntimeEndpoint: endpoint,
     hostnameOverride: nodeName,
@@ -223,35 +223,35 @@ async function hostOf(powers: Powers, flags: KubeletFlags): Promise<NodeHost> {
     dnsRelay,
   } = flags
   const machine = { rootDir, podCidr, cgroupRoot, dnsRelay }
-  if (endpoint !== undefined) return createCriNodeHost(powers, { ...machine, endpoint, nodeName })
+  if (endpoint !== undefined) return createCriNodeHost(platform, { ...machine, endpoint, nodeName })
   const mirrors = new Map<string, readonly string[]>()
   for (const [registry, url] of flags.registryMirror ?? [])
     mirrors.set(registry, [...(mirrors.get(registry) ?? []), url])
-  return createLinuxNodeHost(powers, {
+  return createLinuxNodeHost(platform, {
     ...machine,
     imagesDir: flags.imageDir,
     runtimeRoot: flags.runtimeRoot,
     runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),
     registryMirrors: Object.fromEntries(mirrors),
-    registryAuthority: readRegistryAuthorities(powers.files, flags),
+    registryAuthority: readRegistryAuthorities(platform.files, flags),
   })
 }
 
 /** Every fake node with an identity, a machine and a client of its own, in one process. */
-async function startFakes(powers: Powers, flags: KubeletFlags): Promise<Component> {
+async function startFakes(platform: Platform, flags: KubeletFlags): Promise<Component> {
   const count = flags.fakeNodes ?? 0
   const started = await Promise.all(
     Array.from({ length: count }, async (_, index) => {
       const nodeName = `fake-${index + 1}`
       const pki = flags.kubeconfig
       const client = await apiClientFrom(
-        powers,
+        platform,
         { ...flags, kubeconfig: `${pki}/${nodeName}.kubeconfig` },
         'skedia-kubelet',
       )
       const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
       const running = await startKubelet(
-        powers,
+        platform,
         {
           ...configOf(flags),
           nodeName,
@@ -261,7 +261,7 @@ async function startFakes(powers: Powers, flags: KubeletFlags): Promise<Componen
           client,
           serverTls: serverIdentity(flags, `${pki}/${nodeName}-server.crt`, `${pki}/${nodeName}-server.key`),
         },
-        createFakeNodeHost(powers, { podCidr }),
+        createFakeNodeHost(platform, { podCidr }),
       )
       return { running, client }
     }),

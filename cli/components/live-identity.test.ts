@@ -21,12 +21,12 @@ function start(revocations: string | Buffer) {
     revocations: file('crl', revocations),
   }
   const clock = new FakeClock()
-  const powers = {
+  const platform = {
     clock,
     files: createNodeFiles(),
     log: createNodeLog({ component: 'test', level: 'error' }),
   }
-  return { clock, file, open: () => liveIdentity(powers, paths, { commonNames: ['m'] }) }
+  return { clock, file, open: () => liveIdentity(platform, paths, { commonNames: ['m'] }) }
 }
 
 const sequence = (...parts: readonly (readonly number[])[]) => [0x30, parts.flat().length, ...parts.flat()]

@@ -24,11 +24,11 @@ export interface IdentityFiles {
  * @throws FilesError when one cannot be read now
  */
 export function liveIdentity(
-  powers: { readonly files: Files; readonly clock: Clock; readonly log: Log },
+  platform: { readonly files: Files; readonly clock: Clock; readonly log: Log },
   paths: IdentityFiles,
   rules: TlsRules = {},
 ): TlsIdentity {
-  const { files, clock, log } = powers
+  const { files, clock, log } = platform
   const read = () => ({
     certificateAuthority: paths.authority === undefined ? '' : files.readText(paths.authority),
     certificate: files.readText(paths.certificate),

@@ -6,7 +6,7 @@ import { Option } from 'commander'
 import { createInformers } from '../../client/index.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from '../../proxy/index.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { startDnsWith } from './dns.ts'
@@ -21,7 +21,7 @@ interface ProxyFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
 }
 
 /** The verb. */
-export const proxy: Verb = {
+export const proxy: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
       .requiredOption('--hostname-override <name>', "the Node object's name")
@@ -41,12 +41,12 @@ export const proxy: Verb = {
           shell,
           name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
           flags,
-          start: async (powers) => {
-            const client = await apiClientFrom(powers, flags, 'skedia-proxy')
-            const tasks = new TaskGroup((error) => powers.fatal(error))
-            const informers = createInformers(powers, client, tasks)
-            const kernel = createKernelRules(powers.processes)
-            const running = await startProxy(powers, {
+          start: async (platform) => {
+            const client = await apiClientFrom(platform, flags, 'skedia-proxy')
+            const tasks = new TaskGroup((error) => platform.fatal(error))
+            const informers = createInformers(platform, client, tasks)
+            const kernel = createKernelRules(platform.processes)
+            const running = await startProxy(platform, {
               nodeName: flags.hostnameOverride,
               informers,
               mode: flags.proxyMode,
@@ -55,11 +55,11 @@ export const proxy: Verb = {
               kernel,
             })
             const dns =
-              clusterDns && startDnsWith(powers, flags, { host: clusterDns, port: dnsPort }, informers)
+              clusterDns && startDnsWith(platform, flags, { host: clusterDns, port: dnsPort }, informers)
             const policies =
               flags.proxyMode === 'none'
                 ? undefined
-                : startNetworkPolicies(powers, {
+                : startNetworkPolicies(platform, {
                     nodeName: flags.hostnameOverride,
                     informers,
                     kernel,

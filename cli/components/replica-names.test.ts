@@ -1,13 +1,13 @@
 import { Command } from 'commander'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { addLeaderElectionFlags } from './leader-election-flags.ts'
 import { defaultApiserverName, defaultLeaderIdentity } from './replica-names.ts'
 
 t.test('two candidates with default flags have different identities', async (t) => {
   t.equal(addLeaderElectionFlags(new Command()).opts()['identity'], undefined)
   const identity = () =>
-    defaultLeaderIdentity(createNodePowers({ component: 'scheduler', logLevel: 'silent' }).random)
+    defaultLeaderIdentity(createNodePlatform({ component: 'scheduler', logLevel: 'silent' }).random)
   t.not(identity(), identity())
 })
 

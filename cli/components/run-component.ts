@@ -12,8 +12,8 @@ import { DiskError } from '../../platform/disk.ts'
 import { FilesError } from '../../platform/files.ts'
 import { type Listener, NetworkError } from '../../platform/network.ts'
 import { watchParent } from '../../platform/node/parent.ts'
-import { createNodePowers, installFatalHandlers } from '../../platform/node/powers.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 
 /** What the component tells the health endpoint, once it runs. */
@@ -31,12 +31,12 @@ export interface ComponentRun<C extends RunningComponent> {
   /** The process's name: `m1`, `a1`, … */
   readonly name: string
   readonly flags: ComponentFlags
-  readonly start: (powers: Powers) => Promise<C>
+  readonly start: (platform: Platform) => Promise<C>
   /** Actions of the health endpoint; asked for after `wrap`. */
   readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
   readonly actionToken?: string | undefined
   /** Replaces powers before the component sees them. */
-  readonly wrap?: (powers: Powers) => Powers
+  readonly wrap?: (platform: Platform) => Platform
 }
 
 /** A component that does not close in this time is left to the operating system. */
@@ -44,25 +44,25 @@ const closeTimeoutMs = 8_000
 
 /** Resolves with the exit code when the component has been closed. @throws CliError when it cannot start */
 export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
-  const base = createNodePowers({ component: run.name, logLevel: run.flags.logLevel })
+  const base = createNodePlatform({ component: run.name, logLevel: run.flags.logLevel })
   installFatalHandlers(base.fatal)
-  const powers = run.wrap ? run.wrap(base) : base
+  const platform = run.wrap ? run.wrap(base) : base
   const stopped = stopRequest(run.shell)
   let component: C | undefined
-  const health = await openHealth(run, powers, () => component)
+  const health = await openHealth(run, platform, () => component)
   try {
-    const starting = run.start(powers)
+    const starting = run.start(platform)
     starting.catch(() => {}) // it is awaited below; a stop may come first
     component = await Promise.race([starting, stopped])
     if (component === undefined) return exitCodes.ok // asked to stop before it had started
-    powers.log.info(`${run.name} serves`)
+    platform.log.info(`${run.name} serves`)
     const ended = await Promise.race([stopped, component.ended ?? stopped])
-    await closeInTime(powers, component)
+    await closeInTime(platform, component)
     if (ended) throw ended
     return exitCodes.ok
   } catch (error) {
     const shown = startError(run.name, error)
-    powers.log.error(shown.message, { found: shown.found, code: shown.code })
+    platform.log.error(shown.message, { found: shown.found, code: shown.code })
     throw shown
   } finally {
     await health?.close()
@@ -81,13 +81,13 @@ function stopRequest(shell: Shell): Promise<undefined> {
 
 async function openHealth<C extends RunningComponent>(
   run: ComponentRun<C>,
-  powers: Powers,
+  platform: Platform,
   component: () => C | undefined,
 ): Promise<Listener | undefined> {
   const address = run.flags.healthzBindAddress
   if (address === undefined) return undefined
   try {
-    return await listenHealth(powers, address, {
+    return await listenHealth(platform, address, {
       name: run.name,
       detailClients: run.flags.metricsClients,
       isReady: () => {
@@ -104,14 +104,14 @@ async function openHealth<C extends RunningComponent>(
   }
 }
 
-async function closeInTime(powers: Powers, component: Component): Promise<void> {
+async function closeInTime(platform: Platform, component: Component): Promise<void> {
   let timer: { cancel(): void } | undefined
   const late = new Promise<'late'>((resolve) => {
-    timer = powers.clock.setTimer(closeTimeoutMs, () => resolve('late'))
+    timer = platform.clock.setTimer(closeTimeoutMs, () => resolve('late'))
   })
   const outcome = await Promise.race([component.close().then(() => 'closed' as const), late])
   timer?.cancel()
-  if (outcome === 'late') powers.log.warn('did not close in time; ending all the same', { closeTimeoutMs })
+  if (outcome === 'late') platform.log.warn('did not close in time; ending all the same', { closeTimeoutMs })
 }
 
 /** What kept the component from starting, in four parts. */

@@ -11,7 +11,7 @@ import {
   type SchedulerConfiguration,
   startScheduler,
 } from '../../scheduler/index.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
 import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
@@ -27,7 +27,7 @@ interface SchedulerFlags extends ComponentFlags, Partial<ApiAccessFlags>, Leader
 }
 
 /** The verb. */
-export const scheduler: Verb = {
+export const scheduler: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command, { isRequired: false })
       .option('--config <file>', 'a KubeSchedulerConfiguration: profiles, plugins, extenders')
@@ -70,13 +70,13 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
     shell,
     name: flags.identity ?? 'scheduler',
     flags,
-    start: async (powers) => {
+    start: async (platform) => {
       for (const field of file?.ignoredFields ?? [])
-        powers.log.warn(`${flags.config}: ${field} has no effect`)
+        platform.log.warn(`${flags.config}: ${field} has no effect`)
       const access = await readApiAccess({ ...flags, kubeconfig })
-      const client = clientOf(powers, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
-      const running = await startScheduler(powers, {
-        identity: flags.identity ?? defaultLeaderIdentity(powers.random),
+      const client = clientOf(platform, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
+      const running = await startScheduler(platform, {
+        identity: flags.identity ?? defaultLeaderIdentity(platform.random),
         client,
         settings: file?.settings ?? defaultSettings(flags.schedulerName),
         leaderElection: leaderElectionOf(command, file?.leaderElection),

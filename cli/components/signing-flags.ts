@@ -50,10 +50,10 @@ export function signingFrom(flags: SigningFlags): {
     privateKey: readFlagFile(files, '--cluster-signing-key-file', keyFile),
   }
   const certificateSigner: CertificateSigner = {
-    sign: async (wish) => {
+    sign: async (options) => {
       // A large library, which most managers never need.
       const { createCertificateSigner } = await import('../../platform/node/certificate-signer.ts')
-      return await createCertificateSigner(authority).sign(wish)
+      return await createCertificateSigner(authority).sign(options)
     },
   }
   return { certificateSigner, certificateDurationMs }

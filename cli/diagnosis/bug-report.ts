@@ -15,7 +15,7 @@ import { type ControlClient, connectControl } from '../../cluster/supervisor/con
 import { logBytesMax } from '../../cluster/supervisor/log-files.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Files } from '../../platform/files.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
@@ -44,19 +44,19 @@ const collections = [
 /** Of a cluster that runs or is stopped. */
 export async function collectReport(
   shell: Shell,
-  powers: Powers,
+  platform: Platform,
   found: FoundCluster,
 ): Promise<readonly ReportFile[]> {
   const { logs } = clusterPaths(found.dir)
-  const control = connectControl(powers, found)
-  const live = control === undefined ? [] : await askCluster(powers, found, control)
-  const logNames = powers.files.exists(logs)
-    ? powers.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
+  const control = connectControl(platform, found)
+  const live = control === undefined ? [] : await askCluster(platform, found, control)
+  const logNames = platform.files.exists(logs)
+    ? platform.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
     : []
   const stored = await Promise.all([
-    attempt('machine.txt', async () => renderFindings(await checkMachine(shell, powers))),
+    attempt('machine.txt', async () => renderFindings(await checkMachine(shell, platform))),
     attempt('cluster.json', async () => JSON.stringify(found.cluster, undefined, 2)),
-    ...logNames.map((name) => attempt(`logs/${name}`, async () => endOf(powers.files, `${logs}/${name}`))),
+    ...logNames.map((name) => attempt(`logs/${name}`, async () => endOf(platform.files, `${logs}/${name}`))),
   ])
   return [...stored, ...live].map(({ name, text }) => ({
     name,
@@ -65,16 +65,16 @@ export async function collectReport(
 }
 
 async function askCluster(
-  powers: Powers,
+  platform: Platform,
   { cluster, dir }: FoundCluster,
   control: ControlClient,
 ): Promise<readonly ReportFile[]> {
-  const client = powers.network.httpClient({
-    tls: clusterIdentity(powers.files, dir, 'admin'),
+  const client = platform.network.httpClient({
+    tls: clusterIdentity(platform.files, dir, 'admin'),
     connectTimeoutMs: timeoutMs,
   })
   const get = async (url: string, accept = '*/*') => {
-    const { status, text } = await fetchText(powers, client, { url, headers: { accept }, timeoutMs })
+    const { status, text } = await fetchText(platform, client, { url, headers: { accept }, timeoutMs })
     if (status !== 200) throw new Error(`GET ${url}: ${status} ${text}`)
     return text
   }

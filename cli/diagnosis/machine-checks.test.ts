@@ -1,9 +1,9 @@
 import t from 'tap'
 import { FakeFiles, fakeShell } from '../../cluster/testing/fakes.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
-const { processes } = createNodePowers({ component: 'test', logLevel: 'silent' })
+const { processes } = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 void t.test('what a bare machine lacks comes with the command that mends it', async (t) => {
   const files = new FakeFiles()

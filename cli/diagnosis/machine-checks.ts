@@ -5,7 +5,7 @@ import { stateHome } from '../../cluster/location.ts'
 import { hasProgram, missingPackages } from '../../cluster/machine.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { version } from '../../cluster/version.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { ProcessError } from '../../platform/processes.ts'
 import { renderTable } from '../output/table.ts'
 
@@ -17,24 +17,24 @@ interface Finding {
   readonly fix?: string
 }
 
-type CheckPowers = Pick<Powers, 'files' | 'processes'>
+type CheckPlatform = Pick<Platform, 'files' | 'processes'>
 
 /** The members of a cluster preallocate their logs. */
 const freeMibMin = 512
 const openFilesMin = 1024
 const signs = { ok: '✓', limited: '!', broken: '✗' }
 
-export async function checkMachine(shell: Shell, powers: CheckPowers): Promise<readonly Finding[]> {
+export async function checkMachine(shell: Shell, platform: CheckPlatform): Promise<readonly Finding[]> {
   return [
     {
       check: 'versions',
       result: 'ok',
       found: `skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}`,
     },
-    await stateDirectory(shell, powers),
-    await openFiles(powers),
-    await kubectl(shell, powers),
-    ...(await realPods(shell, powers)),
+    await stateDirectory(shell, platform),
+    await openFiles(platform),
+    await kubectl(shell, platform),
+    ...(await realPods(shell, platform)),
   ]
 }
 
@@ -46,15 +46,15 @@ export function renderFindings(findings: readonly Finding[]): string {
   return renderTable(rows, ' ')
 }
 
-async function stateDirectory(shell: Shell, powers: CheckPowers): Promise<Finding> {
+async function stateDirectory(shell: Shell, platform: CheckPlatform): Promise<Finding> {
   const [check, home] = ['state directory', stateHome(shell)]
   let existing = home
-  while (existing !== '/' && (await outputOf(powers, 'test', '-e', existing)) === undefined)
+  while (existing !== '/' && (await outputOf(platform, 'test', '-e', existing)) === undefined)
     existing = existing.slice(0, Math.max(0, existing.lastIndexOf('/'))) || '/'
   const fix = 'export XDG_STATE_HOME=/a/writable/place/with/space'
-  if ((await outputOf(powers, 'test', '-d', existing, '-a', '-w', existing)) === undefined)
+  if ((await outputOf(platform, 'test', '-d', existing, '-a', '-w', existing)) === undefined)
     return { check, result: 'broken', found: `${existing} is not a directory that you can write to`, fix }
-  const freeKib = /(\d+) +\d+%/.exec((await outputOf(powers, 'df', '-Pk', existing)) ?? '')?.[1]
+  const freeKib = /(\d+) +\d+%/.exec((await outputOf(platform, 'df', '-Pk', existing)) ?? '')?.[1]
   if (freeKib === undefined) return { check, result: 'ok', found: `${home}; df does not tell its free space` }
   const found = `${home}, ${(Number(freeKib) / 1024 ** 2).toFixed(1)} GiB free`
   return Number(freeKib) < freeMibMin * 1024
@@ -63,17 +63,17 @@ async function stateDirectory(shell: Shell, powers: CheckPowers): Promise<Findin
 }
 
 /** Node raises its own limit to the hard one, and the shell inherits that. */
-async function openFiles(powers: CheckPowers): Promise<Finding> {
-  const limit = (await outputOf(powers, 'sh', '-c', 'ulimit -n'))?.trim() ?? 'unknown'
+async function openFiles(platform: CheckPlatform): Promise<Finding> {
+  const limit = (await outputOf(platform, 'sh', '-c', 'ulimit -n'))?.trim() ?? 'unknown'
   const finding = { check: 'open files', found: `${limit} per process` }
   return Number(limit) < openFilesMin
     ? { ...finding, result: 'limited', fix: 'ulimit -n 65536' }
     : { ...finding, result: 'ok' }
 }
 
-async function kubectl(shell: Shell, powers: CheckPowers): Promise<Finding> {
+async function kubectl(shell: Shell, platform: CheckPlatform): Promise<Finding> {
   const check = 'kubectl'
-  const said = await outputOf(powers, 'kubectl', 'version', '--client')
+  const said = await outputOf(platform, 'kubectl', 'version', '--client')
   if (said !== undefined) return { check, result: 'ok', found: /v\d[\d.]+/.exec(said)?.[0] ?? 'on the PATH' }
   const fix = shell.platform.startsWith('darwin')
     ? 'brew install kubectl'
@@ -81,15 +81,15 @@ async function kubectl(shell: Shell, powers: CheckPowers): Promise<Finding> {
   return { check, result: 'limited', found: 'it is not on the PATH, or does not run', fix }
 }
 
-async function realPods(shell: Shell, powers: CheckPowers): Promise<readonly Finding[]> {
+async function realPods(shell: Shell, platform: CheckPlatform): Promise<readonly Finding[]> {
   const check = 'real containers'
   const lacking = (found: string, fix: string): Finding => ({ check, result: 'limited', found, fix })
   if (!shell.platform.startsWith('linux'))
     return [lacking('they need Linux, so pods are simulated', 'run Skedia in a Linux virtual machine')]
   const findings: Finding[] = []
-  const packages = missingPackages(shell, powers.files).join(' ')
+  const packages = missingPackages(shell, platform.files).join(' ')
   if (packages !== '') {
-    const fix = hasProgram(shell, powers.files, 'apt-get')
+    const fix = hasProgram(shell, platform.files, 'apt-get')
       ? `${shell.uid === 0 ? '' : 'sudo '}apt-get install ${packages}`
       : 'install your distribution’s equivalents of these Debian packages'
     findings.push(lacking(`missing: ${packages}`, fix))
@@ -101,14 +101,14 @@ async function realPods(shell: Shell, powers: CheckPowers): Promise<readonly Fin
         `sudo ${quoted(shell.nodePath)} ${quoted(shell.entry)} up`,
       ),
     )
-  else if ((await outputOf(powers, 'unshare', '--net', '--mount', 'true')) === undefined)
+  else if ((await outputOf(platform, 'unshare', '--net', '--mount', 'true')) === undefined)
     findings.push(
       lacking(
         'root may not make namespaces here, as in an unprivileged container',
         'skedia up --runtime fake',
       ),
     )
-  if (!powers.files.exists('/sys/fs/cgroup'))
+  if (!platform.files.exists('/sys/fs/cgroup'))
     findings.push(lacking('there is no /sys/fs/cgroup, so pods are simulated', 'mount sysfs and cgroup2'))
   return findings.length > 0
     ? findings
@@ -117,7 +117,7 @@ async function realPods(shell: Shell, powers: CheckPowers): Promise<readonly Fin
 
 /** Undefined when the program is missing or fails. */
 async function outputOf(
-  { processes }: CheckPowers,
+  { processes }: CheckPlatform,
   command: string,
   ...args: readonly string[]
 ): Promise<string | undefined> {

@@ -16,7 +16,7 @@ import {
   startOwnMembers,
 } from '../../harness/jepsen/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { type ClusterFlags } from '../commands/cluster-flags.ts'
 
 export interface TargetFlags extends ClusterFlags {
@@ -41,18 +41,18 @@ type Obstacles = Partial<Record<FaultFamily, string | false>>
 export const defaultCheckPort = 23_790
 
 /** Starts nothing yet. @throws CliError */
-export function chooseTarget(shell: Shell, powers: Powers, flags: TargetFlags): CheckTarget {
+export function chooseTarget(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
   return flags.target === 'cluster'
-    ? runningCluster(shell, powers, flags)
-    : ownMembers(shell, powers, flags, flags.target)
+    ? runningCluster(shell, platform, flags)
+    : ownMembers(shell, platform, flags, flags.target)
 }
 
-function runningCluster(shell: Shell, powers: Powers, flags: TargetFlags): CheckTarget {
+function runningCluster(shell: Shell, platform: Platform, flags: TargetFlags): CheckTarget {
   if (flags.members !== undefined || flags.basePort !== undefined || !flags.namespaces)
     refuse('--members, --base-port and --no-namespaces are for members that the check starts', {
       command: 'skedia check --target skedia',
     })
-  const found = findCluster(shell, powers.files, flags)
+  const found = findCluster(shell, platform.files, flags)
   if (found.cluster.etcd)
     refuse("this cluster's store is an etcd that Skedia does not run, and so does not break", {
       command: 'skedia check --target etcd',
@@ -62,18 +62,18 @@ function runningCluster(shell: Shell, powers: Powers, flags: TargetFlags): Check
   return {
     families: chooseFamilies(flags, processesOfKind(found.cluster, 'store').length, obstacles),
     flagsText: nameFlag(found),
-    open: () => openRunningCluster(powers, found),
+    open: () => openRunningCluster(platform, found),
   }
 }
 
 function ownMembers(
   shell: Shell,
-  powers: Powers,
+  platform: Platform,
   flags: TargetFlags,
   program: 'skedia' | 'etcd',
 ): CheckTarget {
   const { members: count = 3, basePort = defaultCheckPort } = flags
-  const has = (name: string): boolean => hasProgram(shell, powers.files, name)
+  const has = (name: string): boolean => hasProgram(shell, platform.files, name)
   if (flags.name !== undefined || flags.dir !== undefined)
     refuse(`--name and --dir choose a running cluster, but --target ${program} starts new members`)
   if (program === 'etcd' && !has('etcd'))
@@ -93,7 +93,7 @@ function ownMembers(
       name: 'check',
       port: basePort + index,
     }))
-    const [busy] = hasNamespaces ? [] : await busyPorts(powers, ports)
+    const [busy] = hasNamespaces ? [] : await busyPorts(platform, ports)
     const message = `cannot start ${program} members for the check`
     const again = `skedia check --target ${program}`
     if (busy)
@@ -104,7 +104,7 @@ function ownMembers(
         fixes: [{ command: `${again} --base-port ${basePort + 100}` }],
       })
     try {
-      return await startOwnMembers(powers, { shell, program, count, basePort, hasNamespaces, families })
+      return await startOwnMembers(platform, { shell, program, count, basePort, hasNamespaces, families })
     } catch (cause) {
       const fixes = [{ command: `${again} --no-namespaces`, why: 'without namespaces and mounts' }]
       throw new CliError({ code: 'E_NETWORK_SETUP', message, found: messageOf(cause), fixes, cause })

@@ -13,7 +13,7 @@ import { type ControlClient, demandControl } from '../../cluster/supervisor/cont
 import type { Acted, Action } from '../../cluster/supervisor/supervisor.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 const electionWaitMs = 3_000
 
@@ -23,11 +23,11 @@ interface FaultFlags extends ClusterFlags {
 }
 
 /** The verb that does `action`; `mend` is the verb that undoes it. */
-export function faultVerb(options: {
+export function faultCommand(options: {
   readonly action: Action
   readonly done: string
   readonly mend: Action
-}): Verb {
+}): Subcommand {
   return {
     define: (command: Command, choose) => {
       addClusterFlags(command)
@@ -50,12 +50,12 @@ interface FaultRun {
 }
 
 async function runFault(shell: Shell, run: FaultRun): Promise<number> {
-  const { powers, found } = openCluster(shell, run.flags)
+  const { platform, found } = openCluster(shell, run.flags)
   if (run.target !== 'leader') processNamed(found.cluster, run.target)
-  const control = demandControl(powers, found)
+  const control = demandControl(platform, found)
   const inject = () => control.act(run.action, run.target)
   try {
-    const before = await statusAfterElection(powers.clock, control)
+    const before = await statusAfterElection(platform.clock, control)
     const isFatal = endsQuorum(before, run.target)
     if (!run.flags.measure || !isMeasured(run.target) || !before.quorum || isFatal) {
       const acted = await inject()
@@ -69,7 +69,7 @@ async function runFault(shell: Shell, run: FaultRun): Promise<number> {
       return exitCodes.ok
     }
     const { measureFault } = await import('../../cluster/faults/measured-fault.ts')
-    const report = await measureFault(powers, found, {
+    const report = await measureFault(platform, found, {
       inject,
       unmeasured: `skedia ${run.action} ${run.target} --no-measure${nameFlag(found)}`,
     })

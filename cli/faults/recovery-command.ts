@@ -9,13 +9,13 @@ import { lastError } from '../../cluster/supervisor/log-files.ts'
 import type { Action } from '../../cluster/supervisor/supervisor.ts'
 import { sleep } from '../../platform/clock.ts'
 import { addClusterFlags, type ClusterFlags, openCluster } from '../commands/cluster-flags.ts'
-import type { Verb } from '../subcommand.ts'
+import type { Subcommand } from '../subcommand.ts'
 
 const readyTimeoutMs = 15_000
 const pollMs = 50
 
 /** The verb that does `action`. */
-export function mendVerb(options: { readonly action: Action; readonly done: string }): Verb {
+export function recoveryCommand(options: { readonly action: Action; readonly done: string }): Subcommand {
   return {
     define: (command, choose) => {
       addClusterFlags(command)
@@ -24,23 +24,23 @@ export function mendVerb(options: { readonly action: Action; readonly done: stri
         .action((target: string) =>
           choose(async (shell) => {
             const flags = command.opts<ClusterFlags & { json?: boolean }>()
-            const { powers, found } = openCluster(shell, flags)
-            const control = demandControl(powers, found)
-            const startMs = powers.clock.monotonicMs()
+            const { platform, found } = openCluster(shell, flags)
+            const control = demandControl(platform, found)
+            const startMs = platform.clock.monotonicMs()
             const acted = await control.act(options.action, target)
             let status = await control.status()
             while (!serves(status, acted.name)) {
-              if (powers.clock.monotonicMs() - startMs > readyTimeoutMs)
+              if (platform.clock.monotonicMs() - startMs > readyTimeoutMs)
                 throw notServing(
                   acted.name,
                   nameFlag(found),
-                  lastError(powers.files, `${clusterPaths(found.dir).logs}/${acted.name}.log`),
+                  lastError(platform.files, `${clusterPaths(found.dir).logs}/${acted.name}.log`),
                 )
-              await sleep(powers.clock, pollMs)
+              await sleep(platform.clock, pollMs)
               status = await control.status()
             }
             control.close()
-            const ms = Math.round(powers.clock.monotonicMs() - startMs)
+            const ms = Math.round(platform.clock.monotonicMs() - startMs)
             const { quorum, toleratesLosing } = status
             shell.stdout.write(
               flags.json

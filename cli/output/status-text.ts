@@ -86,8 +86,8 @@ function impairmentText(impairment: Impairment): string {
 
 function footer(status: ClusterStatus, nameFlag: string): string {
   const mend = [
-    ...status.members.flatMap((row) => mendMember(row, nameFlag)),
-    ...status.processes.flatMap((row) => mendProcess(row, nameFlag)),
+    ...status.members.flatMap((row) => restoreMember(row, nameFlag)),
+    ...status.processes.flatMap((row) => restoreProcess(row, nameFlag)),
     ...status.impairments.map((one) => `skedia heal ${actorsOf(one)[0]}${nameFlag}`),
   ]
   return [...new Set(mend)]
@@ -95,7 +95,7 @@ function footer(status: ClusterStatus, nameFlag: string): string {
     .join('')
 }
 
-function mendMember(row: MemberRow, nameFlag: string): readonly string[] {
+function restoreMember(row: MemberRow, nameFlag: string): readonly string[] {
   if (row.cut) return [`skedia heal ${row.name}${nameFlag}`]
   return row.role === 'down'
     ? [`skedia start ${row.name}${nameFlag}`]
@@ -104,7 +104,7 @@ function mendMember(row: MemberRow, nameFlag: string): readonly string[] {
       : []
 }
 
-function mendProcess(row: ProcessRow, nameFlag: string): readonly string[] {
+function restoreProcess(row: ProcessRow, nameFlag: string): readonly string[] {
   if (row.state === 'down') return [`skedia start ${row.name}${nameFlag}`]
   if (row.state === 'paused') return [`skedia resume ${row.name}${nameFlag}`]
   return row.state.startsWith('restarting') ? [`skedia logs ${row.name}${nameFlag}`] : []

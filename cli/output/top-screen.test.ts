@@ -1,5 +1,5 @@
 import t from 'tap'
-import { frameAt, hello, objectsWith } from '../../dashboard/testing/made-up.ts'
+import { frameAt, hello, objectsWith } from '../../dashboard/testing/fixtures.ts'
 import { renderTop } from './top-screen.ts'
 
 void t.test('a failover fits a small terminal, which no message can steer', async (t) => {

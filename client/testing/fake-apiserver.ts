@@ -22,7 +22,7 @@ import {
 } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { seededRandom } from '../../platform/random.ts'
 import type { ApiObject } from '../api-client.ts'
 import { readAll } from '../byte-source.ts'
@@ -52,7 +52,7 @@ export type Interception =
 
 /** The objects and history that all replicas share. */
 export class FakeCluster {
-  readonly #powers: Pick<Powers, 'clock'>
+  readonly #platform: Pick<Platform, 'clock'>
   readonly #random = seededRandom(1n)
   readonly #objects = new Map<string, Map<string, KubeObject>>()
   readonly #watchers = new Set<(event: StoredEvent) => void>()
@@ -74,8 +74,8 @@ export class FakeCluster {
   /** What GET gives for a path (and query) that no kind serves: other servers' APIs, say. */
   serve: (path: string) => unknown = () => undefined
 
-  constructor(powers: Pick<Powers, 'clock'>) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'clock'>) {
+    this.#platform = platform
   }
 
   get version(): number {
@@ -175,7 +175,7 @@ export class FakeCluster {
       this.#drop(kind, known)
       return
     }
-    const deletionTimestamp = known.metadata.deletionTimestamp ?? formatTime(this.#powers.clock.wallMs())
+    const deletionTimestamp = known.metadata.deletionTimestamp ?? formatTime(this.#platform.clock.wallMs())
     this.#store(
       kind,
       { ...known, metadata: { ...known.metadata, finalizers, deletionTimestamp } },
@@ -218,7 +218,7 @@ export class FakeCluster {
         name: metadata.name ?? `${metadata.generateName ?? ''}${suffix()}`,
         uid: metadata.uid ?? `uid-${this.#uids}`,
         generation: 1,
-        creationTimestamp: metadata.creationTimestamp ?? formatTime(this.#powers.clock.wallMs()),
+        creationTimestamp: metadata.creationTimestamp ?? formatTime(this.#platform.clock.wallMs()),
       },
     }
   }
@@ -256,17 +256,17 @@ function holdersOf({ kind, metadata, spec }: KubeObject): readonly unknown[] {
 
 /** Serves a cluster at `host:port` of the given process's network. */
 export async function startFakeApiserver(
-  powers: Pick<Powers, 'network' | 'clock'>,
+  platform: Pick<Platform, 'network' | 'clock'>,
   cluster: FakeCluster,
   address: { readonly host: string; readonly port: number },
 ): Promise<void> {
-  await powers.network.listenHttp({
+  await platform.network.listenHttp({
     address,
     tls: undefined,
     handler: {
       request: async (request) => {
         try {
-          return await answer(powers, cluster, request)
+          return await answer(platform, cluster, request)
         } catch (error) {
           if (!(error instanceof ApiError)) throw error
           return json(error.code, error.status)
@@ -281,7 +281,7 @@ function json(status: number, body: unknown): HttpResponse {
 }
 
 async function answer(
-  powers: Pick<Powers, 'clock'>,
+  platform: Pick<Platform, 'clock'>,
   cluster: FakeCluster,
   request: HttpRequest,
 ): Promise<HttpResponse> {
@@ -291,7 +291,7 @@ async function answer(
   if (served !== undefined) return json(200, served)
   if (url.pathname === '/apis') return json(200, discoveryOf(cluster.kinds))
   const target = targetOf(cluster.kinds, url.pathname)
-  if (url.searchParams.get('watch') === 'true') return watch(powers, cluster, target, url)
+  if (url.searchParams.get('watch') === 'true') return watch(platform, cluster, target, url)
   const bytes = await readAll(request.body, { sizeBytesMax: 1 << 22, signal: request.signal })
   const text = new TextDecoder().decode(bytes)
   const body = trusted<KubeObject>(text === '' ? undefined : JSON.parse(text))
@@ -413,7 +413,12 @@ function write(
   }
 }
 
-function watch(powers: Pick<Powers, 'clock'>, cluster: FakeCluster, target: Target, url: URL): HttpResponse {
+function watch(
+  platform: Pick<Platform, 'clock'>,
+  cluster: FakeCluster,
+  target: Target,
+  url: URL,
+): HttpResponse {
   const { kind, namespace, name } = target
   const lines: string[] = []
   let wake: (() => void) | undefined
@@ -428,7 +433,7 @@ function watch(powers: Pick<Powers, 'clock'>, cluster: FakeCluster, target: Targ
     stop()
     wake?.()
   }
-  const timer = powers.clock.setTimer(Number(url.searchParams.get('timeoutSeconds') ?? '60') * 1000, () => {
+  const timer = platform.clock.setTimer(Number(url.searchParams.get('timeoutSeconds') ?? '60') * 1000, () => {
     push({
       type: 'BOOKMARK',
       object: { kind: kind.kind, metadata: { resourceVersion: String(cluster.version) } },

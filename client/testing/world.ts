@@ -20,13 +20,13 @@ export interface TestWorld {
 export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> {
   const world = new SimWorld(seed)
   const keeper = world.startProcess({ name: 'store', machine: world.machine('store') })
-  const cluster = new FakeCluster(keeper.powers)
+  const cluster = new FakeCluster(keeper.platform)
   const names = Array.from({ length: replicas }, (_, index) => `a${index + 1}`)
   const servers: SimProcess[] = []
   for (const name of names) {
     const process = world.startProcess({ name, machine: world.machine(name) })
     servers.push(process)
-    await startFakeApiserver(process.powers, cluster, { host: name, port: 6443 })
+    await startFakeApiserver(process.platform, cluster, { host: name, port: 6443 })
   }
   const until: TestWorld['until'] = async (condition, what, timeoutMs = 60_000) => {
     if (await world.runUntil(condition, timeoutMs)) return
@@ -39,7 +39,7 @@ export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> 
     servers,
     client: (name) => {
       const process = world.startProcess({ name, machine: world.machine(name) })
-      const client = createApiClient(process.powers, {
+      const client = createApiClient(process.platform, {
         servers: names.map((server) => `http://${server}:6443`),
         userAgent: name,
       })

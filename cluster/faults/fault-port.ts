@@ -12,7 +12,7 @@
 import type { Clock } from '../../platform/clock.ts'
 import type { Disk } from '../../platform/disk.ts'
 import { type FrameConnection, formatAddress, type Network } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { HealthAction } from '../health/health-server.ts'
 import { DelayLine } from './delay-line.ts'
 import { type ActiveImpairment, actorsOf, parseImpairment } from './impairment.ts'
@@ -34,7 +34,7 @@ type Counted = ActiveImpairment & { hits: number }
 
 export class FaultPort {
   /** For the member. */
-  readonly powers: Powers
+  readonly platform: Platform
   readonly actions: ReadonlyMap<string, HealthAction>
   readonly #name: string
   readonly #clock: Clock
@@ -45,23 +45,23 @@ export class FaultPort {
   /** The member's monotonic clock read `shownMs` at `trueMs`, and has run at `rate` since. */
   #drift = { trueMs: 0, shownMs: 0, rate: 1 }
 
-  constructor(name: string, powers: Powers) {
+  constructor(name: string, platform: Platform) {
     this.#name = name
-    this.#clock = powers.clock
+    this.#clock = platform.clock
     const all = createSilentNetwork(
-      { ...powers.network, dialFrames: (options) => this.#dial(powers.network, options) },
-      powers.clock,
+      { ...platform.network, dialFrames: (options) => this.#dial(platform.network, options) },
+      platform.clock,
     )
-    this.powers = {
-      ...powers,
+    this.platform = {
+      ...platform,
       network: all.network,
-      disk: this.#slowed(powers.disk),
-      clock: this.#skewed(powers.clock),
+      disk: this.#slowed(platform.disk),
+      clock: this.#skewed(platform.clock),
     }
     this.actions = new Map<string, HealthAction>([
       ['cut', () => all.cut()],
       ['heal', () => all.heal()],
-      ['time', () => this.powers.clock.wallMs()],
+      ['time', () => this.platform.clock.wallMs()],
       ['impair', (request) => this.#replace(request)],
     ])
   }

@@ -12,10 +12,11 @@ async function impairable() {
   const ports = new Map<string, FaultPort>()
   const cluster = new ClusterFixture({
     seed: 1n,
-    powers: (powers, name) => defined(ports.set(name, new FaultPort(name, powers)).get(name), 'port').powers,
+    platform: (platform, name) =>
+      defined(ports.set(name, new FaultPort(name, platform)).get(name), 'port').platform,
   })
   const { world } = cluster
-  const { clock } = world.startProcess({ name: 'board', machine: world.machine('board') }).powers
+  const { clock } = world.startProcess({ name: 'board', machine: world.machine('board') }).platform
   const board = new ImpairmentBoard({
     clock,
     peers: Object.fromEntries(names.map((name) => [name, `${name}:2380`])),
@@ -87,7 +88,7 @@ t.test('delayed links and slow disks show in the time of a write', async (t) => 
 
 t.test('a clock jumps and drifts, and the monotonic one never goes back', async (t) => {
   const { board, ports, wait } = await impairable()
-  const clockOf = (name: string) => defined(ports.get(name), 'port').powers.clock
+  const clockOf = (name: string) => defined(ports.get(name), 'port').platform.clock
   const ahead = (read: 'wallMs' | 'monotonicMs') =>
     Math.round((clockOf('m1')[read]() - clockOf('m2')[read]()) / 100) * 100
   await board.impair({ kind: 'clock-jump', member: 'm1', offsetMs: -5000 })

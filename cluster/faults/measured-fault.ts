@@ -5,7 +5,7 @@
 
 import { sleep } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
 import type { FoundCluster } from '../location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
@@ -39,26 +39,26 @@ interface Track {
 
 /** @throws CliError E_NO_QUORUM when writes do not even flow before the fault */
 export async function measureFault(
-  powers: Powers,
+  platform: Platform,
   found: FoundCluster,
   /** `unmeasured`: the command that does the same without measuring, for who wants it all the same. */
   { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
 ): Promise<FaultReport> {
-  const run = toHex(powers.random.bytes(4))
+  const run = toHex(platform.random.bytes(4))
   const track = (target: ProbeTarget): Track => ({
     target,
-    probe: new WriteProbe(powers.clock, (sequence, signal) => target.write(sequence, signal)),
+    probe: new WriteProbe(platform.clock, (sequence, signal) => target.write(sequence, signal)),
   })
-  const store = track(storeTarget(powers, found, run))
-  const api = track(apiTarget(powers, found, run))
+  const store = track(storeTarget(platform, found, run))
+  const api = track(apiTarget(platform, found, run))
   const both = [store, api]
   try {
     for (const one of both) one.probe.start()
-    await warmUp(powers, both, unmeasured)
+    await warmUp(platform, both, unmeasured)
     const acted = await inject()
     // Both clocks are this machine's: the supervisor's stamp is brought onto this process's monotonic clock.
-    const faultMs = powers.clock.monotonicMs() - (powers.clock.wallMs() - acted.atMs)
-    const hasRecovered = await untilFlowing(powers, both, faultMs, recoveryTimeoutMs)
+    const faultMs = platform.clock.monotonicMs() - (platform.clock.wallMs() - acted.atMs)
+    const hasRecovered = await untilFlowing(platform, both, faultMs, recoveryTimeoutMs)
     await Promise.all(both.map((one) => one.probe.finish(hasRecovered ? 3_000 : 500)))
     return await report({ acted, store, api, faultMs, hasRecovered })
   } finally {
@@ -67,8 +67,8 @@ export async function measureFault(
   }
 }
 
-async function warmUp(powers: Powers, tracks: readonly Track[], unmeasured: string): Promise<void> {
-  if (await untilFlowing(powers, tracks, powers.clock.monotonicMs(), warmUpTimeoutMs)) return
+async function warmUp(platform: Platform, tracks: readonly Track[], unmeasured: string): Promise<void> {
+  if (await untilFlowing(platform, tracks, platform.clock.monotonicMs(), warmUpTimeoutMs)) return
   const reason = tracks.flatMap((one) => one.probe.records().flatMap((record) => record.error ?? [])).at(-1)
   throw new CliError({
     code: 'E_NO_QUORUM',
@@ -82,18 +82,18 @@ async function warmUp(powers: Powers, tracks: readonly Track[], unmeasured: stri
 }
 
 async function untilFlowing(
-  powers: Powers,
+  platform: Platform,
   tracks: readonly Track[],
   sinceMs: number,
   timeoutMs: number,
 ): Promise<boolean> {
-  const deadlineMs = powers.clock.monotonicMs() + timeoutMs
+  const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   for (;;) {
-    const nowMs = powers.clock.monotonicMs()
+    const nowMs = platform.clock.monotonicMs()
     if (tracks.every((one) => isFlowing(one.probe.records(), { faultMs: sinceMs, count: flowingCount })))
       return true
     if (nowMs > deadlineMs) return false
-    await sleep(powers.clock, pollMs)
+    await sleep(platform.clock, pollMs)
   }
 }
 

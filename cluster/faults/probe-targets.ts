@@ -1,7 +1,7 @@
 /**
  * Where a probe writes: into the store through its own protocol, and into the API through kubectl's address.
  */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { createStoreClient, prefixEnd, type StoreClient } from '../../store/client/index.ts'
 import { portOf, processesOfKind } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
@@ -26,11 +26,11 @@ export interface ProbeTarget {
 }
 
 /** Each write a key of its own below `/skedia/probe/<run>/`: how often it was applied is its version. */
-export function storeTarget(powers: Powers, found: FoundCluster, run: string): ProbeTarget {
+export function storeTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
   const encode = (text: string) => new TextEncoder().encode(text)
   const prefix = `/skedia/probe/${run}/`
   const range = { key: encode(prefix), rangeEnd: prefixEnd(encode(prefix)) }
-  const client = openStoreOf(powers, found)
+  const client = openStoreOf(platform, found)
   return {
     write: async (sequence, signal) => {
       const put = { type: 'put' as const, key: encode(`${prefix}${sequence}`), value: encode(`${sequence}`) }
@@ -54,28 +54,28 @@ export function storeTarget(powers: Powers, found: FoundCluster, run: string): P
 }
 
 /** The cluster's own store, or the etcd that it uses. */
-export function openStoreOf(powers: Powers, found: FoundCluster): StoreClient {
+export function openStoreOf(platform: Platform, found: FoundCluster): StoreClient {
   const { cluster, dir } = found
-  if (cluster.etcd) return openEtcdEngine(powers, cluster.etcd)
-  return createStoreClient(powers, {
+  if (cluster.etcd) return openEtcdEngine(platform, cluster.etcd)
+  return createStoreClient(platform, {
     endpoints: processesOfKind(cluster, 'store').map((spec) => ({
       host: spec.host,
       port: portOf(spec, 'client'),
     })),
-    tls: clusterIdentity(powers.files, dir, 'admin-store', 'store-ca'),
+    tls: clusterIdentity(platform.files, dir, 'admin-store', 'store-ca'),
   })
 }
 
 /** Each write a ConfigMap of its own in kube-system, created through the front. */
-export function apiTarget(powers: Powers, found: FoundCluster, run: string): ProbeTarget {
-  const client = powers.network.httpClient({
-    tls: clusterIdentity(powers.files, found.dir, 'admin'),
+export function apiTarget(platform: Platform, found: FoundCluster, run: string): ProbeTarget {
+  const client = platform.network.httpClient({
+    tls: clusterIdentity(platform.files, found.dir, 'admin'),
     connectTimeoutMs: 3_000,
   })
   const url = `${endpointOf(found.cluster)}/api/v1/namespaces/kube-system/configmaps`
   const label = `skedia.local/probe=${run}`
   const call = async (method: string, suffix: string, body: unknown, signal?: AbortSignal) => {
-    const response = await fetchText(powers, client, {
+    const response = await fetchText(platform, client, {
       method,
       url: `${url}${suffix}`,
       headers: { 'content-type': 'application/json', accept: 'application/json' },

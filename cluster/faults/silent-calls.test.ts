@@ -7,8 +7,8 @@ const text = (message: Uint8Array) => new TextDecoder().decode(message)
 
 async function served() {
   const world = new SimWorld(7n)
-  const server = world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
-  const client = world.startProcess({ name: 'client', machine: world.machine('client') }).powers
+  const server = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
+  const client = world.startProcess({ name: 'client', machine: world.machine('client') }).platform
   const links = createSilentNetwork(server.network, server.clock)
   const listener = await links.network.listenClients({
     address: { host: 'm1', port: 2379 },

@@ -10,12 +10,12 @@ export const healthTimeoutMs = 2_000
 
 /** The process's own word; undefined when it does not answer. */
 export async function askHealth(
-  powers: { readonly clock: Clock },
+  platform: { readonly clock: Clock },
   client: HttpClient,
   spec: ProcessSpec,
 ): Promise<HealthStatus | undefined> {
   try {
-    const { status, text } = await fetchText(powers, client, {
+    const { status, text } = await fetchText(platform, client, {
       url: `${healthUrl(spec)}/status`,
       timeoutMs: healthTimeoutMs,
     })
@@ -29,7 +29,7 @@ export async function askHealth(
 
 /** `POST /<action>` with the cluster's fault token. @returns the answer; undefined when it was not done */
 export async function actOn(
-  powers: { readonly clock: Clock },
+  platform: { readonly clock: Clock },
   client: HttpClient,
   options: {
     readonly url: string
@@ -39,7 +39,7 @@ export async function actOn(
   },
 ): Promise<string | undefined> {
   try {
-    const { status, text } = await fetchText(powers, client, {
+    const { status, text } = await fetchText(platform, client, {
       method: 'POST',
       url: `${options.url}/${options.action}`,
       headers: { authorization: `Bearer ${options.token}` },

@@ -4,7 +4,7 @@ import { listenHealth } from './health-server.ts'
 
 void t.test('metrics and status are for those who are named, health is for all', async (t) => {
   const world = new SimWorld(1n)
-  const powersOf = (name: string) => world.startProcess({ name, machine: world.machine(name) }).powers
+  const platformOf = (name: string) => world.startProcess({ name, machine: world.machine(name) }).platform
   const source = {
     name: 'n1',
     detailClients: ['host'],
@@ -14,10 +14,10 @@ void t.test('metrics and status are for those who are named, health is for all',
     actions: new Map<string, () => void>(),
     actionToken: undefined,
   }
-  await listenHealth(powersOf('n1'), { host: 'n1', port: 10_248 }, source)
+  await listenHealth(platformOf('n1'), { host: 'n1', port: 10_248 }, source)
   const statuses: number[] = []
   const ask = async (client: string) => {
-    const http = powersOf(client).network.httpClient({ connectTimeoutMs: 1000 })
+    const http = platformOf(client).network.httpClient({ connectTimeoutMs: 1000 })
     for (const path of ['healthz', 'readyz', 'metrics', 'status']) {
       const response = await http.request({ method: 'GET', url: `http://n1:10248/${path}` })
       response.body.cancel()

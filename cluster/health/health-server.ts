@@ -40,14 +40,14 @@ export interface HealthStatus {
 
 /** Serves until the listener is closed. @throws NetworkError EADDRINUSE */
 export function listenHealth(
-  powers: { readonly network: Network; readonly metrics: Metrics },
+  platform: { readonly network: Network; readonly metrics: Metrics },
   address: Address,
   source: HealthSource,
 ): Promise<Listener> {
-  return powers.network.listenHttp({
+  return platform.network.listenHttp({
     address,
     tls: undefined,
-    handler: { request: (request) => answer(powers.metrics, source, request) },
+    handler: { request: (request) => answer(platform.metrics, source, request) },
   })
 }
 

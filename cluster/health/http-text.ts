@@ -12,7 +12,7 @@ export interface TextResponse {
 
 /** @throws NetworkError; DeadlineExceeded when the whole answer is not there in time */
 export function fetchText(
-  powers: { readonly clock: Clock },
+  platform: { readonly clock: Clock },
   client: HttpClient,
   request: {
     readonly method?: string
@@ -26,7 +26,7 @@ export function fetchText(
   const method = request.method ?? 'GET'
   return withDeadline(
     {
-      clock: powers.clock,
+      clock: platform.clock,
       timeoutMs: request.timeoutMs,
       attempted: `${method} ${request.url}`,
       parent: request.signal,

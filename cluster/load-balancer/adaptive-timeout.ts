@@ -4,18 +4,18 @@
  */
 
 /** On an idle machine. */
-export const patienceMsMin = 600
-export const patienceMsMax = 10_000
+export const timeoutMsMin = 600
+export const timeoutMsMax = 10_000
 /** An answer may take so many times what answers take. */
 const timesUsual = 8
 /** Part of each quicker answer in the measure; a slower one counts at once. */
 const decay = 0.1
 
-export class Patience {
+export class AdaptiveTimeout {
   #answerMs = 0
 
   get ms(): number {
-    return Math.min(patienceMsMax, Math.max(patienceMsMin, this.#answerMs * timesUsual))
+    return Math.min(timeoutMsMax, Math.max(timeoutMsMin, this.#answerMs * timesUsual))
   }
 
   /** An answer took that long. */

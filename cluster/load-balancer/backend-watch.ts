@@ -16,9 +16,9 @@
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { fetchText } from '../health/http-text.ts'
-import { type Patience, patienceMsMax, patienceMsMin } from './adaptive-timeout.ts'
+import { type AdaptiveTimeout, timeoutMsMax, timeoutMsMin } from './adaptive-timeout.ts'
 import type { Backend } from './backend-pool.ts'
 
 /** Between two questions to a backend that is ready, by default. */
@@ -26,14 +26,14 @@ export const checkMs = 250
 /** Between two questions to one that is not: its return should be seen soon. */
 export const checkUnreadyMs = 50
 /** Silence of this many patiences means that it will not answer any more. */
-const patiencesUntilFrozen = 8
-export const frozenMsMin = patiencesUntilFrozen * patienceMsMin
-export const frozenMsMax = patiencesUntilFrozen * patienceMsMax
+const timeoutsUntilFrozen = 8
+export const frozenMsMin = timeoutsUntilFrozen * timeoutMsMin
+export const frozenMsMax = timeoutsUntilFrozen * timeoutMsMax
 
 export interface BackendWatch {
   readonly backend: Backend
   readonly client: HttpClient
-  readonly patience: Patience
+  readonly timeout: AdaptiveTimeout
   /** Between two questions to a backend that is ready. */
   readonly checkMs: number
   /** Whether its clients would find another apiserver. */
@@ -42,21 +42,24 @@ export interface BackendWatch {
 
 /** Runs until `signal` aborts. */
 export async function watchBackend(
-  powers: Pick<Powers, 'clock' | 'log'>,
+  platform: Pick<Platform, 'clock' | 'log'>,
   watch: BackendWatch,
   signal: AbortSignal,
 ): Promise<void> {
   const { backend } = watch
   while (!signal.aborted) {
     const before = backend.state
-    await judge(powers.clock, watch, signal)
+    await judge(platform.clock, watch, signal)
     if (signal.aborted) return
     if (backend.state !== before) {
-      powers.log.info(`${backend.name} is ${backend.state}`, backend.reason ? { reason: backend.reason } : {})
+      platform.log.info(
+        `${backend.name} is ${backend.state}`,
+        backend.reason ? { reason: backend.reason } : {},
+      )
     }
     try {
       await sleep(
-        powers.clock,
+        platform.clock,
         backend.state === 'ready' ? watch.checkMs : Math.min(watch.checkMs, checkUnreadyMs),
         signal,
       )
@@ -68,16 +71,16 @@ export async function watchBackend(
 
 /** One round. */
 async function judge(clock: Clock, watch: BackendWatch, signal: AbortSignal): Promise<void> {
-  const { backend, patience, hasBetter } = watch
+  const { backend, timeout, hasBetter } = watch
   // Not AbortSignal.any: the front's signal lives as long as the front, and would keep every round.
   const round = new AbortController()
   const onClose = () => round.abort(signal.reason)
   signal.addEventListener('abort', onClose, { once: true })
-  const frozenMs = patience.ms * patiencesUntilFrozen
+  const frozenMs = timeout.ms * timeoutsUntilFrozen
   const ask = (path: string) => answerOf(clock, watch, { path, timeoutMs: frozenMs, signal: round.signal })
   try {
     const ready = ask('/readyz')
-    const late = sleep(clock, patience.ms, round.signal).then(
+    const late = sleep(clock, timeout.ms, round.signal).then(
       () => undefined,
       () => undefined,
     )
@@ -105,7 +108,7 @@ function asAlive(answer: Answer): Answer {
 
 async function answerOf(
   clock: Clock,
-  { backend, client, patience }: BackendWatch,
+  { backend, client, timeout }: BackendWatch,
   question: { readonly path: string; readonly timeoutMs: number; readonly signal: AbortSignal },
 ): Promise<Answer> {
   const startMs = clock.monotonicMs()
@@ -114,7 +117,7 @@ async function answerOf(
     const { status } = await fetchText({ clock }, client, { ...question, url })
     const isReady = status === 200
     // An apiserver without a store takes long to say that it is not ready: that is no sign of load.
-    if (isReady) patience.saw(clock.monotonicMs() - startMs)
+    if (isReady) timeout.saw(clock.monotonicMs() - startMs)
     return { kind: 'answered', isReady }
   } catch (error) {
     const reason = messageOf(error)

@@ -2,9 +2,9 @@ import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import type { Address, ByteConnection } from '../../platform/network.ts'
 import { type SimProcess, SimWorld, simIdentity } from '../../platform/sim/index.ts'
-import { Patience, patienceMsMin } from './adaptive-timeout.ts'
+import { AdaptiveTimeout, timeoutMsMin } from './adaptive-timeout.ts'
 import { frozenMsMin } from './backend-watch.ts'
-import { type Front, startFront } from './load-balancer.ts'
+import { type LoadBalancer, startLoadBalancer } from './load-balancer.ts'
 
 const tls = simIdentity('ca', 'kube-apiserver')
 const frontAddress = { host: 'front', port: 6443 }
@@ -19,13 +19,14 @@ async function startBackend(
   port: number,
   state: { ready: boolean; silent: boolean; storeSilent: boolean },
 ) {
-  return process.powers.network.listenHttp({
+  return process.platform.network.listenHttp({
     address: { host: name, port },
     tls,
     handler: {
       request: async ({ url }) => {
         // It answers as soon as it can, as a busy or a frozen process does.
-        while (state.silent || (state.storeSilent && url === '/readyz')) await sleep(process.powers.clock, 50)
+        while (state.silent || (state.storeSilent && url === '/readyz'))
+          await sleep(process.platform.clock, 50)
         return { status: state.ready ? 200 : 503, headers: {}, body: name }
       },
     },
@@ -45,10 +46,10 @@ async function world() {
     { host: 'a1', port: 1 },
     { host: 'a2', port: 1 },
   ]
-  let running: Front | undefined
+  let running: LoadBalancer | undefined
   void startBackend(a1, 'a1', 1, states.a1)
   void startBackend(a2, 'a2', 1, states.a2)
-  void startFront(front.powers, {
+  void startLoadBalancer(front.platform, {
     listen: frontAddress,
     backends,
     tls: simIdentity('ca', 'skedia-front'),
@@ -57,10 +58,10 @@ async function world() {
   })
   await sim.run(2_000)
   if (running === undefined) throw new Error('the front did not start')
-  const started: Front = running
+  const started: LoadBalancer = running
   const connect = async (): Promise<ByteConnection> => {
     let connection: ByteConnection | undefined
-    void kubectl.powers.network.dialBytes({ address: frontAddress, timeoutMs: 1_000 }).then((one) => {
+    void kubectl.platform.network.dialBytes({ address: frontAddress, timeoutMs: 1_000 }).then((one) => {
       connection = one
     })
     await sim.run(500)
@@ -125,15 +126,15 @@ void t.test('with nobody better even silent ones keep their connections', async 
 })
 
 void t.test('patience grows with how long answers take, and comes back slowly', (t) => {
-  const patience = new Patience()
-  patience.saw(5)
-  t.equal(patience.ms, patienceMsMin)
-  patience.saw(400)
-  t.equal(patience.ms, 3_200)
-  for (let i = 0; i < 5; i += 1) patience.saw(5)
-  t.ok(patience.ms > 1_500)
-  for (let i = 0; i < 50; i += 1) patience.saw(5)
-  t.equal(patience.ms, patienceMsMin)
+  const timeout = new AdaptiveTimeout()
+  timeout.saw(5)
+  t.equal(timeout.ms, timeoutMsMin)
+  timeout.saw(400)
+  t.equal(timeout.ms, 3_200)
+  for (let i = 0; i < 5; i += 1) timeout.saw(5)
+  t.ok(timeout.ms > 1_500)
+  for (let i = 0; i < 50; i += 1) timeout.saw(5)
+  t.equal(timeout.ms, timeoutMsMin)
   t.end()
 })
 

@@ -16,13 +16,13 @@ import {
   NetworkError,
   type TlsIdentity,
 } from '../../platform/network.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
-import { Patience } from './adaptive-timeout.ts'
+import { AdaptiveTimeout } from './adaptive-timeout.ts'
 import { type Backend, BackendPool } from './backend-pool.ts'
 import { checkMs, frozenMsMax, watchBackend } from './backend-watch.ts'
 
-export interface FrontConfig {
+export interface LoadBalancerConfig {
   readonly listen: Address
   /** A socket that listens there already, and that another process takes connections of, too. */
   readonly descriptor?: number | undefined
@@ -34,14 +34,14 @@ export interface FrontConfig {
   readonly checkMs?: number
 }
 
-export interface Front extends Component {
+export interface LoadBalancer extends Component {
   readonly listener: Listener
   /** Whether a backend is ready. */
   isReady(): boolean
   describe(): readonly { readonly backend: string; readonly state: string; readonly connections: number }[]
 }
 
-type FrontPowers = Pick<Powers, 'clock' | 'network' | 'log' | 'metrics'>
+type LoadBalancerPlatform = Pick<Platform, 'clock' | 'network' | 'log' | 'metrics'>
 
 /** How long a new connection waits for a backend that takes it. */
 export const dialWindowMs = 5_000
@@ -49,31 +49,34 @@ const dialTimeoutMs = 1_000
 const retryMs = 25
 
 /** Listens and begins to watch the backends. @throws NetworkError EADDRINUSE */
-export async function startFront(powers: FrontPowers, config: FrontConfig): Promise<Front> {
-  const tasks = new TaskGroup((error, name) => powers.log.warn(`front: ${name} ended`, { error }))
+export async function startLoadBalancer(
+  platform: LoadBalancerPlatform,
+  config: LoadBalancerConfig,
+): Promise<LoadBalancer> {
+  const tasks = new TaskGroup((error, name) => platform.log.warn(`front: ${name} ended`, { error }))
   const pool = new BackendPool(config.backends)
-  const patience = new Patience()
-  const health = powers.network.httpClient({ tls: config.tls, connectTimeoutMs: frozenMsMax })
-  const connections = powers.metrics.counter({
+  const timeout = new AdaptiveTimeout()
+  const health = platform.network.httpClient({ tls: config.tls, connectTimeoutMs: frozenMsMax })
+  const connections = platform.metrics.counter({
     name: 'skedia_front_connections_total',
     help: 'Connections passed to each apiserver.',
     labels: ['backend'],
   })
-  const listener = await powers.network.listenBytes({
+  const listener = await platform.network.listenBytes({
     address: config.listen,
     descriptor: config.descriptor,
     onConnection: (client) =>
       tasks.run('connection', async (signal) => {
-        const backend = await pass(powers, pool, client, signal)
+        const backend = await pass(platform, pool, client, signal)
         if (backend) connections.add(1, { backend: backend.name })
       }),
   })
   for (const backend of pool.backends) {
     const hasBetter = () => pool.backends.some((other) => other !== backend && other.state === 'ready')
-    const watch = { backend, client: health, patience, hasBetter, checkMs: config.checkMs ?? checkMs }
-    tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(powers, watch, signal))
+    const watch = { backend, client: health, timeout, hasBetter, checkMs: config.checkMs ?? checkMs }
+    tasks.run(`watch of ${backend.name}`, (signal) => watchBackend(platform, watch, signal))
   }
-  powers.log.info('front listens', { address: formatAddress(listener.address) })
+  platform.log.info('front listens', { address: formatAddress(listener.address) })
   return {
     listener,
     isReady: () => pool.backends.some((backend) => backend.state === 'ready'),
@@ -94,12 +97,12 @@ export async function startFront(powers: FrontPowers, config: FrontConfig): Prom
 
 /** Carries one connection from its beginning to its end; gives the backend that took it. */
 async function pass(
-  powers: FrontPowers,
+  platform: LoadBalancerPlatform,
   pool: BackendPool,
   client: ByteConnection,
   signal: AbortSignal,
 ): Promise<Backend | undefined> {
-  const dialled = await dial(powers, pool, signal)
+  const dialled = await dial(platform, pool, signal)
   if (dialled === undefined) {
     client.cancel()
     return undefined
@@ -122,15 +125,15 @@ async function pass(
 }
 
 async function dial(
-  powers: FrontPowers,
+  platform: LoadBalancerPlatform,
   pool: BackendPool,
   signal: AbortSignal,
 ): Promise<{ backend: Backend; upstream: ByteConnection } | undefined> {
-  const deadlineMs = powers.clock.monotonicMs() + dialWindowMs
-  while (!signal.aborted && powers.clock.monotonicMs() < deadlineMs) {
+  const deadlineMs = platform.clock.monotonicMs() + dialWindowMs
+  while (!signal.aborted && platform.clock.monotonicMs() < deadlineMs) {
     for (const backend of pool.candidates()) {
       try {
-        const upstream = await powers.network.dialBytes({
+        const upstream = await platform.network.dialBytes({
           address: backend.address,
           timeoutMs: dialTimeoutMs,
           signal,
@@ -142,7 +145,7 @@ async function dial(
       }
     }
     try {
-      await sleep(powers.clock, retryMs, signal)
+      await sleep(platform.clock, retryMs, signal)
     } catch {
       return undefined // the front closes
     }

@@ -18,8 +18,8 @@ const serviceOf = (name: string, nodePort: number, protocol = 'TCP'): Service =>
 async function setup(seed: bigint) {
   const world = await testWorld(seed)
   const { process, client } = world.client('host')
-  const { powers } = process
-  const informers = createInformers(powers, client, new TaskGroup((error) => powers.fatal(error)))
+  const { platform } = process
+  const informers = createInformers(platform, client, new TaskGroup((error) => platform.fatal(error)))
   for (const name of ['n1', 'n2'])
     world.cluster.set(nodes, {
       apiVersion: 'v1',
@@ -27,11 +27,11 @@ async function setup(seed: bigint) {
       metadata: { name },
       status: { addresses: [{ type: 'InternalIP', address: name }] },
     })
-  const recorder = createEventRecorder(powers, client, { component: 'front' })
-  startNodePorts(powers, { informers, events: recorder, host: 'localhost' })
+  const recorder = createEventRecorder(platform, client, { component: 'front' })
+  startNodePorts(platform, { informers, events: recorder, host: 'localhost' })
   informers.start()
   const ask = async (port: number) => {
-    const connection = await powers.network.dialBytes({
+    const connection = await platform.network.dialBytes({
       address: { host: 'localhost', port },
       timeoutMs: 1_000,
     })
@@ -39,13 +39,13 @@ async function setup(seed: bigint) {
     connection.cancel()
     return new TextDecoder().decode(bytes)
   }
-  return { world, powers, ask }
+  return { world, platform, ask }
 }
 
 void t.test('a connection to the loopback reaches a node that takes it', async (t) => {
   const { world, ask } = await setup(1n)
   const { process: n2 } = world.client('n2')
-  await n2.powers.network.listenBytes({
+  await n2.platform.network.listenBytes({
     address: { host: 'n2', port: 30080 },
     onConnection: (connection) => void connection.write(new TextEncoder().encode('hello')),
   })
@@ -59,13 +59,13 @@ void t.test('a connection to the loopback reaches a node that takes it', async (
 })
 
 void t.test('a port that somebody else holds is an event, and is taken when it is free', async (t) => {
-  const { world, powers, ask } = await setup(2n)
+  const { world, platform, ask } = await setup(2n)
   const { process: n1 } = world.client('n1')
-  await n1.powers.network.listenBytes({
+  await n1.platform.network.listenBytes({
     address: { host: 'n1', port: 30081 },
     onConnection: (connection) => void connection.write(new TextEncoder().encode('web')),
   })
-  const other = await powers.network.listenBytes({
+  const other = await platform.network.listenBytes({
     address: { host: 'localhost', port: 30081 },
     onConnection: () => {},
   })

@@ -12,7 +12,7 @@ import type { EventRecorder, Informer, Informers } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Address, ByteConnection, DatagramPort } from '../../platform/network.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { isLoopback } from '../../platform/resolver-file.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { copy } from './load-balancer.ts'
@@ -25,7 +25,7 @@ export interface NodePortsConfig {
   readonly host: string
 }
 
-type NodePortPowers = Pick<Powers, 'clock' | 'network' | 'log'>
+type NodePortPlatform = Pick<Platform, 'clock' | 'network' | 'log'>
 
 export interface WantedPort {
   readonly protocol: 'TCP' | 'UDP'
@@ -52,14 +52,14 @@ export function wantedPorts(all: readonly Service[]): ReadonlyMap<string, Wanted
   return found
 }
 
-export function startNodePorts(powers: NodePortPowers, config: NodePortsConfig): Component {
-  const keeper = new NodePorts(powers, config)
+export function startNodePorts(platform: NodePortPlatform, config: NodePortsConfig): Component {
+  const keeper = new NodePorts(platform, config)
   keeper.start()
   return { close: () => keeper.close() }
 }
 
 class NodePorts {
-  readonly #powers: NodePortPowers
+  readonly #platform: NodePortPlatform
   readonly #config: NodePortsConfig
   readonly #tasks: TaskGroup
   readonly #services: Informer<Service>
@@ -71,10 +71,10 @@ class NodePorts {
   readonly #lastNode = new Map<number, string>()
   #isDirty = true
 
-  constructor(powers: NodePortPowers, config: NodePortsConfig) {
-    this.#powers = powers
+  constructor(platform: NodePortPlatform, config: NodePortsConfig) {
+    this.#platform = platform
     this.#config = config
-    this.#tasks = new TaskGroup((error, name) => powers.log.warn(`node ports: ${name} ended`, { error }))
+    this.#tasks = new TaskGroup((error, name) => platform.log.warn(`node ports: ${name} ended`, { error }))
     this.#services = config.informers.for(services)
     this.#nodes = config.informers.for(nodes)
   }
@@ -87,14 +87,14 @@ class NodePorts {
     this.#tasks.run('looking', async (signal) => {
       let lookedMs = 0
       for (;;) {
-        const nowMs = this.#powers.clock.monotonicMs()
+        const nowMs = this.#platform.clock.monotonicMs()
         const isDue = this.#told.size > 0 && nowMs - lookedMs > retryMs
         if (this.#services.hasSynced() && (this.#isDirty || isDue)) {
           this.#isDirty = false
           lookedMs = nowMs
           await this.#sync()
         }
-        await sleep(this.#powers.clock, pollMs, signal)
+        await sleep(this.#platform.clock, pollMs, signal)
       }
     })
   }
@@ -134,7 +134,7 @@ class NodePorts {
   }
 
   #listenTcp(address: Address) {
-    return this.#powers.network.listenBytes({
+    return this.#platform.network.listenBytes({
       address,
       onConnection: (client) => this.#tasks.run('connection', () => this.#pass(client, address.port)),
     })
@@ -144,7 +144,7 @@ class NodePorts {
     for (const host of this.#hosts(port)) {
       try {
         const address = { host, port }
-        const upstream = await this.#powers.network.dialBytes({ address, timeoutMs: dialTimeoutMs })
+        const upstream = await this.#platform.network.dialBytes({ address, timeoutMs: dialTimeoutMs })
         this.#lastNode.set(port, host)
         const close = () => {
           client.cancel()
@@ -179,7 +179,7 @@ class NodePorts {
   /** Each client has a port of its own towards the node, so that answers find back. */
   async #listenUdp(address: Address): Promise<{ close(): Promise<void> }> {
     const clients = new Map<string, Promise<DatagramPort>>()
-    const { network, clock } = this.#powers
+    const { network, clock } = this.#platform
     const open = async (client: Address, key: string): Promise<DatagramPort> => {
       const port = await network.openDatagrams({
         address: { host: '0.0.0.0', port: 0 },

@@ -7,12 +7,12 @@
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
 import { unmountUnder } from '../../platform/mounts.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../cluster-file.ts'
 import { clusterPaths } from '../cluster-file.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
-type CleanupPowers = Pick<Powers, 'clock' | 'files' | 'log' | 'processes'>
+type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
 export interface CleanupTarget {
   readonly cluster: ClusterFile
@@ -35,30 +35,30 @@ const runtimeRoot = '/run/runc'
 const logDir = '/var/log'
 
 /** Lets every pod end within its grace. Sandboxes stay, for the next start. */
-export async function stopPods(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
+export async function stopPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  const inUse = nodeDirectories(powers, target).filter(
-    (rootDir) => listOr(powers, `${rootDir}/containers`).length > 0,
+  const inUse = nodeDirectories(platform, target).filter(
+    (rootDir) => listOr(platform, `${rootDir}/containers`).length > 0,
   )
   if (inUse.length > 0) {
     const { askContainersToEnd } = await import('../../kubelet/index.ts')
-    await Promise.all(inUse.map((rootDir) => askContainersToEnd(powers, rootDir)))
+    await Promise.all(inUse.map((rootDir) => askContainersToEnd(platform, rootDir)))
   }
-  await endPods(powers, target)
+  await endPods(platform, target)
 }
 
 /** Kills every process of every pod and waits until they are gone. Sandboxes stay, for the next start. */
-export async function endPods(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
+export async function endPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  const groups = () => cgroupDirectories(powers, target.cluster)
-  const deadlineMs = powers.clock.monotonicMs() + endTimeoutMs
+  const groups = () => cgroupDirectories(platform, target.cluster)
+  const deadlineMs = platform.clock.monotonicMs() + endTimeoutMs
   for (;;) {
-    const pids = new Set(groups().flatMap((directory) => processesIn(powers, directory)))
+    const pids = new Set(groups().flatMap((directory) => processesIn(platform, directory)))
     if (pids.size === 0) return
-    for (const pid of pids) powers.processes.kill(pid, 'SIGKILL')
-    if (powers.clock.monotonicMs() > deadlineMs)
+    for (const pid of pids) platform.processes.kill(pid, 'SIGKILL')
+    if (platform.clock.monotonicMs() > deadlineMs)
       throw new Error(`pods' processes ${[...pids].join(' ')} do not end`)
-    await sleep(powers.clock, pollMs)
+    await sleep(platform.clock, pollMs)
   }
 }
 
@@ -66,144 +66,144 @@ export async function endPods(powers: CleanupPowers, target: CleanupTarget): Pro
  * Takes away everything of the nodes but their files: shims, mounts, namespaces, rules, routes, control
  * groups.
  */
-export async function removeNodes(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
+export async function removeNodes(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
-  await endPods(powers, target)
-  await endShims(powers, target)
-  await endPods(powers, target) // a shim may have been creating a container
-  for (const rootDir of nodeDirectories(powers, target)) await unmountUnder(powers, rootDir)
-  await removeNetworkOf(powers, target)
-  await removeCgroups(powers, target.cluster)
-  forgetContainers(powers, target)
-  removeLogNames(powers, target)
+  await endPods(platform, target)
+  await endShims(platform, target)
+  await endPods(platform, target) // a shim may have been creating a container
+  for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)
+  await removeNetworkOf(platform, target)
+  await removeCgroups(platform, target.cluster)
+  forgetContainers(platform, target)
+  removeLogNames(platform, target)
 }
 
 /** Takes the links to the cluster's logs out of the machine's log directory. */
-function removeLogNames(powers: CleanupPowers, target: CleanupTarget): void {
+function removeLogNames(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
   const linksIn = (directory: string) =>
-    listOr(powers, directory)
+    listOr(platform, directory)
       .map((name) => `${directory}/${name}`)
-      .filter((path) => statType(powers, path) === 'symlink')
+      .filter((path) => statType(platform, path) === 'symlink')
   const pods = linksIn(`${logDir}/pods`).filter((path) =>
-    canonicalPath(powers.files, path).startsWith(`${canonicalPath(powers.files, nodes)}/`),
+    canonicalPath(platform.files, path).startsWith(`${canonicalPath(platform.files, nodes)}/`),
   )
   const containers = linksIn(`${logDir}/containers`).filter((path) => {
-    const log = powers.files.readLink(path)
+    const log = platform.files.readLink(path)
     return pods.some((pod) => log.startsWith(`${pod}/`))
   })
-  for (const path of [...containers, ...pods]) powers.files.remove(path)
+  for (const path of [...containers, ...pods]) platform.files.remove(path)
 }
 
 /**
  * Removes runc's state of the cluster's containers; their processes have ended and their control groups are
  * gone.
  */
-function forgetContainers(powers: CleanupPowers, target: CleanupTarget): void {
+function forgetContainers(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
   // Runtimes beside the usual one have `/run/skedia-<handler>`.
-  const others = listOr(powers, '/run').filter((name) => name.startsWith('skedia-'))
+  const others = listOr(platform, '/run').filter((name) => name.startsWith('skedia-'))
   const roots = [runtimeRoot, ...others.map((name) => `/run/${name}`)]
-  for (const node of listOr(powers, nodes)) {
-    for (const id of listOr(powers, `${nodes}/${node}/containers`))
-      if (powers.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
-        for (const root of roots) powers.files.remove(`${root}/${id}`)
+  for (const node of listOr(platform, nodes)) {
+    for (const id of listOr(platform, `${nodes}/${node}/containers`))
+      if (platform.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
+        for (const root of roots) platform.files.remove(`${root}/${id}`)
   }
 }
 
 /** Removes the cluster's bridge, namespaces, routes and table. */
-async function removeNetworkOf(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
+async function removeNetworkOf(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   const { network } = target.cluster
   if (network === undefined) return
   const markerPath = `${clusterPaths(target.dir).run}/ip-forward`
-  await removeNodeNetwork(powers, network, markerPath)
+  await removeNodeNetwork(platform, network, markerPath)
 }
 
-function nodeDirectories(powers: CleanupPowers, target: CleanupTarget): readonly string[] {
+function nodeDirectories(platform: CleanupPlatform, target: CleanupTarget): readonly string[] {
   const { nodes } = clusterPaths(target.dir)
-  return listOr(powers, nodes).map((node) => `${nodes}/${node}`)
+  return listOr(platform, nodes).map((node) => `${nodes}/${node}`)
 }
 
 /** Shims run outside the pods' cgroups, so they are found by the pids in their containers' directories. */
-async function endShims(powers: CleanupPowers, target: CleanupTarget): Promise<void> {
-  const bundles = nodeDirectories(powers, target).flatMap((rootDir) =>
-    listOr(powers, `${rootDir}/containers`).map((id) => `${rootDir}/containers/${id}`),
+async function endShims(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
+  const bundles = nodeDirectories(platform, target).flatMap((rootDir) =>
+    listOr(platform, `${rootDir}/containers`).map((id) => `${rootDir}/containers/${id}`),
   )
   if (bundles.length === 0) return
   const { killShim } = await import('../../kubelet/index.ts')
-  await Promise.all(bundles.map((bundle) => killShim(powers, bundle)))
+  await Promise.all(bundles.map((bundle) => killShim(platform, bundle)))
 }
 
-async function removeCgroups(powers: CleanupPowers, cluster: ClusterFile): Promise<void> {
-  const groups = cgroupDirectories(powers, cluster)
+async function removeCgroups(platform: CleanupPlatform, cluster: ClusterFile): Promise<void> {
+  const groups = cgroupDirectories(platform, cluster)
   if (groups.length === 0) return
   // rmdir, deepest first: files in a control group cannot be removed, only the group itself.
-  await powers.processes.run({
+  await platform.processes.run({
     command: 'rmdir',
     args: ['--ignore-fail-on-non-empty', ...[...groups].sort((one, other) => other.length - one.length)],
     timeoutMs: 10_000,
     allowFailure: true,
   })
-  const parents = cgroupRoots(powers).map((root) => `${root}/skedia`)
-  await powers.processes.run({
+  const parents = cgroupRoots(platform).map((root) => `${root}/skedia`)
+  await platform.processes.run({
     command: 'rmdir',
-    args: ['--ignore-fail-on-non-empty', ...parents.filter((path) => powers.files.exists(path))],
+    args: ['--ignore-fail-on-non-empty', ...parents.filter((path) => platform.files.exists(path))],
     timeoutMs: 10_000,
     allowFailure: true, // other clusters may be below it
   })
 }
 
 /** The hierarchies' mount points: one with version 2, one per controller with version 1. */
-function cgroupRoots(powers: CleanupPowers): readonly string[] {
-  if (powers.files.exists(`${cgroupMount}/cgroup.controllers`)) return [cgroupMount]
-  if (!powers.files.exists(cgroupMount)) return []
-  return powers.files
+function cgroupRoots(platform: CleanupPlatform): readonly string[] {
+  if (platform.files.exists(`${cgroupMount}/cgroup.controllers`)) return [cgroupMount]
+  if (!platform.files.exists(cgroupMount)) return []
+  return platform.files
     .list(cgroupMount)
     .map((name) => `${cgroupMount}/${name}`)
-    .filter((path) => powers.files.stat(path)?.type === 'directory')
+    .filter((path) => platform.files.stat(path)?.type === 'directory')
 }
 
 /** The cluster's groups in every hierarchy, with all below them. */
-function cgroupDirectories(powers: CleanupPowers, cluster: ClusterFile): readonly string[] {
+function cgroupDirectories(platform: CleanupPlatform, cluster: ClusterFile): readonly string[] {
   const walk = (directory: string): readonly string[] => [
     directory,
-    ...listOr(powers, directory)
+    ...listOr(platform, directory)
       .map((name) => `${directory}/${name}`)
-      .filter((path) => statType(powers, path) === 'directory')
+      .filter((path) => statType(platform, path) === 'directory')
       .flatMap(walk),
   ]
-  return cgroupRoots(powers)
+  return cgroupRoots(platform)
     .map((root) => `${root}${cgroupOf(cluster)}`)
-    .filter((path) => powers.files.exists(path))
+    .filter((path) => platform.files.exists(path))
     .flatMap(walk)
 }
 
-function processesIn(powers: CleanupPowers, directory: string): readonly number[] {
-  return readOr(powers, `${directory}/cgroup.procs`)
+function processesIn(platform: CleanupPlatform, directory: string): readonly number[] {
+  return readOr(platform, `${directory}/cgroup.procs`)
     .split('\n')
     .filter((line) => line !== '')
     .map(Number)
 }
 
-function readOr(powers: CleanupPowers, path: string): string {
+function readOr(platform: CleanupPlatform, path: string): string {
   try {
-    return powers.files.readText(path)
+    return platform.files.readText(path)
   } catch {
     return '' // it ended meanwhile
   }
 }
 
-function listOr(powers: CleanupPowers, path: string): readonly string[] {
+function listOr(platform: CleanupPlatform, path: string): readonly string[] {
   try {
-    return powers.files.list(path)
+    return platform.files.list(path)
   } catch {
     return []
   }
 }
 
-function statType(powers: CleanupPowers, path: string): string | undefined {
+function statType(platform: CleanupPlatform, path: string): string | undefined {
   try {
-    return powers.files.stat(path)?.type
+    return platform.files.stat(path)?.type
   } catch {
     return undefined
   }

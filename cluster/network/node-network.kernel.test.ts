@@ -2,20 +2,20 @@
 import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { planCluster } from '../cluster-plan.ts'
 import { hostTableOf } from './network-plan.ts'
 import { chooseNetworkIndex, ensureNodeNetwork, removeNodeNetwork } from './node-network.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 async function output(command: string, args: readonly string[]): Promise<string> {
-  return (await powers.processes.run({ command, args, timeoutMs: 10_000, allowFailure: true })).stdout
+  return (await platform.processes.run({ command, args, timeoutMs: 10_000, allowFailure: true })).stdout
 }
 
 void t.test('two nodes reach each other and the host; afterwards nothing is left', async (t) => {
   const directory = mkdtempSync(`${tmpdir()}/skedia-network-`)
-  const id = Array.from(powers.random.bytes(3), (byte) => byte.toString(16).padStart(2, '0')).join('')
+  const id = Array.from(platform.random.bytes(3), (byte) => byte.toString(16).padStart(2, '0')).join('')
   const { network } = planCluster({
     name: 'kernel-test',
     id,
@@ -25,17 +25,17 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
     shape: { members: 1, apiservers: 1, nodes: 2, fakeNodes: 0 },
     basePort: 6443,
     runtime: { kind: 'runc' },
-    networkIndex: await chooseNetworkIndex(powers, new Set()),
+    networkIndex: await chooseNetworkIndex(platform, new Set()),
   })
   if (network === undefined) throw new Error('no network was planned')
   const marker = `${directory}/ip-forward`
   t.teardown(async () => {
-    await removeNodeNetwork(powers, network, marker)
+    await removeNodeNetwork(platform, network, marker)
     rmSync(directory, { recursive: true })
   })
 
-  await ensureNodeNetwork(powers, network, marker)
-  await ensureNodeNetwork(powers, network, marker)
+  await ensureNodeNetwork(platform, network, marker)
+  await ensureNodeNetwork(platform, network, marker)
   t.pass('it can be made twice')
   const [one, two] = network.nodes
   if (one === undefined || two === undefined) throw new Error('no nodes were planned')
@@ -48,13 +48,13 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
   )
   t.match(await output('nft', ['list', 'tables']), new RegExp(hostTableOf(network)))
 
-  const listening = powers.network.listenBytes({
+  const listening = platform.network.listenBytes({
     address: { host: network.bridgeAddress, port: 0 },
     onConnection: (connection) => connection.cancel(),
   })
   const { address, close } = await listening
   const dial = `require('net').connect(${address.port}, '${address.host}').on('connect', () => process.exit(0)).on('error', () => process.exit(1))`
-  const dialled = await powers.processes.run({
+  const dialled = await platform.processes.run({
     command: 'nsenter',
     args: [`--net=/run/netns/${one.namespace}`, process.execPath, '-e', dial],
     timeoutMs: 10_000,
@@ -63,7 +63,7 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
   t.equal(dialled.code, 0, 'a node reaches the host at the bridge')
   await close()
 
-  await removeNodeNetwork(powers, network, marker)
+  await removeNodeNetwork(platform, network, marker)
   t.notOk(existsSync(`/sys/class/net/${network.bridge}`), 'no bridge')
   t.same(
     readdirSync('/run/netns').filter((name) => name.includes(id)),

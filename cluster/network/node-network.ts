@@ -10,7 +10,7 @@ import type { ClusterNetwork } from '../cluster-file.ts'
 import { networksMax } from '../cluster-plan.ts'
 import { hostLines, hostRules, hostRulesRemoval, nodeLines, removalLines } from './network-plan.ts'
 
-export interface NetworkPowers {
+export interface NetworkPlatform {
   readonly processes: Processes
   readonly files: Files
 }
@@ -24,34 +24,34 @@ const commandTimeoutMs = 10_000
  * @throws CliError E_NETWORK_SETUP
  */
 export async function ensureNodeNetwork(
-  powers: NetworkPowers,
+  platform: NetworkPlatform,
   network: ClusterNetwork,
   markerPath: string,
 ): Promise<void> {
-  enableForwarding(powers.files, markerPath)
-  const rules = runTool(powers, 'nft', ['-f', '-'], hostRules(network))
-  await batch(powers, [], hostLines(network), alreadyDone)
+  enableForwarding(platform.files, markerPath)
+  const rules = runTool(platform, 'nft', ['-f', '-'], hostRules(network))
+  await batch(platform, [], hostLines(network), alreadyDone)
   await Promise.all(
     network.nodes.map((node) =>
-      batch(powers, [`--net=/run/netns/${node.namespace}`], nodeLines(network, node), alreadyDone),
+      batch(platform, [`--net=/run/netns/${node.namespace}`], nodeLines(network, node), alreadyDone),
     ),
   )
   const switches = [forwardingPath, ...(network.ipv6 ? [ipv6ForwardingPath] : [])]
-  await Promise.all(network.nodes.map((node) => turnOnInside(powers, node.namespace, switches)))
+  await Promise.all(network.nodes.map((node) => turnOnInside(platform, node.namespace, switches)))
   await rules
 }
 
 /** Removes all of it. Processes inside the namespaces must have ended. */
 export async function removeNodeNetwork(
-  powers: NetworkPowers,
+  platform: NetworkPlatform,
   network: ClusterNetwork,
   markerPath: string,
 ): Promise<void> {
-  await runTool(powers, 'nft', ['-f', '-'], hostRulesRemoval(network))
-  await batch(powers, [], removalLines(network), alreadyGone)
-  if (!powers.files.exists(markerPath)) return
-  if (!otherNetworkStands(powers.files)) powers.files.write(forwardingPath, '0', { append: true })
-  powers.files.remove(markerPath)
+  await runTool(platform, 'nft', ['-f', '-'], hostRulesRemoval(network))
+  await batch(platform, [], removalLines(network), alreadyGone)
+  if (!platform.files.exists(markerPath)) return
+  if (!otherNetworkStands(platform.files)) platform.files.write(forwardingPath, '0', { append: true })
+  platform.files.remove(markerPath)
 }
 
 /** Whether another cluster's bridge stands, wherever its directory may be. */
@@ -63,8 +63,11 @@ function otherNetworkStands(files: Files): boolean {
  * The lowest address range that neither another cluster nor a route of this machine uses.
  * @throws CliError
  */
-export async function chooseNetworkIndex(powers: NetworkPowers, taken: ReadonlySet<number>): Promise<number> {
-  const { stdout } = await runTool(powers, 'ip', ['-4', 'route', 'show'], '')
+export async function chooseNetworkIndex(
+  platform: NetworkPlatform,
+  taken: ReadonlySet<number>,
+): Promise<number> {
+  const { stdout } = await runTool(platform, 'ip', ['-4', 'route', 'show'], '')
   for (let index = 0; index < networksMax; index += 1) {
     const isRouted = stdout
       .split('\n')
@@ -90,12 +93,12 @@ function enableForwarding(files: Files, markerPath: string): void {
 }
 
 async function turnOnInside(
-  powers: NetworkPowers,
+  platform: NetworkPlatform,
   namespace: string,
   switches: readonly string[],
 ): Promise<void> {
   const script = switches.map((path) => `echo 1 > ${path}`).join(' && ')
-  await runTool(powers, 'nsenter', [`--net=/run/netns/${namespace}`, 'sh', '-c', script], '')
+  await runTool(platform, 'nsenter', [`--net=/run/netns/${namespace}`, 'sh', '-c', script], '')
 }
 
 const alreadyDone = /File exists|already assigned/
@@ -103,14 +106,14 @@ const alreadyGone = /Cannot find device|No such file or directory|No such device
 
 /** One `ip` process for many lines; goes on after an error and then judges all of them. */
 async function batch(
-  powers: NetworkPowers,
+  platform: NetworkPlatform,
   nsenter: readonly string[],
   lines: readonly string[],
   harmless: RegExp,
 ): Promise<void> {
   const [command, args] = nsenter.length > 0 ? ['nsenter', [...nsenter, 'ip']] : ['ip', []]
   const result = await runTool(
-    powers,
+    platform,
     command,
     [...args, '-force', '-batch', '-'],
     `${lines.join('\n')}\n`,
@@ -123,14 +126,14 @@ async function batch(
 }
 
 async function runTool(
-  powers: NetworkPowers,
+  platform: NetworkPlatform,
   command: string,
   args: readonly string[],
   input: string,
   allowFailure = false,
 ) {
   try {
-    return await powers.processes.run({ command, args, input, timeoutMs: commandTimeoutMs, allowFailure })
+    return await platform.processes.run({ command, args, input, timeoutMs: commandTimeoutMs, allowFailure })
   } catch (error) {
     throw setupError(
       messageOf(error),

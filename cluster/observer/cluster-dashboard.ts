@@ -3,7 +3,7 @@
  */
 import { createApiClient } from '../../client/index.ts'
 import { createDashboard, type Dashboard, type Subject } from '../../dashboard/index.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import { clusterPaths, type ProcessSpec, portOf, processesOfKind, processNamed } from '../cluster-file.ts'
 import { openEtcdEngine } from '../etcd-engine.ts'
@@ -21,7 +21,7 @@ const logLinesMax = 200
 
 /** `root` is that of the package, below which the page was built. */
 export function clusterDashboard(
-  powers: Powers,
+  platform: Platform,
   running: FoundCluster & { readonly supervisor: Supervisor },
   root: string,
   Check: ConsistencyCheckClass,
@@ -39,12 +39,12 @@ export function clusterDashboard(
         store: cluster.etcd ? 'etcd' : 'skedia',
         runtime: cluster.runtime.kind,
       })
-      const clients = openClients(powers, running)
+      const clients = openClients(platform, running)
       const observer = new ClusterObserver({
-        powers,
+        platform,
         supervisor,
         clients,
-        check: new Check(powers, clients),
+        check: new Check(platform, clients),
         isTrafficOn: () => isTrafficOn,
         publish,
       })
@@ -57,37 +57,37 @@ export function clusterDashboard(
     },
     logOf: (name) => {
       const path = `${clusterPaths(dir).logs}/${processNamed(cluster, name).name}.log`
-      return lastLines(powers.files, path, logLinesMax).map(renderLogLine).join('\n')
+      return lastLines(platform.files, path, logLinesMax).map(renderLogLine).join('\n')
     },
   }
-  return createDashboard(powers, subject, `${root}/dist/bundle/dashboard`)
+  return createDashboard(platform, subject, `${root}/dist/bundle/dashboard`)
 }
 
-function openClients(powers: Powers, found: FoundCluster): ObserverClients {
-  const tls = clusterIdentity(powers.files, found.dir, 'admin')
+function openClients(platform: Platform, found: FoundCluster): ObserverClients {
+  const tls = clusterIdentity(platform.files, found.dir, 'admin')
   const apiservers = processesOfKind(found.cluster, 'apiserver')
   const clientOf = (specs: readonly ProcessSpec[]) => {
     const servers = specs.map((spec) => `https://${spec.host}:${portOf(spec, 'secure')}`)
-    return createApiClient(powers, { servers, tls, userAgent: 'skedia-dashboard' })
+    return createApiClient(platform, { servers, tls, userAgent: 'skedia-dashboard' })
   }
   return {
-    store: openStoreOf(powers, found),
-    members: memberClients(powers, found),
+    store: openStoreOf(platform, found),
+    members: memberClients(platform, found),
     api: clientOf(apiservers),
     apiservers: new Map(apiservers.map((spec) => [spec.name, clientOf([spec])])),
   }
 }
 
 /** They speak etcd's protocol, because the native client would go on to the leader. */
-function memberClients(powers: Powers, { cluster, dir }: FoundCluster): ReadonlyMap<string, StoreClient> {
+function memberClients(platform: Platform, { cluster, dir }: FoundCluster): ReadonlyMap<string, StoreClient> {
   const { etcd } = cluster
   if (etcd)
-    return new Map(etcd.servers.map((url) => [url, openEtcdEngine(powers, { ...etcd, servers: [url] })]))
-  const tls = clusterIdentity(powers.files, dir, 'admin-store', 'store-ca')
+    return new Map(etcd.servers.map((url) => [url, openEtcdEngine(platform, { ...etcd, servers: [url] })]))
+  const tls = clusterIdentity(platform.files, dir, 'admin-store', 'store-ca')
   return new Map(
     processesOfKind(cluster, 'store').map((spec) => [
       spec.name,
-      createEtcdClient(powers, { endpoints: [{ host: spec.host, port: portOf(spec, 'client') }], tls }),
+      createEtcdClient(platform, { endpoints: [{ host: spec.host, port: portOf(spec, 'client') }], tls }),
     ]),
   )
 }

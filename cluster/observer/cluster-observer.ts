@@ -14,7 +14,7 @@ import {
   tell,
 } from '../../dashboard/index.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { writeEveryMs } from '../faults/write-probe.ts'
 import type { Supervisor } from '../supervisor/supervisor.ts'
@@ -32,7 +32,7 @@ export interface ObserverClients extends StoreClients {
 }
 
 interface ObserverOptions {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly supervisor: Supervisor
   /** The observer closes them. */
   readonly clients: ObserverClients
@@ -58,16 +58,16 @@ export class ClusterObserver implements Observer {
   #frame: Frame | undefined
 
   constructor(options: ObserverOptions) {
-    const { powers, clients } = options
+    const { platform, clients } = options
     const { store } = clients
     this.#options = options
-    this.#informers = createInformers(powers, clients.api, this.#tasks)
+    this.#informers = createInformers(platform, clients.api, this.#tasks)
     this.#objects = new ObjectWatch(clients.api, this.#informers)
-    this.#traffic = new WriteTraffic(powers.clock, store)
-    this.#failovers = new FailoverMeter(powers.clock, this.#traffic)
+    this.#traffic = new WriteTraffic(platform.clock, store)
+    this.#failovers = new FailoverMeter(platform.clock, this.#traffic)
     this.#registers = options.check
     this.#caches = [...clients.apiservers].map(
-      ([apiserver, api]) => new CacheProbe(powers.clock, { apiserver, api, store }),
+      ([apiserver, api]) => new CacheProbe(platform.clock, { apiserver, api, store }),
     )
   }
 
@@ -91,7 +91,7 @@ export class ClusterObserver implements Observer {
   }
 
   details(object: ObjectRow): Promise<Details> {
-    const { clock } = this.#options.powers
+    const { clock } = this.#options.platform
     const deadline = {
       clock,
       timeoutMs: detailsTimeoutMs,
@@ -110,8 +110,8 @@ export class ClusterObserver implements Observer {
   }
 
   async #publishFrame(): Promise<void> {
-    const { powers, supervisor, publish } = this.#options
-    const startMs = powers.clock.monotonicMs()
+    const { platform, supervisor, publish } = this.#options
+    const startMs = platform.clock.monotonicMs()
     const observations = (await supervisor.observe()).map((one) => this.#status.bridge(one))
     const seen = this.#status.read(await supervisor.status(observations), observations)
     const [leader, term] = [seen.leader, leaderTerm(seen)]
@@ -119,7 +119,7 @@ export class ClusterObserver implements Observer {
     const isTrafficOn = this.#options.isTrafficOn()
     const frame: Frame = {
       type: 'frame',
-      atMs: powers.clock.wallMs(),
+      atMs: platform.clock.wallMs(),
       ...seen,
       caches: this.#caches.map(({ found }) => found),
       leases: this.#objects.leaseHolders(),
@@ -138,7 +138,7 @@ export class ClusterObserver implements Observer {
 
   /** Starts `work` every `everyMs`, or when the last run has ended if that is later. */
   #repeat(name: string, everyMs: number, work: (signal: AbortSignal) => Promise<void> | void): void {
-    const { clock } = this.#options.powers
+    const { clock } = this.#options.platform
     this.#tasks.run(name, async (signal) => {
       while (!signal.aborted) {
         const nextMs = clock.monotonicMs() + everyMs
@@ -150,8 +150,8 @@ export class ClusterObserver implements Observer {
 
   /** A fault of the observer must not end the supervisor, and must not pass for a quiet cluster. */
   #reportBug(error: Error, name: string): void {
-    const { powers, publish } = this.#options
+    const { platform, publish } = this.#options
     const text = `The dashboard's ${name} has failed: ${error.message}`
-    publish({ type: 'story', atMs: powers.clock.wallMs(), tone: 'bad', text })
+    publish({ type: 'story', atMs: platform.clock.wallMs(), tone: 'bad', text })
   }
 }

@@ -1,6 +1,6 @@
-/** The dashboard's live consistency check. The harness implements it, and the caller of `bringUp` loads it. */
+/** The live consistency check of the dashboard. The harness implements it; `skedia up` passes it in. */
 import type { Verdict } from '../../dashboard/index.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 
 export interface ConsistencyCheck {
@@ -10,7 +10,7 @@ export interface ConsistencyCheck {
   cleanUp(): Promise<void>
 }
 
-export type ConsistencyCheckClass = new (powers: Powers, clients: StoreClients) => ConsistencyCheck
+export type ConsistencyCheckClass = new (platform: Platform, clients: StoreClients) => ConsistencyCheck
 
 export interface StoreClients {
   /** Finds the leader. */

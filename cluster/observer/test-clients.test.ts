@@ -15,27 +15,27 @@ async function setUp() {
   const cluster = new ClusterFixture({ seed: 1n })
   await cluster.start()
   const { world } = cluster
-  const { powers } = world.startProcess({ name: 'supervisor', machine: world.machine('host') })
+  const { platform } = world.startProcess({ name: 'supervisor', machine: world.machine('host') })
   const endpoints = cluster.members.map(({ name }) => ({ host: name, port: 2379 }))
   const connect = (): StoreClient =>
-    createStoreClient(powers, { endpoints, tls: simIdentity('store ca', 'admin', []) })
+    createStoreClient(platform, { endpoints, tls: simIdentity('store ca', 'admin', []) })
   const store = connect()
   const keyCount = async () => (await cluster.settle(store.range(scratch))).count
   await keyCount()
-  return { cluster, world, powers, store, connect, keyCount }
+  return { cluster, world, platform, store, connect, keyCount }
 }
 
 for (const isFaultKnown of [true, false]) {
   void t.test(`a failover lasts until writes flow again (fault known: ${isFaultKnown})`, async (t) => {
-    const { cluster, world, powers, store, keyCount } = await setUp()
-    const traffic = new WriteTraffic(powers.clock, store)
-    const meter = new FailoverMeter(powers.clock, traffic)
+    const { cluster, world, platform, store, keyCount } = await setUp()
+    const traffic = new WriteTraffic(platform.clock, store)
+    const meter = new FailoverMeter(platform.clock, traffic)
     let killedMs: number | undefined
     let failover: Failover | null = null
     for (let tick = 0; tick < 450; tick += 1) {
       const leader = cluster.members.find(({ member }) => member?.status().role === 'leader')
       const leadership = leader?.member && { leader: leader.name, term: leader.member.status().term }
-      const startMs = powers.clock.monotonicMs()
+      const startMs = platform.clock.monotonicMs()
       if (tick % 12 === 0)
         failover = meter.see({
           leadership,
@@ -67,8 +67,8 @@ for (const isFaultKnown of [true, false]) {
 }
 
 void t.test('an acknowledged write that vanishes counts as lost, once', async (t) => {
-  const { cluster, powers, store } = await setUp()
-  const traffic = new WriteTraffic(powers.clock, store)
+  const { cluster, platform, store } = await setUp()
+  const traffic = new WriteTraffic(platform.clock, store)
   await cluster.settle(traffic.write(signal))
   await cluster.settle(traffic.audit(signal))
   t.equal(traffic.lost, 0)
@@ -79,9 +79,9 @@ void t.test('an acknowledged write that vanishes counts as lost, once', async (t
 })
 
 void t.test('a member that serves stale reads is found out', async (t) => {
-  const { cluster, powers, store, connect } = await setUp()
+  const { cluster, platform, store, connect } = await setUp()
   const suspect = connect()
-  const check = new RegisterCheck(powers, {
+  const check = new RegisterCheck(platform, {
     store,
     members: new Map([
       ['m1', store],

@@ -4,21 +4,21 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { writeAddons } from '../addons.ts'
-import { authorityNames } from '../certificate-plan.ts'
+import { caNames } from '../certificate-plan.ts'
 import { type ClusterFile, clusterPaths, type ProcessSpec, writeClusterFile } from '../cluster-file.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { lockDirectory, prepareDirectory } from '../directory.ts'
 import { ensureFirstImages } from '../image-directory.ts'
-import type { Front } from '../load-balancer/load-balancer.ts'
+import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { rememberCluster } from '../location.ts'
-import { chooseRuntime, runtimeWishOf } from '../machine.ts'
+import { chooseRuntime, requestedRuntimeOf } from '../machine.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
 import { removeNodes, stopPods } from '../network/node-cleanup.ts'
 import { ensureNodeNetwork } from '../network/node-network.ts'
 import { clusterIdentity, ensurePki } from '../pki.ts'
 import type { Shell } from '../shell.ts'
-import { settleCluster, type UpWish } from '../up-options.ts'
-import { awakened } from '../upgrade-notice.ts'
+import { resolveCluster, type UpOptions } from '../up-options.ts'
+import { upgradeNotice } from '../upgrade-notice.ts'
 import { startStandIn } from './api-endpoint.ts'
 import { type ControlPort, type ControlPortOptions, newToken, openControlPort } from './control-port.ts'
 import { endLeftovers } from './leftovers.ts'
@@ -36,7 +36,7 @@ export interface Step {
 }
 
 export interface BringUpOptions extends ControlPortOptions {
-  readonly wish: UpWish
+  readonly requested: UpOptions
   readonly dir: string
   /** `auto`, `runc` or `fake`; undefined: as it was. */
   readonly runtime: string | undefined
@@ -67,15 +67,15 @@ const stepsWithMembers = 8
 
 /** @throws CliError; what was started by then has been stopped */
 export async function bringUp(options: BringUpOptions): Promise<RunningCluster> {
-  const { powers, dir } = options
-  const startMs = powers.clock.monotonicMs()
-  const existing = prepareDirectory(powers.files, dir)
-  const usesEtcd = (options.wish.etcd ?? existing?.etcd) !== undefined
+  const { platform, dir } = options
+  const startMs = platform.clock.monotonicMs()
+  const existing = prepareDirectory(platform.files, dir)
+  const usesEtcd = (options.requested.etcd ?? existing?.etcd) !== undefined
   const steps = new StepCounter(options, usesEtcd ? stepsWithMembers - 1 : stepsWithMembers)
-  const lock = lockDirectory(powers, { dir, name: existing?.name ?? options.wish.name })
+  const lock = lockDirectory(platform, { dir, name: existing?.name ?? options.requested.name })
   let supervisor: Supervisor | undefined
   let control: ControlPort | undefined
-  let front: Front | undefined
+  let front: LoadBalancer | undefined
   const stop = async (isGentle: boolean) => {
     if (isGentle) await control?.closeDashboard()
     await front?.close()
@@ -88,16 +88,16 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     front = await standInForFront(options, cluster)
     supervisor = supervisorOf(options, cluster, front)
     control = await openControlPort(options, { cluster, dir, supervisor })
-    trimLogs(powers.files, clusterPaths(dir).logs)
+    trimLogs(platform.files, clusterPaths(dir).logs)
     await supervisor.start((spec) => !needsNetwork(spec))
     await network
     steps.done('network', networkDetail(cluster))
     await supervisor.start(needsNetwork)
     const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
-    const adminTls = clusterIdentity(powers.files, dir, 'admin')
+    const adminTls = clusterIdentity(platform.files, dir, 'admin')
     let addons: Promise<readonly string[]> = Promise.resolve([])
     const readiness = await awaitReady({
-      powers,
+      platform,
       cluster,
       supervisor,
       adminTls,
@@ -105,12 +105,12 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       signal: options.signal,
       onStage: (name, detail) => {
         steps.done(name, detail)
-        if (name === apiStage) addons = writeAddons(powers, cluster, adminTls)
+        if (name === apiStage) addons = writeAddons(platform, cluster, adminTls)
       },
     })
     await images
     for (const problem of await addons) options.onNote(problem)
-    const news = await awakened(powers, { cluster, before: existing }, adminTls)
+    const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)
     if (news !== undefined) options.onNote(news)
     return {
       cluster,
@@ -118,11 +118,11 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       supervisor,
       dashboard: control.dashboardLink,
       readiness,
-      readyMs: Math.round(powers.clock.monotonicMs() - startMs),
+      readyMs: Math.round(platform.clock.monotonicMs() - startMs),
       reasons: reasonsOf(options, readiness.missing),
       stop: async () => {
         await stop(true)
-        await stopPods(powers, { cluster, dir })
+        await stopPods(platform, { cluster, dir })
       },
       stopNow: () => stop(false),
     }
@@ -132,15 +132,19 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   }
 }
 
-function supervisorOf(options: BringUpOptions, cluster: ClusterFile, front: Front | undefined): Supervisor {
-  const { powers, shell, dir, onNote } = options
+function supervisorOf(
+  options: BringUpOptions,
+  cluster: ClusterFile,
+  front: LoadBalancer | undefined,
+): Supervisor {
+  const { platform, shell, dir, onNote } = options
   return new Supervisor({
-    powers,
+    platform,
     cluster,
     dir,
     nodePath: shell.nodePath,
     entry: shell.entry,
-    faultToken: powers.files.readText(`${clusterPaths(dir).run}/fault-token`),
+    faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
     env: childEnvironment(shell, dir),
     frontDescriptor: front?.listener.descriptor,
     onNote,
@@ -149,11 +153,11 @@ function supervisorOf(options: BringUpOptions, cluster: ClusterFile, front: Fron
 
 /** Without it the address is there as long as f1 is. */
 async function standInForFront(
-  { powers, dir, onNote }: BringUpOptions,
+  { platform, dir, onNote }: BringUpOptions,
   cluster: ClusterFile,
-): Promise<Front | undefined> {
+): Promise<LoadBalancer | undefined> {
   try {
-    return await startStandIn(powers, cluster, dir)
+    return await startStandIn(platform, cluster, dir)
   } catch (error) {
     onNote(`nobody stands in for f1: ${messageOf(error)}`)
     return undefined
@@ -174,41 +178,41 @@ async function prepare(
   existing: ClusterFile | undefined,
   steps: StepCounter,
 ): Promise<{ readonly cluster: ClusterFile; readonly network: Promise<void> }> {
-  const { powers, shell, dir, wish } = options
+  const { platform, shell, dir, requested } = options
   const paths = clusterPaths(dir)
-  const leftovers = await endLeftovers(powers, paths.children)
+  const leftovers = await endLeftovers(platform, paths.children)
   if (leftovers.length > 0) options.onNote(`ended what an earlier run had left: ${leftovers.join(' ')}`)
-  const runtime = chooseRuntime(shell, powers.files, options.runtime ?? runtimeWishOf(existing))
-  const { cluster, conflict } = await settleCluster(powers, shell, { wish, dir, existing, runtime })
+  const runtime = chooseRuntime(shell, platform.files, options.runtime ?? requestedRuntimeOf(existing))
+  const { cluster, conflict } = await resolveCluster(platform, shell, { requested, dir, existing, runtime })
   if (conflict) {
     options.onNote(
       `${conflict.name} cannot have port ${conflict.port}, held by ${conflict.holder}: using ${cluster.basePort} and up instead`,
     )
   }
   if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network)) {
-    await removeNodes(powers, { cluster: existing, dir })
+    await removeNodes(platform, { cluster: existing, dir })
   }
-  writeClusterFile(powers.files, dir, cluster)
-  rememberCluster(shell, powers.files, { dir, cluster })
+  writeClusterFile(platform.files, dir, cluster)
+  rememberCluster(shell, platform.files, { dir, cluster })
   steps.done(
     'preflight',
     existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
   )
   const network = cluster.network
-    ? ensureNodeNetwork(powers, cluster.network, `${paths.run}/ip-forward`)
+    ? ensureNodeNetwork(platform, cluster.network, `${paths.run}/ip-forward`)
     : Promise.resolve()
   network.catch(() => {}) // it is awaited by the caller; certificates may fail first
   const pki = await ensurePki({
-    files: powers.files,
+    files: platform.files,
     dir,
     cluster,
-    nowMs: powers.clock.wallMs(),
+    nowMs: platform.clock.wallMs(),
     loadMaker: () => import('../../platform/node/certificates.ts'),
   })
-  writeConfiguration(powers.files, { dir, cluster, faultToken: newToken(powers) })
+  writeConfiguration(platform.files, { dir, cluster, faultToken: newToken(platform) })
   steps.done(
     'certificates',
-    pki.issued > 0 ? `${authorityNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
+    pki.issued > 0 ? `${caNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
   )
   return { cluster, network }
 }
@@ -216,7 +220,7 @@ async function prepare(
 function reasonsOf(options: BringUpOptions, missing: readonly string[]): Readonly<Record<string, string>> {
   const { logs } = clusterPaths(options.dir)
   const reasons = missing.flatMap((name) => {
-    const reason = lastError(options.powers.files, `${logs}/${name}.log`)
+    const reason = lastError(options.platform.files, `${logs}/${name}.log`)
     return reason === undefined ? [] : [[name, reason] as const]
   })
   return Object.fromEntries(reasons)
@@ -224,7 +228,7 @@ function reasonsOf(options: BringUpOptions, missing: readonly string[]): Readonl
 
 async function firstImages(options: BringUpOptions): Promise<void> {
   try {
-    const problem = await ensureFirstImages(options.powers, options.shell, options.dir)
+    const problem = await ensureFirstImages(options.platform, options.shell, options.dir)
     if (problem !== undefined) options.onNote(problem)
   } catch (error) {
     options.onNote(`skedia.local/web:1 could not be made: ${messageOf(error)}`)
@@ -264,11 +268,11 @@ class StepCounter {
   constructor(options: BringUpOptions, total: number) {
     this.#options = options
     this.#total = total
-    this.#lastMs = options.powers.clock.monotonicMs()
+    this.#lastMs = options.platform.clock.monotonicMs()
   }
 
   done(name: string, detail: string): void {
-    const nowMs = this.#options.powers.clock.monotonicMs()
+    const nowMs = this.#options.platform.clock.monotonicMs()
     this.#count += 1
     this.#options.onStep({
       name,

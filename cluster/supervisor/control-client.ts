@@ -1,6 +1,6 @@
 /** How verbs talk to a running cluster: through its supervisor's port. */
 import type { ByteSource, HttpClient } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { CliError, type ErrorCode, errorCodes, type Fix } from '../cli-error.ts'
 import { clusterPaths } from '../cluster-file.ts'
 import type { ActiveImpairment, Impairment, Partition } from '../faults/impairment.ts'
@@ -11,7 +11,7 @@ import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
 import type { Acted, Action } from './supervisor.ts'
 
-type ControlPowers = Pick<Powers, 'clock' | 'files' | 'processes' | 'network'>
+type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network'>
 
 /** Longer than the longest that a supervisor waits for a process. */
 const requestTimeoutMs = 15_000
@@ -36,17 +36,17 @@ export interface ControlClient {
 }
 
 /** The running cluster's control; undefined when it does not run. */
-export function connectControl(powers: ControlPowers, found: FoundCluster): ControlClient | undefined {
+export function connectControl(platform: ControlPlatform, found: FoundCluster): ControlClient | undefined {
   const path = clusterPaths(found.dir).control
-  const control = readControlFile(powers, path)
+  const control = readControlFile(platform, path)
   if (control === undefined) return undefined
-  const client = powers.network.httpClient({ connectTimeoutMs: 2_000 })
+  const client = platform.network.httpClient({ connectTimeoutMs: 2_000 })
   return {
     supervisorPid: control.pid,
-    status: () => call<ClusterStatus>(powers, client, control, 'GET', 'status'),
-    act: (action, target) => call<Acted>(powers, client, control, 'POST', 'act', { action, target }),
-    impair: (impairment) => call<ActiveImpairment>(powers, client, control, 'POST', 'impair', impairment),
-    mend: (ids) => call<number>(powers, client, control, 'POST', 'mend', { ids }),
+    status: () => call<ClusterStatus>(platform, client, control, 'GET', 'status'),
+    act: (action, target) => call<Acted>(platform, client, control, 'POST', 'act', { action, target }),
+    impair: (impairment) => call<ActiveImpairment>(platform, client, control, 'POST', 'impair', impairment),
+    mend: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),
     events: async (signal) => {
       const { status, body } = await client.request({
         method: 'GET',
@@ -57,16 +57,16 @@ export function connectControl(powers: ControlPowers, found: FoundCluster): Cont
       return body
     },
     stop: async () => {
-      await call<unknown>(powers, client, control, 'POST', 'stop')
+      await call<unknown>(platform, client, control, 'POST', 'stop')
     },
-    isAlive: () => readControlFile(powers, path) !== undefined,
+    isAlive: () => readControlFile(platform, path) !== undefined,
     close: () => client.close(),
   }
 }
 
 /** As `connectControl`. @throws CliError E_NOT_RUNNING */
-export function demandControl(powers: ControlPowers, found: FoundCluster): ControlClient {
-  const control = connectControl(powers, found)
+export function demandControl(platform: ControlPlatform, found: FoundCluster): ControlClient {
+  const control = connectControl(platform, found)
   if (control !== undefined) return control
   throw notRunning(found)
 }
@@ -98,14 +98,14 @@ function addressed(
 }
 
 async function call<T>(
-  powers: ControlPowers,
+  platform: ControlPlatform,
   client: HttpClient,
   control: ControlFile,
   method: string,
   path: string,
   body?: unknown,
 ): Promise<T> {
-  const { status, text } = await fetchText(powers, client, {
+  const { status, text } = await fetchText(platform, client, {
     method,
     ...addressed(control, path),
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),

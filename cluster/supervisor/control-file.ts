@@ -25,18 +25,18 @@ export function writeControlFile(files: Files, path: string, control: ControlFil
 
 /** The supervisor that runs now; undefined when there is none. */
 export function readControlFile(
-  powers: { readonly files: Files; readonly processes: Processes },
+  platform: { readonly files: Files; readonly processes: Processes },
   path: string,
 ): ControlFile | undefined {
-  if (!powers.files.exists(path)) return undefined
+  if (!platform.files.exists(path)) return undefined
   let parsed: unknown
   try {
-    parsed = JSON.parse(powers.files.readText(path))
+    parsed = JSON.parse(platform.files.readText(path))
   } catch {
     return undefined // being written, or torn by a crash
   }
   if (!isControlFile(parsed)) return undefined
-  return powers.processes.find(parsed.pid)?.startTicks === parsed.startTicks ? parsed : undefined
+  return platform.processes.find(parsed.pid)?.startTicks === parsed.startTicks ? parsed : undefined
 }
 
 function isControlFile(value: unknown): value is ControlFile {

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { refusalOf } from './control-guard.ts'
 
-const { crypto } = createNodePowers({ component: 'test', logLevel: 'silent' })
+const { crypto } = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 function statusOf(line: string, changed: Record<string, string> = {}): number {
   const [method = '', url = ''] = line.split(' ')

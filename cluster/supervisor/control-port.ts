@@ -1,7 +1,7 @@
 /** Opens the supervisor's port with a new token, and tells the verbs where it is. */
 import type { Dashboard } from '../../dashboard/index.ts'
 import { toHex } from '../../platform/hex.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
 import { clusterPaths } from '../cluster-file.ts'
 import type { FoundCluster } from '../location.ts'
@@ -12,7 +12,7 @@ import { listenControl } from './control-server.ts'
 import type { Supervisor } from './supervisor.ts'
 
 export interface ControlPortOptions {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly shell: Shell
   /** A client of the control port requested a stop. */
   readonly onStop: () => void
@@ -30,10 +30,10 @@ export interface ControlPort {
 }
 
 export async function openControlPort(
-  { powers, shell, onStop, loadConsistencyCheck }: ControlPortOptions,
+  { platform, shell, onStop, loadConsistencyCheck }: ControlPortOptions,
   running: FoundCluster & { readonly supervisor: Supervisor },
 ): Promise<ControlPort> {
-  const { network, crypto, files, processes } = powers
+  const { network, crypto, files, processes } = platform
   const { pid } = processes
   const startTicks = processes.find(pid)?.startTicks
   if (startTicks === undefined)
@@ -44,7 +44,7 @@ export async function openControlPort(
   const dashboard = async () => {
     if (isStopping) throw new CliError({ code: 'E_NOT_RUNNING', message: 'the cluster is stopping' })
     loading ??= import('../observer/cluster-dashboard.ts').then(async ({ clusterDashboard }) =>
-      clusterDashboard(powers, running, shell.root, await loadConsistencyCheck()),
+      clusterDashboard(platform, running, shell.root, await loadConsistencyCheck()),
     )
     return loading
   }
@@ -55,7 +55,7 @@ export async function openControlPort(
     await loaded?.close()
   }
 
-  const token = newToken(powers)
+  const token = newToken(platform)
   const listener = await listenControl({
     network,
     crypto,
@@ -78,6 +78,6 @@ export async function openControlPort(
   }
 }
 
-export function newToken({ crypto }: Pick<Powers, 'crypto'>): string {
+export function newToken({ crypto }: Pick<Platform, 'crypto'>): string {
   return toHex(crypto.randomBytes(16))
 }

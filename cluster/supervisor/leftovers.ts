@@ -23,17 +23,17 @@ const waitMaxMs = 5_000
  * `/proc`.
  */
 export function rememberChildren(
-  powers: { readonly files: Files; readonly processes: Processes },
+  platform: { readonly files: Files; readonly processes: Processes },
   path: string,
   children: readonly { readonly name: string; readonly pid: number }[],
   known: readonly RememberedChild[] = [],
 ): readonly RememberedChild[] {
   const remembered = children.flatMap(({ name, pid }) => {
     const found =
-      known.find((child) => child.name === name && child.pid === pid) ?? powers.processes.find(pid)
+      known.find((child) => child.name === name && child.pid === pid) ?? platform.processes.find(pid)
     return found === undefined ? [] : [{ name, pid, startTicks: found.startTicks }]
   })
-  powers.files.write(path, `${JSON.stringify(remembered)}\n`, { mode: 0o600 })
+  platform.files.write(path, `${JSON.stringify(remembered)}\n`, { mode: 0o600 })
   return remembered
 }
 
@@ -41,16 +41,16 @@ export function rememberChildren(
  * Ends what is left of an earlier run and waits until it is gone; gives the names of what was found alive.
  */
 export async function endLeftovers(
-  powers: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
+  platform: { readonly files: Files; readonly processes: Processes; readonly clock: Clock },
   path: string,
 ): Promise<readonly string[]> {
   const isAlive = (child: RememberedChild) =>
-    powers.processes.find(child.pid)?.startTicks === child.startTicks
-  const alive = readRemembered(powers.files, path).filter(isAlive)
-  for (const child of alive) powers.processes.kill(child.pid, 'SIGKILL')
-  const deadlineMs = powers.clock.monotonicMs() + waitMaxMs
+    platform.processes.find(child.pid)?.startTicks === child.startTicks
+  const alive = readRemembered(platform.files, path).filter(isAlive)
+  for (const child of alive) platform.processes.kill(child.pid, 'SIGKILL')
+  const deadlineMs = platform.clock.monotonicMs() + waitMaxMs
   while (alive.some(isAlive)) {
-    if (powers.clock.monotonicMs() > deadlineMs) {
+    if (platform.clock.monotonicMs() > deadlineMs) {
       throw new Error(
         `${alive
           .filter(isAlive)
@@ -58,7 +58,7 @@ export async function endLeftovers(
           .join(', ')} did not end after SIGKILL`,
       )
     }
-    await sleep(powers.clock, pollMs)
+    await sleep(platform.clock, pollMs)
   }
   return alive.map((child) => child.name)
 }

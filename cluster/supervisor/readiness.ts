@@ -8,7 +8,7 @@
  */
 import { sleep } from '../../platform/clock.ts'
 import type { HttpClient, TlsIdentity } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile, ProcessKind } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
 import { etcdReadyText } from '../etcd-engine.ts'
@@ -34,7 +34,7 @@ export interface Stage {
 }
 
 export interface ReadinessOptions {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly cluster: ClusterFile
   readonly supervisor: Supervisor
   readonly adminTls: TlsIdentity
@@ -52,16 +52,16 @@ export interface Readiness {
 
 /** Polls until every stage is reached, given up, or the time is over. @throws the signal's reason */
 export async function awaitReady(options: ReadinessOptions): Promise<Readiness> {
-  const { powers, supervisor } = options
-  const api = powers.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 5_000 })
+  const { platform, supervisor } = options
+  const api = platform.network.httpClient({ tls: options.adminTls, connectTimeoutMs: 5_000 })
   const stages = stagesOf(options, api)
-  const startMs = powers.clock.monotonicMs()
+  const startMs = platform.clock.monotonicMs()
   let stageStartMs = startMs
   try {
     for (const stage of stages) {
       for (;;) {
         const detail = await stage.reached(await supervisor.observe(stage.kinds))
-        const nowMs = powers.clock.monotonicMs()
+        const nowMs = platform.clock.monotonicMs()
         if (detail !== undefined) {
           options.onStage(stage.name, detail, nowMs - stageStartMs)
           stageStartMs = nowMs
@@ -71,7 +71,7 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
           const silent = unready(await supervisor.observe())
           return { missing: silent.length > 0 ? silent : [stage.name], timedOut: true }
         }
-        await sleep(powers.clock, pollMs, options.signal)
+        await sleep(platform.clock, pollMs, options.signal)
       }
     }
     return { missing: givenUp(await supervisor.observe()), timedOut: false }
@@ -167,13 +167,13 @@ async function readyNodes(
 }
 
 async function readApi(
-  { powers, cluster, signal }: ReadinessOptions,
+  { platform, cluster, signal }: ReadinessOptions,
   api: HttpClient,
   path: string,
 ): Promise<unknown> {
   try {
     const url = `${endpointOf(cluster)}${path}`
-    const { status, text } = await fetchText(powers, api, { url, timeoutMs: 5_000, signal })
+    const { status, text } = await fetchText(platform, api, { url, timeoutMs: 5_000, signal })
     return status === 200 ? JSON.parse(text) : undefined
   } catch {
     return undefined // the front or an apiserver is not there yet

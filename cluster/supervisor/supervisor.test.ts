@@ -2,7 +2,7 @@ import t from 'tap'
 import { silentLog } from '../../platform/log.ts'
 import { silentMetrics } from '../../platform/metrics.ts'
 import { type ByteSource, type Network, NetworkError } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { planCluster } from '../cluster-plan.ts'
 import { FakeClock, FakeFiles, FakeProcesses } from '../testing/fakes.ts'
@@ -81,7 +81,7 @@ async function running(answers: Answers) {
   const refused = () => {
     throw new Error('not in this test')
   }
-  const powers: Powers = {
+  const platform: Platform = {
     clock,
     processes,
     files: new FakeFiles(),
@@ -120,7 +120,7 @@ async function running(answers: Answers) {
     },
   }
   const supervisor = new Supervisor({
-    powers,
+    platform,
     cluster,
     dir: '/c',
     nodePath: '/node',

@@ -3,7 +3,7 @@
  * everything that a verb wants to know of or do to a running cluster goes through it (`control-server`).
  */
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { StoreClient } from '../../store/client/index.ts'
 import { CliError } from '../cli-error.ts'
 import {
@@ -46,7 +46,7 @@ export interface Acted {
 }
 
 export interface SupervisorOptions {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly cluster: ClusterFile
   readonly dir: string
   readonly nodePath: string
@@ -89,9 +89,9 @@ export class Supervisor {
 
   constructor(options: SupervisorOptions) {
     this.#options = options
-    this.#health = options.powers.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
+    this.#health = options.platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const { etcd } = options.cluster
-    this.#etcd = etcd && openEtcdEngine(options.powers, etcd)
+    this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
     const specs = options.cluster.processes
     this.#processes = new Map(specs.map((spec) => [spec.name, this.#supervise(spec)]))
     const peers = processesOfKind(options.cluster, 'store').map((spec) => [
@@ -99,7 +99,7 @@ export class Supervisor {
       formatAddress({ host: spec.host, port: portOf(spec, 'peer') }),
     ])
     this.impairments = new ImpairmentBoard({
-      clock: options.powers.clock,
+      clock: options.platform.clock,
       peers: Object.fromEntries(peers),
       tell: (member, request) => this.#askFaultPort(processNamed(options.cluster, member), 'impair', request),
     })
@@ -138,7 +138,7 @@ export class Supervisor {
 
   /** From `observations` of every process, where the caller has just made them. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
-    const { cluster, dir, powers } = this.#options
+    const { cluster, dir, platform } = this.#options
     return clusterStatus({
       cluster,
       dir,
@@ -147,7 +147,7 @@ export class Supervisor {
       observations: observations ?? (await this.observe()),
       etcd: await this.observeEtcd(),
       impairments: this.impairments.list(),
-      nowMs: powers.clock.monotonicMs(),
+      nowMs: platform.clock.monotonicMs(),
     })
   }
 
@@ -162,16 +162,16 @@ export class Supervisor {
       action,
       name,
       kind: spec.kind,
-      atMs: this.#options.powers.clock.wallMs(),
+      atMs: this.#options.platform.clock.wallMs(),
       pid: process.view().pid ?? null,
       role: member?.role ?? null,
       term: member?.term ?? null,
     }
     if (spec.kind === 'store' && ['kill', 'pause', 'cut'].includes(action))
-      this.#lastStoreFaultMs = this.#options.powers.clock.monotonicMs()
+      this.#lastStoreFaultMs = this.#options.platform.clock.monotonicMs()
     await this.#apply(action, spec, process)
     this.#remember()
-    this.#options.powers.log.info(`${action} ${name}, as asked`, { pid: acted.pid })
+    this.#options.platform.log.info(`${action} ${name}, as asked`, { pid: acted.pid })
     return acted
   }
 
@@ -200,7 +200,7 @@ export class Supervisor {
     const view = this.#process(spec.name).view()
     const health =
       view.phase === 'running' && !view.isPaused
-        ? await askHealth(this.#options.powers, this.#health, spec)
+        ? await askHealth(this.#options.platform, this.#health, spec)
         : undefined
     return { view: this.#process(spec.name).view(), health, isCut: this.#cut.has(spec.name) }
   }
@@ -243,9 +243,9 @@ export class Supervisor {
   }
 
   async #askFaultPort(spec: ProcessSpec, action: string, request?: unknown): Promise<string | undefined> {
-    const { powers, faultToken: token } = this.#options
+    const { platform, faultToken: token } = this.#options
     if (this.#process(spec.name).view().isPaused) return undefined
-    return actOn(powers, this.#health, { url: healthUrl(spec), action, token, request })
+    return actOn(platform, this.#health, { url: healthUrl(spec), action, token, request })
   }
 
   #demand(isDone: boolean, action: Action, spec: ProcessSpec): void {
@@ -296,7 +296,7 @@ export class Supervisor {
   }
 
   #supervise(spec: ProcessSpec): SupervisedProcess {
-    const { powers, cluster, dir, nodePath, entry, frontDescriptor } = this.#options
+    const { platform, cluster, dir, nodePath, entry, frontDescriptor } = this.#options
     const paths = clusterPaths(dir)
     const sharesFront = frontDescriptor !== undefined
     return new SupervisedProcess({
@@ -306,8 +306,8 @@ export class Supervisor {
       descriptors: spec.kind === 'front' && sharesFront ? [frontDescriptor] : [],
       env: this.#options.env,
       logFile: `${paths.logs}/${spec.name}.log`,
-      clock: powers.clock,
-      processes: powers.processes,
+      clock: platform.clock,
+      processes: platform.processes,
       onChange: () => this.#remember(),
       onUnaskedEnd: (reason, restartMs) => this.#tell(spec.name, reason, restartMs),
     })
@@ -326,18 +326,18 @@ export class Supervisor {
   #remember(): void {
     if (this.#isRemembering) return
     this.#isRemembering = true
-    this.#options.powers.clock.setTimer(0, () => {
+    this.#options.platform.clock.setTimer(0, () => {
       this.#isRemembering = false
       const running = this.views().flatMap(({ name, pid }) => (pid === undefined ? [] : [{ name, pid }]))
       try {
         const { children } = clusterPaths(this.#options.dir)
-        this.#remembered = rememberChildren(this.#options.powers, children, running, this.#remembered)
-        const { clock, files } = this.#options.powers
+        this.#remembered = rememberChildren(this.#options.platform, children, running, this.#remembered)
+        const { clock, files } = this.#options.platform
         const shown = hostProcessesOf(this.#options, this.views(), clock.wallMs() - clock.monotonicMs())
         files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
       } catch (error) {
         // A full disk must not end a running cluster; the next change tries again.
-        this.#options.powers.log.warn('the processes could not be written down', { error })
+        this.#options.platform.log.warn('the processes could not be written down', { error })
       }
     })
   }

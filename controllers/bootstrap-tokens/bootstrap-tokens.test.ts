@@ -56,7 +56,7 @@ t.test('cluster-info follows the tokens, and tokens go when they end', async (t)
   const { cluster } = world
   const metadata = { name: 'cluster-info', namespace: 'kube-public' }
   cluster.set(configMaps, { apiVersion: 'v1', kind: 'ConfigMap', metadata, data: { kubeconfig: 'text' } })
-  const wallMs = world.managers[0]?.process.powers.clock.wallMs() ?? 0
+  const wallMs = world.managers[0]?.process.platform.clock.wallMs() ?? 0
   cluster.set(secrets, tokenOf('abcdef', { expiration: formatTime(wallMs + 60_000) }))
   const keys = () => Object.keys(cluster.get(configMaps, 'kube-public', 'cluster-info')?.data ?? {})
   await world.until(() => keys().includes('jws-kubeconfig-abcdef'), 'the signature')

@@ -67,7 +67,7 @@ async function reconcile(context: ControllerContext, signal: AbortSignal): Promi
   const tokens = tokenInformer(context)
     .list()
     .flatMap((secret) => signingToken(secret, context.nowMs()) ?? [])
-  const data = signedData(map.data, tokens, context.powers.crypto)
+  const data = signedData(map.data, tokens, context.platform.crypto)
   if (data === map.data) return
   await context.client.resource(configMaps, namespace).update({ ...map, data }, { signal })
 }

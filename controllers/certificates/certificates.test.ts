@@ -4,7 +4,7 @@ import { formatTime } from '../../api/meta/time.ts'
 import type { CertificateSigningRequest, CertificateSigningRequestSpec } from '../../api/types.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { createAccountClients, createApiClient } from '../../client/index.ts'
-import type { CertificateWish } from '../../platform/crypto.ts'
+import type { CertificateOptions } from '../../platform/crypto.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { startControllerManager } from '../manager.ts'
 import { epochMs } from '../testing/objects.ts'
@@ -42,7 +42,7 @@ void t.test('approved requests are signed for as long as they ask, by the rules 
   t.equal(planSigning(requestOf({}), options).type, 'none')
   t.match(planSigning(requestOf({ expirationSeconds: 3600 }, approved), options), {
     type: 'sign',
-    wish: { usages: clientUsages, notBeforeMs: epochMs - 300_000, notAfterMs: epochMs + 3_600_000 },
+    requested: { usages: clientUsages, notBeforeMs: epochMs - 300_000, notAfterMs: epochMs + 3_600_000 },
   })
   const refused = (spec: Partial<CertificateSigningRequestSpec>, message: RegExp) =>
     t.match(planSigning(requestOf(spec, approved), options), { type: 'refuse', message })
@@ -84,9 +84,9 @@ void t.test('requests go an hour after their decision, and after a day without o
 void t.test('a kubelet that may renews its certificate by itself', async (t) => {
   const sim = new SimWorld(61n)
   const world = await new ServerWorld({ world: sim, identity: simIdentity, tokenKey: simTokenKey }).start()
-  const powers = world.powersOn('c1')
+  const platform = world.platformOn('c1')
   const servers = ['https://a1:6443']
-  const root = createApiClient(powers, {
+  const root = createApiClient(platform, {
     servers,
     tls: simIdentity('cluster-ca', 'system:kube-controller-manager'),
     userAgent: 'manager',
@@ -98,9 +98,9 @@ void t.test('a kubelet that may renews its certificate by itself', async (t) => 
     certificateAuthority: 'cluster-ca',
     userAgent: 'm',
   }
-  const accounts = createAccountClients(powers, account)
-  const wishes: CertificateWish[] = []
-  const manager = await startControllerManager(powers, {
+  const accounts = createAccountClients(platform, account)
+  const requested: CertificateOptions[] = []
+  const manager = await startControllerManager(platform, {
     identity: 'c1',
     client: root,
     clientOf: (name) => accounts.for(name),
@@ -110,8 +110,8 @@ void t.test('a kubelet that may renews its certificate by itself', async (t) => 
       'certificatesigningrequest-signing-controller',
     ],
     certificateSigner: {
-      sign: (wish) => {
-        wishes.push(wish)
+      sign: (options) => {
+        requested.push(options)
         // SEQUENCE { SEQUENCE {}, SEQUENCE {}, BIT STRING }: what the server asks of a certificate.
         const der = Buffer.from([0x30, 0x07, 0x30, 0x00, 0x30, 0x00, 0x03, 0x01, 0x00]).toString('base64')
         return Promise.resolve(`-----BEGIN CERTIFICATE-----\n${der}\n-----END CERTIFICATE-----\n`)
@@ -137,12 +137,12 @@ void t.test('a kubelet that may renews its certificate by itself', async (t) => 
   const user = { user: 'system:node:n1', groups: ['system:nodes'] }
   const made = await world.call('POST', requests, body, user)
   t.equal(made.status, 201, made.text)
-  await sim.runUntil(() => wishes.length > 0, 60_000)
+  await sim.runUntil(() => requested.length > 0, 60_000)
   await sim.run(2000)
   const found = (await world.call('GET', `${requests}/r`)).json['status']
   t.match(found?.['conditions'], [{ type: 'Approved', reason: 'AutoApproved' }])
   t.ok(found?.['certificate'])
-  t.equal(wishes.length, 1)
+  t.equal(requested.length, 1)
   await world.settle(manager.close())
   accounts.close()
   await world.close()

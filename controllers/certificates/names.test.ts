@@ -6,7 +6,7 @@ import { webcrypto } from 'node:crypto'
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509'
 import t from 'tap'
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createCertificateSigner } from '../../platform/node/certificate-signer.ts'
 import { createNodeNetwork } from '../../platform/node/network/index.ts'
 import { clientSigner } from './signers.ts'
@@ -22,7 +22,7 @@ async function requestFor(name: string): Promise<string> {
   return `${request.toString('pem')}\n`
 }
 
-const authority = await createAuthority({ commonName: 'cluster' })
+const authority = await createCa({ commonName: 'cluster' })
 const signer = createCertificateSigner(authority)
 
 async function certificateOf(request: string): Promise<string> {
@@ -37,7 +37,7 @@ async function certificateOf(request: string): Promise<string> {
     { nowMs: Date.now(), durationMs: signingDurationMsDefault },
   )
   if (plan.type !== 'sign') throw new Error(plan.type)
-  return await signer.sign(plan.wish)
+  return await signer.sign(plan.requested)
 }
 
 void t.test('a certificate names whom the request was judged for', async (t) => {

@@ -10,7 +10,7 @@ import { isConditionTrue } from '../../api/meta/conditions.ts'
 import { DerError } from '../../api/meta/der.ts'
 import type { CertificateSigningRequest } from '../../api/types.ts'
 import { keyOf } from '../../client/index.ts'
-import type { CertificateSigner, CertificateWish } from '../../platform/crypto.ts'
+import type { CertificateSigner, CertificateOptions } from '../../platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 import { isOwnSigner, signerProblem } from './signers.ts'
@@ -26,7 +26,7 @@ const shortMs = 8 * 3_600_000
 export type SigningPlan =
   | { readonly type: 'none' }
   | { readonly type: 'refuse'; readonly message: string }
-  | { readonly type: 'sign'; readonly wish: CertificateWish }
+  | { readonly type: 'sign'; readonly requested: CertificateOptions }
 
 /** What is to be done with a request now. Pure. */
 export function planSigning(
@@ -46,8 +46,8 @@ export function planSigning(
     if (problem !== undefined) return { type: 'refuse', message: problem }
     // Not the text that was sent: another reader might find another request in it than the one that was
     // judged.
-    const wish = { request: request.pem, usages, ...validity(spec.expirationSeconds, options) }
-    return { type: 'sign', wish }
+    const requested = { request: request.pem, usages, ...validity(spec.expirationSeconds, options) }
+    return { type: 'sign', requested }
   } catch (error) {
     if (!(error instanceof DerError)) throw error
     return { type: 'refuse', message: `unable to parse csr: ${error.message}` }
@@ -57,7 +57,7 @@ export function planSigning(
 function validity(
   expirationSeconds: number | undefined,
   { nowMs, durationMs }: { readonly nowMs: number; readonly durationMs: number },
-): Pick<CertificateWish, 'notBeforeMs' | 'notAfterMs'> {
+): Pick<CertificateOptions, 'notBeforeMs' | 'notAfterMs'> {
   const wanted = expirationSeconds === undefined ? durationMs : expirationSeconds * 1000
   const forMs = Math.min(Math.max(wanted, durationMsMin), durationMs)
   return {
@@ -96,7 +96,7 @@ async function reconcile(
   const status =
     plan.type === 'refuse'
       ? withFailure(request, plan.message, context.now())
-      : { ...request.status, certificate: btoa(await signer.sign(plan.wish)) }
+      : { ...request.status, certificate: btoa(await signer.sign(plan.requested)) }
   const resource = context.client.resource(certificateSigningRequests)
   await ignoreNotFound(resource.updateStatus({ ...request, status }, { signal }))
 }

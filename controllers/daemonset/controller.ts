@@ -44,7 +44,7 @@ export const daemonSetController: Controller = {
     const pods = context.informer(podResource)
     addOwnerIndexes(pods)
     addOwnerIndexes(context.informer(controllerRevisions))
-    const state = { context, expectations: new Expectations(context.powers.clock), failures: new Map() }
+    const state = { context, expectations: new Expectations(context.platform.clock), failures: new Map() }
     const queue = context.reconciler('daemonset', {
       reconcile: (key, signal) => reconcile(state, key, signal),
     })
@@ -107,7 +107,7 @@ async function reconcile(
     hash,
     nowMs: context.nowMs(),
     mayReplaceFailed: (nodeName) =>
-      (failures.get(`${key} ${nodeName}`)?.untilMs ?? 0) <= context.powers.clock.monotonicMs(),
+      (failures.get(`${key} ${nodeName}`)?.untilMs ?? 0) <= context.platform.clock.monotonicMs(),
   })
   if (!deepEqual(plan.status, set.status)) {
     await context.client
@@ -179,7 +179,7 @@ async function carryOut(
   for (const { pod, nodeName } of plan.failed) {
     const count = (failures.get(`${key} ${nodeName}`)?.count ?? 0) + 1
     const delayMs = Math.min(failedBackoffBaseMs * 2 ** Math.min(count - 1, 20), failedBackoffMaxMs)
-    failures.set(`${key} ${nodeName}`, { count, untilMs: context.powers.clock.monotonicMs() + delayMs })
+    failures.set(`${key} ${nodeName}`, { count, untilMs: context.platform.clock.monotonicMs() + delayMs })
     const message = `Found failed daemon pod ${set.metadata.namespace}/${pod.metadata.name} on node ${nodeName}, will try to kill it`
     recorder.event(set, 'Warning', 'FailedDaemonPod', message)
   }
@@ -191,7 +191,7 @@ async function carryOut(
 
 /** When the first back-off of this set ends. What failed long ago is forgotten. */
 function nextLookMs({ context, failures }: DaemonState, key: string): number | undefined {
-  const nowMs = context.powers.clock.monotonicMs()
+  const nowMs = context.platform.clock.monotonicMs()
   for (const [each, { untilMs }] of failures) if (nowMs - untilMs > failedBackoffMaxMs) failures.delete(each)
   const waits = [...failures]
     .filter(([each, { untilMs }]) => each.startsWith(`${key} `) && untilMs > nowMs)

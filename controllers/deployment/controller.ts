@@ -193,7 +193,7 @@ async function createSet(
     return undefined
   }
   const collisionCount = (deployment.status?.collisionCount ?? 0) + 1
-  context.powers.log.info('hash collision of a replica set', { name: found.metadata.name, collisionCount })
+  context.platform.log.info('hash collision of a replica set', { name: found.metadata.name, collisionCount })
   return { ...deployment.status, collisionCount }
 }
 

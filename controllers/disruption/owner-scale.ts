@@ -47,7 +47,7 @@ export async function ownerScale(
 
 /** A scale that cannot be read counts as none, so that the budget allows nothing meanwhile. */
 async function servedScale(
-  { client, signal, powers }: ControllerContext,
+  { client, signal, platform }: ControllerContext,
   owner: OwnerReference,
   namespace: string | undefined,
 ): Promise<OwnerScale | undefined> {
@@ -63,7 +63,7 @@ async function servedScale(
     return { uid: owner.uid, replicas: Number(valueAt(scale, ['spec', 'replicas']) ?? 0) }
   } catch (error) {
     signal.throwIfAborted()
-    powers.log.warn(`could not read the scale of ${owner.kind} ${owner.name}`, { error: messageOf(error) })
+    platform.log.warn(`could not read the scale of ${owner.kind} ${owner.name}`, { error: messageOf(error) })
     return undefined
   }
 }

@@ -9,7 +9,7 @@ import { accountOf } from '../accounts.ts'
 import type {
   ControllerContext,
   ControllerManagerConfig,
-  ControllerPowers,
+  ControllerPlatform,
   Reconciler,
 } from './controller.ts'
 
@@ -29,37 +29,37 @@ export interface RunningContext {
 
 /** A context whose background work runs in `tasks`. */
 export function createContext(
-  powers: ControllerPowers,
+  platform: ControllerPlatform,
   config: ControllerManagerConfig,
   tasks: TaskGroup,
 ): RunningContext {
-  const informers = createInformers(powers, config.client, tasks)
+  const informers = createInformers(platform, config.client, tasks)
   const recorders = new Map<string, EventRecorder>()
   const starters: (() => void)[] = []
   const shared: Omit<ControllerContext, 'client' | 'recorder'> = {
-    powers,
+    platform,
     config,
     signal: tasks.signal,
     informer: (resource, scope) => informers.for(resource, scope),
     reconciler: (name, reconciler) => {
-      const { clock, metrics } = powers
+      const { clock, metrics } = platform
       const queue = new WorkQueue({ clock, name, metrics, maxDelayMs: retryDelayMsMax })
       tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
-      starters.push(() => startWorkers({ powers, tasks, name, queue, reconciler }))
+      starters.push(() => startWorkers({ platform, tasks, name, queue, reconciler }))
       return queue
     },
     every: (name, periodMs, task) => {
       starters.push(() =>
         tasks.run(name, async (signal) => {
           while (!signal.aborted) {
-            await task(signal).catch((error: unknown) => report(powers, name, '', error))
-            await sleep(powers.clock, periodMs, signal).catch(() => {})
+            await task(signal).catch((error: unknown) => report(platform, name, '', error))
+            await sleep(platform.clock, periodMs, signal).catch(() => {})
           }
         }),
       )
     },
-    nowMs: () => powers.clock.wallMs(),
-    now: () => formatTime(powers.clock.wallMs()),
+    nowMs: () => platform.clock.wallMs(),
+    now: () => formatTime(platform.clock.wallMs()),
   }
   return {
     contextOf: (controller) => {
@@ -69,7 +69,7 @@ export function createContext(
         ...shared,
         client,
         recorder: (component) => {
-          const recorder = recorders.get(component) ?? createEventRecorder(powers, client, { component })
+          const recorder = recorders.get(component) ?? createEventRecorder(platform, client, { component })
           recorders.set(component, recorder)
           return recorder
         },
@@ -77,7 +77,7 @@ export function createContext(
     },
     start: async () => {
       informers.start()
-      const reminder = remind(powers, () => informers.missing())
+      const reminder = remind(platform, () => informers.missing())
       try {
         await informers.waitForSync(tasks.signal)
       } finally {
@@ -92,11 +92,11 @@ export function createContext(
 }
 
 /** Says every ten seconds which caches are still empty. */
-function remind(powers: ControllerPowers, missing: () => readonly string[]): Timer {
+function remind(platform: ControllerPlatform, missing: () => readonly string[]): Timer {
   let timer: Timer
   const arm = () => {
-    timer = powers.clock.setTimer(reminderMs, () => {
-      powers.log.warn('waiting for caches', { missing: missing() })
+    timer = platform.clock.setTimer(reminderMs, () => {
+      platform.log.warn('waiting for caches', { missing: missing() })
       arm()
     })
   }
@@ -105,20 +105,20 @@ function remind(powers: ControllerPowers, missing: () => readonly string[]): Tim
 }
 
 function startWorkers(options: {
-  powers: ControllerPowers
+  platform: ControllerPlatform
   tasks: TaskGroup
   name: string
   queue: WorkQueue
   reconciler: Reconciler
 }): void {
-  const { powers, tasks, name, queue, reconciler } = options
+  const { platform, tasks, name, queue, reconciler } = options
   const workers = reconciler.workers ?? workersDefault
   for (let worker = 0; worker < workers; worker += 1) {
     tasks.run(`${name} worker ${worker}`, async (signal) => {
       for (;;) {
         const key = await queue.next()
         if (key === undefined || signal.aborted) return
-        await work({ powers, name, queue, reconciler, key, signal })
+        await work({ platform, name, queue, reconciler, key, signal })
       }
     })
   }
@@ -126,21 +126,21 @@ function startWorkers(options: {
 
 /** One key: reconcile, then forget, look again later, or back off. */
 async function work(options: {
-  powers: ControllerPowers
+  platform: ControllerPlatform
   name: string
   queue: WorkQueue
   reconciler: Reconciler
   key: string
   signal: AbortSignal
 }): Promise<void> {
-  const { powers, name, queue, reconciler, key, signal } = options
+  const { platform, name, queue, reconciler, key, signal } = options
   try {
     const result = await reconciler.reconcile(key, signal)
     queue.forget(key)
     if (result?.requeueAfterMs !== undefined) queue.addAfter(key, result.requeueAfterMs)
   } catch (error) {
     if (signal.aborted) return
-    report(powers, name, key, error)
+    report(platform, name, key, error)
     queue.addRateLimited(key)
   } finally {
     queue.done(key)
@@ -148,14 +148,14 @@ async function work(options: {
 }
 
 /** The world's ordinary refusals are debug lines; the rest are warnings; programming errors are errors. */
-function report(powers: ControllerPowers, controller: string, key: string, error: unknown): void {
+function report(platform: ControllerPlatform, controller: string, key: string, error: unknown): void {
   const fields = { controller, key, error: messageOf(error) }
   if (isConflict(error) || isNotFound(error) || isAlreadyExists(error)) {
-    powers.log.debug('reconcile again', fields)
+    platform.log.debug('reconcile again', fields)
   } else if (error instanceof ApiError || error instanceof NetworkError) {
-    powers.log.warn('reconcile failed', fields)
+    platform.log.warn('reconcile failed', fields)
   } else {
-    powers.log.error('reconcile failed unexpectedly', {
+    platform.log.error('reconcile failed unexpectedly', {
       ...fields,
       stack: error instanceof Error ? error.stack : undefined,
     })

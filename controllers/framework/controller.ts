@@ -14,10 +14,10 @@ import type {
 import type { Resource } from '../../api/kind.ts'
 import type { IpFamily } from '../../api/meta/ip-address.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 
-export type ControllerPowers = Pick<
-  Powers,
+export type ControllerPlatform = Pick<
+  Platform,
   'clock' | 'random' | 'crypto' | 'network' | 'log' | 'metrics' | 'fatal'
 >
 
@@ -59,7 +59,7 @@ export interface Reconciler {
 }
 
 export interface ControllerContext {
-  readonly powers: ControllerPowers
+  readonly platform: ControllerPlatform
   /** With the rights of this controller. Informers are the manager's, and shared. */
   readonly client: ApiClient
   readonly config: ControllerManagerConfig

@@ -4,7 +4,7 @@ import { Expectations, expectationsTimeoutMs, uncertainGraceMs } from './expecta
 
 function fresh() {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'p', machine: world.machine('p') }).powers
+  const { clock } = world.startProcess({ name: 'p', machine: world.machine('p') }).platform
   return { world, expectations: new Expectations(clock) }
 }
 

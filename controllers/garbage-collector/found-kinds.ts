@@ -70,7 +70,7 @@ export class FoundKinds {
   }
 
   #watch(name: string, resource: Resource): void {
-    const { powers, client, signal } = this.#context
+    const { platform, client, signal } = this.#context
     const ending = new AbortController()
     this.#watches.set(name, ending)
     const options = {
@@ -80,7 +80,7 @@ export class FoundKinds {
       target: targetOf(this.#sink),
       resourceVersionOf: ({ metadata }: ApiObject) => metadata.resourceVersion ?? '',
     }
-    void withAnySignal([signal, ending.signal], (either) => runReflector(powers, options, either))
+    void withAnySignal([signal, ending.signal], (either) => runReflector(platform, options, either))
   }
 }
 

@@ -35,7 +35,7 @@ export const jobController: Controller = {
     addOwnerIndexes(pods)
     const state: JobState = {
       context,
-      expectations: new Expectations(context.powers.clock),
+      expectations: new Expectations(context.platform.clock),
       released: new Map(),
     }
     const queue = context.reconciler('job', { reconcile: (key, signal) => reconcile(state, key, signal) })

@@ -88,7 +88,7 @@ async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
 async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
   const { context, health } = monitor
   const name = node.metadata.name ?? ''
-  const monotonicMs = context.powers.clock.monotonicMs()
+  const monotonicMs = context.platform.clock.monotonicMs()
   const previous = health.get(name)
   const lease = context.informer(leases, { namespace: nodeLeaseNamespace }).get(nodeLeaseNamespace, name)
   const next = nextHealth(previous, { node, lease, monotonicMs })
@@ -154,13 +154,13 @@ function rateZones(monitor: Monitor, nodes: readonly Node[]): void {
   const wasAllDown = monitor.isAllDown
   monitor.isAllDown = states.length > 0 && states.every(({ state }) => state === 'FullDisruption')
   if (wasAllDown && !monitor.isAllDown) {
-    const seenMs = context.powers.clock.monotonicMs()
+    const seenMs = context.platform.clock.monotonicMs()
     for (const [name, known] of health) health.set(name, { ...known, seenMs })
   }
   for (const { zone, members, state } of states) {
     const rate = evictionRate(state, members.length)
     if (zones.get(zone)?.rate === rate) continue
-    zones.set(zone, { rate, bucket: new TokenBucket(context.powers.clock, { perSecond: rate, burst: 1 }) })
+    zones.set(zone, { rate, bucket: new TokenBucket(context.platform.clock, { perSecond: rate, burst: 1 }) })
   }
 }
 

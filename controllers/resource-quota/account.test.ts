@@ -68,7 +68,7 @@ class Model {
   readonly stored = new Map<string, QuotaObject>()
   readonly cached = new Map<string, QuotaObject>()
   readonly news: (() => void)[] = []
-  readonly underWay: string[] = []
+  readonly inFlight: string[] = []
   readonly account = new QuotaAccount([], epochMs)
   #names = 0
 
@@ -78,15 +78,15 @@ class Model {
       this.used += 1
       this.version += 1
       this.#names += 1
-      this.underWay.push(`p${this.#names}`)
+      this.inFlight.push(`p${this.#names}`)
     } else if (action === 'write') {
-      const name = this.underWay.shift()
+      const name = this.inFlight.shift()
       if (name !== undefined) this.#put(name)
-    } else if (action === 'fail') this.underWay.shift()
+    } else if (action === 'fail') this.inFlight.shift()
     else if (action === 'delete' && first !== undefined) this.#remove(first)
     else if (action === 'see') this.news.shift()?.()
     else if (action === 'sync') this.sync(false)
-    if (this.used < this.stored.size + this.underWay.length) throw new Error('the quota may be exceeded')
+    if (this.used < this.stored.size + this.inFlight.length) throw new Error('the quota may be exceeded')
   }
 
   sync(isSettled: boolean): void {
@@ -128,7 +128,7 @@ t.test('the quota is never exceeded however late the controller sees things, and
     fc.property(fc.array(actions, { maxLength: 200 }), (steps) => {
       const model = new Model()
       for (const step of steps) model.step(step)
-      while (model.underWay.length > 0) model.step('write')
+      while (model.inFlight.length > 0) model.step('write')
       while (model.news.length > 0) model.step('see')
       model.sync(true)
       if (model.used !== model.stored.size) throw new Error(`${model.used} for ${model.stored.size}`)

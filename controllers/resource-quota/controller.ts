@@ -84,7 +84,7 @@ async function reconcile(
     sinceMs: 0,
   }
   memories.set(key, memory)
-  const nowMs = context.powers.clock.monotonicMs()
+  const nowMs = context.platform.clock.monotonicMs()
   if (memory.resourceVersion !== quota.metadata.resourceVersion) {
     memory.resourceVersion = quota.metadata.resourceVersion
     memory.sinceMs = nowMs
@@ -114,7 +114,7 @@ async function write(
     try {
       const written = await resource.updateStatus({ ...quota, status: plan.status }, { signal })
       memory.resourceVersion = written.metadata.resourceVersion
-      memory.sinceMs = context.powers.clock.monotonicMs()
+      memory.sinceMs = context.platform.clock.monotonicMs()
     } catch (error) {
       // It may have been written: giving back twice would be worse than too late.
       if (isUncertain(error)) memory.account.settle(plan.credit)

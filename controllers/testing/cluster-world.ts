@@ -68,7 +68,7 @@ export class ClusterWorld {
 
   async startManager(identity: string): Promise<Manager> {
     const { process, client } = this.base.client(identity)
-    const manager = await startControllerManager(process.powers, {
+    const manager = await startControllerManager(process.platform, {
       identity,
       client,
       rootCa: 'CA',
@@ -209,7 +209,7 @@ function isSchedulable(node: Node): boolean {
 
 function epochOf({ servers }: TestWorld): number {
   const [first] = servers
-  return first ? first.powers.clock.wallMs() - Math.floor(first.powers.clock.monotonicMs()) : 0
+  return first ? first.platform.clock.wallMs() - Math.floor(first.platform.clock.monotonicMs()) : 0
 }
 
 export function namespaceOf(name: string): Namespace {

@@ -48,7 +48,7 @@ export const attachDetachController: Controller = {
     const queue = context.reconciler('attach-detach', {
       reconcile: (name, signal) => reconcile(context, waits, name, signal),
     })
-    const wishes = context.reconciler('volume-attachments', {
+    const requested = context.reconciler('volume-attachments', {
       reconcile: (name, signal) => fulfil(context, name, signal),
     })
     const told = context.reconciler('volumes-attached', {
@@ -60,12 +60,16 @@ export const attachDetachController: Controller = {
     }
     pods.onChange({ add: lookAtPod, update: (_, pod) => lookAtPod(pod), delete: lookAtPod })
     claims.onChange({ update: (_, claim) => enqueueVolumeOf(context, queue, keyOf(claim)) })
-    const lookAtWish = (attachment: VolumeAttachment) => {
-      wishes.add(keyOf(attachment))
+    const syncDesiredAttachment = (attachment: VolumeAttachment) => {
+      requested.add(keyOf(attachment))
       told.add(attachment.spec.nodeName)
       queue.add(attachment.spec.source.persistentVolumeName ?? '')
     }
-    attachments.onChange({ add: lookAtWish, update: (_, one) => lookAtWish(one), delete: lookAtWish })
+    attachments.onChange({
+      add: syncDesiredAttachment,
+      update: (_, one) => syncDesiredAttachment(one),
+      delete: syncDesiredAttachment,
+    })
   },
 }
 
@@ -81,7 +85,7 @@ async function reconcile(
   name: string,
   signal: AbortSignal,
 ): Promise<ReconcileResult | undefined> {
-  const nowMs = context.powers.clock.monotonicMs()
+  const nowMs = context.platform.clock.monotonicMs()
   const earlier = waits.get(name)
   const sinceMs = (nodeName: string) => earlier?.get(nodeName) ?? nowMs
   waits.delete(name)
@@ -119,7 +123,7 @@ function attachmentOf(
   nodeName: string,
 ): VolumeAttachment {
   const { driver = '', volumeHandle = '' } = spec?.csi ?? {}
-  const { crypto } = context.powers
+  const { crypto } = context.platform
   return {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'VolumeAttachment',

@@ -155,7 +155,7 @@ async function measure(
 }
 
 function capacityOf(
-  { powers }: ControllerContext,
+  { platform }: ControllerContext,
   measured: {
     readonly storageClass: StorageClass
     readonly segment: Segment
@@ -165,7 +165,7 @@ function capacityOf(
   const { storageClass, segment, answer } = measured
   const { provisioner: driver, metadata } = storageClass
   const storageClassName = metadata.name ?? ''
-  const id = toHex(powers.crypto.digest(JSON.stringify([driver, storageClassName, segment.labels])))
+  const id = toHex(platform.crypto.digest(JSON.stringify([driver, storageClassName, segment.labels])))
   const largest = answer.maximumVolumeSize?.value
   const bytes = (count: number) => formatQuantity(quantityOf(count, 'BinarySI'))
   return {

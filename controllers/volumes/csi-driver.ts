@@ -61,10 +61,10 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
 async function create(
   context: ControllerContext,
   driver: string,
-  wish: ProvisionRequest,
+  requested: ProvisionRequest,
   signal: AbortSignal,
 ): Promise<ProvisionedSpec> {
-  const { name, claim, storageClass, node } = wish
+  const { name, claim, storageClass, node } = requested
   const { parameters = {}, mountOptions } = storageClass
   const fsType = parameters[`${ownPrefix}fstype`]
   const { accessModes, volumeMode } = claim.spec ?? {}

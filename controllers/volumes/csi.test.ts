@@ -126,9 +126,9 @@ t.test('a volume of a driver is made, attached for its pod, detached and removed
   const spec = { volumes: [{ name: 'd', persistentVolumeClaim: { claimName: 'c' } }] }
   const { uid: _, resourceVersion: __, ...metadata } = podOf({ name: 'user' }).metadata
   world.cluster.set(pods, { ...podOf({ name: 'user', nodeName: 'n1', spec }), metadata })
-  const wishes = () => world.cluster.all(volumeAttachments)
-  await world.until(() => wishes()[0]?.status?.attached === true, 'the volume to be attached')
-  t.match(wishes(), [
+  const requested = () => world.cluster.all(volumeAttachments)
+  await world.until(() => requested()[0]?.status?.attached === true, 'the volume to be attached')
+  t.match(requested(), [
     {
       spec: { nodeName: 'n1' },
       status: { attachmentMetadata: { device: 'sdb' } },
@@ -139,7 +139,7 @@ t.test('a volume of a driver is made, attached for its pod, detached and removed
   await world.until(() => hangingOn() !== undefined, 'the node to tell of it')
   t.same(hangingOn(), [{ name: `kubernetes.io/csi/${driver}^disk-1`, devicePath: '' }])
   world.cluster.remove(pods, 'default', 'user')
-  await world.until(() => wishes().length === 0, 'the volume to be detached')
+  await world.until(() => requested().length === 0, 'the volume to be detached')
   await world.until(() => hangingOn() === undefined, 'the node to be rid of it')
   world.cluster.remove(persistentVolumeClaims, 'default', 'c')
   await world.until(() => world.cluster.all(persistentVolumes).length === 0, 'the volume to go')

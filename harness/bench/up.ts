@@ -64,7 +64,7 @@ export async function benchUp(options: BenchUpOptions): Promise<void> {
 /** From the command to the first pod that runs, as a watch of the API shows it. */
 async function deployToRunning(cluster: E2eCluster, user: User, run: number): Promise<number> {
   const name = `bench-${run}`
-  const { clock } = cluster.powers
+  const { clock } = cluster.platform
   const { resourceVersion } = await user.client.resource(pods, 'default').list()
   const watch = await user.client
     .resource(pods, 'default')
@@ -117,7 +117,7 @@ interface LoadResult {
 
 /** Writes through kubectl's address every 20 ms. */
 async function loadFor(cluster: E2eCluster, user: User, minutes: number): Promise<LoadResult> {
-  const { clock } = cluster.powers
+  const { clock } = cluster.platform
   const termOf = async () => Math.max(...(await cluster.status()).members.map((row) => row.term ?? 0))
   const before = await termOf()
   const target = user.client.resource(configMaps, 'default')

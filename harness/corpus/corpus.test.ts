@@ -1,11 +1,11 @@
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type Outcome, runBatch } from '../sim/batch.ts'
 import { readCorpus } from './corpus.ts'
 
 t.setTimeout(600_000)
 
-const { files, processes } = createNodePowers({ component: 'corpus', logLevel: 'error' })
+const { files, processes } = createNodePlatform({ component: 'corpus', logLevel: 'error' })
 const worker = { processes, node: process.execPath, script: 'dist/harness/sim/worker.js' }
 
 t.test(

@@ -163,7 +163,7 @@ void t.test('an expired client certificate is unauthorized, and the reason is na
     usages: ['client'],
     days: -0.5,
   })
-  const client = createApiClient(cluster.powers, {
+  const client = createApiClient(cluster.platform, {
     servers: [cluster.endpoint],
     tls: { certificateAuthority: authority.certificate, ...expired },
     userAgent: 'skedia-e2e',

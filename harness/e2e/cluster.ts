@@ -5,8 +5,8 @@
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { ChildProcess } from '../../platform/processes.ts'
 
 /** How a command ended. */
@@ -43,14 +43,14 @@ export interface Status {
 export class E2eCluster {
   readonly name: string
   readonly stateHome: string
-  readonly powers: Powers
+  readonly platform: Platform
   readonly #basePort: number
 
   constructor(name: string, basePort: number) {
     this.name = `e2e-${name}`
     this.stateHome = `${tmpdir()}/skedia-e2e-${process.getuid?.() ?? 0}`
     this.#basePort = basePort
-    this.powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+    this.platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
     mkdirSync(this.stateHome, { recursive: true })
   }
 
@@ -91,12 +91,12 @@ export class E2eCluster {
 
   /** Starts a program that runs on, with this cluster's environment. */
   spawn(command: string, args: readonly string[]): Promise<ChildProcess> {
-    return this.powers.processes.spawn({ command, args, env: this.#env })
+    return this.platform.processes.spawn({ command, args, env: this.#env })
   }
 
   /** Runs a program with this cluster's environment; never throws for an exit code. */
   async run(command: string, args: readonly string[]): Promise<CommandResult> {
-    const result = await this.powers.processes.run({
+    const result = await this.platform.processes.run({
       command,
       args,
       env: this.#env,
@@ -141,7 +141,7 @@ export class E2eCluster {
   /** Leaves nothing of the cluster. */
   async purge(): Promise<void> {
     if (existsSync(`${this.dir}/cluster.json`)) await this.mustSkedia('down', '--purge')
-    this.powers.files.remove(this.dir)
+    this.platform.files.remove(this.dir)
   }
 
   /** SIGKILL to every process of the cluster, the supervisor first. */
@@ -150,7 +150,7 @@ export class E2eCluster {
     const children: readonly { pid: number }[] = parsed(
       readFileSync(`${this.dir}/run/processes.json`, 'utf8'),
     )
-    for (const { pid } of [supervisor, ...children]) this.powers.processes.kill(pid, 'SIGKILL')
+    for (const { pid } of [supervisor, ...children]) this.platform.processes.kill(pid, 'SIGKILL')
   }
 
   /**
@@ -158,7 +158,7 @@ export class E2eCluster {
    * @throws saying what was waited for, and what was seen last
    */
   async waitFor<T>(what: string, timeoutMs: number, probe: () => Promise<T | undefined | false>): Promise<T> {
-    const { clock } = this.powers
+    const { clock } = this.platform
     const deadlineMs = clock.monotonicMs() + timeoutMs
     let last = 'nothing'
     for (;;) {

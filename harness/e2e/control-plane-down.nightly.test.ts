@@ -30,7 +30,7 @@ void t.test('a minute without a control plane', { timeout: testTimeoutMs }, asyn
 
   for (const name of ['m1', 'a1', 'c1', 'c2', 's1', 's2', 'f1'])
     await cluster.mustSkedia('kill', name, '--no-measure')
-  const { clock } = cluster.powers
+  const { clock } = cluster.platform
   const upAgainMs = clock.monotonicMs() + outageMs
   if (cluster.hasRealPods) {
     const [victim] = await crashOneContainer()
@@ -74,6 +74,6 @@ async function crashOneContainer(): Promise<readonly string[]> {
   const pid = Number(/"pid": (\d+)/.exec(state)?.[1])
   if (!readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('web'))
     throw new Error(`process ${pid} is not the container's`)
-  cluster.powers.processes.kill(pid, 'SIGKILL')
+  cluster.platform.processes.kill(pid, 'SIGKILL')
   return [id]
 }

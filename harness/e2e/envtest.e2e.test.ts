@@ -9,21 +9,21 @@ import t from 'tap'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
 import { readBody } from '../../apiserver/pipeline/read-body.ts'
-import { createAuthority, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createCa, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { end } from '../processes/children.ts'
 
 const dir = mkdtempSync(`${tmpdir()}/skedia-envtest-`)
 const [etcdUrl, port] = ['http://127.0.0.1:11471', 11_472]
 const definitions = '/apis/apiextensions.k8s.io/v1/customresourcedefinitions'
-const authority = await createAuthority({ commonName: 'envtest' })
+const authority = await createCa({ commonName: 'envtest' })
 const admin = await issueCertificate(authority, {
   commonName: 'admin',
   organizations: ['system:masters'],
   usages: ['client'],
   days: 1,
 })
-const { network } = createNodePowers({ component: 'test', logLevel: 'silent' })
+const { network } = createNodePlatform({ component: 'test', logLevel: 'silent' })
 const client = network.httpClient({ tls: { ...admin, isUnverified: true }, connectTimeoutMs: 10_000 })
 const children: ChildProcess[] = []
 t.teardown(async () => {

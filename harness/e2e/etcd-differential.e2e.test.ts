@@ -9,7 +9,7 @@ import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { type GrpcChannel, GrpcError } from '../../platform/grpc.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { pick, type Random, seededRandom } from '../../platform/random.ts'
 import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
@@ -21,7 +21,7 @@ t.setTimeout(300_000)
 type Json = Readonly<Record<string, unknown>>
 type Step = readonly [path: string, request: Json]
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const b = (text: string) => Buffer.from(text, 'latin1').toString('base64')
 const basePort = 22_900
 
@@ -87,7 +87,7 @@ async function watched(
   both: { readonly etcd: GrpcChannel; readonly ours: GrpcChannel },
   requests: readonly Json[],
 ) {
-  const { clock } = powers
+  const { clock } = platform
   const theirs = listen(both.etcd)
   const own = listen(both.ours)
   const lengthOf = ({ said }: typeof own) => said.answers.length + said.events.length
@@ -373,7 +373,7 @@ if (!hasEtcd()) {
 } else {
   const directory = `${tmpdir()}/skedia-e2e-differential`
   const open = (port: number) =>
-    powers.network.grpcChannel({
+    platform.network.grpcChannel({
       address: { host: '127.0.0.1', port },
       connectTimeoutMs: 5_000,
       messageBytesMax: 2 ** 30,
@@ -387,7 +387,7 @@ if (!hasEtcd()) {
       flags: ['--heartbeat-interval=50', '--election-timeout=500'],
     })
     await etcd.start(1)
-    const member = await startStoreMember(powers, {
+    const member = await startStoreMember(platform, {
       name: 'm1',
       dataDir: `${directory}/m1`,
       initialCluster: [{ name: 'm1', address: { host: '127.0.0.1', port: basePort + 11 } }],
@@ -403,7 +403,7 @@ if (!hasEtcd()) {
       const status = [await ask(channels.etcd, range('x')), await ask(channels.ours, range('x'))]
       return status.every((answer) => JSON.stringify(answer).includes('revision'))
     }
-    while (!(await areReady())) await sleep(powers.clock, 100)
+    while (!(await areReady())) await sleep(platform.clock, 100)
     const close = async () => {
       channels.etcd.close()
       channels.ours.close()

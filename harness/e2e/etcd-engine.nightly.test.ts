@@ -8,7 +8,7 @@ import t from 'tap'
 import { storageConformance } from '../../apiserver/storage/storage.conformance.ts'
 import { withDeadline } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { storeClientConformance } from '../../store/client/conformance/store-client.conformance.ts'
 import { createEtcdClient } from '../../store/client/index.ts'
 import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../processes/store-cluster.ts'
@@ -18,7 +18,7 @@ import { E2eCluster } from './cluster.ts'
 t.setTimeout(900_000)
 
 const cluster = new E2eCluster('etcd-engine', 21_700)
-const { powers } = cluster
+const { platform } = cluster
 const settleTimeoutMs = 60_000
 const members = [0, 1, 2]
 
@@ -30,7 +30,7 @@ async function restart(etcd: StoreCluster, member: number): Promise<void> {
 /** What never settles fails its test by name. */
 function inTime<T>(promise: Promise<T>): Promise<T> {
   const attempted = 'what the test waits for'
-  return withDeadline({ clock: powers.clock, timeoutMs: settleTimeoutMs, attempted }, (signal) =>
+  return withDeadline({ clock: platform.clock, timeoutMs: settleTimeoutMs, attempted }, (signal) =>
     Promise.race([
       promise,
       new Promise<never>((_resolve, reject) => {
@@ -43,14 +43,14 @@ function inTime<T>(promise: Promise<T>): Promise<T> {
 function conformance(name: string, etcd: StoreCluster, tls?: TlsIdentity): void {
   let runs = 0
   const connect = () =>
-    createEtcdClient(powers, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
+    createEtcdClient(platform, { endpoints: members.map((member) => etcd.clientAddress(member)), tls })
   const create = async () => {
     runs += 1
     const client = connect()
     return {
       client,
       connect,
-      clock: powers.clock,
+      clock: platform.clock,
       prefix: `/conformance/${runs}/`,
       settle: inTime,
       members: members.length,
@@ -127,7 +127,7 @@ async function aClusterOnIt(etcd: StoreCluster, files: TlsFiles): Promise<void> 
 
 /** An authority and one certificate, for servers and clients alike. */
 async function makeTls(dir: string): Promise<{ readonly files: TlsFiles; readonly identity: TlsIdentity }> {
-  const authority = await createAuthority({ commonName: 'e2e etcd ca' })
+  const authority = await createCa({ commonName: 'e2e etcd ca' })
   const leaf = await issueCertificate(authority, {
     commonName: 'e2e',
     organizations: [],

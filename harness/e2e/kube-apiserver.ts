@@ -9,8 +9,8 @@ import { type ClientHttp2Session, connect } from 'node:http2'
 import { request } from 'node:https'
 import { text } from 'node:stream/consumers'
 import { sleep } from '../../platform/clock.ts'
-import { createAuthority, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
-import type { Powers } from '../../platform/powers.ts'
+import { createCa, createTokenKey, issueCertificate } from '../../platform/node/certificates.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { end } from '../processes/children.ts'
 
 const readyTimeoutMs = 120_000
@@ -45,13 +45,13 @@ export interface Answer {
 }
 
 export class KubeApiserver {
-  readonly #powers: Powers
+  readonly #platform: Platform
   readonly #options: KubeApiserverOptions
   #tls = { ca: '', cert: '', key: '' }
   #child: ChildProcess | undefined
 
-  constructor(powers: Powers, options: KubeApiserverOptions) {
-    this.#powers = powers
+  constructor(platform: Platform, options: KubeApiserverOptions) {
+    this.#platform = platform
     this.#options = options
   }
 
@@ -108,7 +108,7 @@ export class KubeApiserver {
 
   async #makeKeys(): Promise<void> {
     const { dir, port } = this.#options
-    const authority = await createAuthority({ commonName: 'e2e kube ca' })
+    const authority = await createCa({ commonName: 'e2e kube ca' })
     const leaf = await issueCertificate(authority, {
       commonName: 'admin',
       organizations: ['system:masters'],
@@ -143,7 +143,7 @@ export class KubeApiserver {
   }
 
   async #untilReady(): Promise<void> {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     const deadlineMs = clock.monotonicMs() + readyTimeoutMs
     for (;;) {
       const status = await this.request('GET', '/readyz').then(

@@ -18,7 +18,7 @@ function storeClient() {
   const file: { processes: readonly { kind: string; host: string; ports: { client: number } }[] } = parsed(
     readFileSync(`${cluster.dir}/cluster.json`, 'utf8'),
   )
-  return createStoreClient(cluster.powers, {
+  return createStoreClient(cluster.platform, {
     endpoints: file.processes
       .filter((one) => one.kind === 'store')
       .map(({ host, ports }) => ({ host, port: ports.client })),

@@ -11,7 +11,7 @@ import { customResourceDefinitions } from '../../api/apiextensions/custom-resour
 import { anyKind } from '../../api/meta/kind-definition.ts'
 import { definitionOf } from '../../apiserver/custom-resources/definitions.fixture.ts'
 import { certificates, largeDefinition } from '../../apiserver/custom-resources/operators.fixture.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { end, start, untilListening } from '../processes/children.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
 import { User } from './user.ts'
@@ -30,7 +30,7 @@ const [manifests, webhookFiles] = [`${cluster.dir}/applied`, `${cluster.dir}/web
 const hostPort = 11_399
 const place = { group: 'operators.test', version: 'v1', namespace: 'default', plural: 'certificates' }
 const config = new k8s.KubeConfig()
-const authority = await createAuthority({ commonName: 'operators' })
+const authority = await createCa({ commonName: 'operators' })
 const kubectl = (line: string): Promise<string> => user.kubectl(...line.split(' '))
 
 async function injectBundle(configuration: string): Promise<void> {

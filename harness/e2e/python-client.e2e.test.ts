@@ -5,7 +5,7 @@
 import { execFile, execFileSync } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(120_000)
@@ -77,8 +77,8 @@ function hasClient(): boolean {
 
 if (hasClient()) {
   void t.test("Python's etcd3 finds what it expects of an etcd", async (t) => {
-    const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
-    const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-python`)
+    const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
+    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-python`)
     t.teardown(() => store.close())
     const { endpoint } = await store.start({
       program: 'skedia',

@@ -6,14 +6,14 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { hasKubectl } from './user.ts'
 
 t.setTimeout(600_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-kube-store`, basePort: 27_900 })
 const manyCount = 1_200
 const pageSize = 500
@@ -49,7 +49,7 @@ const crd = {
 
 /** Polls until `probe` holds; a probe that fails does not, and the last failure is told with the end. */
 async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
-  const { clock } = powers
+  const { clock } = platform
   const deadlineMs = clock.monotonicMs() + 60_000
   let last: unknown
   const holds = async () => probe()
@@ -185,7 +185,7 @@ if (binary === undefined || !hasKubectl()) {
   const missing = binary === undefined ? 'kube-apiserver' : 'kubectl'
   t.pass(`left out: there is no ${missing} on this machine`)
 } else {
-  const kube = new KubeApiserver(powers, {
+  const kube = new KubeApiserver(platform, {
     binary,
     dir: `${tmpdir()}/skedia-e2e-kube`,
     port: 27_910,

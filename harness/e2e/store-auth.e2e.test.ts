@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
 import { hasEtcd } from '../processes/store-member.ts'
@@ -11,11 +11,11 @@ import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(300_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const bytes = (text: string) => new TextEncoder().encode(text)
 
 function channelTo(port: number) {
-  return powers.network.grpcChannel({
+  return platform.network.grpcChannel({
     address: { host: '127.0.0.1', port },
     connectTimeoutMs: 5_000,
     messageBytesMax: 1024 * 1024,
@@ -23,7 +23,7 @@ function channelTo(port: number) {
 }
 
 void t.test('a JSON web token is taken until its time is over, then refused as etcd does', async (t) => {
-  const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-jwt`)
+  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-jwt`)
   t.teardown(() => store.close())
   const { privateKey, publicKey } = generateKeyPairSync('rsa', { modulusLength: 2048 })
   writeFileSync(`${store.dir}/priv.pem`, privateKey.export({ type: 'pkcs8', format: 'pem' }))
@@ -54,7 +54,7 @@ void t.test('a JSON web token is taken until its time is over, then refused as e
   const range = kv.RangeRequest.encode({ key: bytes('a') })
   t.ok(await call('KV/Range', range, token))
   await t.rejects(call('KV/Range', range), { code: 3, message: 'etcdserver: user name is empty' })
-  await sleep(powers.clock, 7_000)
+  await sleep(platform.clock, 7_000)
   await t.rejects(call('KV/Range', range, token), { code: 16, message: 'etcdserver: invalid auth token' })
 })
 
@@ -64,7 +64,7 @@ if (!hasEtcd()) {
   void t.test(
     'a session of etcdctl: users, roles, auth on, what is refused and what is not, auth off',
     async (t) => {
-      const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-auth`)
+      const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auth`)
       t.teardown(() => store.close())
       const { endpoint } = await store.start({
         program: 'skedia',

@@ -12,13 +12,13 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(300_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const dir = `${tmpdir()}/skedia-e2e-doors`
 const store = new StoreCluster({ dir, basePort: 27_700 })
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -27,7 +27,7 @@ const putOf = (key: string, value: Uint8Array) => ({
   success: [{ type: 'put' as const, key: bytes(key), value }],
   failure: [],
 })
-const client = createEtcdClient(powers, { endpoints: [store.clientAddress(0)] })
+const client = createEtcdClient(platform, { endpoints: [store.clientAddress(0)] })
 
 t.before(() => store.start(1))
 t.teardown(async () => {
@@ -36,7 +36,7 @@ t.teardown(async () => {
 })
 
 async function until(what: string, probe: () => Promise<boolean> | boolean): Promise<void> {
-  const { clock } = powers
+  const { clock } = platform
   const deadlineMs = clock.monotonicMs() + 60_000
   while (!(await probe())) {
     if (clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
@@ -56,7 +56,7 @@ async function serves(on: StoreClient = client): Promise<boolean> {
 function shout({ host, port }: Address, noise: Uint8Array): Promise<'closed' | 'left open'> {
   return new Promise((resolve) => {
     const socket = connect(port, host, () => socket.write(noise))
-    const timer = powers.clock.setTimer(3_000, () => {
+    const timer = platform.clock.setTimer(3_000, () => {
       socket.destroy()
       resolve('left open')
     })
@@ -246,7 +246,7 @@ void t.test('a full disk refuses writes, keeps reads, and is well again when the
     return
   }
   const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })
-  const user = createEtcdClient(powers, { endpoints: [small.clientAddress(0)] })
+  const user = createEtcdClient(platform, { endpoints: [small.clientAddress(0)] })
   t.teardown(async () => {
     await user.close()
     await small.close()

@@ -7,13 +7,13 @@ import { execFile } from 'node:child_process'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createStoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 
 t.setTimeout(240_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const encode = (text: string) => new TextEncoder().encode(text)
 
 function skedia(...args: readonly string[]): Promise<{ readonly code: number; readonly stdout: string }> {
@@ -25,10 +25,10 @@ function skedia(...args: readonly string[]): Promise<{ readonly code: number; re
 }
 
 async function until(what: string, probe: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = powers.clock.monotonicMs() + 60_000
+  const deadlineMs = platform.clock.monotonicMs() + 60_000
   while (!(await probe())) {
-    if (powers.clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
-    await sleep(powers.clock, 100)
+    if (platform.clock.monotonicMs() > deadlineMs) throw new Error(`${what}: not within a minute`)
+    await sleep(platform.clock, 100)
   }
 }
 
@@ -38,7 +38,7 @@ void t.test(
     const store = new StoreCluster({ dir: `${tmpdir()}/skedia-e2e-members`, basePort: 27_700 })
     t.teardown(() => store.close())
     await store.start(3)
-    const client = createStoreClient(powers, {
+    const client = createStoreClient(platform, {
       endpoints: [0, 1, 2].map((index) => store.clientAddress(index)),
       tls: undefined,
     })

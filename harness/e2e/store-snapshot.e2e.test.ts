@@ -1,12 +1,12 @@
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(300_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const root = ['--user', 'root:rootpw']
 
 /** Keys with history, a lease, a compaction, users. */
@@ -37,7 +37,7 @@ if (!hasEtcd()) {
   void t.test(
     "etcd's snapshot, restored, is served by three members with the same keys and users",
     async (t) => {
-      const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-from-etcd`)
+      const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-from-etcd`)
       t.teardown(() => store.close())
       const etcd = await store.start({
         program: 'etcd',
@@ -89,7 +89,7 @@ if (!hasEtcd()) {
   void t.test(
     'our snapshot, restored by etcdctl, is served by a real etcd with the same keys and users',
     async (t) => {
-      const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-to-etcd`)
+      const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-to-etcd`)
       t.teardown(() => store.close())
       const skedia = await store.start({
         program: 'skedia',

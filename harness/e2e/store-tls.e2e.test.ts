@@ -3,14 +3,14 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
 
 t.setTimeout(120_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const names = ['m1', 'm2', 'm3']
 const clientPort = (index: number) => 21_610 + index
 const peerPort = (index: number) => 21_620 + index
@@ -20,7 +20,7 @@ const range = new Uint8Array([10, 1, 97])
 
 /** An authority of its own and what it issues, written over what was there. */
 async function writeCertificates(dir: string): Promise<TlsIdentity> {
-  const authority = await createAuthority({ commonName: 'store' })
+  const authority = await createCa({ commonName: 'store' })
   const issue = (commonName: string) =>
     issueCertificate(authority, {
       commonName,
@@ -63,11 +63,11 @@ async function call(
   tls: Partial<TlsIdentity>,
   path: string,
   message: Uint8Array,
-  patienceMs = 20_000,
+  waitMsMax = 20_000,
 ) {
-  const deadlineMs = powers.clock.monotonicMs() + patienceMs
+  const deadlineMs = platform.clock.monotonicMs() + waitMsMax
   for (;;) {
-    const channel = powers.network.grpcChannel({
+    const channel = platform.network.grpcChannel({
       address: { host: '127.0.0.1', port },
       tls,
       connectTimeoutMs: 2_000,
@@ -76,8 +76,8 @@ async function call(
     try {
       return await channel.unary(path, message, { timeoutMs: 5_000 })
     } catch (error) {
-      if (powers.clock.monotonicMs() > deadlineMs) throw error
-      await sleep(powers.clock, 100)
+      if (platform.clock.monotonicMs() > deadlineMs) throw error
+      await sleep(platform.clock, 100)
     } finally {
       channel.close()
     }
@@ -87,7 +87,7 @@ async function call(
 void t.test(
   'three members under TLS take new certificates of a new authority without a restart',
   async (t) => {
-    const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-tls`)
+    const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-tls`)
     t.teardown(() => store.close())
     const pki = `${store.dir}/pki`
     mkdirSync(pki)
@@ -107,7 +107,7 @@ void t.test(
     await t.rejects(call(clientPort(0), nobody, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
     const second = await writeCertificates(pki)
-    await sleep(powers.clock, 1_200) // what was read of a file counts as fresh for a second
+    await sleep(platform.clock, 1_200) // what was read of a file counts as fresh for a second
     t.ok((await call(clientPort(1), second, '/etcdserverpb.KV/Range', range)).length > 40)
     await t.rejects(call(clientPort(1), first, '/etcdserverpb.KV/Range', range, 0), { code: 14 })
 
@@ -115,7 +115,7 @@ void t.test(
     await start(0)
     const answer = await call(clientPort(0), second, '/etcdserverpb.KV/Range', range)
     t.ok(answer.length > 40, 'its peers, which were not restarted, trust it by the new authority')
-    const http = powers.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
+    const http = platform.network.httpClient({ tls: second, connectTimeoutMs: 2_000 })
     const health = await http.request({ method: 'GET', url: `https://127.0.0.1:${clientPort(0)}/health` })
     t.equal(health.status, 200)
     health.body.cancel()
@@ -129,7 +129,7 @@ void t.test(
 )
 
 void t.test('a member with --auto-tls encrypts with a certificate that it made and keeps', async (t) => {
-  const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-auto-tls`)
+  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-auto-tls`)
   t.teardown(() => store.close())
   const start = () =>
     store.start({
@@ -157,7 +157,7 @@ void t.test('a member with --auto-tls encrypts with a certificate that it made a
 })
 
 void t.test('flags that cannot work end the command with 64 and name themselves', async (t) => {
-  const store = new StoreProcesses(powers, `${tmpdir()}/skedia-e2e-store-flags`)
+  const store = new StoreProcesses(platform, `${tmpdir()}/skedia-e2e-store-flags`)
   t.teardown(() => store.close())
   const dataDir = `--data-dir=${store.dir}/m1`
   t.match(await store.skedia('store', dataDir, '--listen-client-urls=https://127.0.0.1:21690'), {

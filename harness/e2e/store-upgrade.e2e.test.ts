@@ -8,11 +8,11 @@ import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 
 t.setTimeout(120_000)
 
-const powers = createNodePowers({ component: 'e2e', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'e2e', logLevel: 'silent' })
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
 /** The members by name, with the ports that their directories remember. */
@@ -50,7 +50,7 @@ async function countKeys(port: number, login: boolean): Promise<number> {
     } catch {
       // It does not listen yet.
     }
-    await sleep(powers.clock, 50)
+    await sleep(platform.clock, 50)
   }
   throw new Error(`the store on port ${port} did not answer`)
 }
@@ -62,7 +62,7 @@ for (const [name, { members, initial, keys }] of Object.entries(directories)) {
     execFileSync('tar', ['-xzf', `harness/e2e/upgrade/store-${name}.tar.gz`, '-C', folder])
     const started = await Promise.all(
       Object.entries(members).map(([member, [client, peer]]) =>
-        powers.processes.spawn({
+        platform.processes.spawn({
           command: process.execPath,
           args: [
             ...['bin/skedia.js', 'store', '--name', member, '--data-dir', `${folder}/${name}/${member}`],

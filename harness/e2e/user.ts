@@ -34,7 +34,7 @@ export class User {
   get client(): ApiClient {
     if (this.#client === undefined) {
       const read = (name: string) => readFileSync(`${this.#cluster.dir}/pki/${name}`, 'utf8')
-      this.#client = createApiClient(this.#cluster.powers, {
+      this.#client = createApiClient(this.#cluster.platform, {
         servers: [this.#cluster.endpoint],
         tls: {
           certificateAuthority: read('ca.crt'),

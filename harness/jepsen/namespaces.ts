@@ -7,13 +7,13 @@
  *                           └── m2 .2
  */
 import type { MemberLink } from '../../cluster/faults/impairment.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { Undo } from './subject.ts'
 
 const timeoutMs = 30_000
 
 export class Namespaces {
-  readonly #processes: Powers['processes']
+  readonly #processes: Platform['processes']
   readonly #members: readonly string[]
   /** Of the bridge's namespace and of the host's link. */
   readonly #name: string
@@ -21,7 +21,7 @@ export class Namespaces {
   #subnet = ''
   #cuts = 0
 
-  constructor(processes: Powers['processes'], members: readonly string[]) {
+  constructor(processes: Platform['processes'], members: readonly string[]) {
     this.#processes = processes
     this.#members = members
     this.#name = `skcheck${processes.pid}`

@@ -12,7 +12,7 @@ import { SupervisedProcess } from '../../cluster/supervisor/supervised-process.t
 import { defined } from '../../platform/assert.ts'
 import { toHex } from '../../platform/hex.ts'
 import { type Address, formatAddress, type HttpClient } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../store/client/index.ts'
 import { FakeTime, findFakeTime } from './fake-time.ts'
 import { Namespaces } from './namespaces.ts'
@@ -43,8 +43,8 @@ export const portsPerMember: number = ports.length
  * Resolves when the processes exist. Leaves nothing behind when it fails.
  * @throws ProcessError, FilesError
  */
-export async function startOwnMembers(powers: Powers, options: OwnMembersOptions): Promise<Subject> {
-  const members = new OwnMembers(powers, options)
+export async function startOwnMembers(platform: Platform, options: OwnMembersOptions): Promise<Subject> {
+  const members = new OwnMembers(platform, options)
   try {
     await members.start()
     return members
@@ -59,7 +59,7 @@ class OwnMembers implements Subject {
   readonly members: readonly string[]
   readonly isShared = false
   readonly isCompacted: boolean
-  readonly #powers: Powers
+  readonly #platform: Platform
   readonly #options: OwnMembersOptions
   readonly #dir: string
   readonly #token: string
@@ -71,24 +71,24 @@ class OwnMembers implements Subject {
   readonly #excused = new Map<string, number>()
   #board: ImpairmentBoard | undefined
 
-  constructor(powers: Powers, options: OwnMembersOptions) {
+  constructor(platform: Platform, options: OwnMembersOptions) {
     const { program, count, hasNamespaces, shell } = options
-    const secret = (bytes: number): string => toHex(powers.crypto.randomBytes(bytes))
+    const secret = (bytes: number): string => toHex(platform.crypto.randomBytes(bytes))
     this.members = Array.from({ length: count }, (_, index) => `m${index + 1}`)
     this.title = `new ${program} members ${this.members.join(' ')} ${hasNamespaces ? 'in network namespaces' : 'on loopback'}`
     // A control must be free of known bugs: etcd 3.4.23 drops a delete from a watch that starts at the
     // compact revision.
     this.isCompacted = program === 'skedia'
-    this.#powers = powers
+    this.#platform = platform
     this.#options = options
     this.#dir = `${shell.env['TMPDIR'] ?? '/tmp'}/skedia-check-${secret(6)}`
     this.#token = secret(16)
-    this.#http = powers.network.httpClient({ connectTimeoutMs: 1_000 })
-    this.#namespaces = hasNamespaces ? new Namespaces(powers.processes, this.members) : undefined
+    this.#http = platform.network.httpClient({ connectTimeoutMs: 1_000 })
+    this.#namespaces = hasNamespaces ? new Namespaces(platform.processes, this.members) : undefined
   }
 
   async start(): Promise<void> {
-    const { files, clock } = this.#powers
+    const { files, clock } = this.#platform
     const { families } = this.#options
     files.makeDirectory(this.#dir, { mode: 0o700 })
     files.write(`${this.#dir}/fault-token`, this.#token)
@@ -108,7 +108,7 @@ class OwnMembers implements Subject {
       const time =
         library === undefined ? undefined : new FakeTime(files, { library, offsetFile: `${home}.time` })
       time?.shift(0)
-      const disk = families.includes('full-disk') ? await mountSmallDisk(this.#powers, home) : undefined
+      const disk = families.includes('full-disk') ? await mountSmallDisk(this.#platform, home) : undefined
       this.#started.set(name, { process: this.#supervise(name, time), disk, time })
     }
     await Promise.all(this.members.map((name) => this.act('start', name)))
@@ -119,7 +119,7 @@ class OwnMembers implements Subject {
       this.#address(name, 'client'),
     )
     const isNative = member === undefined && this.#options.program === 'skedia'
-    return (isNative ? createStoreClient : createEtcdClient)(this.#powers, { endpoints, tls: undefined })
+    return (isNative ? createStoreClient : createEtcdClient)(this.#platform, { endpoints, tls: undefined })
   }
 
   async act(action: Parameters<Subject['act']>[0], member: string): Promise<void> {
@@ -149,7 +149,7 @@ class OwnMembers implements Subject {
     this.#started.clear()
     await Promise.all(members.map((member) => member.process.kill()))
     await Promise.all([this.#namespaces?.remove(), ...members.map(async ({ disk }) => disk?.unmount())])
-    this.#powers.files.remove(this.#dir)
+    this.#platform.files.remove(this.#dir)
   }
 
   async #fillDisk(name: string): Promise<Undo> {
@@ -162,12 +162,12 @@ class OwnMembers implements Subject {
   }
 
   #complaintsOfSpace(name: string): number {
-    return this.#powers.files.readText(this.logFileOf(name)).match(/ENOSPC|no space left/gi)?.length ?? 0
+    return this.#platform.files.readText(this.logFileOf(name)).match(/ENOSPC|no space left/gi)?.length ?? 0
   }
 
   #shiftTime(name: string, offsetMs: number): Undo {
     const time = defined(this.#member(name).time, 'fake time')
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     time.shift(offsetMs)
     return async () => {
       const askedMs = clock.wallMs()
@@ -179,7 +179,7 @@ class OwnMembers implements Subject {
   }
 
   #supervise(name: string, time: FakeTime | undefined): SupervisedProcess {
-    const { clock, processes } = this.#powers
+    const { clock, processes } = this.#platform
     const [command = '', ...args] = [
       ...(this.#namespaces?.commandPrefix(name) ?? []),
       ...(time?.commandPrefix ?? []),
@@ -234,7 +234,7 @@ class OwnMembers implements Subject {
   }
 
   #askFaultPort(name: string, action: string, request?: unknown): Promise<string | undefined> {
-    return actOn(this.#powers, this.#http, {
+    return actOn(this.#platform, this.#http, {
       url: this.#url(name, 'health'),
       action,
       token: this.#token,

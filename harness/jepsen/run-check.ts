@@ -5,7 +5,7 @@
 import { CliError } from '../../cluster/cli-error.ts'
 import { lastLines } from '../../cluster/supervisor/log-files.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { seededRandom, uuid } from '../../platform/random.ts'
 import { StoreError } from '../../store/client/index.ts'
 import { checkHistory } from '../checkers/check-history.ts'
@@ -35,18 +35,18 @@ interface CheckPlan {
   readonly onWarning: (warning: string) => void
 }
 
-type CheckPowers = Pick<Powers, 'clock' | 'random' | 'files'>
+type CheckPlatform = Pick<Platform, 'clock' | 'random' | 'files'>
 
-const patienceMs = 60_000
+const waitMsMax = 60_000
 const pollMs = 100
 /** The history is held in memory: long runs and many clients go slower to stay below this. */
 const turnsMax = 150_000
 const logLinesMax = 40
 
 /** @throws CliError E_NOT_READY when not all members come to follow a leader before the first fault */
-export async function runCheck(powers: CheckPowers, subject: Subject, plan: CheckPlan): Promise<Run> {
-  const zeroMs = powers.clock.monotonicMs()
-  const clock: Clock = { ...powers.clock, monotonicMs: () => powers.clock.monotonicMs() - zeroMs }
+export async function runCheck(platform: CheckPlatform, subject: Subject, plan: CheckPlan): Promise<Run> {
+  const zeroMs = platform.clock.monotonicMs()
+  const clock: Clock = { ...platform.clock, monotonicMs: () => platform.clock.monotonicMs() - zeroMs }
   const { members } = subject
   const sampler = new Sampler(clock, subject)
   const nemesis = new Nemesis({ clock, subject, sampler, signal: plan.signal, onStrike: plan.onStrike })
@@ -54,7 +54,7 @@ export async function runCheck(powers: CheckPowers, subject: Subject, plan: Chec
   const sampling = sampler.run(done.signal)
   const logs = (): readonly string[] =>
     members.flatMap((member) =>
-      lastLines(powers.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
+      lastLines(platform.files, subject.logFileOf(member), logLinesMax).map((line) => `${member} ${line}`),
     )
   let history: History
   try {
@@ -63,10 +63,10 @@ export async function runCheck(powers: CheckPowers, subject: Subject, plan: Chec
       sampler.inRole('leader').length + sampler.inRole('follower').length < members.length
     ) {
       const [crash] = await subject.crashes()
-      if (crash !== undefined || clock.monotonicMs() > patienceMs) throw notReady(crash, logs())
+      if (crash !== undefined || clock.monotonicMs() > waitMsMax) throw notReady(crash, logs())
       await sleep(clock, pollMs)
     }
-    history = await record({ ...powers, clock }, subject, nemesis, plan)
+    history = await record({ ...platform, clock }, subject, nemesis, plan)
   } finally {
     done.abort()
     await sampling
@@ -106,7 +106,7 @@ export async function runCheck(powers: CheckPowers, subject: Subject, plan: Chec
 }
 
 async function record(
-  { clock, random }: CheckPowers,
+  { clock, random }: CheckPlatform,
   subject: Subject,
   nemesis: Nemesis,
   plan: CheckPlan,
@@ -142,7 +142,7 @@ async function record(
     await sleep(clock, pollMs)
   }
   await striking
-  const history = await workload.finish({ timeoutMs: patienceMs })
+  const history = await workload.finish({ timeoutMs: waitMsMax })
   if (isShared) await removeKeys(subject, prefix, plan.onWarning)
   return history
 }
@@ -173,7 +173,7 @@ function idleness({ operations }: History, strikes: readonly Strike[]): readonly
 
 function notReady(crash: string | undefined, log: readonly string[]): CliError {
   const found = [
-    crash ?? `not all members follow a leader after ${patienceMs / 1000} s`,
+    crash ?? `not all members follow a leader after ${waitMsMax / 1000} s`,
     ...log.slice(-5),
   ].join('\n    ')
   return new CliError({ code: 'E_NOT_READY', message: 'cannot begin the check', found })

@@ -6,15 +6,15 @@ import type { FoundCluster } from '../../cluster/location.ts'
 import { clusterIdentity } from '../../cluster/pki.ts'
 import { demandControl } from '../../cluster/supervisor/control-client.ts'
 import { assert } from '../../platform/assert.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { createEtcdClient, createStoreClient } from '../../store/client/index.ts'
 import { impairThrough, type Subject } from './subject.ts'
 
 /** @throws CliError when it does not run, or when a member is killed, paused or cut already */
-export async function openRunningCluster(powers: Powers, found: FoundCluster): Promise<Subject> {
+export async function openRunningCluster(platform: Platform, found: FoundCluster): Promise<Subject> {
   const { cluster, dir } = found
   const specs = processesOfKind(cluster, 'store')
-  const control = demandControl(powers, found)
+  const control = demandControl(platform, found)
   const before = (await control.status()).members
   const broken = before.filter(({ role, cut }) => cut || role === 'down' || role === 'paused')
   if (broken.length > 0) {
@@ -28,7 +28,7 @@ export async function openRunningCluster(powers: Powers, found: FoundCluster): P
       })),
     })
   }
-  const tls = clusterIdentity(powers.files, dir, 'admin-store', 'store-ca')
+  const tls = clusterIdentity(platform.files, dir, 'admin-store', 'store-ca')
   return {
     title: `cluster ${cluster.name}, members ${specs.map(({ name }) => name).join(' ')}`,
     members: specs.map(({ name }) => name),
@@ -38,7 +38,7 @@ export async function openRunningCluster(powers: Powers, found: FoundCluster): P
       const endpoints = specs
         .filter(({ name }) => name === (member ?? name))
         .map((spec) => ({ host: spec.host, port: portOf(spec, 'client') }))
-      return (member === undefined ? createStoreClient : createEtcdClient)(powers, { endpoints, tls })
+      return (member === undefined ? createStoreClient : createEtcdClient)(platform, { endpoints, tls })
     },
     act: (action, member) => control.act(action, member),
     harm: (harm) => {

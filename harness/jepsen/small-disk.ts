@@ -1,5 +1,5 @@
 /** An ext4 file system in a sparse file, which can be filled without harm to the machine. Needs root. */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 
 export interface SmallDisk {
   /** Takes all free space. @returns the function that gives it back */
@@ -13,7 +13,7 @@ const timeoutMs = 60_000
 
 /** Mounts a new one at `directory`; its image lies beside it. @throws ProcessError */
 export async function mountSmallDisk(
-  { processes, files }: Pick<Powers, 'processes' | 'files'>,
+  { processes, files }: Pick<Platform, 'processes' | 'files'>,
   directory: string,
 ): Promise<SmallDisk> {
   const image = `${directory}.img`

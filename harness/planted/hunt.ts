@@ -1,7 +1,7 @@
 /** Plants one bug and runs seeds 1, 2, 3 … until one is violated or the time is up. */
 import { mkdtempSync, rmSync } from 'node:fs'
 import { resolve } from 'node:path'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type Outcome, runBatch } from '../sim/batch.ts'
 import { type Bug, buildMutant } from './mutant.ts'
 
@@ -20,7 +20,7 @@ export async function hunt(
   bug: Bug,
   { seconds, shrinks }: { readonly seconds: number; readonly shrinks: boolean },
 ): Promise<Hunt> {
-  const { processes } = createNodePowers({ component: 'planted', logLevel: 'error' })
+  const { processes } = createNodePlatform({ component: 'planted', logLevel: 'error' })
   const folder = mkdtempSync(resolve('dist/mutant-'))
   const outcomes: Outcome[] = []
   try {

@@ -1,7 +1,7 @@
 /** Hunts planted bugs. Exit 0: all were caught. 1: one survived, or a patch no longer applies. 64: usage. */
 import { parseArgs } from 'node:util'
 import { messageOf } from '../../platform/assert.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { addToCorpus } from '../corpus/corpus.ts'
 import { bugs } from './bugs.ts'
 import { recordResults } from './evidence.ts'
@@ -25,7 +25,7 @@ interface Options {
   readonly writes: boolean
 }
 
-const { files } = createNodePowers({ component: 'planted', logLevel: 'error' })
+const { files } = createNodePlatform({ component: 'planted', logLevel: 'error' })
 
 /** @throws with a sentence for the user */
 function parseOptions(): Options {

@@ -8,7 +8,7 @@ import { start } from './children.ts'
 
 export type StoreProgram = 'etcd' | 'skedia'
 
-export interface MemberPlace {
+export interface MemberLocation {
   readonly name: string
   readonly dataDir: string
   readonly clientUrl: string
@@ -30,7 +30,7 @@ export function memberFlags({
   clientUrl,
   peerUrl,
   initialCluster,
-}: MemberPlace): readonly string[] {
+}: MemberLocation): readonly string[] {
   return [
     `--name=${name}`,
     `--data-dir=${dataDir}`,
@@ -45,7 +45,7 @@ export function memberFlags({
 /** Its output goes to `<logDir>/<name>.log`. */
 export function startMember(
   program: StoreProgram,
-  member: MemberPlace & { readonly logDir: string; readonly flags?: readonly string[] },
+  member: MemberLocation & { readonly logDir: string; readonly flags?: readonly string[] },
 ): ChildProcess {
   const args = [...memberFlags(member), ...(member.flags ?? [])]
   const command =

@@ -5,7 +5,7 @@
 import { type ChildProcess, execFile } from 'node:child_process'
 import { mkdirSync, rmSync } from 'node:fs'
 import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { end, untilListening } from './children.ts'
 import { type StoreProgram, startMember } from './store-member.ts'
 
@@ -19,7 +19,7 @@ export interface Ran {
   readonly stderr: string
 }
 
-export interface MemberWish {
+export interface MemberOptions {
   readonly program: StoreProgram
   readonly name: string
   readonly dataDir: string
@@ -33,34 +33,34 @@ export interface MemberWish {
 /** Runs programs in a directory of their own. */
 export class StoreProcesses {
   readonly dir: string
-  readonly #powers: Powers
+  readonly #platform: Platform
   readonly #children = new Set<ChildProcess>()
 
-  constructor(powers: Powers, dir: string) {
-    this.#powers = powers
+  constructor(platform: Platform, dir: string) {
+    this.#platform = platform
     this.dir = dir
     rmSync(dir, { recursive: true, force: true })
     mkdirSync(dir, { recursive: true })
   }
 
   /** Starts a member; resolves when it serves. Ends with `stop` or `close`. */
-  async start(wish: MemberWish): Promise<{ readonly endpoint: string; stop(): Promise<void> }> {
-    const endpoint = `127.0.0.1:${wish.clientPort}`
-    const peerUrl = `http://127.0.0.1:${wish.peerPort}`
-    const child = startMember(wish.program, {
-      ...wish,
+  async start(options: MemberOptions): Promise<{ readonly endpoint: string; stop(): Promise<void> }> {
+    const endpoint = `127.0.0.1:${options.clientPort}`
+    const peerUrl = `http://127.0.0.1:${options.peerPort}`
+    const child = startMember(options.program, {
+      ...options,
       clientUrl: `http://${endpoint}`,
       peerUrl,
       logDir: this.dir,
     })
     this.#children.add(child)
-    await untilListening(child, wish.clientPort)
+    await untilListening(child, options.clientPort)
     return { endpoint, stop: () => end(child, 'SIGTERM') }
   }
 
   /** Waits until the member's cluster has agreed on what it understands; until then auth is refused. */
   async untilCapable(endpoint: string): Promise<void> {
-    const { clock, network } = this.#powers
+    const { clock, network } = this.#platform
     const [host = '', port] = endpoint.split(':')
     const channel = network.grpcChannel({
       address: { host, port: Number(port) },

@@ -2,5 +2,5 @@
 export type { Run } from '../history/run.ts'
 export { Progress } from './progress.ts'
 export { replayRun } from './replay.ts'
-export { RunFolderError, readRun, writeRun } from './run-folder.ts'
+export { RunDirectoryError, readRun, writeRun } from './run-directory.ts'
 export { countOutcomes, describeStrike, stepsText, timedLine, verdictText } from './run-text.ts'

@@ -5,7 +5,7 @@ import { verdictOf } from '../checkers/verdict.ts'
 import type { Run } from '../history/run.ts'
 import type { RunOptions } from '../sim/run-scenario.ts'
 import type { Scenario } from '../sim/scenario.ts'
-import { RunFolderError } from './run-folder.ts'
+import { RunDirectoryError } from './run-directory.ts'
 
 interface Replay {
   readonly run: Run
@@ -16,7 +16,7 @@ interface Replay {
 /**
  * A simulated run happens again. Real processes cannot be made to repeat themselves, so their history is
  * judged again.
- * @throws RunFolderError
+ * @throws RunDirectoryError
  */
 export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> = {}): Promise<Replay> {
   if (kept.scenario === undefined) return judgeAgain(kept)
@@ -25,7 +25,7 @@ export async function replayRun(kept: Run, options: Pick<RunOptions, 'onStart'> 
   try {
     scenario = parseScenario(kept.scenario)
   } catch (cause) {
-    throw new RunFolderError(`run.json: ${messageOf(cause)}`, { cause })
+    throw new RunDirectoryError(`run.json: ${messageOf(cause)}`, { cause })
   }
   const { run } = await runScenario(scenario, options)
   const isSame = JSON.stringify(run.history.operations) === JSON.stringify(kept.history.operations)

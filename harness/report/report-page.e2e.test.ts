@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { openPage } from '../../dashboard/testing/browser.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { writeRun } from './run-folder.ts'
+import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
 
 t.test('a browser opens the report from disk and shows what went wrong', async (t) => {

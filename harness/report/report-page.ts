@@ -86,8 +86,8 @@ function operationsSection(run: Run): Content {
   const [first] = near
   if (!first) return undefined
   const framed = [...near, ...operationsOf(run, conflict)]
-  const underWay = operations.filter(({ id, returnMs }) => id < first.id && returnMs > first.callMs)
-  const shown = [...new Set([...framed, ...underWay])].sort((a, b) => a.id - b.id)
+  const inFlight = operations.filter(({ id, returnMs }) => id < first.id && returnMs > first.callMs)
+  const shown = [...new Set([...framed, ...inFlight])].sort((a, b) => a.id - b.id)
   const times = [atMs, ...framed.map(({ callMs }) => callMs)]
   const view = { startMs: Math.min(...times) - 1, endMs: Math.max(...times) + 1 }
   const rows = shown.map((operation) => {

@@ -4,13 +4,13 @@ import { type ApiClient, createAccountClients, createApiClient } from '../../cli
 import { startControllerManager } from '../../controllers/index.ts'
 import { createFakeNodeHost, type NodeHost, startKubelet } from '../../kubelet/index.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { simIdentity, simTokenKey } from '../../platform/sim/index.ts'
 import { startScheduler } from '../../scheduler/index.ts'
 
 /** A process, and the names of the apiservers that it may use. */
 interface Placement {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly name: string
   readonly apiservers: readonly string[]
 }
@@ -27,22 +27,22 @@ export function apiserverUrl(name: string): string {
 }
 
 export function simApiClient(
-  { powers, apiservers }: Omit<Placement, 'name'>,
+  { platform, apiservers }: Omit<Placement, 'name'>,
   tls: TlsIdentity,
   userAgent: string,
 ): ApiClient {
-  return createApiClient(powers, { servers: apiservers.map(apiserverUrl), tls, userAgent })
+  return createApiClient(platform, { servers: apiservers.map(apiserverUrl), tls, userAgent })
 }
 
 /** `keyName` is the secret behind the ServiceAccounts' tokens. */
 export function startSimApiserver(
-  powers: Powers,
+  platform: Platform,
   config: Pick<ApiserverConfig, 'name' | 'store'> & Partial<ApiserverConfig>,
   keyName = 'service accounts',
 ): Promise<Apiserver> {
   const { name } = config
   const key = simTokenKey(keyName)
-  return startApiserver(powers, {
+  return startApiserver(platform, {
     bindAddresses: [{ host: name, port: apiPort }],
     // Endpoints must be IP addresses; nobody in the simulation goes through Service `kubernetes`.
     advertiseAddress: { host: `10.0.0.${name.slice(1)}`, port: apiPort },
@@ -58,10 +58,10 @@ export function startSimApiserver(
 }
 
 export function startSimControllers(placement: Placement): ReturnType<typeof startControllerManager> {
-  const { powers, name: identity, apiservers } = placement
+  const { platform, name: identity, apiservers } = placement
   const userAgent = 'kube-controller-manager'
   const client = simApiClient(placement, simIdentity(clusterCa, `system:${userAgent}`), userAgent)
-  const accounts = createAccountClients(powers, {
+  const accounts = createAccountClients(platform, {
     root: client,
     namespace: 'kube-system',
     servers: apiservers.map(apiserverUrl),
@@ -69,22 +69,22 @@ export function startSimControllers(placement: Placement): ReturnType<typeof sta
     userAgent,
   })
   const clientOf = (account: string): ApiClient => accounts.for(account)
-  return startControllerManager(powers, { identity, client, clientOf, rootCa: clusterCa, leaderElection })
+  return startControllerManager(platform, { identity, client, clientOf, rootCa: clusterCa, leaderElection })
 }
 
 export function startSimScheduler(placement: Placement): ReturnType<typeof startScheduler> {
   const client = simApiClient(placement, simIdentity(clusterCa, 'system:kube-scheduler'), 'kube-scheduler')
-  return startScheduler(placement.powers, { identity: placement.name, client, leaderElection })
+  return startScheduler(placement.platform, { identity: placement.name, client, leaderElection })
 }
 
 /** The containers belong to the machine, not to the kubelet: give it powers that outlive the kubelet's. */
-export function createSimNodeHost(hardware: Powers, nodeName: string): NodeHost {
+export function createSimNodeHost(hardware: Platform, nodeName: string): NodeHost {
   return createFakeNodeHost(hardware, { podCidr: podCidrOf(nodeName) })
 }
 
 /** Without a `port` the kubelet serves nothing: no logs, no stats and no volume provisioning. */
 export function startSimKubelet(placement: Placement, host: NodeHost, port?: number): Promise<Component> {
-  const { powers, name: nodeName } = placement
+  const { platform, name: nodeName } = placement
   const identity = simIdentity(clusterCa, `system:node:${nodeName}`, ['system:nodes'])
   const config = {
     nodeName,
@@ -97,7 +97,7 @@ export function startSimKubelet(placement: Placement, host: NodeHost, port?: num
     serverTls: identity,
     nodeLabels: {},
   }
-  return startKubelet(powers, config, host)
+  return startKubelet(platform, config, host)
 }
 
 function podCidrOf(nodeName: string): string {

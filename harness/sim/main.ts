@@ -3,9 +3,9 @@
  * another process to compare the traces. Exit 0: all held. 1: violated. 2: a run proved nothing. 64: usage.
  */
 import { messageOf } from '../../platform/assert.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { Progress } from '../report/progress.ts'
-import { writeRun } from '../report/run-folder.ts'
+import { writeRun } from '../report/run-directory.ts'
 import { findingsText } from '../report/run-text.ts'
 import { describeFault } from '../schedule/fault.ts'
 import { type Batch, type Outcome, runBatch } from './batch.ts'
@@ -38,7 +38,7 @@ const repeatEvery = 20
 /** More seeds than this get a line of progress instead of a line each. */
 const listedMax = 100
 
-const { processes, files, clock } = createNodePowers({ component: 'sim', logLevel: 'error' })
+const { processes, files, clock } = createNodePlatform({ component: 'sim', logLevel: 'error' })
 const worker = {
   processes,
   node: process.execPath,

@@ -4,7 +4,7 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import type { Violation } from '../checkers/verdict.ts'
 import type { Target, Trigger } from '../schedule/fault.ts'
@@ -20,7 +20,7 @@ export type Problem = string | undefined
 export class Simulation {
   readonly world: SimWorld
   /** The powers of clients and operators. No fault touches their machine. */
-  readonly outside: Powers
+  readonly outside: Platform
   readonly slots = new Map<string, Slot>()
   /** For each role that a fault can name, the processes that have it now. */
   readonly roles = new Map<Target, () => readonly string[]>()
@@ -30,7 +30,10 @@ export class Simulation {
 
   constructor(seed: bigint) {
     this.world = new SimWorld(seed, { startMs })
-    this.outside = this.world.startProcess({ name: 'outside', machine: this.world.machine('outside') }).powers
+    this.outside = this.world.startProcess({
+      name: 'outside',
+      machine: this.world.machine('outside'),
+    }).platform
   }
 
   /** Those that the world found by itself are crashes. */

@@ -3,7 +3,7 @@
  * it down.
  */
 import { messageOf } from '../../platform/assert.ts'
-import type { Component } from '../../platform/powers.ts'
+import type { Component } from '../../platform/platform.ts'
 import type { SimMachine, SimProcess, SimWorld } from '../../platform/sim/index.ts'
 
 const restartDelayMs = 300
@@ -100,7 +100,7 @@ export class Slot {
       this.#end('kill')
       this.#startAfter(0)
     }
-    life.process.powers.clock.setTimer(0, () => {
+    life.process.platform.clock.setTimer(0, () => {
       component.close().then(exit, (error: unknown) => this.#fail(life, error, 'run'))
     })
   }

@@ -2,7 +2,7 @@
 import { tmpdir } from 'node:os'
 import { resolve } from 'node:path'
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 
@@ -21,20 +21,20 @@ for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
       resources,
     })
     const store = new StoreCluster({ dir: `${dir}-store`, basePort: 11_900 })
-    const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+    const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
     const both = {
       etcdUrls: [store.clientUrl(0)],
       flags: [`--encryption-provider-config=${t.testdir({ config })}/config`],
     }
     const servers = [
-      new KubeApiserver(powers, {
+      new KubeApiserver(platform, {
         ...both,
         flags: [...both.flags, '--storage-media-type=application/json'],
         binary: upstream,
         dir: `${dir}-upstream`,
         port: 11_910,
       }),
-      new KubeApiserver(powers, {
+      new KubeApiserver(platform, {
         ...both,
         binary: resolve('bin/skedia.js'),
         leadingArgs: ['apiserver'],

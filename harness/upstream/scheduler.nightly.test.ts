@@ -92,7 +92,7 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
   })
   await cluster.create('--members=1', '--apiservers=1', '--nodes=0', '--runtime=fake', '--timeout=110')
   const { client } = user
-  const { dir, kubeconfig, powers } = cluster
+  const { dir, kubeconfig, platform } = cluster
   await cluster.waitFor('the default account', 60_000, () =>
     client.resource(serviceAccounts, 'default').get('default'),
   )
@@ -115,7 +115,7 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
       profiles,
     }),
   )
-  const { settings } = await readSchedulerConfiguration(powers.files, path)
+  const { settings } = await readSchedulerConfiguration(platform.files, path)
   const theirs = start({
     path: binary,
     args: [`--config=${path}`, '--secure-port=0', '--vmodule=schedule_one=10'],
@@ -133,7 +133,7 @@ void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (
       const now = await resource.get(name)
       return now.status?.conditions !== undefined && now
     })
-    const ours = await decideAgain(powers, { client, settings, pod }, AbortSignal.timeout(60_000))
+    const ours = await decideAgain(platform, { client, settings, pod }, AbortSignal.timeout(60_000))
     const logged = loggedScores(readFileSync(`${dir}/theirs.log`, 'utf8'), name)
     const winner = ours?.fitting.find(({ node }) => node === pod.spec?.nodeName)
     t.same(ours && scoresOf(ours), logged, `${name} by ${pod.spec?.schedulerName}`)
@@ -194,7 +194,7 @@ function drawPod(name: string): Pod {
   const terms = oneOf<object>(preferred, preferred, {
     requiredDuringSchedulingIgnoredDuringExecution: [term],
   })
-  const wish = oneOf<Partial<PodSpec>>(
+  const options = oneOf<Partial<PodSpec>>(
     {},
     { affinity: { podAffinity: terms } },
     { affinity: { podAntiAffinity: terms } },
@@ -210,7 +210,7 @@ function drawPod(name: string): Pod {
     labels: { app: oneOf('a', 'b', 'c') },
     ...oneOf<object>({}, { cpu: '250m' }, { cpu: '100m', memory: '900Mi' }, { cpu: '700m', memory: '300M' }),
     spec: {
-      ...wish,
+      ...options,
       schedulerName: oneOf('default-scheduler', 'pack', 'shaped'),
       nodeSelector: oneOf<Record<string, string>>({}, {}, {}, { disk: 'ssd' }),
       tolerations: [{ key: 'node.kubernetes.io/not-ready', operator: 'Exists' }],

@@ -24,7 +24,7 @@ const retryMs = 5000
 const nodeIdAnnotation = 'csi.volume.kubernetes.io/nodeid'
 
 export interface CsiRegistryOptions {
-  readonly powers: {
+  readonly platform: {
     readonly clock: Clock
     readonly log: Log
     readonly network: Pick<Network, 'grpcChannel'>
@@ -84,7 +84,7 @@ export class CsiRegistry {
     this.#isDirty = true
     if (this.#isLooking) return
     this.#isLooking = true
-    const { tasks, powers } = this.#options
+    const { tasks, platform } = this.#options
     tasks.run('storage drivers', async (signal) => {
       try {
         while (this.#isDirty && !signal.aborted) {
@@ -93,8 +93,8 @@ export class CsiRegistry {
         }
       } catch (error) {
         if (signal.aborted) return
-        powers.log.debug('storage drivers are looked at again', { error: messageOf(error) })
-        this.#timer = powers.clock.setTimer(retryMs, () => this.#look())
+        platform.log.debug('storage drivers are looked at again', { error: messageOf(error) })
+        this.#timer = platform.clock.setTimer(retryMs, () => this.#look())
       } finally {
         this.#isLooking = false
       }
@@ -108,7 +108,7 @@ export class CsiRegistry {
       driver.close()
       this.#registrations.delete(socket)
       this.#isWritten = false
-      this.#options.powers.log.info('a storage driver is gone', { driver: name })
+      this.#options.platform.log.info('a storage driver is gone', { driver: name })
     }
     let failure: unknown
     for (const socket of sockets) {
@@ -124,8 +124,8 @@ export class CsiRegistry {
   }
 
   async #register(socket: string, signal: AbortSignal): Promise<void> {
-    const { host, powers } = this.#options
-    const { network, log } = powers
+    const { host, platform } = this.#options
+    const { network, log } = platform
     const door = new CsiDriver({ network, rootDir: host.rootDir, endpoint: socket })
     try {
       const { type, name = '', endpoint = '' } = await door.call<PluginInfo>('GetInfo', {}, signal)

@@ -6,7 +6,7 @@ import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { toHex } from '../../platform/hex.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
 import { MemoryApi } from '../testing/memory-api.ts'
@@ -16,11 +16,11 @@ import { type CsiMount, CsiVolumes } from './csi-volumes.ts'
 import { LinuxCsiHost } from './linux-csi-host.ts'
 import { decodeMessage, encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'error' })
+const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()
 const name = 'folders.example.com'
 const csi = { driver: name, volumeHandle: 'vol-1', fsType: 'ext4' }
-const attachment = attachmentNameOf(csi, 'n1', (text) => toHex(powers.crypto.digest(text)))
+const attachment = attachmentNameOf(csi, 'n1', (text) => toHex(platform.crypto.digest(text)))
 
 t.test('messages survive the wire; zeros and what is unknown are left out', (t) => {
   const inner: MessageTable = { size: { number: 1, type: 'int64' }, on: { number: 2, type: 'bool' } }
@@ -53,15 +53,15 @@ async function nodeWithDriver(
 ) {
   // Not the test's own directory: a socket's path has at most 107 bytes.
   const rootDir = mkdtempSync('/tmp/csi-')
-  const client = new MemoryApi(powers.clock)
+  const client = new MemoryApi(platform.clock)
   await client.resource(nodes).create({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1' } })
-  const host = new LinuxCsiHost({ ...powers, rootDir })
+  const host = new LinuxCsiHost({ ...platform, rootDir })
   const tasks = new TaskGroup((error) => {
     throw error
   })
-  const registry = new CsiRegistry({ powers, client, nodeName: 'n1', host, tasks })
+  const registry = new CsiRegistry({ platform, client, nodeName: 'n1', host, tasks })
   const driver = new CsiTestDriver({
-    powers,
+    platform,
     name,
     rootDir,
     dataDir: `${rootDir}/data`,
@@ -71,7 +71,7 @@ async function nodeWithDriver(
   t.teardown(async () => {
     await driver.stop()
     await tasks.close()
-    powers.files.remove(rootDir)
+    platform.files.remove(rootDir)
   })
   registry.start()
   await driver.start()
@@ -79,7 +79,7 @@ async function nodeWithDriver(
     while (!condition()) await new Promise((resolve) => setImmediate(resolve))
   }
   await until(() => driver.methodsCalled().includes('NotifyRegistrationStatus'))
-  const volumes = new CsiVolumes({ client, crypto: powers.crypto, nodeName: 'n1', host, registry })
+  const volumes = new CsiVolumes({ client, crypto: platform.crypto, nodeName: 'n1', host, registry })
   return { rootDir, client, host, registry, driver, volumes, until }
 }
 
@@ -177,7 +177,7 @@ t.test('a driver in a pod hears paths as it sees them', async (t) => {
   const target = await volumes.mount(mountOf('a'), signal)
   t.ok(target.startsWith(`${rootDir}/pods/`))
   t.equal(driver.calls.at(-1)?.request['targetPath'], target.replace(rootDir, '/var/lib/kubelet'))
-  t.ok(powers.files.exists(target))
+  t.ok(platform.files.exists(target))
 })
 
 t.test('a driver gets the tokens that it asks for, and hears when a volume is a raw block', async (t) => {

@@ -1,35 +1,36 @@
 import { mkdtempSync } from 'node:fs'
 import t, { type Test } from 'tap'
 import { sleep } from '../../platform/clock.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { containerOf, podOf } from '../testing/pod-fixtures.ts'
 import { dongles, TestDevicePlugin } from '../testing/test-device-plugin.ts'
 import { DeviceManager } from './device-manager.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 async function nodeIn(t: Test) {
   const directory = mkdtempSync('/tmp/skedia-devices-')
   const tasks = new TaskGroup((error) => t.error(error))
   const finished = new Set<string>()
   const options = {
-    powers,
+    platform,
     tasks,
     directory,
     onChange: () => {},
     isActive: (uid: string) => !finished.has(uid),
   }
-  const plugin = new TestDevicePlugin(powers.network, directory)
+  const plugin = new TestDevicePlugin(platform.network, directory)
   let manager = new DeviceManager(options)
   t.teardown(async () => {
     await plugin.close()
     await manager.close()
     await tasks.close()
-    powers.files.remove(directory)
+    platform.files.remove(directory)
   })
   const untilHealthy = async (count: number) => {
-    while (manager.counts().allocatable[dongles] !== String(count)) await sleep(powers.clock, 2, tasks.signal)
+    while (manager.counts().allocatable[dongles] !== String(count))
+      await sleep(platform.clock, 2, tasks.signal)
     return manager.counts()
   }
   const start = async () => {

@@ -10,7 +10,7 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import { ContainerConfigError } from '../environment.ts'
 import type { DeviceCounts } from '../node/node-object.ts'
 import { initContainersOf, isSidecar } from '../pod-model.ts'
-import type { KubeletPowers } from '../powers.ts'
+import type { KubeletPlatform } from '../platform.ts'
 import { type DevicePlugin, DevicePlugins } from './device-plugins.ts'
 import { type DeviceGrant, deviceMethods } from './messages.ts'
 
@@ -36,7 +36,7 @@ interface DeviceRequest {
 }
 
 interface DeviceManagerOptions {
-  readonly powers: Pick<KubeletPowers, 'files' | 'log' | 'network'>
+  readonly platform: Pick<KubeletPlatform, 'files' | 'log' | 'network'>
   readonly tasks: TaskGroup
   /** `<root-dir>/device-plugins` */
   readonly directory: string
@@ -64,7 +64,7 @@ export class DeviceManager {
 
   /** Reads what an earlier kubelet has assigned, and lets plugins register. */
   async start(): Promise<void> {
-    const { files, log } = this.#options.powers
+    const { files, log } = this.#options.platform
     try {
       if (files.exists(this.#checkpoint))
         this.#assignments = new Map(
@@ -155,7 +155,7 @@ export class DeviceManager {
 
   #save(resource: string, assignments: readonly Assignment[]): void {
     const next = new Map(this.#assignments).set(resource, assignments)
-    this.#options.powers.files.write(this.#checkpoint, JSON.stringify([...next]), { mode: 0o600 })
+    this.#options.platform.files.write(this.#checkpoint, JSON.stringify([...next]), { mode: 0o600 })
     this.#assignments = next
   }
 }

@@ -11,7 +11,7 @@ import type { Listener } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { isExtendedResource } from '../node/node-object.ts'
 import { listenRpc, readMessage, RpcClient } from '../rpc/socket-rpc.ts'
-import type { KubeletPowers } from '../powers.ts'
+import type { KubeletPlatform } from '../platform.ts'
 import { deviceMethods, pluginVersion } from './messages.ts'
 
 export interface DevicePlugin {
@@ -22,7 +22,7 @@ export interface DevicePlugin {
 }
 
 interface DevicePluginsOptions {
-  readonly powers: Pick<KubeletPowers, 'files' | 'log' | 'network'>
+  readonly platform: Pick<KubeletPlatform, 'files' | 'log' | 'network'>
   readonly tasks: TaskGroup
   readonly directory: string
   /** Hears of each registration before it is answered. When it throws, the plugin is refused. */
@@ -43,8 +43,8 @@ export class DevicePlugins {
 
   /** A node on which no plugin can register still runs all other pods, so a failure is only logged. */
   async start(): Promise<void> {
-    const { directory, powers } = this.#options
-    const { files, log, network } = powers
+    const { directory, platform } = this.#options
+    const { files, log, network } = platform
     try {
       files.makeDirectory(directory, { mode: 0o750 })
       for (const path of files.list(directory).map((name) => `${directory}/${name}`))
@@ -73,14 +73,14 @@ export class DevicePlugins {
         this.#register(bytes)
         call.reply(new Uint8Array())
       } catch (error) {
-        this.#options.powers.log.warn('a device plugin was refused', { error: messageOf(error) })
+        this.#options.platform.log.warn('a device plugin was refused', { error: messageOf(error) })
         call.finish({ code: grpcCodes.invalidArgument, message: messageOf(error) })
       }
     }
   }
 
   #register(request: Uint8Array): void {
-    const { powers, tasks, directory, onRegister, onChange } = this.#options
+    const { platform, tasks, directory, onRegister, onChange } = this.#options
     const {
       version,
       endpoint = '',
@@ -93,10 +93,10 @@ export class DevicePlugins {
     if (endpoint === '' || endpoint.includes('/'))
       throw new Error(`endpoint "${endpoint}" must be the name of a socket beside kubelet.sock`)
     onRegister(resource)
-    const client = new RpcClient(powers.network, `${directory}/${endpoint}`)
+    const client = new RpcClient(platform.network, `${directory}/${endpoint}`)
     this.#plugins.get(resource)?.client.close()
     this.#plugins.set(resource, { client, count: 0, healthy: [] })
-    powers.log.info('a device plugin has registered', { resource, endpoint })
+    platform.log.info('a device plugin has registered', { resource, endpoint })
     tasks.run('watch devices', async () => {
       const reason = await client.watch(deviceMethods.listAndWatch, ({ devices = [] }) => {
         const health = new Map(devices.map((device) => [device.id ?? '', device.health]))
@@ -108,7 +108,7 @@ export class DevicePlugins {
       if (this.#plugins.get(resource)?.client !== client) return
       this.#plugins.delete(resource)
       onChange()
-      powers.log.warn('a device plugin is gone; no more of its devices are given out', { resource, reason })
+      platform.log.warn('a device plugin is gone; no more of its devices are given out', { resource, reason })
     })
   }
 }

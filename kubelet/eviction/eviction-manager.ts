@@ -42,14 +42,14 @@ export class EvictionManager {
 
   /** What the node has, or lately had, too little of. */
   pressures(): ReadonlySet<Pressure> {
-    const nowMs = this.#context.powers.clock.monotonicMs()
+    const nowMs = this.#context.platform.clock.monotonicMs()
     const recent = [...this.#seenAtMs].filter(([, atMs]) => nowMs - atMs < transitionMs)
     return new Set(recent.map(([pressure]) => pressure))
   }
 
   /** Looks every ten seconds until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#context.powers
+    const { clock, log } = this.#context.platform
     for (;;) {
       try {
         await this.look()
@@ -63,9 +63,9 @@ export class EvictionManager {
 
   /** One look. */
   async look(): Promise<void> {
-    const { host, nodeMemoryBytes, powers } = this.#context
+    const { host, nodeMemoryBytes, platform } = this.#context
     const shortages = shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes)
-    for (const { pressure } of shortages) this.#seenAtMs.set(pressure, powers.clock.monotonicMs())
+    for (const { pressure } of shortages) this.#seenAtMs.set(pressure, platform.clock.monotonicMs())
     await this.#endWasteful()
     const [shortage] = shortages
     if (shortage !== undefined) await this.#relieve(shortage)
@@ -80,13 +80,13 @@ export class EvictionManager {
   }
 
   async #relieve(shortage: Shortage): Promise<void> {
-    const { host, powers, nodeMemoryBytes } = this.#context
+    const { host, platform, nodeMemoryBytes } = this.#context
     if (shortage.pressure === 'Disk') {
       const isRelieved = async () =>
         !shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes).some(
           ({ pressure }) => pressure === 'Disk',
         )
-      await removeUnusedImages(powers.log, host, isRelieved)
+      await removeUnusedImages(platform.log, host, isRelieved)
       if (await isRelieved()) return
     }
     const workers = this.#running()

@@ -11,7 +11,7 @@ const mebibyte = 1024 ** 2
 
 t.test('thresholds are amounts or shares, and what is none is refused', async (t) => {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).powers
+  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const usual = await createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' }).usage()
   const short = (more: object, text = thresholdsDefault) =>
     shortagesOf(parseThresholds(text), { ...usual, ...more }, 8000 * mebibyte).map(({ signal }) => signal)

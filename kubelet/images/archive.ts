@@ -21,7 +21,7 @@ export interface LoadOptions {
   readonly architecture: string
 }
 
-export interface LoadPowers {
+export interface LoadPlatform {
   readonly files: Files
   readonly processes: Processes
   readonly crypto: Crypto
@@ -29,21 +29,21 @@ export interface LoadPowers {
 
 /** Loads every image of an archive into the store. @throws ImageError with what was found */
 export async function loadArchive(
-  powers: LoadPowers,
+  platform: LoadPlatform,
   store: ImageStore,
   options: LoadOptions,
 ): Promise<readonly Image[]> {
-  const { files } = powers
+  const { files } = platform
   if (!files.exists(options.path))
     throw new ImageError('ErrImagePull', `cannot load ${options.path}: there is no such file`)
   const directory = store.temporaryPath()
   files.makeDirectory(directory)
   try {
-    const source = await open(powers, options.path, directory)
+    const source = await open(platform, options.path, directory)
     if (files.exists(`${source}/index.json`))
-      return await loadLayout(powers, store, source, directory, options)
+      return await loadLayout(platform, store, source, directory, options)
     if (files.exists(`${source}/manifest.json`))
-      return await loadDocker(powers, store, source, directory, options)
+      return await loadDocker(platform, store, source, directory, options)
   } finally {
     files.remove(directory)
   }
@@ -53,16 +53,16 @@ export async function loadArchive(
   )
 }
 
-async function open(powers: LoadPowers, path: string, directory: string): Promise<string> {
-  const { stdout } = await powers.processes.run({
+async function open(platform: LoadPlatform, path: string, directory: string): Promise<string> {
+  const { stdout } = await platform.processes.run({
     command: 'stat',
     args: ['-L', '-c', '%F', path],
     timeoutMs: 10_000,
   })
   if (stdout.trim() === 'directory') return path
   const target = `${directory}/archive`
-  powers.files.makeDirectory(target)
-  const result = await powers.processes.run({
+  platform.files.makeDirectory(target)
+  const result = await platform.processes.run({
     command: 'tar',
     args: ['--extract', '--file', path, '--directory', target, '--no-same-owner', '--no-same-permissions'],
     timeoutMs: 600_000,
@@ -76,17 +76,17 @@ async function open(powers: LoadPowers, path: string, directory: string): Promis
   return target
 }
 
-type Loading = readonly [LoadPowers, ImageStore, string, string, LoadOptions]
+type Loading = readonly [LoadPlatform, ImageStore, string, string, LoadOptions]
 
 async function loadLayout(
-  ...[powers, store, source, directory, options]: Loading
+  ...[platform, store, source, directory, options]: Loading
 ): Promise<readonly Image[]> {
-  const index = parseManifest(powers.files.readBytes(`${source}/index.json`))
+  const index = parseManifest(platform.files.readBytes(`${source}/index.json`))
   if (index.kind !== 'index')
     throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is no image index`)
   const images: Image[] = []
   for (const entry of index.manifests) {
-    const manifest = imageManifest(powers, source, entry, options)
+    const manifest = imageManifest(platform, source, entry, options)
     const name =
       options.name ??
       entry.annotations['io.containerd.image.name'] ??
@@ -97,18 +97,18 @@ async function loadLayout(
         `cannot load ${options.path}: the image ${entry.digest} has no name there; give one with --tag`,
       )
     }
-    const config = blob(powers, source, manifest.config.digest)
+    const config = blob(platform, source, manifest.config.digest)
     const layers: LayerArchive[] = []
     for (const { digest } of manifest.layers) {
-      layers.push(await copied(powers, store, { digest, path: blobPath(source, digest) }, directory))
+      layers.push(await copied(platform, store, { digest, path: blobPath(source, digest) }, directory))
     }
     images.push(await store.add({ config, layers, names: [formatReference(parseReference(name))] }))
   }
   return images
 }
 
-function imageManifest(powers: LoadPowers, source: string, entry: Descriptor, options: LoadOptions) {
-  let manifest = parseManifest(blob(powers, source, entry.digest))
+function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor, options: LoadOptions) {
+  let manifest = parseManifest(blob(platform, source, entry.digest))
   if (manifest.kind === 'index') {
     const fitting = pickPlatform(manifest.manifests, options.architecture)
     if (fitting === undefined)
@@ -116,7 +116,7 @@ function imageManifest(powers: LoadPowers, source: string, entry: Descriptor, op
         'ErrImagePull',
         `cannot load ${options.path}: it has nothing for linux/${options.architecture}`,
       )
-    manifest = parseManifest(blob(powers, source, fitting.digest))
+    manifest = parseManifest(blob(platform, source, fitting.digest))
   }
   if (manifest.kind === 'index')
     throw new ImageError('ErrImagePull', `cannot load ${options.path}: an image index inside an image index`)
@@ -124,9 +124,9 @@ function imageManifest(powers: LoadPowers, source: string, entry: Descriptor, op
 }
 
 async function loadDocker(
-  ...[powers, store, source, directory, options]: Loading
+  ...[platform, store, source, directory, options]: Loading
 ): Promise<readonly Image[]> {
-  const list: unknown = JSON.parse(powers.files.readText(`${source}/manifest.json`))
+  const list: unknown = JSON.parse(platform.files.readText(`${source}/manifest.json`))
   const entries = (Array.isArray(list) ? list : []) as readonly {
     Config?: string
     RepoTags?: readonly string[] | null
@@ -140,14 +140,14 @@ async function loadDocker(
         'ErrImagePull',
         `cannot load ${options.path}: an image in it has no name; give one with --tag`,
       )
-    const config = powers.files.readBytes(inside(source, entry.Config ?? ''))
+    const config = platform.files.readBytes(inside(source, entry.Config ?? ''))
     const layers: LayerArchive[] = []
     for (const path of entry.Layers ?? []) {
       const archive = inside(source, path)
-      if (powers.files.stat(archive) === undefined)
+      if (platform.files.stat(archive) === undefined)
         throw new ImageError('ErrImagePull', `cannot load ${options.path}: layer ${path} is missing`)
-      const digest = await archiveDigest(powers, archive)
-      layers.push(await copied(powers, store, { digest, path: archive }, directory))
+      const digest = await archiveDigest(platform, archive)
+      layers.push(await copied(platform, store, { digest, path: archive }, directory))
     }
     images.push(
       await store.add({ config, layers, names: names.map((name) => formatReference(parseReference(name))) }),
@@ -156,8 +156,8 @@ async function loadDocker(
   return images
 }
 
-async function archiveDigest(powers: LoadPowers, path: string): Promise<string> {
-  const { stdout } = await powers.processes.run({
+async function archiveDigest(platform: LoadPlatform, path: string): Promise<string> {
+  const { stdout } = await platform.processes.run({
     command: 'sha256sum',
     args: ['--binary', path],
     timeoutMs: 600_000,
@@ -174,16 +174,20 @@ function inside(source: string, path: string): string {
 
 /** The store removes a layer's file once it is unpacked, and the next image may have that layer, too. */
 async function copied(
-  powers: LoadPowers,
+  platform: LoadPlatform,
   store: ImageStore,
   layer: { digest: string; path: string },
   directory: string,
 ): Promise<LayerArchive> {
-  const stat = powers.files.stat(layer.path)
+  const stat = platform.files.stat(layer.path)
   if (stat === undefined) throw new ImageError('ErrImagePull', `the archive lacks the layer ${layer.digest}`)
   const flags = layer.path.startsWith(directory) ? ['--link', '--dereference'] : []
   const path = store.temporaryPath()
-  await powers.processes.run({ command: 'cp', args: [...flags, '--', layer.path, path], timeoutMs: 600_000 })
+  await platform.processes.run({
+    command: 'cp',
+    args: [...flags, '--', layer.path, path],
+    timeoutMs: 600_000,
+  })
   return { digest: layer.digest, path, sizeBytes: stat.sizeBytes }
 }
 
@@ -191,12 +195,12 @@ function blobPath(source: string, digest: string): string {
   return `${source}/blobs/${digest.replace(':', '/')}`
 }
 
-function blob(powers: LoadPowers, source: string, digest: string): Uint8Array {
+function blob(platform: LoadPlatform, source: string, digest: string): Uint8Array {
   const path = blobPath(source, digest)
-  if (!powers.files.exists(path))
+  if (!platform.files.exists(path))
     throw new ImageError('ErrImagePull', `the OCI layout lacks the blob ${digest}`)
-  const bytes = powers.files.readBytes(path)
-  const found = digestOf(powers.crypto, bytes)
+  const bytes = platform.files.readBytes(path)
+  const found = digestOf(platform.crypto, bytes)
   if (found !== digest)
     throw new ImageError('ErrImagePull', `the blob ${digest} has the digest ${found}: the layout is damaged`)
   return bytes

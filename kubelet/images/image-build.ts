@@ -37,11 +37,11 @@ export interface ImageDescription {
 
 /** Writes an OCI layout of the images to `directory`, layers shared. */
 export async function writeLayout(
-  powers: { readonly files: Files; readonly crypto: Crypto },
+  platform: { readonly files: Files; readonly crypto: Crypto },
   directory: string,
   images: readonly ImageDescription[],
 ): Promise<void> {
-  const { files, crypto } = powers
+  const { files, crypto } = platform
   files.makeDirectory(`${directory}/blobs/sha256`)
   const put = (mediaType: string, bytes: Uint8Array) => {
     const digest = digestOf(crypto, bytes)

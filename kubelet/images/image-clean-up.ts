@@ -16,16 +16,16 @@ const periodMs = 300_000
 
 /** Looks every five minutes until `signal` aborts. */
 export async function cleanImages(
-  powers: { readonly clock: Clock; readonly log: Log },
+  platform: { readonly clock: Clock; readonly log: Log },
   host: NodeHost,
   signal: AbortSignal,
 ): Promise<void> {
   for (;;) {
-    await sleep(powers.clock, periodMs, signal)
+    await sleep(platform.clock, periodMs, signal)
     try {
-      await cleanOnce(powers.log, host)
+      await cleanOnce(platform.log, host)
     } catch (error) {
-      powers.log.warn('images could not be cleaned up; it is tried again in five minutes', {
+      platform.log.warn('images could not be cleaned up; it is tried again in five minutes', {
         error: messageOf(error),
       })
     }

@@ -1,11 +1,11 @@
 /** The store on a real disk: unpacking keeps owners, so it runs as root; the test runner decides. */
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type RootfsEntry, writeLayout } from './image-build.ts'
 import { type ImageStoreConfig, loadImages, openImageStore } from './index.ts'
 
-const powers = createNodePowers({ component: 'test', logLevel: 'error' })
-const { files, processes } = powers
+const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+const { files, processes } = platform
 
 const description = (name: string, ...layers: readonly (readonly RootfsEntry[])[]) => ({
   name,
@@ -29,11 +29,11 @@ function place(t: { testdir(): string }): { directory: string; config: ImageStor
 
 t.test('a layout is loaded, found by its name, and its layer unpacked', async (t) => {
   const { directory, config } = place(t)
-  await writeLayout(powers, `${directory}/layout`, [
+  await writeLayout(platform, `${directory}/layout`, [
     description('skedia.local/a:1', [hello, { type: 'symlink', path: 'link', target: 'etc/hello' }]),
   ])
-  await loadImages(powers, config, { path: `${directory}/layout` })
-  const image = await openImageStore(powers, config).find('skedia.local/a:1')
+  await loadImages(platform, config, { path: `${directory}/layout` })
+  const image = await openImageStore(platform, config).find('skedia.local/a:1')
   t.match(image?.config, {
     entrypoint: ['/run'],
     command: ['now'],
@@ -57,15 +57,15 @@ t.test('directories that an upper layer does not name keep their owner and mode'
   ]
   const file = (path: string): RootfsEntry => ({ type: 'file', path, content: '', mode: 0o644 })
   const upper = [file('tmp/added'), file('home/app/app.jar'), file('new/one')]
-  await writeLayout(powers, `${directory}/layout`, [description('skedia.local/a:1', base, upper)])
-  const [image] = await loadImages(powers, config, { path: `${directory}/layout` })
+  await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', base, upper)])
+  const [image] = await loadImages(platform, config, { path: `${directory}/layout` })
   const top = image?.layers.at(-1)
   t.equal(image?.layers.length, 3)
   t.match(files.stat(`${top}/tmp`), { mode: 0o1777, uid: 0 })
   t.match(files.stat(`${top}/home`), { mode: 0o711, uid: 0 })
   t.match(files.stat(`${top}/home/app`), { mode: 0o750, uid: 1000, gid: 1000 })
   t.notOk(files.exists(`${top}/new`))
-  await openImageStore(powers, config).remove(image?.id ?? '')
+  await openImageStore(platform, config).remove(image?.id ?? '')
   t.same(files.list(`${config.directory}/layers`), [])
   t.same(files.list(`${config.directory}/implied`), [])
 })
@@ -73,10 +73,10 @@ t.test('directories that an upper layer does not name keep their owner and mode'
 t.test('the same content gives the same image on every machine, and shares its layer', async (t) => {
   const { directory, config } = place(t)
   for (const name of ['one', 'two']) {
-    await writeLayout(powers, `${directory}/${name}`, [description(`skedia.local/${name}:1`, [hello])])
-    await loadImages(powers, config, { path: `${directory}/${name}` })
+    await writeLayout(platform, `${directory}/${name}`, [description(`skedia.local/${name}:1`, [hello])])
+    await loadImages(platform, config, { path: `${directory}/${name}` })
   }
-  const store = openImageStore(powers, config)
+  const store = openImageStore(platform, config)
   const [one, two] = [await store.find('skedia.local/one:1'), await store.find('skedia.local/two:1')]
   t.equal(one?.id, two?.id)
   t.same(files.list(`${config.directory}/layers`).length, 1)
@@ -84,38 +84,41 @@ t.test('the same content gives the same image on every machine, and shares its l
 
 t.test('a tar of a layout loads, under another name if wanted', async (t) => {
   const { directory, config } = place(t)
-  await writeLayout(powers, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
+  await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
   await processes.run({
     command: 'tar',
     args: ['-czf', `${directory}/a.tgz`, '-C', `${directory}/layout`, '.'],
     timeoutMs: 10_000,
   })
-  await loadImages(powers, config, { path: `${directory}/a.tgz`, name: 'b:2' })
-  t.same((await openImageStore(powers, config).find('b:2'))?.names, ['docker.io/library/b:2'])
+  await loadImages(platform, config, { path: `${directory}/a.tgz`, name: 'b:2' })
+  t.same((await openImageStore(platform, config).find('b:2'))?.names, ['docker.io/library/b:2'])
 })
 
 t.test('images of one tar may share a layer', async (t) => {
   const { directory, config } = place(t)
-  await writeLayout(powers, `${directory}/layout`, [description('a:1', [hello]), description('b:1', [hello])])
+  await writeLayout(platform, `${directory}/layout`, [
+    description('a:1', [hello]),
+    description('b:1', [hello]),
+  ])
   const path = `${directory}/both.tar`
   await processes.run({
     command: 'tar',
     args: ['-cf', path, '-C', `${directory}/layout`, '.'],
     timeoutMs: 10_000,
   })
-  t.equal((await loadImages(powers, config, { path })).length, 2)
+  t.equal((await loadImages(platform, config, { path })).length, 2)
   t.same(files.list(`${config.directory}/tmp`), [])
 })
 
 t.test('a removed image takes the layers that only it had', async (t) => {
   const { directory, config } = place(t)
   const other: RootfsEntry = { type: 'file', path: 'other', content: 'x', mode: 0o644 }
-  await writeLayout(powers, `${directory}/layout`, [
+  await writeLayout(platform, `${directory}/layout`, [
     description('skedia.local/a:1', [hello]),
     description('skedia.local/b:1', [other]),
   ])
-  await loadImages(powers, config, { path: `${directory}/layout` })
-  const store = openImageStore(powers, config)
+  await loadImages(platform, config, { path: `${directory}/layout` })
+  const store = openImageStore(platform, config)
   await store.remove((await store.find('skedia.local/a:1'))?.id ?? '')
   t.equal(await store.find('skedia.local/a:1'), undefined)
   t.ok(await store.find('skedia.local/b:1'))
@@ -124,27 +127,27 @@ t.test('a removed image takes the layers that only it had', async (t) => {
 
 t.test('a damaged layer is refused and nothing of it stays', async (t) => {
   const { directory, config } = place(t)
-  await writeLayout(powers, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
+  await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
   const blobs = `${directory}/layout/blobs/sha256`
   const layer =
     files.list(blobs).find((name) => (files.stat(`${blobs}/${name}`)?.sizeBytes ?? 0) >= 1024) ?? ''
   files.write(`${blobs}/${layer}`, new Uint8Array(2048))
-  await t.rejects(loadImages(powers, config, { path: `${directory}/layout` }), {
+  await t.rejects(loadImages(platform, config, { path: `${directory}/layout` }), {
     message: /has the digest sha256:.* damaged/,
   })
   t.same(files.list(`${config.directory}/layers`), [])
   t.same(files.list(`${config.directory}/tmp`), [])
-  t.same(await openImageStore(powers, config).list(), [])
+  t.same(await openImageStore(platform, config).list(), [])
 })
 
 t.test('what is no image is refused with what was found', async (t) => {
   const { directory, config } = place(t)
   files.write(`${directory}/text`, 'hello')
-  await t.rejects(loadImages(powers, config, { path: `${directory}/text` }), /it is not a tar archive/)
-  await t.rejects(loadImages(powers, config, { path: `${directory}/none` }), /there is no such file/)
+  await t.rejects(loadImages(platform, config, { path: `${directory}/text` }), /it is not a tar archive/)
+  await t.rejects(loadImages(platform, config, { path: `${directory}/none` }), /there is no such file/)
   files.makeDirectory(`${directory}/empty`)
   await t.rejects(
-    loadImages(powers, config, { path: `${directory}/empty` }),
+    loadImages(platform, config, { path: `${directory}/empty` }),
     /neither index.json \(OCI layout\) nor manifest.json/,
   )
 })
@@ -156,5 +159,5 @@ t.test('an archive whose names lead out of it is refused', async (t) => {
     `${directory}/evil/manifest.json`,
     JSON.stringify([{ Config: '../../etc/passwd', RepoTags: ['a:1'], Layers: [] }]),
   )
-  await t.rejects(loadImages(powers, config, { path: `${directory}/evil` }), /outside of it/)
+  await t.rejects(loadImages(platform, config, { path: `${directory}/evil` }), /outside of it/)
 })

@@ -1,5 +1,5 @@
 /** Images for the cli: opening a node's store, loading archives, making the first images. */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { loadArchive, type LoadOptions } from './archive.ts'
 import { writeLayout } from './image-build.ts'
 import type { Image } from './image-service.ts'
@@ -10,7 +10,7 @@ import { webImageNames, webImages } from './web-image.ts'
 export { type Image, ImageError, type ImageService } from './image-service.ts'
 export { webImageNames } from './web-image.ts'
 
-export type ImagePowers = Pick<Powers, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
+export type ImagePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
 export interface ImageStoreConfig {
   /** May be shared by the nodes of a machine. */
@@ -23,8 +23,8 @@ export interface ImageStoreConfig {
 }
 
 /** Opens (and makes) an image store. */
-export function openImageStore(powers: ImagePowers, config: ImageStoreConfig): ImageStore {
-  const { clock, crypto, files, log, network, processes } = powers
+export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig): ImageStore {
+  const { clock, crypto, files, log, network, processes } = platform
   const registry = createRegistry({
     clock,
     crypto,
@@ -39,11 +39,11 @@ export function openImageStore(powers: ImagePowers, config: ImageStoreConfig): I
 
 /** `skedia image load`: an OCI layout or a docker archive. @throws ImageError */
 export async function loadImages(
-  powers: ImagePowers,
+  platform: ImagePlatform,
   config: ImageStoreConfig,
   options: Omit<LoadOptions, 'architecture'>,
 ): Promise<readonly Image[]> {
-  return await loadArchive(powers, openImageStore(powers, config), {
+  return await loadArchive(platform, openImageStore(platform, config), {
     ...options,
     architecture: config.architecture,
   })
@@ -54,19 +54,19 @@ export async function loadImages(
  * @throws FilesError when there is no busybox at `busyboxPath` (default /bin/busybox)
  */
 export async function buildWebImages(
-  powers: ImagePowers,
+  platform: ImagePlatform,
   config: ImageStoreConfig & { readonly busyboxPath?: string | undefined },
 ): Promise<readonly Image[]> {
-  const store = openImageStore(powers, config)
+  const store = openImageStore(platform, config)
   const found = await Promise.all(webImageNames.map((name) => store.find(name)))
   const present = found.filter((image) => image !== undefined)
   if (present.length === webImageNames.length) return present
-  const busybox = powers.files.readBytes(config.busyboxPath ?? '/bin/busybox')
+  const busybox = platform.files.readBytes(config.busyboxPath ?? '/bin/busybox')
   const layout = store.temporaryPath()
   try {
-    await writeLayout(powers, layout, webImages(busybox, config.architecture))
-    return await loadArchive(powers, store, { path: layout, architecture: config.architecture })
+    await writeLayout(platform, layout, webImages(busybox, config.architecture))
+    return await loadArchive(platform, store, { path: layout, architecture: config.architecture })
   } finally {
-    powers.files.remove(layout)
+    platform.files.remove(layout)
   }
 }

@@ -17,7 +17,7 @@ const unpackTimeoutMs = 600_000
  * naming them.
  */
 export async function unpackLayer(
-  powers: { readonly processes: Processes; readonly files: Files },
+  platform: { readonly processes: Processes; readonly files: Files },
   options: {
     readonly archive: string
     readonly directory: string
@@ -26,7 +26,7 @@ export async function unpackLayer(
 ): Promise<readonly string[]> {
   const { archive, directory, signal } = options
   const names = `${directory}.names`
-  await powers.processes.run({
+  await platform.processes.run({
     command: 'tar',
     args: [
       '--extract',
@@ -47,9 +47,9 @@ export async function unpackLayer(
     timeoutMs: unpackTimeoutMs,
     signal,
   })
-  const implied = impliedBy(powers.files.readText(names).split('\n'))
-  powers.files.remove(names)
-  await convertWhiteouts(powers, directory)
+  const implied = impliedBy(platform.files.readText(names).split('\n'))
+  platform.files.remove(names)
+  await convertWhiteouts(platform, directory)
   return implied
 }
 
@@ -57,10 +57,10 @@ const prefix = '.wh.'
 const opaque = '.wh..wh..opq'
 
 async function convertWhiteouts(
-  powers: { processes: Processes; files: Files },
+  platform: { processes: Processes; files: Files },
   directory: string,
 ): Promise<void> {
-  const { stdout } = await powers.processes.run({
+  const { stdout } = await platform.processes.run({
     command: 'find',
     args: [directory, '-name', `${prefix}*`, '-printf', '%P\\0'],
     timeoutMs: unpackTimeoutMs,
@@ -72,9 +72,9 @@ async function convertWhiteouts(
     const slash = path.lastIndexOf('/')
     const parent = slash === -1 ? '' : path.slice(0, slash)
     const name = path.slice(slash + 1)
-    powers.files.remove(`${directory}/${path}`)
+    platform.files.remove(`${directory}/${path}`)
     if (name === opaque) {
-      const stat = powers.files.stat(`${directory}/${parent}`)
+      const stat = platform.files.stat(`${directory}/${parent}`)
       archive.entry({
         name: `${parent || '.'}/`,
         type: 'directory',
@@ -94,7 +94,7 @@ async function convertWhiteouts(
     }
   }
   archive.finalize()
-  await powers.processes.run({
+  await platform.processes.run({
     command: 'tar',
     args: [
       '--extract',

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { ImageError } from './image-service.ts'
@@ -8,7 +8,7 @@ import { mediaTypes } from './manifest.ts'
 import { parseReference } from './reference.ts'
 import { createRegistry, type FetchedImage, placesOf, type Registry } from './registry.ts'
 
-const { crypto } = createNodePowers({ component: 'test', logLevel: 'error' })
+const { crypto } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)
 const layer = bytes('a layer')
 const config = bytes('{"rootfs":{"diff_ids":[]}}')
@@ -42,7 +42,7 @@ type Answer = (path: string, request: HttpRequest) => HttpResponse | undefined
 /** A registry at 127.0.0.1:5000 in a simulated network, and a puller beside it. */
 async function registryWith(answer: Answer, mirrors: Readonly<Record<string, readonly string[]>> = {}) {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'one', machine: world.machine('127.0.0.1') })
+  const { platform } = world.startProcess({ name: 'one', machine: world.machine('127.0.0.1') })
   const asked: string[] = []
   const content: Readonly<Record<string, Uint8Array>> = {
     '/v2/web/manifests/1': index,
@@ -50,7 +50,7 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
     [`/v2/web/blobs/${digestOf(crypto, config)}`]: config,
     [`/v2/web/blobs/${digestOf(crypto, layer)}`]: layer,
   }
-  const listening = powers.network.listenHttp({
+  const listening = platform.network.listenHttp({
     address: { host: '127.0.0.1', port: 5000 },
     tls: undefined,
     handler: {
@@ -68,9 +68,9 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
   })
   await world.run(10)
   await listening
-  powers.files.makeDirectory('/tmp')
+  platform.files.makeDirectory('/tmp')
   const registry = createRegistry({
-    ...powers,
+    ...platform,
     crypto,
     architecture: 'amd64',
     mirrors,
@@ -90,8 +90,8 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
     await world.runUntil(() => isSettled, 60_000)
     return await fetching
   }
-  const now = () => powers.clock.wallMs()
-  return { fetch, asked, now, saved: () => powers.files.readBytes('/tmp/layer') }
+  const now = () => platform.clock.wallMs()
+  return { fetch, asked, now, saved: () => platform.files.readBytes('/tmp/layer') }
 }
 
 const asUsual: Answer = () => undefined

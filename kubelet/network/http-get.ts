@@ -8,14 +8,14 @@ const bodyBytesMax = 10 * 1024
 
 /** @throws NetworkError, DeadlineExceeded */
 export async function httpGet(
-  powers: { readonly clock: Clock; readonly network: Network },
+  platform: { readonly clock: Clock; readonly network: Network },
   request: PodHttpRequest,
 ): Promise<{ readonly status: number; readonly body: string }> {
   const { url, timeoutMs, signal } = request
-  const client = powers.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: timeoutMs })
+  const client = platform.network.httpClient({ tls: { isUnverified: true }, connectTimeoutMs: timeoutMs })
   try {
     return await withDeadline(
-      { clock: powers.clock, timeoutMs, attempted: `Get "${url}"`, parent: signal },
+      { clock: platform.clock, timeoutMs, attempted: `Get "${url}"`, parent: signal },
       (deadline) => follow(client, request, deadline),
     )
   } finally {

@@ -1,16 +1,16 @@
 import t from 'tap'
 import { grpcCodes } from '../../platform/grpc.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { checkHealth } from './grpc-health.ts'
 import { httpGet } from './http-get.ts'
 
-const { clock, network } = createNodePowers({ component: 'test', logLevel: 'error' })
+const { clock, network } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()
 const address = { host: '127.0.0.1', port: 0 }
 
 t.test('an HTTPS probe takes whatever certificate the container has', async (t) => {
-  const authority = await createAuthority({ commonName: 'made by the container' })
+  const authority = await createCa({ commonName: 'made by the container' })
   const leaf = await issueCertificate(authority, { commonName: 'elsewhere', usages: ['server'] })
   const listener = await network.listenHttp({
     address,

@@ -16,7 +16,7 @@ import type { TaskGroup } from '../../platform/tasks.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
 import type { KubeletConfig } from '../kubelet-config.ts'
 import type { NodeHost } from '../node-host.ts'
-import type { KubeletPowers } from '../powers.ts'
+import type { KubeletPlatform } from '../platform.ts'
 import {
   comparableStatus,
   type DeviceCounts,
@@ -35,7 +35,7 @@ const retryMinMs = 100
 const retryMaxMs = 5000
 
 export interface NodeAgentOptions {
-  readonly powers: KubeletPowers
+  readonly platform: KubeletPlatform
   readonly config: KubeletConfig
   readonly client: ApiClient
   readonly host: NodeHost
@@ -72,15 +72,15 @@ export class NodeAgent {
 
   /** The object as the API has it now; tries until it answers. @throws the signal's reason */
   async fetch(signal: AbortSignal): Promise<Node> {
-    const { client, config, powers } = this.#options
+    const { client, config, platform } = this.#options
     for (;;) {
       try {
         this.#node = await client.resource(nodes).get(config.nodeName, { signal })
         return this.#node
       } catch (error) {
         if (signal.aborted) throw error
-        powers.log.debug('the node could not be read; it is tried again', { error: messageOf(error) })
-        await sleep(powers.clock, retryMaxMs / 5, signal)
+        platform.log.debug('the node could not be read; it is tried again', { error: messageOf(error) })
+        await sleep(platform.clock, retryMaxMs / 5, signal)
       }
     }
   }
@@ -92,8 +92,8 @@ export class NodeAgent {
 
   /** Runs until the task group closes. */
   start(): void {
-    const { tasks, powers } = this.#options
-    const { clock } = powers
+    const { tasks, platform } = this.#options
+    const { clock } = platform
     tasks.run('node status', (signal) =>
       this.#repeat('node status', signal, async () => {
         this.#news = new AbortController()
@@ -112,7 +112,7 @@ export class NodeAgent {
   }
 
   async #repeat(what: string, signal: AbortSignal, work: () => Promise<void>): Promise<void> {
-    const { clock, log } = this.#options.powers
+    const { clock, log } = this.#options.platform
     let retryMs = retryMinMs
     while (!signal.aborted) {
       try {
@@ -128,12 +128,12 @@ export class NodeAgent {
   }
 
   async #tell(signal: AbortSignal): Promise<void> {
-    const { client, config, powers } = this.#options
+    const { client, config, platform } = this.#options
     const observation = await this.#observe()
     const resource = client.resource(nodes)
     const known = this.node ?? (await this.#register(observation, signal))
     const next = withNodeStatus(known, observation)
-    const nowMs = powers.clock.monotonicMs()
+    const nowMs = platform.clock.monotonicMs()
     const isSame = deepEqual(comparableStatus(known), comparableStatus(next))
     if (this.#isRegistered && isSame && nowMs - this.#reportedAtMs < reportMs) return
     try {
@@ -150,7 +150,7 @@ export class NodeAgent {
   }
 
   async #observe(): Promise<NodeObservation> {
-    const { config, host, powers, port, volumesInUse } = this.#options
+    const { config, host, platform, port, volumesInUse } = this.#options
     const problem = host.network.problem()
     const [facts, runtime, images] = await Promise.all([
       host.facts(),
@@ -168,7 +168,7 @@ export class NodeAgent {
       problem,
       port: port(),
       volumesInUse: volumesInUse(),
-      nowMs: powers.clock.wallMs(),
+      nowMs: platform.clock.wallMs(),
     }
   }
 
@@ -192,12 +192,12 @@ export class NodeAgent {
   }
 
   async #renew(signal: AbortSignal): Promise<void> {
-    const { client, config, powers } = this.#options
+    const { client, config, platform } = this.#options
     const resource = client.resource(leases, leaseNamespace)
     const spec = {
       holderIdentity: config.nodeName,
       leaseDurationSeconds: leaseSeconds,
-      renewTime: formatMicroTime(powers.clock.wallMs()),
+      renewTime: formatMicroTime(platform.clock.wallMs()),
     }
     try {
       this.#lease =

@@ -13,13 +13,13 @@ import {
 } from './node-object.ts'
 
 const world = new SimWorld(1n)
-const { powers } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
+const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
 const gibibyte = 1024 ** 3
 
 const observation: NodeObservation = {
   config: {
     nodeName: 'n1',
-    client: new MemoryApi(powers.clock),
+    client: new MemoryApi(platform.clock),
     rootDir: '/node',
     address: '10.0.0.1',
     port: 10_250,

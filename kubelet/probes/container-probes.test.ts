@@ -11,8 +11,8 @@ import { resolvePort } from './probe-target.ts'
 /** A container whose HTTP answers are what `status` says at the time. */
 function probed(more: Partial<Container>, wasReady = false) {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
-  const fake = createFakeNodeHost(powers, { podCidr: '10.244.0.0/24' })
+  const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
+  const fake = createFakeNodeHost(platform, { podCidr: '10.244.0.0/24' })
   const state = { status: 200, asked: 0, changes: 0 }
   const get = async () => {
     state.asked += 1
@@ -23,13 +23,13 @@ function probed(more: Partial<Container>, wasReady = false) {
     network: Object.assign(Object.create(fake.network) as typeof fake.network, { get }),
   } // unsafe: the fake's network with another `get`
   const tasks = new TaskGroup(() => {})
-  const context = { powers, host } as unknown as WorkerContext // unsafe: probes use nothing else of it
+  const context = { platform, host } as unknown as WorkerContext // unsafe: probes use nothing else of it
   const probes = new ContainerProbes({
     context,
     container: containerOf('c', more),
     containerId: 'c',
     podIP: '10.244.0.2',
-    startedAtMs: powers.clock.wallMs(),
+    startedAtMs: platform.clock.wallMs(),
     wasReady,
     wasStarted: false,
     onChange: () => {

@@ -79,16 +79,16 @@ export class ContainerProbes {
   #begin(name: ProbeName, probe: Probe): void {
     const tally: Tally = { probe, successes: 0, failures: 0, timer: undefined }
     this.#tallies.set(name, tally)
-    const ageMs = this.#options.context.powers.clock.wallMs() - this.#options.startedAtMs
+    const ageMs = this.#options.context.platform.clock.wallMs() - this.#options.startedAtMs
     this.#schedule(name, tally, Math.max(0, (probe.initialDelaySeconds ?? 0) * 1000 - ageMs))
   }
 
   #schedule(name: ProbeName, tally: Tally, delayMs: number): void {
     if (this.#isStopped) return
-    tally.timer = this.#options.context.powers.clock.setTimer(delayMs, () => {
+    tally.timer = this.#options.context.platform.clock.setTimer(delayMs, () => {
       this.#probe(name, tally).catch((error: unknown) => {
         if (!this.#isStopped)
-          this.#options.context.powers.log.error('a probe could not be run', { error: messageOf(error) })
+          this.#options.context.platform.log.error('a probe could not be run', { error: messageOf(error) })
       })
     })
   }

@@ -70,7 +70,7 @@ function starting(node: RealNode): void {
 
 function ending(node: RealNode): void {
   void t.test('an exit that happened while no kubelet ran is known to the next one', async (t) => {
-    const { files } = node.powers
+    const { files } = node.platform
     const path = `${node.dir}/late`
     const wait = script(
       'until test -e /late/go; do sleep 0.1; done; printf bye > /dev/termination-log; rm /late/go; exit 7',
@@ -93,7 +93,7 @@ function ending(node: RealNode): void {
   })
 
   void t.test('SIGTERM is given its grace, and SIGKILL comes when it is over', async (t) => {
-    const { clock } = node.powers
+    const { clock } = node.platform
     for (const [name, trap] of Object.entries({ polite: 'exit 0', deaf: '' })) {
       await node.create(name, {
         containers: [containerOf('c', script(`trap "${trap}" TERM; echo trapped; sleep 1000 & wait`))],
@@ -185,7 +185,7 @@ function devices(node: RealNode): void {
     const [char, block] = [`${node.dir}/char`, `${node.dir}/block`]
     await node.shell(`mknod ${char} c 60 1; mknod ${block} b 60 2`)
     const devices = [{ hostPath: char, containerPath: '/dev/dongle', permissions: 'r' }]
-    const plugin = new TestDevicePlugin(node.powers.network, `${node.machine.rootDir}/device-plugins`, {
+    const plugin = new TestDevicePlugin(node.platform.network, `${node.machine.rootDir}/device-plugins`, {
       devices,
     })
     t.teardown(() => plugin.close())
@@ -237,7 +237,7 @@ function devices(node: RealNode): void {
 
 /** The last test. `directories`: the runtime's own, below the node's. */
 export function testCleanUp(node: RealNode, directories: readonly string[]): void {
-  const { files } = node.powers
+  const { files } = node.platform
   const { rootDir, cgroupRoot, bridge } = node.machine
   void t.test('when all pods are deleted nothing of them is left', async (t) => {
     await Promise.all((await node.pods.list()).items.map((pod) => node.deletePod(pod.metadata.name ?? '', 1)))

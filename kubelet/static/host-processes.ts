@@ -47,8 +47,8 @@ export class HostProcesses implements LogReader {
    * @throws FilesError, SyntaxError
    */
   async look(): Promise<readonly Pod[]> {
-    const { powers, config, report } = this.#context
-    const text = powers.files.exists(this.#path) ? powers.files.readText(this.#path) : '[]'
+    const { platform, config, report } = this.#context
+    const text = platform.files.exists(this.#path) ? platform.files.readText(this.#path) : '[]'
     if (text !== this.#text) {
       const own = trusted<HostProcess[]>(JSON.parse(text)).filter(
         ({ nodeName }) => nodeName === config.nodeName,
@@ -76,20 +76,20 @@ export class HostProcesses implements LogReader {
   }
 
   readLog(logFile: string, position: number, length: number): Uint8Array {
-    return this.#context.powers.files.readBytes(logFile, { position, length })
+    return this.#context.platform.files.readBytes(logFile, { position, length })
   }
 
   logLength(logFile: string): number {
-    return this.#context.powers.files.stat(logFile)?.sizeBytes ?? 0
+    return this.#context.platform.files.stat(logFile)?.sizeBytes ?? 0
   }
 
   watchLog(logFile: string, onChange: () => void): { close(): void } {
-    return this.#context.powers.files.watch(logFile, onChange)
+    return this.#context.platform.files.watch(logFile, onChange)
   }
 
   /** A line without a time of its own, such as a part of a stack trace, counts as written now. */
   recordOf(line: string): string {
-    const time = /"time":"([^" ]+)"/.exec(line)?.[1] ?? formatTime(this.#context.powers.clock.wallMs())
+    const time = /"time":"([^" ]+)"/.exec(line)?.[1] ?? formatTime(this.#context.platform.clock.wallMs())
     return `${time} stdout F ${line}`
   }
 
@@ -99,7 +99,7 @@ export class HostProcesses implements LogReader {
     const resources = { requests: { cpu: '0', memory: '0' } }
     const containers = [{ name: component, image, resources }]
     return localPodOf(
-      this.#context.powers.crypto,
+      this.#context.platform.crypto,
       {
         metadata: { name: podNameOf(entry), namespace, labels: { component, tier } },
         spec: { containers, hostNetwork: true, priorityClassName: 'system-node-critical' },
@@ -110,8 +110,8 @@ export class HostProcesses implements LogReader {
 
   #statusOf(entry: HostProcess): PodStatus {
     const { component, image, restarts, isReady, state } = entry
-    const { config, powers } = this.#context
-    const now = formatTime(powers.clock.wallMs())
+    const { config, platform } = this.#context
+    const now = formatTime(platform.clock.wallMs())
     const before = this.#shown.get(podNameOf(entry))?.status
     const truths = { PodScheduled: true, Initialized: true, ContainersReady: isReady, Ready: isReady }
     let conditions: readonly PodCondition[] = before?.conditions ?? []

@@ -8,14 +8,14 @@ import type { Node, Pod, PodStatus } from '../../api/types.ts'
 import { type ApiClient, type Informer, keyOf } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { StatusManager } from '../status-manager.ts'
-import type { KubeletPowers } from '../powers.ts'
+import type { KubeletPlatform } from '../platform.ts'
 import { mirrorOf } from './local-pod.ts'
 
 /** After a write that failed, the same pod is left alone for this long. */
 const retryMs = 10_000
 
 interface MirrorPodsOptions {
-  readonly powers: Pick<KubeletPowers, 'clock' | 'log'>
+  readonly platform: Pick<KubeletPlatform, 'clock' | 'log'>
   readonly client: ApiClient
   /** The API's pods of this node. */
   readonly informer: Informer<Pod>
@@ -58,9 +58,9 @@ export class MirrorPods {
    * Deletes the mirrors that show no local pod and creates those that are missing. Needs a synced informer.
    */
   async sync(node: Node, signal: AbortSignal): Promise<void> {
-    const { client, informer, powers } = this.#options
+    const { client, informer, platform } = this.#options
     for (const [uid, atMs] of this.#retryAtMs)
-      if (atMs <= powers.clock.monotonicMs()) this.#retryAtMs.delete(uid)
+      if (atMs <= platform.clock.monotonicMs()) this.#retryAtMs.delete(uid)
     const missing = new Map(this.#local)
     for (const mirror of informer.list().filter(isMirrorPod)) {
       const { name = '', namespace, uid, deletionTimestamp } = mirror.metadata
@@ -79,7 +79,7 @@ export class MirrorPods {
   }
 
   async #write(pod: Pod, signal: AbortSignal, write: () => Promise<unknown>): Promise<void> {
-    const { clock, log } = this.#options.powers
+    const { clock, log } = this.#options.platform
     const uid = pod.metadata.uid ?? ''
     if (this.#retryAtMs.has(uid)) return
     try {

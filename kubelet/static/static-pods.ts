@@ -82,7 +82,7 @@ export class StaticPods {
   }
 
   #paths(): readonly string[] {
-    const { files } = this.#context.powers
+    const { files } = this.#context.platform
     const type = files.stat(this.#path)?.type
     if (type === undefined) return []
     if (type === 'file') return [this.#path]
@@ -94,7 +94,7 @@ export class StaticPods {
   }
 
   async #readFile(path: string): Promise<Manifest> {
-    const { files, crypto, log } = this.#context.powers
+    const { files, crypto, log } = this.#context.platform
     let manifest = this.#manifests.get(path) ?? {}
     try {
       if ((files.stat(path)?.sizeBytes ?? 0) > manifestBytesMax)
@@ -114,7 +114,7 @@ export class StaticPods {
 
   #complain(path: string, manifest: Manifest, problem: string): Manifest {
     if (problem !== manifest.problem)
-      this.#context.powers.log.error('a pod manifest is not used until it is mended', { path, problem })
+      this.#context.platform.log.error('a pod manifest is not used until it is mended', { path, problem })
     return { ...manifest, problem }
   }
 }

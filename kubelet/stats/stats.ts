@@ -56,12 +56,12 @@ export class Stats {
   constructor(context: WorkerContext, manager: PodManager) {
     this.#context = context
     this.#manager = manager
-    this.#startedAtMs = context.powers.clock.wallMs()
+    this.#startedAtMs = context.platform.clock.wallMs()
   }
 
   /** Reads until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
-    const { clock, log } = this.#context.powers
+    const { clock, log } = this.#context.platform
     while (!signal.aborted) {
       try {
         await this.#pods()
@@ -93,9 +93,9 @@ export class Stats {
   }
 
   async #node(): Promise<NodeUsage> {
-    const { host, powers, config, nodeMemoryBytes } = this.#context
+    const { host, platform, config, nodeMemoryBytes } = this.#context
     const used = await host.usage()
-    const atMs = powers.clock.wallMs()
+    const atMs = platform.clock.wallMs()
     const { cpuNanoseconds } = used
     const workingSetBytes = Math.max(0, nodeMemoryBytes - used.memoryAvailableBytes)
     const cpuNanoCores = this.#rates.note('', { atMs, cpuNanoseconds })
@@ -132,7 +132,7 @@ export class Stats {
   async #usageOf(id: string): Promise<Usage | undefined> {
     const found = await this.#context.host.runtime.usage(id)
     if (found === undefined) return undefined
-    const atMs = this.#context.powers.clock.wallMs()
+    const atMs = this.#context.platform.clock.wallMs()
     return {
       atMs,
       ...found,

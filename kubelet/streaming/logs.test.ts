@@ -38,8 +38,8 @@ t.test('the tail begins at the right line', async (t) => {
 
 /** A container in memory that says `one` and ends after 5 s. */
 async function containerSaying(t: SimWorld) {
-  const { powers } = t.startProcess({ name: 'n1', machine: t.machine('n1') })
-  const runtime = new FakeRuntime({ clock: powers.clock, createMs: 0, terminateMs: 0 })
+  const { platform } = t.startProcess({ name: 'n1', machine: t.machine('n1') })
+  const runtime = new FakeRuntime({ clock: platform.clock, createMs: 0, terminateMs: 0 })
   const owner = {
     podUid: 'u',
     podNamespace: 'd',

@@ -124,7 +124,7 @@ export class LogSource implements ByteSource {
   }
 
   /** The log was rotated: the old file's watch says nothing about the new one. */
-  #beginAnew(): void {
+  #startOver(): void {
     this.#position = 0
     if (this.#watch === undefined) return
     this.#watch.close()
@@ -132,7 +132,7 @@ export class LogSource implements ByteSource {
   }
 
   #take(): { readonly chunk: Uint8Array; readonly hasRead: boolean } {
-    if (this.#runtime.logLength(this.#id) < this.#position) this.#beginAnew()
+    if (this.#runtime.logLength(this.#id) < this.#position) this.#startOver()
     const bytes = this.#runtime.readLog(this.#id, this.#position, readBytesMax)
     const { records, lengthBytes } = splitRecords(bytes)
     this.#position += lengthBytes

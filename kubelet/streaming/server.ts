@@ -55,9 +55,9 @@ const apiServer = 'kube-apiserver-kubelet-client'
 /** Listens. @throws NetworkError when the port is taken */
 export async function startServer(options: ServerOptions): Promise<Listener> {
   const { context, port } = options
-  const { config, powers } = context
+  const { config, platform } = context
   const server = new KubeletServer(options)
-  return await powers.network.listenHttp({
+  return await platform.network.listenHttp({
     address: { host: config.address, port },
     tls: config.serverTls,
     handler: {
@@ -105,7 +105,7 @@ class KubeletServer {
         return {
           status: 200,
           headers: { 'content-type': 'text/plain; version=0.0.4' },
-          body: await this.#context.powers.metrics.expose(),
+          body: await this.#context.platform.metrics.expose(),
         }
       default:
         return (await this.#stats.serve(url.pathname)) ?? text(404, `no such path: ${url.pathname}`)
@@ -153,7 +153,7 @@ class KubeletServer {
     const { signal } = this.#tasks
     const { network, runtime } = this.#context.host
     if ('streamUrl' in runtime)
-      return await relayStream({ ...this.#context.powers, runtime }, request, {
+      return await relayStream({ ...this.#context.platform, runtime }, request, {
         kind: 'port-forward',
         sandboxId: sandbox.id,
         ports: portsOf(query) ?? [],
@@ -173,7 +173,7 @@ class KubeletServer {
     const wanted = wantedStreams(query)
     const { runtime } = this.#context.host
     if ('streamUrl' in runtime)
-      return await relayStream({ ...this.#context.powers, runtime }, request, {
+      return await relayStream({ ...this.#context.platform, runtime }, request, {
         kind: 'exec',
         id: found.record.id,
         command,
@@ -186,7 +186,7 @@ class KubeletServer {
     })
     const upgrade = upgradeCommand(request, {
       query,
-      clock: this.#context.powers.clock,
+      clock: this.#context.platform.clock,
       signal: this.#tasks.signal,
       serve: (streams) => serveExec(streams, session),
       abandon: () => session.close(),
@@ -201,7 +201,7 @@ class KubeletServer {
     const { runtime } = this.#context.host
     const { id } = found.record
     if ('streamUrl' in runtime)
-      return await relayStream({ ...this.#context.powers, runtime }, request, {
+      return await relayStream({ ...this.#context.platform, runtime }, request, {
         kind: 'attach',
         id,
         streams: wantedStreams(query),
@@ -220,7 +220,7 @@ class KubeletServer {
     })
     const upgrade = upgradeCommand(request, {
       query,
-      clock: this.#context.powers.clock,
+      clock: this.#context.platform.clock,
       signal: this.#tasks.signal,
       serve: (streams) => serveAttach(streams, { runtime, id, log, hasStdin, isStdinOnce }),
       abandon: () => log.cancel(),
@@ -297,7 +297,7 @@ class KubeletServer {
     const time = query.get('sinceTime')
     if (time !== null) return parseTime(time)
     const seconds = numberOf(query.get('sinceSeconds'))
-    return seconds === undefined ? undefined : this.#context.powers.clock.wallMs() - seconds * 1000
+    return seconds === undefined ? undefined : this.#context.platform.clock.wallMs() - seconds * 1000
   }
 
   /** The container that is meant: its newest record, or the one before it. */

@@ -23,8 +23,8 @@ export class Containerd {
 
   /** Resolves when it has the web image and one for sandboxes, so that it never pulls. */
   async start(): Promise<void> {
-    const { dir, powers, machine } = this.#node
-    const { files, processes } = powers
+    const { dir, platform, machine } = this.#node
+    const { files, processes } = platform
     const ipam = { type: 'host-local', subnet: machine.podCidr, dataDir: `${machine.rootDir}/ipam` }
     const plugins = [{ type: 'bridge', bridge: machine.bridge, isGateway: true, ipam }]
     files.makeDirectory(`${dir}/cni`)
@@ -35,7 +35,7 @@ export class Containerd {
       args: ['--config', `${dir}/config.toml`],
       output: { file: `${dir}/containerd.log` },
     })
-    const client = new RpcClient(powers.network, this.socket)
+    const client = new RpcClient(platform.network, this.socket)
     const count = () =>
       client.call(cri.listImages, {}).then(
         ({ items = [] }) => items.length,
@@ -56,7 +56,7 @@ export class Containerd {
   }
 
   async ctr(...args: readonly string[]): Promise<void> {
-    await this.#node.powers.processes.run({
+    await this.#node.platform.processes.run({
       command: 'ctr',
       args: ['--address', this.socket, '--namespace', 'k8s.io', ...args],
       timeoutMs: 60_000,
@@ -64,11 +64,11 @@ export class Containerd {
   }
 
   async #importImages(): Promise<void> {
-    const { dir, powers } = this.#node
-    const images = webImages(powers.files.readBytes('/bin/busybox'), machineArchitecture())
+    const { dir, platform } = this.#node
+    const images = webImages(platform.files.readBytes('/bin/busybox'), machineArchitecture())
       .slice(0, 1)
       .flatMap((web) => [web, { ...web, name: pauseImage, config: { Entrypoint: ['/bin/sleep', '3600'] } }])
-    await writeLayout(powers, `${dir}/layout`, images)
+    await writeLayout(platform, `${dir}/layout`, images)
     await this.#node.shell(`tar -C ${dir}/layout -cf ${dir}/images.tar .`)
     await this.ctr('images', 'import', `${dir}/images.tar`)
   }

@@ -5,14 +5,14 @@
 import { trusted } from '../../api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { usualRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
 import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
 
 export interface TestDriverOptions {
-  readonly powers: Pick<Powers, 'files' | 'network' | 'processes'>
+  readonly platform: Pick<Platform, 'files' | 'network' | 'processes'>
   readonly name: string
   /** The kubelet's directory. */
   readonly rootDir: string
@@ -54,9 +54,9 @@ export class CsiTestDriver {
 
   /** Serves, and registers with the kubelet. */
   async start(): Promise<void> {
-    const { powers, name, rootDir, dataDir } = this.#options
-    powers.files.makeDirectory(dataDir)
-    powers.files.makeDirectory(`${rootDir}/plugins/${name}`)
+    const { platform, name, rootDir, dataDir } = this.#options
+    platform.files.makeDirectory(dataDir)
+    platform.files.makeDirectory(`${rootDir}/plugins/${name}`)
     await this.#listen(this.#endpoint())
     await this.#listen(`${rootDir}/plugins_registry/${name}-reg.sock`)
   }
@@ -84,7 +84,7 @@ export class CsiTestDriver {
   }
 
   async #listen(path: string): Promise<void> {
-    const { network, files } = this.#options.powers
+    const { network, files } = this.#options.platform
     files.remove(path)
     const listener = await listenRpc(network, path, (call) => this.#serve(call))
     this.#listeners.push(listener)
@@ -112,7 +112,7 @@ export class CsiTestDriver {
   async #answer(method: MethodName, request: Readonly<Record<string, unknown>>): Promise<object> {
     const failure = this.failing[method]
     if (failure !== undefined) throw new Refusal(grpcCodes.internal, failure)
-    const { name, nodeId, dataDir, powers } = this.#options
+    const { name, nodeId, dataDir, platform } = this.#options
     const text = (field: string) => String(request[field] ?? '')
     const capabilities = (...types: string[]) => ({ capabilities: types.map((type) => ({ rpc: { type } })) })
     const size = () =>
@@ -146,7 +146,7 @@ export class CsiTestDriver {
         if (known !== undefined && known !== size())
           throw new Refusal(grpcCodes.alreadyExists, `${volumeId} exists with another size`)
         this.#sizes.set(volumeId, size())
-        powers.files.makeDirectory(`${dataDir}/${volumeId}`)
+        platform.files.makeDirectory(`${dataDir}/${volumeId}`)
         const accessibleTopology = [{ segments: { [`topology.${name}/node`]: nodeId } }]
         return {
           volume: { volumeId, capacityBytes: size(), volumeContext: { from: name }, accessibleTopology },
@@ -154,7 +154,7 @@ export class CsiTestDriver {
       }
       case 'DeleteVolume':
         this.#sizes.delete(text('volumeId'))
-        powers.files.remove(`${dataDir}/${text('volumeId')}`)
+        platform.files.remove(`${dataDir}/${text('volumeId')}`)
         return {}
       case 'ControllerPublishVolume':
         if (!this.#sizes.has(text('volumeId'))) throw new Refusal(grpcCodes.notFound, 'no such volume')
@@ -178,24 +178,29 @@ export class CsiTestDriver {
   }
 
   async #publish(volumeId: string, target: string, staging: string): Promise<void> {
-    const { powers, dataDir, isMounting } = this.#options
+    const { platform, dataDir, isMounting } = this.#options
     const wasStaged = this.calls.some(
       ({ method, request }) => method === 'NodeStageVolume' && request['stagingTargetPath'] === staging,
     )
     if (staging !== '' && !wasStaged)
       throw new Refusal(grpcCodes.failedPrecondition, 'the volume has not been staged')
-    if (powers.files.exists(target)) return
-    powers.files.makeDirectory(target)
+    if (platform.files.exists(target)) return
+    platform.files.makeDirectory(target)
     if (isMounting !== true) return
     const args = ['--bind', `${dataDir}/${volumeId}`, target]
-    await powers.processes.run({ command: 'mount', args, timeoutMs: 10_000 })
+    await platform.processes.run({ command: 'mount', args, timeoutMs: 10_000 })
   }
 
   async #unpublish(target: string): Promise<void> {
-    const { powers, isMounting } = this.#options
-    if (!powers.files.exists(target)) return
+    const { platform, isMounting } = this.#options
+    if (!platform.files.exists(target)) return
     if (isMounting === true)
-      await powers.processes.run({ command: 'umount', args: [target], timeoutMs: 10_000, allowFailure: true })
-    await powers.processes.run({ command: 'rmdir', args: [target], timeoutMs: 10_000 })
+      await platform.processes.run({
+        command: 'umount',
+        args: [target],
+        timeoutMs: 10_000,
+        allowFailure: true,
+      })
+    await platform.processes.run({ command: 'rmdir', args: [target], timeoutMs: 10_000 })
   }
 }

@@ -41,7 +41,7 @@ export class PodSimulation {
   #sandboxes = 0
   #records: ContainerRecord[] = []
   /** What has been begun and not finished. */
-  #underWay: readonly PodAction[] = []
+  #inFlight: readonly PodAction[] = []
   #sandboxWork: { readonly operation?: SandboxOperation; readonly failure?: Failure } = {}
   readonly #work = new Map<string, ContainerWork>()
   #termination: Termination | undefined
@@ -62,7 +62,7 @@ export class PodSimulation {
   settle(): void {
     for (let passes = 0; passes < passesMax; passes += 1) {
       const wakeAtMs = this.#pass()
-      const [next] = this.#underWay
+      const [next] = this.#inFlight
       if (next !== undefined) this.#finish(next, false)
       else if (wakeAtMs !== undefined) this.#nowMs = Math.max(this.#nowMs, wakeAtMs)
       else {
@@ -76,7 +76,7 @@ export class PodSimulation {
   #apply(event: Happening): void {
     switch (event.kind) {
       case 'finish': {
-        const found = this.#underWay[event.pick % Math.max(1, this.#underWay.length)]
+        const found = this.#inFlight[event.pick % Math.max(1, this.#inFlight.length)]
         if (found !== undefined) this.#finish(found, event.fails)
         return
       }
@@ -98,7 +98,7 @@ export class PodSimulation {
       }
       case 'reboot':
         for (const record of this.#records.filter(isAlive)) this.#end(record, 137)
-        this.#underWay = []
+        this.#inFlight = []
         this.#sandboxWork = { ...this.#sandboxWork, operation: undefined }
         for (const name of this.#work.keys()) this.#change(name, { operation: undefined })
         if (this.#sandbox !== undefined) this.#sandbox = { ...this.#sandbox, isReady: false }
@@ -147,7 +147,7 @@ export class PodSimulation {
   }
 
   #begin(action: PodAction): void {
-    this.#underWay = [...this.#underWay, action]
+    this.#inFlight = [...this.#inFlight, action]
     const work = (name: string, operation: ContainerOperation) => {
       assert(this.#work.get(name)?.operation === undefined, `${operation} ${name} although it is busy`)
       this.#change(name, { operation })
@@ -211,7 +211,7 @@ export class PodSimulation {
   }
 
   #finish(action: PodAction, fails: boolean): void {
-    this.#underWay = this.#underWay.filter((one) => one !== action)
+    this.#inFlight = this.#inFlight.filter((one) => one !== action)
     if ('record' in action) this.#change(action.record.containerName, { operation: undefined })
     else if ('container' in action) this.#change(action.container.name, { operation: undefined })
     else this.#sandboxWork = { ...this.#sandboxWork, operation: undefined }

@@ -7,19 +7,19 @@ import { assert } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import { unmountUnder } from '../../platform/mounts.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
-import { createAuthority, issueCertificate } from '../../platform/node/certificates.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type Kubelet, type NodeHost, startKubelet } from '../index.ts'
 import { MemoryApi } from './memory-api.ts'
 import { podOf } from './pod-fixtures.ts'
 
-const patienceMs = 60_000
+const waitMsMax = 60_000
 
 export const script = (text: string): Partial<Container> => ({ command: ['sh', '-c', text] })
 
 export class RealNode<Host extends NodeHost = NodeHost> {
-  readonly powers = createNodePowers({ component: 'test', logLevel: 'error' })
-  readonly api = new MemoryApi(this.powers.clock)
+  readonly platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+  readonly api = new MemoryApi(this.platform.clock)
   readonly pods = this.api.resource(pods, 'default')
   /** Short, because sockets lie below it. */
   readonly dir = mkdtempSync('/tmp/skedia-node-')
@@ -28,9 +28,9 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     rootDir: `${this.dir}/n1`,
     hostProcessesFile: `${this.dir}/processes.json`,
     logDir: `${this.dir}/log`,
-    podCidr: `10.251.${this.powers.processes.pid % 250}.0/24`,
-    bridge: `skt${this.powers.processes.pid % 100_000}`,
-    cgroupRoot: `/skedia-test-${this.powers.processes.pid}`,
+    podCidr: `10.251.${this.platform.processes.pid % 250}.0/24`,
+    bridge: `skt${this.platform.processes.pid % 100_000}`,
+    cgroupRoot: `/skedia-test-${this.platform.processes.pid}`,
   }
   readonly #openHost: () => Promise<Host>
   #running: { readonly host: Host; readonly kubelet: Kubelet; readonly tls: TlsIdentity } | undefined
@@ -46,7 +46,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   async start(): Promise<void> {
     const host = await this.#openHost()
-    const authority = await createAuthority({ commonName: 'test' })
+    const authority = await createCa({ commonName: 'test' })
     const issued = await issueCertificate(authority, {
       commonName: 'test',
       organizations: ['system:masters'],
@@ -58,7 +58,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     const tls = { ...issued, certificateAuthority: authority.certificate }
     // A volume of huge pages can be mounted although the machine has set none aside.
     const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
-    const kubelet = await startKubelet(this.powers, { ...config, client: this.api, serverTls: tls }, host)
+    const kubelet = await startKubelet(this.platform, { ...config, client: this.api, serverTls: tls }, host)
     this.#running = { host, kubelet, tls }
   }
 
@@ -76,13 +76,13 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     await this.shell(
       `ip link delete ${bridge}; find /sys/fs/cgroup/*${cgroupRoot} /sys/fs/cgroup${cgroupRoot} -depth -type d -exec rmdir {} +`,
     )
-    await unmountUnder(this.powers, this.dir)
-    this.powers.files.remove(this.dir)
+    await unmountUnder(this.platform, this.dir)
+    this.platform.files.remove(this.dir)
   }
 
   async until<T>(what: string, look: () => Promise<T | false | undefined>): Promise<T> {
-    const { clock } = this.powers
-    const endMs = clock.monotonicMs() + patienceMs
+    const { clock } = this.platform
+    const endMs = clock.monotonicMs() + waitMsMax
     while (clock.monotonicMs() < endMs) {
       const found = await look()
       if (found !== undefined && found !== false) return found
@@ -135,7 +135,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
 
   /** All that the kubelet's server sends to a WebSocket client at `path`, frames and all, or its refusal. */
   async stream(path: string): Promise<string> {
-    const client = this.powers.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: patienceMs })
+    const client = this.platform.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: waitMsMax })
     const headers = {
       connection: 'Upgrade',
       upgrade: 'websocket',
@@ -165,10 +165,10 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   }
 
   async shell(command: string): Promise<string> {
-    const { stdout } = await this.powers.processes.run({
+    const { stdout } = await this.platform.processes.run({
       command: 'sh',
       args: ['-c', command],
-      timeoutMs: patienceMs,
+      timeoutMs: waitMsMax,
       allowFailure: true,
     })
     return stdout.trim()

@@ -29,8 +29,8 @@ export class SimulatedNode {
   constructor(facts: Partial<MachineFacts> = {}) {
     const hardware = this.world.startProcess({ name: 'hardware', machine: this.world.machine('n1') })
     this.#process = hardware
-    this.api = new MemoryApi(hardware.powers.clock)
-    this.host = createFakeNodeHost(hardware.powers, {
+    this.api = new MemoryApi(hardware.platform.clock)
+    this.host = createFakeNodeHost(hardware.platform, {
       podCidr: '10.244.1.0/24',
       facts: { cpuMillis: 2000, ...facts },
       usage: () => this.usage,
@@ -38,13 +38,13 @@ export class SimulatedNode {
   }
 
   get files(): Files {
-    return this.#process.powers.files
+    return this.#process.platform.files
   }
 
   async start(config: Partial<KubeletConfig> = {}): Promise<void> {
     this.#process = this.world.startProcess({ name: 'kubelet', machine: this.world.machine('n1') })
     const starting = startKubelet(
-      this.#process.powers,
+      this.#process.platform,
       {
         nodeName: 'n1',
         client: this.api,

@@ -1,8 +1,8 @@
 import t from 'tap'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 
-const { files, processes } = createNodePowers({ component: 'test', logLevel: 'error' })
+const { files, processes } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)
 const file = (path: string, text: string, mode = 0o644) => ({ path, content: bytes(text), mode })
 

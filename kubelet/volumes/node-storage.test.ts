@@ -10,14 +10,14 @@ import type {
   PodSecurityContext,
   Volume,
 } from '../../api/types.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import { MemoryApi } from '../testing/memory-api.ts'
 import { podOf } from '../testing/pod-fixtures.ts'
 import { LinuxStorageHost } from './linux-storage-host.ts'
 import { LinuxVolumeHost } from './linux-volume-host.ts'
 import { NodeStorage } from './node-storage.ts'
 
-const { files, processes, clock, crypto } = createNodePowers({ component: 'test', logLevel: 'error' })
+const { files, processes, clock, crypto } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()
 const mounted: Volume = { name: 'v', persistentVolumeClaim: { claimName: 'data' } }
 const localPath = { driver: 'skedia.dev/local-path' }

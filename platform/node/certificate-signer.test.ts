@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto'
 import t from 'tap'
 import { createCertificateSigner } from './certificate-signer.ts'
-import { createAuthority } from './certificates.ts'
+import { createCa } from './certificates.ts'
 
 /** Made by openssl: `/O=system:nodes/CN=system:node:n1`, names n1, 10.0.0.1, fd00::1, a@b.c. */
 const request = `-----BEGIN CERTIFICATE REQUEST-----
@@ -15,7 +15,7 @@ poSpAdq+a4gBIucFQg==
 -----END CERTIFICATE REQUEST-----
 `
 const notBeforeMs = Date.UTC(2026, 0, 1)
-const wish = {
+const options = {
   request,
   usages: ['digital signature', 'client auth'],
   notBeforeMs,
@@ -25,8 +25,8 @@ const wish = {
 void t.test(
   'the certificate has the names and the key of its request, and the usages that are wished',
   async (t) => {
-    const authority = await createAuthority({ commonName: 'ca' })
-    const certificate = new X509Certificate(await createCertificateSigner(authority).sign(wish))
+    const authority = await createCa({ commonName: 'ca' })
+    const certificate = new X509Certificate(await createCertificateSigner(authority).sign(options))
     t.ok(certificate.verify(new X509Certificate(authority.certificate).publicKey))
     t.equal(certificate.subject, 'O=system:nodes\nCN=system:node:n1')
     t.equal(
@@ -35,22 +35,22 @@ void t.test(
     )
     t.same(certificate.keyUsage, ['1.3.6.1.5.5.7.3.2'])
     t.notOk(certificate.ca)
-    t.equal(Date.parse(certificate.validTo), wish.notAfterMs)
+    t.equal(Date.parse(certificate.validTo), options.notAfterMs)
   },
 )
 
 void t.test(
   'nothing is signed for a key that the asker does not hold, nor beyond the authority’s own end',
   async (t) => {
-    const signer = createCertificateSigner(await createAuthority({ commonName: 'ca', days: 30 }))
+    const signer = createCertificateSigner(await createCa({ commonName: 'ca', days: 30 }))
     const forged = request.replace('SdYw3NFihjUqSXD1YaU4P', 'SdYw3NFihjUqSXD1YaU4Q')
     await t.rejects(
-      signer.sign({ ...wish, request: forged }),
+      signer.sign({ ...options, request: forged }),
       /unable to verify certificate request signature/,
     )
     const farMs = Date.UTC(2200, 0, 1)
-    const long = new X509Certificate(await signer.sign({ ...wish, notAfterMs: farMs }))
+    const long = new X509Certificate(await signer.sign({ ...options, notAfterMs: farMs }))
     t.ok(Date.parse(long.validTo) < farMs)
-    await t.rejects(signer.sign({ ...wish, notBeforeMs: farMs }), /the signer has expired/)
+    await t.rejects(signer.sign({ ...options, notBeforeMs: farMs }), /the signer has expired/)
   },
 )

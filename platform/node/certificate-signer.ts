@@ -13,8 +13,8 @@ import {
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509'
-import type { CertificateSigner, CertificateWish } from '../crypto.ts'
-import type { Authority } from './certificates.ts'
+import type { CertificateSigner, CertificateOptions } from '../crypto.ts'
+import type { CertificateAuthority } from './certificates.ts'
 
 const keyUsages: Readonly<Record<string, KeyUsageFlags>> = {
   signing: KeyUsageFlags.digitalSignature,
@@ -53,16 +53,16 @@ const curves: Readonly<Record<string, string>> = {
 }
 
 /** A signer with the authority's certificate and key (PEM; RSA, ECDSA or Ed25519). @throws on other keys */
-export function createCertificateSigner(authority: Authority): CertificateSigner {
+export function createCertificateSigner(authority: CertificateAuthority): CertificateSigner {
   const issuer = new X509Certificate(authority.certificate)
   const key = createPrivateKey(authority.privateKey)
   const algorithm = algorithmOf(key)
   return {
-    sign: async (wish) => {
-      const request = new Pkcs10CertificateRequest(wish.request)
+    sign: async (options) => {
+      const request = new Pkcs10CertificateRequest(options.request)
       if (!(await request.verify())) throw new Error('unable to verify certificate request signature')
       const endMs = issuer.notAfter.getTime()
-      if (wish.notBeforeMs >= endMs)
+      if (options.notBeforeMs >= endMs)
         throw new Error(`the signer has expired: NotAfter=${issuer.notAfter.toISOString()}`)
       const pkcs8 = key.export({ type: 'pkcs8', format: 'der' })
       const signingKey = await webcrypto.subtle.importKey('pkcs8', new Uint8Array(pkcs8), algorithm, false, [
@@ -72,13 +72,13 @@ export function createCertificateSigner(authority: Authority): CertificateSigner
         serialNumber: serial(),
         subject: request.subjectName,
         issuer: issuer.subjectName,
-        notBefore: new Date(wish.notBeforeMs),
-        notAfter: new Date(Math.min(wish.notAfterMs, endMs)),
+        notBefore: new Date(options.notBeforeMs),
+        notAfter: new Date(Math.min(options.notAfterMs, endMs)),
         signingAlgorithm: algorithm,
         publicKey: request.publicKey,
         signingKey,
         extensions: [
-          ...extensionsOf(request, wish),
+          ...extensionsOf(request, options),
           await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
         ],
       })
@@ -96,7 +96,10 @@ function algorithmOf(key: KeyObject): { name: string; hash: string; namedCurve?:
   throw new Error(`an authority's key has to be RSA, ECDSA or Ed25519, found ${type ?? 'another'}`)
 }
 
-function extensionsOf(request: Pkcs10CertificateRequest, { usages }: CertificateWish): readonly Extension[] {
+function extensionsOf(
+  request: Pkcs10CertificateRequest,
+  { usages }: CertificateOptions,
+): readonly Extension[] {
   const flags = usages.reduce((sum, usage) => sum | (keyUsages[usage] ?? 0), 0)
   const extended = usages.flatMap((usage) => extendedUsages[usage] ?? [])
   return [

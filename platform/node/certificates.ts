@@ -20,7 +20,7 @@ const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 const dayMs = 86_400_000
 
 /** An authority: its certificate and key as PEM, and the key ready for signing. */
-export interface Authority {
+export interface CertificateAuthority {
   readonly certificate: string
   readonly privateKey: string
 }
@@ -67,10 +67,10 @@ async function generateKeys(): Promise<{ keys: CryptoKeyPairLike; privateKey: st
 type CryptoKeyPairLike = webcrypto.CryptoKeyPair
 
 /** A self-signed authority that may sign leaves only. */
-export async function createAuthority(options: {
+export async function createCa(options: {
   readonly commonName: string
   readonly days?: number
-}): Promise<Authority> {
+}): Promise<CertificateAuthority> {
   const { keys, privateKey } = await generateKeys()
   const certificate = await X509CertificateGenerator.create({
     serialNumber: serial(),
@@ -96,7 +96,7 @@ export async function createAuthority(options: {
  * `usages`: `server` for TLS servers, `client` for identities; `days` may be negative to make an expired one.
  */
 export async function issueCertificate(
-  authority: Authority,
+  authority: CertificateAuthority,
   options: {
     readonly commonName: string
     readonly organizations?: readonly string[]

@@ -4,7 +4,7 @@ import { SimWorld } from './world.ts'
 function start() {
   const world = new SimWorld(1n, { startMs: 0 })
   const process = world.startProcess({ name: 'p', machine: world.machine('p') })
-  return { world, process, clock: process.powers.clock }
+  return { world, process, clock: process.platform.clock }
 }
 
 t.test('a timer keeps to a clock that slows down, and a jump moves only the wall clock', async (t) => {

@@ -7,7 +7,7 @@ import { SimWorld } from './world.ts'
 diskConformance('the simulated disk', () => {
   const world = new SimWorld(1n)
   const process = world.startProcess({ name: 'p', machine: world.machine('host') })
-  return { disk: process.powers.disk, directory: '/data', settle: () => world.run(100) }
+  return { disk: process.platform.disk, directory: '/data', settle: () => world.run(100) }
 })
 
 t.test('a power cut keeps what was synced, and of the rest at most what was written', async (t) => {
@@ -19,8 +19,8 @@ t.test('a power cut keeps what was synced, and of the rest at most what was writ
         const world = new SimWorld(seed)
         const machine = world.machine('host')
         const process = world.startProcess({ name: 'p', machine })
-        const file = process.powers.disk.open('/data/f', { create: true })
-        process.powers.disk.syncDirectory('/data')
+        const file = process.platform.disk.open('/data/f', { create: true })
+        process.platform.disk.syncDirectory('/data')
         let syncedLength = 0
         for (const [index, { byte, sync }] of writes.entries()) {
           file.write(Uint8Array.of(byte), index)
@@ -32,7 +32,7 @@ t.test('a power cut keeps what was synced, and of the rest at most what was writ
         }
         world.cutPower(machine)
         const again = world.startProcess({ name: 'p', machine })
-        const left = again.powers.disk.readFile('/data/f')
+        const left = again.platform.disk.readFile('/data/f')
         for (let index = 0; index < writes.length; index += 1) {
           const found = left[index] ?? 0
           const written = writes[index]?.byte
@@ -50,10 +50,10 @@ t.test('a killed process leaves its un-synced writes to the next one', async (t)
   const world = new SimWorld(1n)
   const machine = world.machine('host')
   const process = world.startProcess({ name: 'p', machine })
-  process.powers.disk.open('/data/f', { create: true }).write(Uint8Array.of(1, 2, 3), 0)
+  process.platform.disk.open('/data/f', { create: true }).write(Uint8Array.of(1, 2, 3), 0)
   world.kill(process)
   const again = world.startProcess({ name: 'p', machine })
-  t.same([...again.powers.disk.readFile('/data/f')], [1, 2, 3])
+  t.same([...again.platform.disk.readFile('/data/f')], [1, 2, 3])
 })
 
 t.test('a name that was never synced may be lost in a power cut, a replaced file never is', async (t) => {
@@ -61,11 +61,11 @@ t.test('a name that was never synced may be lost in a power cut, a replaced file
   for (let seed = 1n; seed <= 20n; seed += 1n) {
     const world = new SimWorld(seed)
     const machine = world.machine('host')
-    const { powers } = world.startProcess({ name: 'p', machine })
-    powers.disk.replaceFile('/data/kept', Uint8Array.of(7))
-    powers.disk.open('/data/new', { create: true }).close()
+    const { platform } = world.startProcess({ name: 'p', machine })
+    platform.disk.replaceFile('/data/kept', Uint8Array.of(7))
+    platform.disk.open('/data/new', { create: true }).close()
     world.cutPower(machine)
-    const after = world.startProcess({ name: 'p', machine }).powers.disk
+    const after = world.startProcess({ name: 'p', machine }).platform.disk
     t.same([...after.readFile('/data/kept')], [7])
     lost.add(!after.exists('/data/new'))
   }
@@ -75,8 +75,8 @@ t.test('a name that was never synced may be lost in a power cut, a replaced file
 t.test('a full disk refuses to grow a file and still reads', async (t) => {
   const world = new SimWorld(1n)
   const machine = world.machine('host')
-  const { powers } = world.startProcess({ name: 'p', machine })
-  const file = powers.disk.open('/data/f', { create: true })
+  const { platform } = world.startProcess({ name: 'p', machine })
+  const file = platform.disk.open('/data/f', { create: true })
   file.write(Uint8Array.of(1), 0)
   machine.disk.faults.freeBytes = 1
   t.throws(() => file.write(Uint8Array.of(2, 3), 1), { code: 'ENOSPC' })

@@ -11,8 +11,8 @@ function simulated(): Promise<NetworkUnderTest> {
   const server = world.startProcess({ name: 'server', machine: world.machine('server') })
   const client = world.startProcess({ name: 'client', machine: world.machine('client') })
   return Promise.resolve({
-    server: server.powers.network,
-    client: client.powers.network,
+    server: server.platform.network,
+    client: client.platform.network,
     host: 'server',
     identity: tls,
     stranger: simIdentity('other ca', 'stranger'),
@@ -36,7 +36,7 @@ async function echoWorld(seed: bigint) {
   const server = world.startProcess({ name: 'a', machine: world.machine('a') })
   const client = world.startProcess({ name: 'b', machine: world.machine('b') })
   const received: string[] = []
-  await server.powers.network.listenFrames({
+  await server.platform.network.listenFrames({
     address: { host: 'a', port: 1 },
     tls,
     frameBytesMax,
@@ -44,7 +44,7 @@ async function echoWorld(seed: bigint) {
       connection.onFrame = (frame) => connection.send(frame)
     },
   })
-  const dialled = client.powers.network.dialFrames({
+  const dialled = client.platform.network.dialFrames({
     address: { host: 'a', port: 1 },
     tls,
     frameBytesMax,
@@ -114,8 +114,8 @@ t.test('timers of a dead process never fire', async (t) => {
   const world = new SimWorld(1n)
   const process = world.startProcess({ name: 'p', machine: world.machine('p') })
   let fired = 0
-  process.powers.clock.setTimer(10, () => (fired += 1))
-  process.powers.clock.setTimer(100, () => (fired += 1))
+  process.platform.clock.setTimer(10, () => (fired += 1))
+  process.platform.clock.setTimer(100, () => (fired += 1))
   await world.run(50)
   world.kill(process)
   await world.run(1000)
@@ -136,7 +136,7 @@ t.test('one seed gives one trace, another seed another', async (t) => {
 t.test('an error that an event throws is a violation that ends the run', async (t) => {
   const world = new SimWorld(1n)
   const process = world.startProcess({ name: 'p', machine: world.machine('p') })
-  process.powers.clock.setTimer(10, () => {
+  process.platform.clock.setTimer(10, () => {
     throw new Error('boom')
   })
   await world.run(1000)
@@ -146,7 +146,7 @@ t.test('an error that an event throws is a violation that ends the run', async (
 
 t.test('a timer of no length that starts itself again ends the run with its name, not never', async (t) => {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'p', machine: world.machine('m') }).powers
+  const { clock } = world.startProcess({ name: 'p', machine: world.machine('m') }).platform
   const again = (): void => void clock.setTimer(0, again)
   again()
   await t.rejects(world.run(10), { message: /virtual time stands still at \d+ µs: .* of p/ })
@@ -154,7 +154,7 @@ t.test('a timer of no length that starts itself again ends the run with its name
 
 void t.test('who waits for the rest of a deadline finds it over, however little was left', async (t) => {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'a', machine: world.machine('a') }).powers
+  const { clock } = world.startProcess({ name: 'a', machine: world.machine('a') }).platform
   const deadlineMs = clock.monotonicMs() + 5.0004
   let waits = 0
   const wait = () => {

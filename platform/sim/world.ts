@@ -1,6 +1,6 @@
 /**
  * A simulated world: machines with disks, processes on them, a network between them, one virtual time and
- * one seed. The production code runs in it unchanged, because it touches nothing but its `Powers`.
+ * one seed. The production code runs in it unchanged, because it touches nothing but its `Platform`.
  *
  *     const world = new SimWorld(7n)
  *     const machine = world.machine('m1')
@@ -10,7 +10,7 @@
  */
 import type { Log } from '../log.ts'
 import { silentMetrics } from '../metrics.ts'
-import type { Powers } from '../powers.ts'
+import type { Platform } from '../platform.ts'
 import { ProcessError, type Processes } from '../processes.ts'
 import { type Random, seededRandom } from '../random.ts'
 import { SimClock } from './clock.ts'
@@ -35,7 +35,7 @@ export interface SimMachine {
 
 export interface SimProcess extends EventOwner {
   readonly machine: SimMachine
-  readonly powers: Powers
+  readonly platform: Platform
 }
 
 /** Something that must not happen, did. */
@@ -119,7 +119,7 @@ export class SimWorld {
     const random = this.random.fork(`process ${name} ${this.#starts}`)
     const owner: EventOwner = { name, isAlive: true, isPaused: false }
     const clock = machine.clock.view(owner)
-    const powers: Powers = {
+    const platform: Platform = {
       clock,
       random,
       crypto: createSimCrypto({ clock, random: random.fork('crypto') }),
@@ -135,7 +135,7 @@ export class SimWorld {
         else this.violate(`${name}: fatal: ${describe(error)}`)
       },
     }
-    const process: SimProcess = Object.assign(owner, { machine, powers })
+    const process: SimProcess = Object.assign(owner, { machine, platform })
     this.#processes.add(process)
     if (onCrash) this.#crashHandlers.set(process, onCrash)
     return process

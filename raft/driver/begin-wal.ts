@@ -6,10 +6,10 @@
 import { defaultTuning } from './tuning.ts'
 import { type LogPosition, type MemberId, toLogIndex } from '../types.ts'
 import { Wal } from '../wal/wal.ts'
-import type { RaftPowers } from './driver.ts'
+import type { RaftPlatform } from './driver.ts'
 
 export interface BeginWalOptions {
-  readonly powers: Pick<RaftPowers, 'clock' | 'disk' | 'random'>
+  readonly platform: Pick<RaftPlatform, 'clock' | 'disk' | 'random'>
   /** As given to `openRaftNode` later. */
   readonly directory: string
   readonly clusterId: string
@@ -19,12 +19,12 @@ export interface BeginWalOptions {
 }
 
 /** Resolves when the WAL is durable. @throws WalError, DiskError */
-export function beginWal({ powers, directory, clusterId, id, position }: BeginWalOptions): Promise<void> {
+export function beginWal({ platform, directory, clusterId, id, position }: BeginWalOptions): Promise<void> {
   return new Promise((resolve, reject) => {
     const wal = new Wal({
-      disk: powers.disk,
-      clock: powers.clock,
-      random: powers.random.fork('wal'),
+      disk: platform.disk,
+      clock: platform.clock,
+      random: platform.random.fork('wal'),
       directory: `${directory}/wal`,
       clusterId,
       memberId: id,

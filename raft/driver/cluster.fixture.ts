@@ -55,13 +55,13 @@ export class SimMember {
     const { world, tuning, members } = this.cluster
     const { name, id, peerAddress } = this.member
     const process = world.startProcess({ name, machine: this.machine })
-    const stateMachine = new FakeStateMachine(process.powers.clock, this.stateDisk)
+    const stateMachine = new FakeStateMachine(process.platform.clock, this.stateDisk)
     this.process = process
     this.stateMachine = stateMachine
     this.refusal = undefined
     stateMachine.onApply = (entries) => this.cluster.applied(this, entries)
     openRaftNode({
-      powers: process.powers,
+      platform: process.platform,
       id,
       clusterId: 'c0ffee',
       directory: '/data',

@@ -9,7 +9,7 @@ const other = toMemberId('2')
 
 void t.test('an answer that found no connection is given again, for a while, and then no more', async (t) => {
   const world = new SimWorld(1n)
-  const { clock, random } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
+  const { clock, random } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   const correspondence = new Correspondence({
     self,
     clock,

@@ -12,7 +12,7 @@
  */
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { ConfChange } from '../conf-change.ts'
 import type { WireMessage } from '../message.ts'
@@ -50,10 +50,13 @@ import { Transfers } from './transfers.ts'
 import type { RaftTuning } from './tuning.ts'
 import { coreOptions } from './tuning.ts'
 
-export type RaftPowers = Pick<Powers, 'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'fatal'>
+export type RaftPlatform = Pick<
+  Platform,
+  'clock' | 'random' | 'disk' | 'network' | 'log' | 'metrics' | 'fatal'
+>
 
 export interface DriverParts {
-  readonly powers: RaftPowers
+  readonly platform: RaftPlatform
   readonly tuning: RaftTuning
   readonly core: RawNode
   readonly wal: Wal
@@ -104,8 +107,8 @@ export class Driver implements RaftNode {
   #closing: Promise<void> | undefined
 
   constructor(parts: DriverParts) {
-    const { powers, tuning, core, stateMachine, wal } = parts
-    const { clock, log } = powers
+    const { platform, tuning, core, stateMachine, wal } = parts
+    const { clock, log } = platform
     this.#parts = parts
     this.#core = core
     this.id = core.id
@@ -115,7 +118,7 @@ export class Driver implements RaftNode {
     this.#correspondence = new Correspondence({
       self: this.id,
       clock,
-      random: powers.random.fork('correspondence'),
+      random: platform.random.fork('correspondence'),
       forwardTimeoutMs: tuning.forwardTimeoutMs,
       term: () => core.status().term,
       route: () => this.#forwardRoute(),
@@ -142,7 +145,7 @@ export class Driver implements RaftNode {
       },
       onError: (error) => log.warn('checkpoint failed; the WAL is kept', { error: error.message }),
     })
-    this.#report = new LeadershipReport(powers, parts.metrics)
+    this.#report = new LeadershipReport(platform, parts.metrics)
     this.#transport = this.#createTransport()
     this.#snapshots = new Snapshots({
       ...parts,
@@ -155,7 +158,7 @@ export class Driver implements RaftNode {
   }
 
   #createTransport(): Transport {
-    const { transport, handshake, powers } = this.#parts
+    const { transport, handshake, platform } = this.#parts
     return new Transport({
       ...transport,
       rules: {
@@ -165,7 +168,7 @@ export class Driver implements RaftNode {
       },
       onMessages: (messages) => this.#receive(messages),
       onLost: (peer) => this.#peerLost(peer),
-      onRoundTrip: createRoundTripMetric(powers.metrics),
+      onRoundTrip: createRoundTripMetric(platform.metrics),
       onGone: (peer) => this.#run(() => this.#core.leaderGone(peer, this.#nowMs())),
       onRemoved: (how) => this.#removed(how),
       onSnapshotConnection: (from, connection) => this.#snapshots.accept(from, connection),
@@ -224,20 +227,20 @@ export class Driver implements RaftNode {
   ): void {
     const isKnown = this.#levels.has(question.to)
     if (this.#state === 'running' && isKnown) this.#correspondence.ask(question, done)
-    else this.#parts.powers.clock.setTimer(0, () => done(undefined))
+    else this.#parts.platform.clock.setTimer(0, () => done(undefined))
   }
 
   /** A peer, or the log, says that this member was removed. What is on its way still leaves. */
   #removed(how: string): void {
     if (this.#removal || this.#state === 'ended') return
-    this.#parts.powers.log.warn('this member was removed from the cluster', { how })
+    this.#parts.platform.log.warn('this member was removed from the cluster', { how })
     const delayMs = 2 * this.#parts.tuning.heartbeatMs
-    this.#removal = this.#parts.powers.clock.setTimer(delayMs, () => this.#owner.onRemoved(how))
+    this.#removal = this.#parts.platform.clock.setTimer(delayMs, () => this.#owner.onRemoved(how))
   }
 
   readIndex(done: (result: ReadIndexResult) => void): void {
     if (this.#state !== 'running') {
-      this.#parts.powers.clock.setTimer(0, () => done({ ok: false, reason: 'closing' }))
+      this.#parts.platform.clock.setTimer(0, () => done({ ok: false, reason: 'closing' }))
       return
     }
     this.#reads.add(done)
@@ -349,7 +352,7 @@ export class Driver implements RaftNode {
   }
 
   #nowMs(): number {
-    return this.#parts.powers.clock.monotonicMs()
+    return this.#parts.platform.clock.monotonicMs()
   }
 
   /** Runs one event's work and what follows from it; an exception ends the member. */
@@ -366,7 +369,7 @@ export class Driver implements RaftNode {
   #schedulePump(): void {
     if (this.#isPumpScheduled) return
     this.#isPumpScheduled = true
-    this.#parts.powers.clock.setTimer(0, () => {
+    this.#parts.platform.clock.setTimer(0, () => {
       const works = this.#beforeTurn
       this.#beforeTurn = []
       // Also after the end: who gathered something is told then that it cannot be taken.
@@ -474,7 +477,7 @@ export class Driver implements RaftNode {
     if (tickMs >= this.#tickMs) return
     this.#tickMs = tickMs
     this.#timer?.cancel()
-    this.#timer = this.#parts.powers.clock.setTimer(tickMs - nowMs, () => this.#run(() => this.#tick()))
+    this.#timer = this.#parts.platform.clock.setTimer(tickMs - nowMs, () => this.#run(() => this.#tick()))
   }
 
   #tick(): void {
@@ -490,7 +493,7 @@ export class Driver implements RaftNode {
   async #close(): Promise<void> {
     if (this.#state === 'running' && this.#core.status().role.kind === 'leader') {
       await this.transferLeadership().catch((error: unknown) => {
-        this.#parts.powers.log.info('closing without a successor', { reason: messageOf(error) })
+        this.#parts.platform.log.info('closing without a successor', { reason: messageOf(error) })
       })
     }
     if (this.#state !== 'ended') await this.#end()
@@ -511,7 +514,7 @@ export class Driver implements RaftNode {
 
   #fatal(error: unknown): void {
     if (this.#state === 'ended') return
-    const { fatal, log } = this.#parts.powers
+    const { fatal, log } = this.#parts.platform
     this.#closing = this.#end().catch((problem: unknown) => {
       log.warn('raft did not end cleanly', { error: messageOf(problem) })
     })

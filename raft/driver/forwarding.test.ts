@@ -108,7 +108,7 @@ void t.test(
     for (let seed = 10n; seed < 14n; seed += 1n) {
       const cluster = new SimCluster({ seed, size: 3 })
       await cluster.awaitLeader()
-      const random = cluster.world.startProcess({ name: 'r', machine: cluster.world.machine('r') }).powers
+      const random = cluster.world.startProcess({ name: 'r', machine: cluster.world.machine('r') }).platform
         .random
       let count = 0
       let accepted = 0
@@ -132,7 +132,7 @@ void t.test(
 
 void t.test('more commands than can be remembered are refused as busy', async (t) => {
   const cluster = new SimCluster({ seed: 6n, size: 1 })
-  const { clock } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') }).powers
+  const { clock } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') }).platform
   const route: ForwardRoute = { to: 'leader', id: toMemberId('2'), term: toTerm(1) }
   let isKnown = false
   const forwarding = new Forwarding({

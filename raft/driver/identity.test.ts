@@ -7,7 +7,7 @@ import { Identity } from './identity.ts'
 
 void t.test('a peer is known once it is on the disk, not before', (t) => {
   const world = new SimWorld(1n)
-  const { disk } = world.startProcess({ name: 'm', machine: world.machine('m') }).powers
+  const { disk } = world.startProcess({ name: 'm', machine: world.machine('m') }).platform
   let isBroken = false
   const breaking: Disk = {
     ...disk,

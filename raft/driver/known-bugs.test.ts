@@ -146,7 +146,7 @@ void t.test(
     await cluster.load(100, 5)
     const member = cluster.members.find((each) => each !== leader)
     if (!member) return
-    const { disk } = cluster.world.startProcess({ name: 'surgeon', machine: member.machine }).powers
+    const { disk } = cluster.world.startProcess({ name: 'surgeon', machine: member.machine }).platform
     const segments = () => member.machine.disk.paths().filter((path) => path.endsWith('.wal'))
     const old = new Map(segments().map((path) => [path, disk.readFile(path)]))
     await cluster.load(1500, 5)

@@ -1,17 +1,17 @@
 /** Tells log, metrics and status of every change of role, term or leader. */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { LeadershipChange, TimedChange } from '../raft-node.ts'
 import type { RaftMetrics } from './metrics.ts'
 
 const historyMax = 16
 
 export class LeadershipReport {
-  readonly #powers: Pick<Powers, 'clock' | 'log'>
+  readonly #platform: Pick<Platform, 'clock' | 'log'>
   readonly #metrics: RaftMetrics
   #history: readonly TimedChange[] = []
 
-  constructor(powers: Pick<Powers, 'clock' | 'log'>, metrics: RaftMetrics) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'clock' | 'log'>, metrics: RaftMetrics) {
+    this.#platform = platform
     this.#metrics = metrics
   }
 
@@ -22,7 +22,7 @@ export class LeadershipReport {
 
   add(change: LeadershipChange): void {
     const { term, leaderId, role, reason } = change
-    const { clock, log } = this.#powers
+    const { clock, log } = this.#platform
     // Without a quorum a member campaigns without end, which would fill the log.
     const isStillLeaderless = leaderId === undefined && this.#history.at(-1)?.leaderId === undefined
     log[isStillLeaderless ? 'debug' : 'info']('raft leadership changed', { ...change })

@@ -264,7 +264,7 @@ void t.test('a WAL that is gone, behind or foreign is refused with a remedy', as
   if (!a || !b) return
   // The segments are gone, the identity is not.
   a.kill()
-  const { disk } = cluster.world.startProcess({ name: 'surgeon', machine: a.machine }).powers
+  const { disk } = cluster.world.startProcess({ name: 'surgeon', machine: a.machine }).platform
   for (const path of a.machine.disk.paths()) if (path.endsWith('.wal')) disk.remove(path)
   a.start()
   await cluster.world.run(50)

@@ -11,7 +11,7 @@ import { toLogIndex, toTerm } from '../types.ts'
 import { WalError } from '../wal/recovery.ts'
 import { Wal, type WalOptions } from '../wal/wal.ts'
 import { reconcile } from './boot.ts'
-import type { DriverParts, RaftPowers } from './driver.ts'
+import type { DriverParts, RaftPlatform } from './driver.ts'
 import { Driver } from './driver.ts'
 import { Identity } from './identity.ts'
 import { createRaftMetrics } from './metrics.ts'
@@ -24,7 +24,7 @@ import { completeTuning, coreOptions } from './tuning.ts'
 const silenceMsMin = 2_000
 
 export interface RaftNodeOptions {
-  readonly powers: RaftPowers
+  readonly platform: RaftPlatform
   readonly id: MemberId
   readonly clusterId: string
   /** The WAL and the identity live in `<directory>/wal`. */
@@ -58,8 +58,8 @@ export interface RaftNodeOptions {
  *   RangeError for tuning that cannot work
  */
 export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> {
-  const { powers, id, clusterId } = options
-  const { random, disk } = powers
+  const { platform, id, clusterId } = options
+  const { random, disk } = platform
   const tuning = completeTuning(options.tuning)
   const directory = `${options.directory}/wal`
   disk.makeDirectory(directory)
@@ -94,7 +94,7 @@ function openWal(
   parts: Pick<WalOptions, 'directory' | 'segmentBytes' | 'onDurable' | 'onError'>,
 ): Wal {
   const { directory } = parts
-  const { clock, random, disk, log } = options.powers
+  const { clock, random, disk, log } = options.platform
   const wal = new Wal({
     disk,
     clock,
@@ -129,21 +129,21 @@ function createDriver(
     readonly release: () => void
   },
 ): Driver {
-  const { powers, id, members, stateMachine } = options
+  const { platform, id, members, stateMachine } = options
   const { tuning, wal, identity, restored, release } = parts
   const core = new RawNode({
     id,
     core: coreOptions(tuning),
-    random: powers.random.fork('raft'),
+    random: platform.random.fork('raft'),
     restored,
-    nowMs: powers.clock.monotonicMs(),
+    nowMs: platform.clock.monotonicMs(),
     storage: {
       heldBytesMax: tuning.heldLogBytes,
       read: (from, to, bytesMax) => wal.read(from, to, bytesMax),
     },
   })
   wal.takenOver()
-  const metrics = createRaftMetrics(powers.metrics)
+  const metrics = createRaftMetrics(platform.metrics)
   const handshake = {
     clusterId: options.clusterId,
     id,
@@ -154,7 +154,7 @@ function createDriver(
   }
   const transport = transportSettings(options, tuning)
   return new Driver({
-    powers,
+    platform,
     tuning,
     core,
     wal,
@@ -168,7 +168,7 @@ function createDriver(
 }
 
 function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): DriverParts['transport'] {
-  const { clock, random, network, log } = options.powers
+  const { clock, random, network, log } = options.platform
   return {
     clock,
     random: random.fork('transport'),

@@ -77,7 +77,7 @@ class Bench {
 
   constructor(tamper: Tamper = (frame) => frame, bytesPerSecond = 1_000_000_000) {
     this.bytesPerSecond = bytesPerSecond
-    const { clock } = this.world.startProcess({ name: 'm', machine: this.world.machine('m') }).powers
+    const { clock } = this.world.startProcess({ name: 'm', machine: this.world.machine('m') }).platform
     this.receiver = new SnapshotReceiver({
       clock,
       log: silentLog,

@@ -3,7 +3,7 @@
  * whole. `snapshot-sender.ts` and `snapshot-receiver.ts` move the chunks.
  */
 import type { FrameConnection } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { RawNode } from '../raw-node.ts'
 import type { SnapshotMeta, StateMachine } from '../state-machine.ts'
@@ -15,7 +15,7 @@ import { SnapshotSender } from './snapshot-sender.ts'
 import type { RaftTuning } from './tuning.ts'
 
 interface SnapshotParts {
-  readonly powers: Pick<Powers, 'clock' | 'random' | 'log'>
+  readonly platform: Pick<Platform, 'clock' | 'random' | 'log'>
   readonly tuning: RaftTuning
   readonly core: RawNode
   readonly wal: Wal
@@ -35,7 +35,7 @@ export class Snapshots {
 
   constructor(parts: SnapshotParts) {
     const { tuning, core, stateMachine, transport, tasks, run } = parts
-    const { clock, log, random } = parts.powers
+    const { clock, log, random } = parts.platform
     this.#parts = parts
     this.#receiver = new SnapshotReceiver({
       clock,
@@ -68,14 +68,14 @@ export class Snapshots {
   }
 
   send(to: MemberId): void {
-    const { core, stateMachine, powers } = this.#parts
+    const { core, stateMachine, platform } = this.#parts
     if (!this.#sender.mayBegin(to)) {
       core.snapshotSent(to, false)
       return
     }
     const { term, confState } = core.status()
     const reader = stateMachine.openSnapshot()
-    powers.log.info('sending snapshot', { peer: to, index: reader.meta.index })
+    platform.log.info('sending snapshot', { peer: to, index: reader.meta.index })
     core.snapshotStarted(to, reader.meta.index)
     this.#parts.onSending(to)
     this.#sender.begin({ to, term, confState, reader })
@@ -86,7 +86,7 @@ export class Snapshots {
    * state.
    */
   install(meta: SnapshotMeta): void {
-    const { core, wal, powers, run, onInstalled } = this.#parts
+    const { core, wal, platform, run, onInstalled } = this.#parts
     const writer = this.#receiver.takeComplete(meta)
     if (!writer) {
       core.snapshotRefused()
@@ -95,13 +95,13 @@ export class Snapshots {
     const position = { index: meta.index, term: meta.term }
     const conclude = (error: Error | undefined): void => {
       if (error) {
-        powers.log.error('snapshot not installed', { index: meta.index, error: error.message })
+        platform.log.error('snapshot not installed', { index: meta.index, error: error.message })
         core.snapshotRefused()
       } else {
         core.snapshotInstalled()
         onInstalled()
         wal.resetTo(position)
-        powers.log.info('snapshot installed', position)
+        platform.log.info('snapshot installed', position)
       }
       this.#receiver.concluded(error)
     }

@@ -64,7 +64,7 @@ export class SegmentMaker {
   readonly #retired: { readonly path: string; readonly sizeBytes: number }[] = []
   #isRetiring = false
   /** Effects that the disk has not answered yet. */
-  #underWay = 0
+  #inFlight = 0
   #onIdle: (() => void) | undefined
   #isClosed = false
 
@@ -119,7 +119,7 @@ export class SegmentMaker {
         this.#next = undefined
         resolve()
       }
-      if (this.#underWay === 0) this.#onIdle()
+      if (this.#inFlight === 0) this.#onIdle()
     })
   }
 
@@ -198,11 +198,11 @@ export class SegmentMaker {
 
   /** Begins what the disk does by itself; `then` when it is done, unless this has ended meanwhile. */
   #afterwards(effect: (done: (error: DiskError | undefined) => void) => void, then: () => void): void {
-    this.#underWay += 1
+    this.#inFlight += 1
     effect((error) => {
-      this.#underWay -= 1
+      this.#inFlight -= 1
       if (this.#isClosed) {
-        if (this.#underWay === 0) this.#onIdle?.()
+        if (this.#inFlight === 0) this.#onIdle?.()
       } else if (error) this.#options.onError(error)
       else this.#guard(then)
     })

@@ -51,7 +51,7 @@ export class Bench {
 
   #open(): { wal: Wal; disk: Disk; process: SimProcess } {
     const process = this.world.startProcess({ name: 'm1', machine: this.machine })
-    const { disk, clock, random } = process.powers
+    const { disk, clock, random } = process.platform
     const wal = new Wal({
       disk,
       clock,

@@ -12,7 +12,7 @@ import { directory, owner, entry, hard, Bench, indexesOf } from './wal.fixture.t
 /** Reads segments given as bytes, as recovery would find them on a disk. */
 function recoverFrom(segments: ReadonlyMap<string, Uint8Array>): RecoveredWal | undefined {
   const world = new SimWorld(1n)
-  const { disk } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
+  const { disk } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   for (const [path, bytes] of segments) disk.open(path, { create: true }).write(bytes, 0)
   return recoverWal(disk, directory, owner)
 }

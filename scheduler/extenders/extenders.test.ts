@@ -11,7 +11,7 @@ const answerDelayMs = 200
 /** Three nodes and an extender that gives `answers` by verb, and 500 for a verb without one. */
 async function setup(t: Test, fields: string, answers: Record<string, unknown>) {
   const world = new SimWorld(1n)
-  const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).powers
+  const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).platform
   const calls: unknown[] = []
   const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
     calls.push(JSON.parse(new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1e6, signal }))))

@@ -9,7 +9,7 @@ import { readAll } from '../../client/byte-source.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { HttpClient } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'
@@ -31,7 +31,7 @@ export class HttpExtender {
   readonly #clock: Clock
   readonly #http: HttpClient
 
-  constructor({ clock, network }: Pick<Powers, 'clock' | 'network'>, settings: ExtenderSettings) {
+  constructor({ clock, network }: Pick<Platform, 'clock' | 'network'>, settings: ExtenderSettings) {
     this.settings = settings
     this.#clock = clock
     this.#http = network.httpClient({ tls: settings.tls, connectTimeoutMs: settings.timeoutMs })

@@ -31,7 +31,7 @@ interface Preemption {
 export function defaultPreemption(handle: Handle): Plugin {
   const preemptions = new Map<string, Preemption>()
   const isGoing = (victim: PodInfo) => handle.podNow(victim)?.metadata.deletionTimestamp !== undefined
-  const isUnderWay = ({ isEvicting, victims }: Preemption) =>
+  const isInFlight = ({ isEvicting, victims }: Preemption) =>
     isEvicting || victims.some((victim) => handle.podNow(victim) !== undefined && !isGoing(victim))
   const start = (pod: PodInfo, candidate: Candidate) => {
     for (const [uid, { pod: other }] of preemptions) if (!handle.podNow(other)) preemptions.delete(uid)
@@ -50,7 +50,7 @@ export function defaultPreemption(handle: Handle): Plugin {
     preEnqueue({ uid }) {
       const preemption = preemptions.get(uid)
       if (preemption === undefined) return undefined
-      if (isUnderWay(preemption)) {
+      if (isInFlight(preemption)) {
         return unresolvable(name, 'waiting for the preemption for this pod to be finished')
       }
       preemptions.delete(uid)

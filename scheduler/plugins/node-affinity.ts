@@ -13,7 +13,7 @@ import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import type { Handle } from '../framework/handle.ts'
 import { unresolvable } from '../framework/rejection.ts'
-import { stretchScores } from '../framework/stretch-scores.ts'
+import { normalizeScores } from '../framework/normalize-scores.ts'
 
 const name = 'NodeAffinity'
 
@@ -53,7 +53,7 @@ export function nodeAffinity({ args }: Handle): Plugin {
     preScore: (_state, pod) => (preferredTerms(pod).length + added.length === 0 ? 'skip' : undefined),
     score: (_state, pod, { node }) =>
       preferredNodeWeight(preferredTerms(pod), node) + preferredNodeWeight(added, node),
-    normalizeScore: (_state, _pod, scores) => stretchScores(scores, false),
+    normalizeScore: (_state, _pod, scores) => normalizeScores(scores, false),
   }
 }
 

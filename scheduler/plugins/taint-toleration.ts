@@ -7,7 +7,7 @@ import type { Toleration } from '../../api/types.ts'
 import { StateSlot } from '../framework/cycle-state.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import { unresolvable } from '../framework/rejection.ts'
-import { stretchScores } from '../framework/stretch-scores.ts'
+import { normalizeScores } from '../framework/normalize-scores.ts'
 
 const name = 'TaintToleration'
 const hardEffects = ['NoSchedule', 'NoExecute']
@@ -45,6 +45,6 @@ export function taintToleration(): Plugin {
         (taint) => taint.effect === 'PreferNoSchedule' && !isTaintTolerated(tolerations, taint),
       ).length
     },
-    normalizeScore: (_state, _pod, scores) => stretchScores(scores, true),
+    normalizeScore: (_state, _pod, scores) => normalizeScores(scores, true),
   }
 }

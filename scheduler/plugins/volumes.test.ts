@@ -18,8 +18,8 @@ import { nodeOf, podOf } from '../testing/objects.ts'
 
 async function withCluster(nodes: number, work: (cluster: FakeCluster) => Promise<void>): Promise<void> {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  const cluster = new FakeCluster({ powers, run: (durationMs) => world.run(durationMs) })
+  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
+  const cluster = new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
   for (let index = 1; index <= nodes; index += 1)
     cluster.setNode(nodeOf({ name: `n${index}`, labels: { 'topology.kubernetes.io/zone': `z${index}` } }))
   try {

@@ -12,9 +12,9 @@ export function configurationOf(body: string): SchedulerConfiguration {
 
 /** The cluster ends with the test, which fails if the scheduler has crashed. */
 export function configuredCluster(t: Test, body: string, world: SimWorld = new SimWorld(1n)): FakeCluster {
-  const { powers } = world.startProcess({ name: 's1', machine: world.machine('s1') })
+  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
   const cluster = new FakeCluster({
-    powers,
+    platform,
     run: (durationMs) => world.run(durationMs),
     settings: configurationOf(body).settings,
   })

@@ -7,7 +7,7 @@ import type { Node, Pod, PodCondition, PodDisruptionBudget } from '../../api/typ
 import { nothing, type Selector } from '../../api/meta/selector.ts'
 import { type ApiObject, Cache } from '../../client/index.ts'
 import { NetworkError } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import { feedCore } from '../cluster-events.ts'
@@ -24,7 +24,7 @@ const subject = { group: '', resource: 'pods' }
 export type BindFate = 'ok' | 'refused' | 'lost before' | 'lost after' | 'hangs'
 
 export class FakeCluster {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly core: SchedulerCore
   readonly events: { readonly pod: string; readonly event: EventText }[] = []
   readonly bindings: { readonly pod: string; readonly nodeName: string }[] = []
@@ -44,20 +44,20 @@ export class FakeCluster {
   readonly #stop = new AbortController()
   #revision = 0
   /** Requests, ends of pods and news to informers that have not arrived yet. */
-  #underWay = 0
+  #inFlight = 0
 
   readonly #run: (durationMs: number) => Promise<void>
 
   /** `run` lets virtual time pass. */
   constructor(options: {
-    readonly powers: Powers
+    readonly platform: Platform
     readonly run: (durationMs: number) => Promise<void>
     readonly settings?: SchedulerSettings
   }) {
-    this.powers = options.powers
+    this.platform = options.platform
     this.#run = options.run
     this.core = new SchedulerCore({
-      powers: this.powers,
+      platform: this.platform,
       api: this.#api(),
       settings: options.settings ?? defaultSettings(),
       listers: {
@@ -124,9 +124,9 @@ export class FakeCluster {
    * next try, and nothing is under way. Throws when that takes more than ten minutes.
    */
   async runUntilAtRest(): Promise<void> {
-    const endMs = this.powers.clock.monotonicMs() + 600_000
+    const endMs = this.platform.clock.monotonicMs() + 600_000
     while (!this.#isAtRest()) {
-      if (this.powers.clock.monotonicMs() > endMs)
+      if (this.platform.clock.monotonicMs() > endMs)
         throw new Error(`no rest after ten minutes: ${JSON.stringify(this.core.queue.lengths)}`)
       await this.#run(100)
     }
@@ -139,13 +139,13 @@ export class FakeCluster {
 
   #isAtRest(): boolean {
     const { active, backoff, inFlight } = this.core.queue.lengths
-    return this.#underWay + active + backoff + inFlight === 0
+    return this.#inFlight + active + backoff + inFlight === 0
   }
 
   #later(delayMs: number, then: () => void): void {
-    this.#underWay += 1
-    this.powers.clock.setTimer(delayMs, () => {
-      this.#underWay -= 1
+    this.#inFlight += 1
+    this.platform.clock.setTimer(delayMs, () => {
+      this.#inFlight -= 1
       then()
     })
   }
@@ -200,7 +200,7 @@ export class FakeCluster {
     return {
       bind: async (pod, nodeName, signal) => {
         const fate = this.fateOf()
-        if (fate === 'hangs') await sleep(this.powers.clock, 3_600_000, signal)
+        if (fate === 'hangs') await sleep(this.platform.clock, 3_600_000, signal)
         await flight()
         if (fate === 'refused') throw conflict(subject, pod.name, 'no luck')
         if (fate !== 'lost before') this.#bind(pod, nodeName)

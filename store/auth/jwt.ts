@@ -34,14 +34,14 @@ export class Jwt {
   readonly #verified = new Map<string, Verified>()
 
   constructor(
-    powers: {
+    platform: {
       readonly crypto: Pick<Crypto, 'sign' | 'verify'>
       readonly clock: { wallMs(): number }
     },
     options: JwtOptions,
   ) {
-    this.#crypto = powers.crypto
-    this.#wallMs = () => powers.clock.wallMs()
+    this.#crypto = platform.crypto
+    this.#wallMs = () => platform.clock.wallMs()
     this.#options = options
   }
 

@@ -51,11 +51,11 @@ const pingEveryMs = 500
 /** Silence for so long, pings unanswered, means that the link is dead. */
 const silenceMaxMs = 1_500
 
-type EndpointPowers = { readonly clock: Clock; readonly network: Network }
+type EndpointPlatform = { readonly clock: Clock; readonly network: Network }
 
 export class Endpoint {
   readonly name: string
-  readonly #powers: EndpointPowers
+  readonly #platform: EndpointPlatform
   readonly #options: EndpointOptions
   readonly #events: EndpointEvents
   readonly #abort = new AbortController()
@@ -68,9 +68,9 @@ export class Endpoint {
   #isTurnOpen = false
   #waiting: Message[] = []
 
-  constructor(powers: EndpointPowers, options: EndpointOptions, events: EndpointEvents) {
+  constructor(platform: EndpointPlatform, options: EndpointOptions, events: EndpointEvents) {
     this.name = formatAddress(options.address)
-    this.#powers = powers
+    this.#platform = platform
     this.#options = options
     this.#events = events
   }
@@ -115,7 +115,7 @@ export class Endpoint {
     this.#waiting.push(message)
     if (this.#isTurnOpen) return
     this.#isTurnOpen = true
-    this.#powers.clock.setTimer(0, () => this.#endTurn())
+    this.#platform.clock.setTimer(0, () => this.#endTurn())
   }
 
   #endTurn(): void {
@@ -127,7 +127,7 @@ export class Endpoint {
   }
 
   #dial(): void {
-    const { network } = this.#powers
+    const { network } = this.#platform
     network
       .dialFrames({
         ...this.#options,
@@ -147,7 +147,7 @@ export class Endpoint {
       return
     }
     this.#connection = connection
-    this.#heardMs = this.#powers.clock.monotonicMs()
+    this.#heardMs = this.#platform.clock.monotonicMs()
     connection.onFrame = (frame) => this.#frame(connection, frame)
     connection.onClose = (reason) => {
       if (this.#connection === connection) this.#down(`connection closed: ${reason}`)
@@ -157,7 +157,7 @@ export class Endpoint {
   }
 
   #watchSilence(connection: FrameConnection): void {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     const setMs = clock.monotonicMs()
     this.#timer = clock.setTimer(pingEveryMs, () => {
       if (this.#connection !== connection) return
@@ -176,7 +176,7 @@ export class Endpoint {
 
   #frame(connection: FrameConnection, frame: Uint8Array): void {
     if (this.#connection !== connection) return
-    this.#heardMs = this.#powers.clock.monotonicMs()
+    this.#heardMs = this.#platform.clock.monotonicMs()
     try {
       for (const message of decodeMessages(frame)) this.#message(message)
     } catch (error) {
@@ -208,7 +208,7 @@ export class Endpoint {
     this.#lastError = reason
     this.#timer?.cancel()
     if (this.#abort.signal.aborted) return
-    this.#timer = this.#powers.clock.setTimer(this.#redialMs, () => this.#dial())
+    this.#timer = this.#platform.clock.setTimer(this.#redialMs, () => this.#dial())
     this.#redialMs = Math.min(this.#redialMs * 2, redialMaxMs)
     if (wasUp) this.#events.onDown(this, reason)
   }

@@ -23,12 +23,12 @@ async function prefixed(): Promise<StoreUnderTest> {
     return withKeyPrefix(cluster.client(`client-${clients}`), { from: '/test', to: '/other/place' })
   }
   const client = connect()
-  const { powers } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
+  const { platform } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
   const member = defined(cluster.members[0], 'member')
   return {
     client,
     connect,
-    clock: powers.clock,
+    clock: platform.clock,
     prefix: '/test/',
     settle: (promise) => cluster.settle(promise, 300_000),
     members: 1,

@@ -25,7 +25,7 @@ void t.test('a client writes to the cluster that was restored at the addresses o
       name: `${member.name}-disk`,
       machine: world.machine(`${member.name}-disk`),
     })
-    Object.assign(member, { host: new MemoryBackendHost({ clock: disk.powers.clock }) })
+    Object.assign(member, { host: new MemoryBackendHost({ clock: disk.platform.clock }) })
   }
   await Promise.all(cluster.members.map((member) => cluster.restart(member)))
   const leader = await cluster.waitForLeader()

@@ -22,11 +22,11 @@ async function simulated(): Promise<StoreUnderTest> {
   }
   const client = connect()
   const memberAt = (index: number) => defined(cluster.members[index], `member ${index}`)
-  const { powers } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
+  const { platform } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
   return {
     client,
     connect,
-    clock: powers.clock,
+    clock: platform.clock,
     prefix: '/test/',
     settle: (promise) => cluster.settle(promise, 300_000),
     members: cluster.members.length,

@@ -50,11 +50,11 @@ const watchesMax = 10_000
 
 const nobody: LeaderHint = { leaderId: undefined, term: 0, host: undefined, port: 0 }
 
-type ClientPowers = { readonly clock: Clock; readonly network: Network }
+type ClientPlatform = { readonly clock: Clock; readonly network: Network }
 
 /** Connects in the background; the first calls wait for a connection within their own deadlines. */
-export function createStoreClient(powers: ClientPowers, options: StoreClientOptions): StoreClient {
-  return new NativeClient(powers, options)
+export function createStoreClient(platform: ClientPlatform, options: StoreClientOptions): StoreClient {
+  return new NativeClient(platform, options)
 }
 
 class NativeClient implements StoreClient {
@@ -76,9 +76,9 @@ class NativeClient implements StoreClient {
   #attachTimer: Timer | undefined
   #isClosed = false
 
-  constructor(powers: ClientPowers, options: StoreClientOptions) {
-    this.#clock = powers.clock
-    this.#calls = new Calls(powers.clock, {
+  constructor(platform: ClientPlatform, options: StoreClientOptions) {
+    this.#clock = platform.clock
+    this.#calls = new Calls(platform.clock, {
       leader: () => this.#leaderEndpoint(),
       detour: () => this.#detour(),
       any: (avoid) => this.#anyEndpoint(avoid),
@@ -93,7 +93,7 @@ class NativeClient implements StoreClient {
       },
       onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
     }
-    this.#newEndpoint = (address) => new Endpoint(powers, { address, tls: options.tls }, events)
+    this.#newEndpoint = (address) => new Endpoint(platform, { address, tls: options.tls }, events)
     this.#endpoints = options.endpoints.map(this.#newEndpoint)
     for (const endpoint of this.#endpoints) endpoint.start()
   }

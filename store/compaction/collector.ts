@@ -10,7 +10,7 @@
  *  - The second covers the removal of all that the tombstones hide. If a tombstone were gone and the put
  *    before it were still there, the key would come back.
  */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { StoreState } from '../machine/apply.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { GarbageKind } from '../mvcc/garbage.ts'
@@ -34,15 +34,15 @@ export interface CollectorOptions {
 }
 
 export class GarbageCollector {
-  readonly #powers: Pick<Powers, 'clock' | 'log'>
+  readonly #platform: Pick<Platform, 'clock' | 'log'>
   readonly #machine: CollectorOptions['machine']
   readonly #onRemoved: CollectorOptions['onRemoved']
   #state: StoreState
   #round: Work | undefined
   #collectedRevision = 0
 
-  constructor(powers: Pick<Powers, 'clock' | 'log'>, { machine, onRemoved }: CollectorOptions) {
-    this.#powers = powers
+  constructor(platform: Pick<Platform, 'clock' | 'log'>, { machine, onRemoved }: CollectorOptions) {
+    this.#platform = platform
     this.#machine = machine
     this.#onRemoved = onRemoved
     this.#state = machine.state
@@ -58,7 +58,7 @@ export class GarbageCollector {
    * @throws BackendError when a block is missing or damaged: the member must halt
    */
   step(budgetMs: number): CollectorState {
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     const endMs = clock.monotonicMs() + budgetMs
     if (this.#state !== this.#machine.state) this.#startOver()
     for (let units = 0; units < unitsPerStepMax; units += 1) {
@@ -113,7 +113,7 @@ export class GarbageCollector {
    * Ends when a checkpoint that began after this call has succeeded. A full disk may delay that for any time.
    */
   *#checkpoint(): Work {
-    const { clock, log } = this.#powers
+    const { clock, log } = this.#platform
     for (;;) {
       const outcomes: (Error | undefined)[] = []
       this.#machine.checkpoint((error) => outcomes.push(error))

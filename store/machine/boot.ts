@@ -15,7 +15,7 @@ import {
 } from './checkpoint-file.ts'
 import { convertMetadata, convertRecords } from './level-1.ts'
 import { decodeMetadata, restoreMetadata, type Metadata } from './metadata.ts'
-import { type MachineOptions, type MachinePowers, StoreMachine } from './state-machine.ts'
+import { type MachineOptions, type MachinePlatform, StoreMachine } from './state-machine.ts'
 import {
   appliedKey,
   furthestIndex,
@@ -28,13 +28,14 @@ const firstDatabase = 'db-1'
 
 /** @throws BackendError, DiskError: the message says what to do */
 export async function openStoreMachine(
-  powers: MachinePowers,
+  platform: MachinePlatform,
   options: MachineOptions,
 ): Promise<StoreMachine> {
-  const file = readCheckpointFile(powers.disk, options.directory) ?? (await firstCheckpoint(powers, options))
+  const file =
+    readCheckpointFile(platform.disk, options.directory) ?? (await firstCheckpoint(platform, options))
   // The process that wrote it may have been killed before its name was durable, and older states are removed
   // because of it.
-  powers.disk.syncDirectory(options.directory)
+  platform.disk.syncDirectory(options.directory)
   const path = `${options.directory}/${file.database}`
   const databases = await options.host.list()
   if (!databases.includes(file.database) && file.index > 0) {
@@ -44,27 +45,27 @@ export async function openStoreMachine(
     )
   }
   for (const other of databases) if (other !== file.database) await options.host.remove(other)
-  const backend = await options.host.open(file.database, { onFailure: powers.fatal })
+  const backend = await options.host.open(file.database, { onFailure: platform.fatal })
   try {
     const changeLog = new ChangeLog()
-    const opened = newStateOn(backend, { path, changeLog, fatal: powers.fatal })
+    const opened = newStateOn(backend, { path, changeLog, fatal: platform.fatal })
     const converted = await convertMetadata(
-      { disk: powers.disk, directory: options.directory, backend },
+      { disk: platform.disk, directory: options.directory, backend },
       file,
     )
     const appliedBeforeRestart = await loadState(opened, { file: converted, path })
     const current = { database: file.database, ...opened }
-    return new StoreMachine(powers, options, { current, changeLog, appliedBeforeRestart })
+    return new StoreMachine(platform, options, { current, changeLog, appliedBeforeRestart })
   } catch (error) {
     await backend.close()
     throw error
   }
 }
 
-async function firstCheckpoint(powers: MachinePowers, options: MachineOptions): Promise<CheckpointFile> {
+async function firstCheckpoint(platform: MachinePlatform, options: MachineOptions): Promise<CheckpointFile> {
   for (const leftover of await options.host.list()) await options.host.remove(leftover)
   const file: CheckpointFile = { database: firstDatabase, index: 0, metadata: new Uint8Array(0) }
-  writeCheckpointFile(powers.disk, options.directory, file)
+  writeCheckpointFile(platform.disk, options.directory, file)
   return file
 }
 

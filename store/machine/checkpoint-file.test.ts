@@ -8,7 +8,7 @@ const old = { database: 'db-1', index: 3, metadata: Uint8Array.of(1) }
 void t.test('a checkpoint that a full disk refuses leaves the old one, and no file open', (t) => {
   const world = new SimWorld(1n)
   const machine = world.machine('m1')
-  const { disk } = world.startProcess({ name: 'm1', machine }).powers
+  const { disk } = world.startProcess({ name: 'm1', machine }).platform
   writeCheckpointFile(disk, '/data', old)
   machine.disk.faults.freeBytes = 0
   let openFiles = 0

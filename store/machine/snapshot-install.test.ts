@@ -177,18 +177,18 @@ void t.test(
   async (t) => {
     const { machine: from } = await filled(1n)
     const bench = new Bench(2n)
-    const { powers } = bench.process
+    const { platform } = bench.process
     const fatal: Error[] = []
     let isBroken = false
     const disk: Disk = {
-      ...powers.disk,
+      ...platform.disk,
       replaceFile: (path, content) => {
-        powers.disk.replaceFile(path, content)
+        platform.disk.replaceFile(path, content)
         if (isBroken) throw new DiskError({ code: 'EIO', path, attempted: 'sync the directory of' })
       },
     }
     const machine = await openStoreMachine(
-      { ...powers, disk, fatal: (error) => fatal.push(error) },
+      { ...platform, disk, fatal: (error) => fatal.push(error) },
       { directory: '/data', host: bench.host },
     )
     apply(machine, [entryOf(1, [])])

@@ -36,15 +36,15 @@ export class Bench {
     this.process = this.world.startProcess({ name: 'life', machine: this.world.machine('m') })
     // A machine of its own: a power cut must not stop the disk's timers.
     const disk = this.world.startProcess({ name: 'disk', machine: this.world.machine('disk') })
-    this.host = new MemoryBackendHost({ clock: disk.powers.clock, closeMs })
+    this.host = new MemoryBackendHost({ clock: disk.platform.clock, closeMs })
   }
 
   async open(): Promise<StoreMachine> {
-    const { disk } = this.process.powers
+    const { disk } = this.process.platform
     disk.makeDirectory('/data')
     disk.syncDirectory('/')
-    this.machine = await openStoreMachine(this.process.powers, { directory: '/data', host: this.host })
-    this.#collector = new GarbageCollector(this.process.powers, {
+    this.machine = await openStoreMachine(this.process.platform, { directory: '/data', host: this.host })
+    this.#collector = new GarbageCollector(this.process.platform, {
       machine: this.machine,
       onRemoved: () => {},
     })

@@ -218,7 +218,7 @@ void t.test(
       const { bench, machine } = await filled(BigInt(seed))
       t.equal(await bench.checkpoint(machine), undefined)
       apply(machine, [entryOf(62, [{ kind: 'compact', revision: 50 }])])
-      const { disk } = bench.process.powers
+      const { disk } = bench.process.platform
       const named = () => new TextDecoder().decode(disk.readFile('/data/checkpoint'))
       const before = named()
       let isDone = false

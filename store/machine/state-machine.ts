@@ -12,7 +12,7 @@
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
 import { assert } from '../../platform/assert.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type {
   AppliedEntry,
   PeerBook,
@@ -52,7 +52,7 @@ export interface MachineListener {
 /** A batch is written when it holds about so many bytes, also in the middle of one apply. */
 const batchBytesMax = 1024 * 1024
 
-export type MachinePowers = Pick<Powers, 'disk' | 'log' | 'fatal'>
+export type MachinePlatform = Pick<Platform, 'disk' | 'log' | 'fatal'>
 
 export interface MachineOptions {
   /** The member's data directory. */
@@ -68,7 +68,7 @@ export interface CurrentState extends StateOnBackend {
 export class StoreMachine implements StateMachine {
   /** The highest index that the backend held at the start. The state is older until replay reaches it. */
   readonly appliedBeforeRestart: number
-  readonly #powers: MachinePowers
+  readonly #platform: MachinePlatform
   readonly #options: MachineOptions
   readonly #changeLog: ChangeLog
   #listener: MachineListener | undefined
@@ -91,7 +91,7 @@ export class StoreMachine implements StateMachine {
 
   /** Use `openStoreMachine`. */
   constructor(
-    powers: MachinePowers,
+    platform: MachinePlatform,
     options: MachineOptions,
     opened: {
       readonly current: CurrentState
@@ -99,7 +99,7 @@ export class StoreMachine implements StateMachine {
       readonly appliedBeforeRestart: number
     },
   ) {
-    this.#powers = powers
+    this.#platform = platform
     this.#options = options
     this.#current = opened.current
     this.#lastDatabase = Number(opened.current.database.slice('db-'.length))
@@ -232,7 +232,7 @@ export class StoreMachine implements StateMachine {
     backend.checkpoint((error) => {
       if (error || this.#isClosed) end(error)
       else
-        writeCheckpointFileSoon(this.#powers.disk, this.#options.directory, {
+        writeCheckpointFileSoon(this.#platform.disk, this.#options.directory, {
           file: { database, index, metadata },
           done: end,
         })
@@ -271,16 +271,16 @@ export class StoreMachine implements StateMachine {
         .close()
         .then(() => host.remove(name))
         .catch((error: unknown) =>
-          this.#powers.log.warn('cannot remove old state', { path, error: toError(error).message }),
+          this.#platform.log.warn('cannot remove old state', { path, error: toError(error).message }),
         )
     }
     return new SnapshotInstall(meta, {
       openFresh: async () => {
         await host.remove(database)
-        return host.open(database, { onFailure: this.#powers.fatal })
+        return host.open(database, { onFailure: this.#platform.fatal })
       },
       newState: (backend) =>
-        newStateOn(backend, { path, changeLog: this.#changeLog, fatal: this.#powers.fatal }),
+        newStateOn(backend, { path, changeLog: this.#changeLog, fatal: this.#platform.fatal }),
       discard: (backend) => remove(backend, database),
       afterCheckpoint: (install) => {
         if (this.#checkpoint) this.#checkpoint.install = install
@@ -306,7 +306,7 @@ export class StoreMachine implements StateMachine {
    * @throws DiskError when the old file stands
    */
   #nameInFile(file: CheckpointFile): boolean {
-    const { disk, fatal } = this.#powers
+    const { disk, fatal } = this.#platform
     const { directory } = this.#options
     try {
       writeCheckpointFile(disk, directory, file)

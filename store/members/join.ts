@@ -73,7 +73,7 @@ export interface Joined {
 
 /** Asks until one of the members knows this one. @throws JoinError */
 export async function joinCluster(
-  powers: { readonly clock: Clock; readonly log: Log },
+  platform: { readonly clock: Clock; readonly log: Log },
   options: JoinOptions,
 ): Promise<Joined> {
   const { name, self, others } = options
@@ -84,7 +84,7 @@ export async function joinCluster(
   }
   let problem = ''
   for (let round = 0; round < rounds; round += 1) {
-    if (round > 0) await sleep(powers.clock, pauseMs)
+    if (round > 0) await sleep(platform.clock, pauseMs)
     for (const address of others) {
       try {
         const found = findSelf(decodeIntroduction(await options.ask(address, timeoutMs)), options)
@@ -94,7 +94,7 @@ export async function joinCluster(
         if (error instanceof JoinError) throw error
         problem = messageOf(error)
       }
-      powers.log.info('not joined yet', { asked: formatAddress(address), problem })
+      platform.log.info('not joined yet', { asked: formatAddress(address), problem })
     }
   }
   throw new JoinError(

@@ -12,7 +12,7 @@ export interface AlarmRequest {
   readonly alarm: AlarmType
 }
 
-export class AlarmVerbs {
+export class AlarmOperations {
   readonly #replica: Replica
   readonly #space: Space
   /** Automatic changes of alarms that are on their way through the log. */

@@ -3,7 +3,7 @@ import { defined } from '../../platform/assert.ts'
 import type { Caller } from '../auth/actions.ts'
 import { permit } from '../auth/auth.fixture.ts'
 import { ClusterFixture, type FixtureMember, putOf } from '../cluster.fixture.ts'
-import type { AuthVerbs } from './auth.ts'
+import type { AuthOperations } from './auth.ts'
 import type { StoreService } from './service.ts'
 
 const serviceOf = (at: FixtureMember): StoreService =>
@@ -32,7 +32,7 @@ class World {
   }
 
   /** A verb of auth on a member. */
-  on<T>(at: FixtureMember, run: (verbs: AuthVerbs, answer: (result: T | Error) => void) => void) {
+  on<T>(at: FixtureMember, run: (verbs: AuthOperations, answer: (result: T | Error) => void) => void) {
     return this.ask<T>((answer) => run(serviceOf(at).auth, answer))
   }
 

@@ -10,7 +10,7 @@ import { openTokens } from './auth-token.ts'
 
 const directory = mkdtempSync(join(tmpdir(), 'tokens-'))
 t.teardown(() => rmSync(directory, { recursive: true }))
-const powers = {
+const platform = {
   crypto: createNodeCrypto(),
   files: createNodeFiles(),
   clock: { wallMs: () => 1_000_000, monotonicMs: () => 0, setTimer: () => ({ cancel: () => {} }) },
@@ -40,7 +40,7 @@ const keys: Readonly<Record<string, string>> = {
 }
 writeFileSync(join(directory, 'secret.key'), Buffer.from([0, 255, 1, 254, 2]))
 
-const open = (method: string, options: string) => openTokens(powers, `jwt,sign-method=${method},${options}`)
+const open = (method: string, options: string) => openTokens(platform, `jwt,sign-method=${method},${options}`)
 const file = (name: string) => join(directory, name)
 const caller = { user: 'joe', authRevision: 7 }
 

@@ -1,12 +1,12 @@
 /** The keys that `--auth-token` names, read when the member starts. */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { Jwt } from '../auth/jwt.ts'
 import { parseTokenOptions } from '../auth/token-options.ts'
 
 /** Undefined: simple tokens. @throws Error that names the option, the file and what is wrong */
 export function openTokens(
-  powers: Pick<Powers, 'clock' | 'crypto' | 'files'>,
+  platform: Pick<Platform, 'clock' | 'crypto' | 'files'>,
   authToken: string | undefined,
 ): Jwt | undefined {
   const options = parseTokenOptions(authToken ?? 'simple')
@@ -17,15 +17,15 @@ export function openTokens(
     try {
       if (file === undefined) return undefined
       return isHmac
-        ? Buffer.from(powers.files.readBytes(file)).toString('base64')
-        : powers.files.readText(file)
+        ? Buffer.from(platform.files.readBytes(file)).toString('base64')
+        : platform.files.readText(file)
     } catch (error) {
       throw new Error(`--auth-token: cannot read ${name} ${file}: ${messageOf(error)}`, { cause: error })
     }
   }
   const publicOf = (name: string, pem: string | undefined): string | undefined => {
     try {
-      return pem === undefined ? undefined : powers.crypto.publicKeyOf(pem)
+      return pem === undefined ? undefined : platform.crypto.publicKeyOf(pem)
     } catch (error) {
       throw new Error(`--auth-token: ${name} holds no key in PEM form: ${messageOf(error)}`, {
         cause: error,
@@ -35,7 +35,7 @@ export function openTokens(
   const privateKey = read('priv-key', options.privateKeyFile)
   if (isHmac) {
     if (!privateKey) throw new Error(`--auth-token: the secret of ${method} in priv-key is empty`)
-    return new Jwt(powers, { method, privateKey, publicKey: privateKey, ttlMs })
+    return new Jwt(platform, { method, privateKey, publicKey: privateKey, ttlMs })
   }
   const ofPrivate = publicOf('priv-key', privateKey)
   const given = publicOf('pub-key', read('pub-key', options.publicKeyFile))
@@ -44,7 +44,7 @@ export function openTokens(
   }
   const publicKey = given ?? ofPrivate
   if (publicKey === undefined) throw new Error('--auth-token: neither pub-key nor priv-key is given')
-  if (!powers.crypto.isKeyOf({ method, publicKey }))
+  if (!platform.crypto.isKeyOf({ method, publicKey }))
     throw new Error(`--auth-token: ${method} does not sign with a key of this kind; give another sign-method`)
-  return new Jwt(powers, { method, privateKey, publicKey, ttlMs })
+  return new Jwt(platform, { method, privateKey, publicKey, ttlMs })
 }

@@ -5,12 +5,12 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { Jwt } from '../auth/jwt.ts'
 import type { StoreError } from '../client/store-client.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { AuthVerbs, type AuthReplica } from './auth.ts'
+import { AuthOperations, type AuthReplica } from './auth.ts'
 
 /** One member's verbs over the real state; commands are applied at once, or held back by the test. */
 function make(options: { readonly isJwt?: boolean } = {}) {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
+  const { platform } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
   const real = new Real()
   const gate = { beforePropose: () => {}, waits: [] as { index: number; run: () => void }[] }
   const replica: AuthReplica = {
@@ -25,9 +25,9 @@ function make(options: { readonly isJwt?: boolean } = {}) {
     atIndex: (index, run) => gate.waits.push({ index, run }),
   }
   const jwt = options.isJwt
-    ? new Jwt(powers, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
+    ? new Jwt(platform, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
     : undefined
-  const verbs = new AuthVerbs(powers, { replica, jwt })
+  const verbs = new AuthOperations(platform, { replica, jwt })
   /** Runs virtual time until a verb has answered. */
   const call = async <T>(run: (answer: (result: T | Error) => void) => void): Promise<T | Error> => {
     const got: (T | Error)[] = []
@@ -69,7 +69,7 @@ async function tokenOf(made: Made, user: string, password: string): Promise<stri
   return result.token
 }
 
-function callerOf({ verbs, call }: Made, credentials: Parameters<AuthVerbs['callerOf']>[0]) {
+function callerOf({ verbs, call }: Made, credentials: Parameters<AuthOperations['callerOf']>[0]) {
   return call<{ caller: unknown }>((answer) =>
     verbs.callerOf(credentials, (caller) => answer(caller instanceof Error ? caller : { caller })),
   )

@@ -62,9 +62,9 @@ const tokenLeadMax = 10_000
 /** Requests that wait for their token's entry, at most. */
 const tokenWaitsMax = 1_000
 
-export class AuthVerbs {
+export class AuthOperations {
   readonly #replica: AuthReplica
-  readonly #powers: { readonly crypto: Crypto; readonly clock: Clock }
+  readonly #platform: { readonly crypto: Crypto; readonly clock: Clock }
   readonly #passwords: PasswordCheck
   readonly #tokens: SimpleTokens
   readonly #jwt: Jwt | undefined
@@ -73,16 +73,16 @@ export class AuthVerbs {
 
   /** `jwt` undefined: simple tokens. */
   constructor(
-    powers: { readonly crypto: Crypto; readonly clock: Clock },
+    platform: { readonly crypto: Crypto; readonly clock: Clock },
     options: { readonly replica: AuthReplica; readonly jwt: Jwt | undefined } & AuthTuning,
   ) {
-    this.#powers = powers
+    this.#platform = platform
     this.#replica = options.replica
     this.#jwt = options.jwt
     this.#bcryptCost = options.bcryptCost
-    this.#passwords = new PasswordCheck(powers.crypto)
+    this.#passwords = new PasswordCheck(platform.crypto)
     this.#tokens = new SimpleTokens({
-      nowMs: () => powers.clock.monotonicMs(),
+      nowMs: () => platform.clock.monotonicMs(),
       ...(options.tokenTtlMs === undefined ? {} : { ttlMs: options.tokenTtlMs }),
     })
   }
@@ -240,7 +240,7 @@ export class AuthVerbs {
       return
     }
     const cost = this.#bcryptCost === undefined ? {} : { cost: this.#bcryptCost }
-    this.#powers.crypto.hashPassword({ password, ...cost }, (result) => {
+    this.#platform.crypto.hashPassword({ password, ...cost }, (result) => {
       if (result instanceof PasswordError) answer(passwordTrouble(result))
       else use(result)
     })
@@ -420,7 +420,7 @@ export class AuthVerbs {
     answer: Answer<Revision & { readonly token: string }>,
     again: () => void,
   ): void {
-    const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#powers.crypto.randomBytes(length) })
+    const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#platform.crypto.randomBytes(length) })
     const action = { type: 'authenticate', user, tokenPrefix } as const
     this.#replica.propose({ kind: 'auth', action }, (result) => {
       if (result instanceof Error) answer(result)

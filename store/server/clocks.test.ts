@@ -16,10 +16,10 @@ void t.test('a wall clock that jumps by years ends no lease, moves no lead and h
   const offsetsMs = new Map<string, number>()
   const cluster = new ClusterFixture({
     seed: 31n,
-    powers: (powers, name) => {
-      const { clock } = powers
+    platform: (platform, name) => {
+      const { clock } = platform
       const wallMs = () => clock.wallMs() + (offsetsMs.get(name) ?? 0)
-      return { ...powers, clock: { ...clock, wallMs } }
+      return { ...platform, clock: { ...clock, wallMs } }
     },
   })
   await cluster.start()

@@ -1,6 +1,6 @@
 /** The verbs that free room, and the timer that gives the garbage collector its share of the event loop. */
 import type { Timer } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
@@ -32,10 +32,10 @@ const stepMs = 4
 const pauseMs = 16
 const urgentPauseMs = 1
 
-type CompactionPowers = Pick<Powers, 'clock' | 'log' | 'fatal'>
+type CompactionPlatform = Pick<Platform, 'clock' | 'log' | 'fatal'>
 
-export class CompactionVerbs {
-  readonly #powers: CompactionPowers
+export class CompactionOperations {
+  readonly #platform: CompactionPlatform
   readonly #replica: Replica
   readonly #collector: GarbageCollector
   readonly #defragmenter: Defragmenter
@@ -43,13 +43,13 @@ export class CompactionVerbs {
   #waiting: Waiting[] = []
   #timer: Timer | undefined
 
-  constructor(powers: CompactionPowers, replica: Replica, autoCompaction: AutoCompaction | undefined) {
-    const { clock, log } = powers
+  constructor(platform: CompactionPlatform, replica: Replica, autoCompaction: AutoCompaction | undefined) {
+    const { clock, log } = platform
     const { machine } = replica
-    this.#powers = powers
+    this.#platform = platform
     this.#replica = replica
     this.#defragmenter = new Defragmenter({ clock, log, machine })
-    this.#collector = new GarbageCollector(powers, {
+    this.#collector = new GarbageCollector(platform, {
       machine,
       onRemoved: (revision) => this.#defragmenter.noteRemoved(revision),
     })
@@ -80,7 +80,7 @@ export class CompactionVerbs {
     const { mvcc } = machine.state
     const revision = this.#autoCompactor?.tick({ atMs: nowMs, revision: mvcc.revision, isLeader })
     if (revision !== undefined && revision > mvcc.compactRevision) {
-      this.#powers.log.info('compacting by the clock', { revision })
+      this.#platform.log.info('compacting by the clock', { revision })
       this.compact({ revision, isPhysical: false }, () => {})
     }
     for (const { done } of this.#takeWaiting((each) => each.expiresAtMs <= nowMs))
@@ -99,13 +99,13 @@ export class CompactionVerbs {
       done(new StoreError('too-many-requests', `${waitingMax} compactions are waited for already`))
       return
     }
-    const expiresAtMs = this.#powers.clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
+    const expiresAtMs = this.#platform.clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
     this.#waiting.push({ compactRevision, expiresAtMs, done })
     this.#collectAfter(0)
   }
 
   #collectAfter(delayMs: number): void {
-    this.#timer ??= this.#powers.clock.setTimer(delayMs, () => {
+    this.#timer ??= this.#platform.clock.setTimer(delayMs, () => {
       this.#timer = undefined
       this.#collect()
     })
@@ -117,7 +117,7 @@ export class CompactionVerbs {
     try {
       state = this.#collector.step(stepMs)
     } catch (error) {
-      this.#powers.fatal(error instanceof Error ? error : new Error(String(error)))
+      this.#platform.fatal(error instanceof Error ? error : new Error(String(error)))
       return
     }
     const { collectedRevision } = this.#collector

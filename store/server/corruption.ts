@@ -13,7 +13,7 @@ import type { Log } from '../../platform/log.ts'
 import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
 import { StoreError } from '../client/store-client.ts'
-import type { HashVerbs, KeySpaceHash } from './hashes.ts'
+import type { HashOperations, KeySpaceHash } from './hashes.ts'
 import type { PeerCells, PeerQuestions } from './peer-questions.ts'
 import type { Replica } from './replica.ts'
 
@@ -28,7 +28,7 @@ const behindLooksMax = 40
 export interface CorruptionOptions {
   readonly clock: Clock
   readonly log: Log
-  readonly hashes: Pick<HashVerbs, 'hashKv'>
+  readonly hashes: Pick<HashOperations, 'hashKv'>
   readonly questions: Pick<PeerQuestions, 'ask' | 'handle'>
 }
 

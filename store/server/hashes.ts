@@ -36,7 +36,7 @@ interface WayBack {
   later: number
 }
 
-export class HashVerbs {
+export class HashOperations {
   readonly #replica: Replica
   readonly #clock: Clock
 

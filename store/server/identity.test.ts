@@ -3,15 +3,15 @@ import { defined } from '../../platform/assert.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { clusterIdOf, lockDirectory, memberIdOf, openIdentity } from './identity.ts'
 
-function powers() {
+function platform() {
   const world = new SimWorld(1n)
-  return world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
+  return world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
 }
 
 const options = { directory: '/data', name: 'm1', clusterToken: 'token' }
 
 void t.test('an empty directory becomes the member’s, and stays it', (t) => {
-  const { disk, crypto } = powers()
+  const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   const identity = openIdentity({ disk, crypto }, options)
   t.same(openIdentity({ disk, crypto }, options), identity)
@@ -22,7 +22,7 @@ void t.test('an empty directory becomes the member’s, and stays it', (t) => {
 })
 
 void t.test('a file system of its own is an empty directory, though not quite', (t) => {
-  const { disk, crypto } = powers()
+  const { disk, crypto } = platform()
   // The simulated disk shows a directory by what is in it.
   disk.replaceFile('/data/lost+found/#12', Uint8Array.of(1))
   lockDirectory(disk, '/data').release()
@@ -31,7 +31,7 @@ void t.test('a file system of its own is an empty directory, though not quite', 
 })
 
 void t.test('a directory of another member, another cluster, or of no member at all is refused', (t) => {
-  const { disk, crypto } = powers()
+  const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   openIdentity({ disk, crypto }, options)
   t.throws(() => openIdentity({ disk, crypto }, { ...options, name: 'm2' }), {
@@ -52,7 +52,7 @@ void t.test('a directory of another member, another cluster, or of no member at 
 })
 
 void t.test('an identity file that cannot be understood is refused, not replaced', (t) => {
-  const { disk, crypto } = powers()
+  const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   for (const text of ['', 'null', '{}', '{"format":2}', '{"format":1,"name":"m1"}']) {
     disk.replaceFile('/data/identity', new TextEncoder().encode(text))
@@ -66,8 +66,8 @@ void t.test('a second member with the same directory is refused while the first 
   const [first, second] = ['first', 'second'].map((name) =>
     defined(world.startProcess({ name, machine: world.machine('m1') }), name),
   )
-  const lock = lockDirectory(defined(first, 'first').powers.disk, '/data')
-  const lockAgain = () => lockDirectory(defined(second, 'second').powers.disk, '/data')
+  const lock = lockDirectory(defined(first, 'first').platform.disk, '/data')
+  const lockAgain = () => lockDirectory(defined(second, 'second').platform.disk, '/data')
   t.throws(lockAgain, { code: 'locked', message: /another member is using it/ })
   lock.release()
   t.doesNotThrow(() => lockAgain().release())

@@ -57,7 +57,7 @@ export interface IdentityOptions {
   readonly clusterToken: string
 }
 
-type IdentityPowers = { readonly disk: Disk; readonly crypto: Crypto }
+type IdentityPlatform = { readonly disk: Disk; readonly crypto: Crypto }
 
 /** Takes the directory's lock. @throws DataDirectoryError `unwritable`, `locked` */
 export function lockDirectory(disk: Disk, directory: string): { release(): void } {
@@ -81,18 +81,18 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
  * Reads the identity, or makes that of an initial member in an empty directory.
  * @throws DataDirectoryError
  */
-export function openIdentity(powers: IdentityPowers, options: IdentityOptions): Identity {
-  return findIdentity(powers, options) ?? createIdentity(powers, options)
+export function openIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity {
+  return findIdentity(platform, options) ?? createIdentity(platform, options)
 }
 
 /** Undefined in an empty directory. @throws DataDirectoryError when it is another's */
-export function findIdentity(powers: IdentityPowers, options: IdentityOptions): Identity | undefined {
+export function findIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity | undefined {
   const { directory, name, clusterToken } = options
   const wanted = {
-    memberId: memberIdOf(powers.crypto, options),
-    clusterId: clusterIdOf(powers.crypto, clusterToken),
+    memberId: memberIdOf(platform.crypto, options),
+    clusterId: clusterIdOf(platform.crypto, clusterToken),
   }
-  const found = readIdentity(powers.disk, directory)
+  const found = readIdentity(platform.disk, directory)
   if (!found) return undefined
   const refuse = (message: string) => new DataDirectoryError({ code: 'foreign', directory, message })
   if (found.clusterId !== wanted.clusterId) {
@@ -112,17 +112,17 @@ export function findIdentity(powers: IdentityPowers, options: IdentityOptions): 
 
 /** Makes the identity in an empty directory; `joined`: of a member that found its id in a running cluster. */
 export function createIdentity(
-  powers: IdentityPowers,
+  platform: IdentityPlatform,
   options: IdentityOptions & {
     readonly joined?: Identity['joined'] & { readonly memberId: MemberId }
   },
 ): Identity {
   const { directory, name, clusterToken, joined } = options
-  const clusterId = clusterIdOf(powers.crypto, clusterToken)
-  const memberId = joined?.memberId ?? memberIdOf(powers.crypto, { clusterToken, name })
+  const clusterId = clusterIdOf(platform.crypto, clusterToken)
+  const memberId = joined?.memberId ?? memberIdOf(platform.crypto, { clusterToken, name })
   // `identity.new` is what a crash in the first start leaves, `lost+found` what a fresh file system has.
   const known = /^(lock|\.|identity\.new$|lost\+found$)/i
-  const strangers = powers.disk.list(directory).filter((entry) => !known.test(entry))
+  const strangers = platform.disk.list(directory).filter((entry) => !known.test(entry))
   if (strangers.length > 0) {
     throw new DataDirectoryError({
       code: 'foreign',
@@ -131,7 +131,7 @@ export function createIdentity(
     })
   }
   const whom = joined ? { joined: { members: joined.members, voters: joined.voters } } : {}
-  return writeIdentity(powers.disk, directory, { format: 1, name, memberId, clusterId, ...whom })
+  return writeIdentity(platform.disk, directory, { format: 1, name, memberId, clusterId, ...whom })
 }
 
 /**

@@ -6,13 +6,13 @@ import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import type { Answer } from './answer.ts'
 import { defaultLimits } from './config.ts'
-import { type KeyValueReplica, KeyValueVerbs, type RangeAnswer } from './key-values.ts'
+import { type KeyValueReplica, KeyValueOperations, type RangeAnswer } from './key-values.ts'
 import { Space } from './space.ts'
 
 /** The verbs over a key space that is changed by hand; reads are fresh at once. */
 async function bench() {
   const world = new SimWorld(1n)
-  const { clock } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).powers
+  const { clock } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   const backend = await new MemoryBackendHost({ clock }).open('db-1', { onFailure: () => {} })
   const real = new Real()
   const machine = {
@@ -39,7 +39,7 @@ async function bench() {
     },
   }
   const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
-  const verbs = new KeyValueVerbs(replica, {
+  const verbs = new KeyValueOperations(replica, {
     space: new Space(machine, limits, 'm1'),
     alarms: { raiseNoSpace: (done) => done() },
     limits,

@@ -12,7 +12,7 @@ import { arrangeRange, checkRevision, readRange } from '../txn/read-range.ts'
 import { readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
-import type { AlarmVerbs } from './alarms.ts'
+import type { AlarmOperations } from './alarms.ts'
 import type { Answer, Applied, NotLeader } from './answer.ts'
 import type { ReplicaWith } from './replica.ts'
 import type { Space } from './space.ts'
@@ -48,11 +48,11 @@ export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 
 
 interface KeyValueOptions {
   readonly space: Space
-  readonly alarms: Pick<AlarmVerbs, 'raiseNoSpace'>
+  readonly alarms: Pick<AlarmOperations, 'raiseNoSpace'>
   readonly limits: KeyValueLimits
 }
 
-export class KeyValueVerbs {
+export class KeyValueOperations {
   readonly #replica: KeyValueReplica
   readonly #space: Space
   readonly #alarms: KeyValueOptions['alarms']

@@ -41,7 +41,7 @@ export interface LeaseOptions {
   readonly ttlSecondsMin: number
 }
 
-export class LeaseVerbs {
+export class LeaseOperations {
   readonly #replica: Replica
   readonly #options: LeaseOptions
   /** The last tick proposed expiries, which may still be on their way. */

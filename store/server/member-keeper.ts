@@ -10,13 +10,13 @@ import { toMemberId } from '../../raft/types.ts'
 import { levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { whyNotReady } from '../members/rules.ts'
-import type { MemberVerbs } from './member-verbs.ts'
+import type { MemberOperations } from './member-operations.ts'
 import type { Replica } from './replica.ts'
 
 const tickMs = 250
 
 export interface MemberKeeperOptions {
-  readonly verbs: MemberVerbs
+  readonly verbs: MemberOperations
   readonly replica: Replica
   /** The members that this one was started with. */
   readonly initial: readonly MemberRecord[]
@@ -32,9 +32,9 @@ export class MemberKeeper {
   #isBusy = false
   #isClosed = false
 
-  constructor(powers: { readonly clock: Clock; readonly log: Log }, options: MemberKeeperOptions) {
-    this.#clock = powers.clock
-    this.#log = powers.log
+  constructor(platform: { readonly clock: Clock; readonly log: Log }, options: MemberKeeperOptions) {
+    this.#clock = platform.clock
+    this.#log = platform.log
     this.#options = options
   }
 

@@ -6,7 +6,7 @@
 import { deferred } from '../../platform/deferred.ts'
 import type { GrpcHandler } from '../../platform/grpc.ts'
 import type { Address } from '../../platform/network.ts'
-import type { Component, Powers } from '../../platform/powers.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
 import { defaultTuning, openRaftNode, type RaftNode } from '../../raft/index.ts'
 import type { RaftHandlers } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -18,7 +18,7 @@ import { withLeaseClock } from '../machine/command.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { formatUrl } from '../members/urls.ts'
-import { startChores } from './chores.ts'
+import { startPeriodicTasks } from './periodic-tasks.ts'
 import { type ClientPorts, grpcOverheadBytes, openClientPorts } from './client-ports.ts'
 import { type StoreMemberConfig, tuningOf } from './config.ts'
 import { createEtcdApi, type EtcdApi } from './etcd/index.ts'
@@ -69,12 +69,12 @@ export class MemberRemoved extends Error {
  * Starts a member; resolves when clients are served (a leader may still be missing).
  * @throws DataDirectoryError, BackendError, NetworkError, or Raft's own: each says what to do
  */
-export async function startStoreMember(powers: Powers, config: StoreMemberConfig): Promise<StoreMember> {
+export async function startStoreMember(platform: Platform, config: StoreMemberConfig): Promise<StoreMember> {
   const undo: Undo = []
   try {
-    const lock = lockDirectory(powers.disk, config.dataDir)
+    const lock = lockDirectory(platform.disk, config.dataDir)
     undo.push(() => lock.release())
-    return await serve(powers, config, { ...(await recover(powers, config, undo)), lock }, undo)
+    return await serve(platform, config, { ...(await recover(platform, config, undo)), lock }, undo)
   } catch (error) {
     for (const step of undo.reverse()) await step()
     throw error
@@ -89,14 +89,14 @@ interface Recovered extends ServiceParts {
 }
 
 /** Opens what the data directory holds. Nothing runs yet. */
-async function recover(powers: Powers, config: StoreMemberConfig, undo: Undo): Promise<Recovered> {
+async function recover(platform: Platform, config: StoreMemberConfig, undo: Undo): Promise<Recovered> {
   const { dataDir, name } = config
-  const identity = await resolveIdentity(powers, config)
-  const machine = await openStoreMachine(powers, { directory: dataDir, host: hostOf(powers, config) })
+  const identity = await resolveIdentity(platform, config)
+  const machine = await openStoreMachine(platform, { directory: dataDir, host: hostOf(platform, config) })
   undo.push(() => machine.close())
-  const initial = initialRecords(powers, { config, identity })
+  const initial = initialRecords(platform, { config, identity })
   const raft = await openRaftNode({
-    powers,
+    platform,
     id: identity.memberId,
     clusterId: identity.clusterId,
     directory: dataDir,
@@ -108,7 +108,7 @@ async function recover(powers: Powers, config: StoreMemberConfig, undo: Undo): P
     stateMachine: machine,
     tuning: tuningOf(config),
     ...(config.forceNewCluster
-      ? { newCluster: newClusterOptions({ log: powers.log, name, machine, initial }) }
+      ? { newCluster: newClusterOptions({ log: platform.log, name, machine, initial }) }
       : {}),
   })
   undo.push(() => raft.close())
@@ -117,25 +117,30 @@ async function recover(powers: Powers, config: StoreMemberConfig, undo: Undo): P
 
 /** Builds the verbs and their protocols, starts Raft, and then opens the clients' ports. */
 async function serve(
-  powers: Powers,
+  platform: Platform,
   config: StoreMemberConfig,
   recovered: Recovered & { readonly lock: { release(): void } },
   undo: Undo,
 ): Promise<StoreMember> {
   const { identity, initial, machine, raft, lock } = recovered
   const { clusterId, memberId: id } = identity
-  const { clock } = powers
-  const service = createService(powers, config, recovered)
+  const { clock } = platform
+  const service = createService(platform, config, recovered)
   undo.push(() => service.close())
   const server = createNativeServer({ clock, service, hello: { clusterId, memberId: id, name: config.name } })
   const leaderlessMs = 3 * (config.raftTuning?.electionTimeoutMs ?? defaultTuning.electionTimeoutMs)
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
   const removal = deferred<string>()
   await raft.start(raftHandlers(service, removal.resolve))
-  const ports = await openPorts({ powers, config, service, server, etcd })
-  const chores = startChores(powers, service)
+  const ports = await openPorts({ platform, config, service, server, etcd })
+  const chores = startPeriodicTasks(platform, service)
   const self = selfOf(config, { identity, client: ports.address })
-  const keeper = new MemberKeeper(powers, { replica: service.replica, verbs: service.members, initial, self })
+  const keeper = new MemberKeeper(platform, {
+    replica: service.replica,
+    verbs: service.members,
+    initial,
+    self,
+  })
   keeper.start()
 
   // Raft goes before the ports, so that the clients still hear who has taken over.
@@ -163,8 +168,8 @@ async function serve(
       raft.transferLeadership(raft.status().confState.voters.find((voter) => voter === to)),
     removed: removal.promise.then(async (how) => {
       const error = new MemberRemoved({ name: identity.name, id, how })
-      powers.log.error(error.message)
-      await close().catch(powers.fatal)
+      platform.log.error(error.message)
+      await close().catch(platform.fatal)
       return error
     }),
     close,
@@ -181,34 +186,34 @@ function raftHandlers({ replica, questions }: StoreService, onRemoved: (how: str
   }
 }
 
-function hostOf(powers: Powers, { backend, dataDir }: StoreMemberConfig): BackendHost {
+function hostOf(platform: Platform, { backend, dataDir }: StoreMemberConfig): BackendHost {
   if (backend !== 'level') return backend
-  const { clock, metrics } = powers
+  const { clock, metrics } = platform
   return createLevelHost({ directory: dataDir, clock, onWritten: createCommitMetric(metrics) })
 }
 
 function openPorts(parts: {
-  readonly powers: Powers
+  readonly platform: Platform
   readonly config: StoreMemberConfig
   readonly service: StoreService
   readonly server: NativeServer
   readonly etcd: EtcdApi
 }): Promise<ClientPorts> {
-  const { powers, config, service, server, etcd } = parts
+  const { platform, config, service, server, etcd } = parts
   const { requestBytesMax } = service.limits
   const http = createHttpApi({
     service,
-    metrics: powers.metrics,
+    metrics: platform.metrics,
     grpc: etcd.handle,
     messageBytesMax: requestBytesMax + grpcOverheadBytes,
   })
   return openClientPorts({
-    network: powers.network,
+    network: platform.network,
     clients: [{ address: config.listenClient, tls: config.tls }, ...(config.alsoListen ?? [])],
     monitors: config.listenMetrics ?? [],
     onFrames: (connection) => server.accept(connection),
     grpc: etcd.handle,
-    observer: createGrpcMetrics(powers.metrics),
+    observer: createGrpcMetrics(platform.metrics),
     http: http.clients,
     monitorHttp: http.monitors,
     messageBytesMax: requestBytesMax + grpcOverheadBytes,

@@ -3,7 +3,7 @@
  * joins.
  */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { askIntroduction, type RaftMember } from '../../raft/index.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
@@ -27,27 +27,27 @@ export interface MembershipConfig {
  * The identity in the data directory; in an empty one that of an initial member, or the one that the running
  * cluster has for it. @throws DataDirectoryError, JoinError
  */
-export async function resolveIdentity(powers: Powers, config: MembershipConfig): Promise<Identity> {
+export async function resolveIdentity(platform: Platform, config: MembershipConfig): Promise<Identity> {
   const { dataDir: directory, name, initialClusterToken: clusterToken } = config
   const options = { directory, name, clusterToken }
-  const found = findIdentity(powers, options)
+  const found = findIdentity(platform, options)
   if (found) return found
   if (config.initialClusterState !== 'existing') {
-    if (config.initialCluster.some((member) => member.name === name)) return createIdentity(powers, options)
+    if (config.initialCluster.some((member) => member.name === name)) return createIdentity(platform, options)
     throw new JoinError(`--initial-cluster does not name ${name}, which starts with an empty data directory`)
   }
-  const { id, members, voters } = await joinCluster(powers, {
+  const { id, members, voters } = await joinCluster(platform, {
     name,
-    clusterId: clusterIdOf(powers.crypto, clusterToken),
+    clusterId: clusterIdOf(platform.crypto, clusterToken),
     self: peerAddressOf(config),
     others: config.initialCluster.filter((member) => member.name !== name).map(({ address }) => address),
     ask: (address, timeoutMs) => {
-      const { clock, network } = powers
+      const { clock, network } = platform
       return askIntroduction({ clock, network, tls: config.peerTls, address, timeoutMs })
     },
   })
   const joined = { memberId: toMemberId(id), members, voters: voters.map(toMemberId) }
-  return createIdentity(powers, { ...options, joined })
+  return createIdentity(platform, { ...options, joined })
 }
 
 /** Where the others find this member. */
@@ -57,13 +57,13 @@ export function peerAddressOf({ name, initialCluster, listenPeer }: MembershipCo
 
 /** The members that are known before the log tells of them, without names of those that have not started. */
 export function initialRecords(
-  powers: Pick<Powers, 'crypto'>,
+  platform: Pick<Platform, 'crypto'>,
   { config, identity }: { readonly config: MembershipConfig; readonly identity: Identity },
 ): readonly MemberRecord[] {
   if (identity.joined) return identity.joined.members
   const { initialClusterToken: clusterToken, peerTls } = config
   return config.initialCluster.map(({ name, address }) => ({
-    id: memberIdOf(powers.crypto, { clusterToken, name }),
+    id: memberIdOf(platform.crypto, { clusterToken, name }),
     name,
     peerUrls: [formatUrl({ address, isTls: peerTls !== undefined })],
     clientUrls: [],

@@ -208,7 +208,7 @@ export class MembershipWorld {
     const { clock } = this.cluster.world.startProcess({
       name: 'pace',
       machine: this.cluster.world.machine('pace'),
-    }).powers
+    }).platform
     let i = 0
     while (this.#isLoading) {
       i += 1

@@ -157,7 +157,7 @@ void t.test(
   async (t) => {
     const world = new MembershipWorld({ seed: 10n, members: 1, config: { strictReconfigCheck: false } })
     await world.start()
-    const { clock } = defined(world.at('m1').process, 'process').powers
+    const { clock } = defined(world.at('m1').process, 'process').platform
     const startMs = clock.monotonicMs()
     const removed = world.change((service, answer) =>
       service.members.remove(world.idOf(world.at('m1')), answer),

@@ -4,7 +4,7 @@
  * come by callback. Proposals and reads are bounded, and a request beyond the bounds is refused, not queued.
  */
 import { messageOf } from '../../platform/assert.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { ChangeRefusal, ConfChange } from '../../raft/conf-change.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
@@ -37,7 +37,7 @@ export class Replica {
   readonly limits: ReplicaLimits
   readonly leaseClock: LeaseClock
   readonly proposals = new Proposals()
-  readonly #powers: Pick<Powers, 'clock' | 'fatal'>
+  readonly #platform: Pick<Platform, 'clock' | 'fatal'>
   readonly #batcher: CommandBatcher
   readonly #reads: Reads
   readonly #clusterListeners: (() => void)[] = []
@@ -46,10 +46,13 @@ export class Replica {
   #lastProposalMs = 0
   #isClosed = false
 
-  constructor(powers: Pick<Powers, 'clock' | 'fatal'>, parts: Pick<Replica, 'machine' | 'raft' | 'limits'>) {
+  constructor(
+    platform: Pick<Platform, 'clock' | 'fatal'>,
+    parts: Pick<Replica, 'machine' | 'raft' | 'limits'>,
+  ) {
     const { machine, raft } = parts
-    const { clock } = powers
-    this.#powers = powers
+    const { clock } = platform
+    this.#platform = platform
     this.machine = machine
     this.raft = raft
     this.limits = parts.limits
@@ -107,7 +110,7 @@ export class Replica {
 
   /** A follower applies what it has forwarded, too, and so learns the outcome as the leader does. */
   #awaitOutcomes({ index, term, sizeBytes, answers }: AppendedCommands): void {
-    this.#lastProposalMs = this.#powers.clock.monotonicMs()
+    this.#lastProposalMs = this.#platform.clock.monotonicMs()
     this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), answers })
     if (index <= this.machine.state.index) this.proposals.missed(index)
   }
@@ -162,7 +165,7 @@ export class Replica {
   confirmLeadership(confirmed: () => void): void {
     // By a timer: `confirmed` may propose, which is not allowed within Raft's apply.
     const onConfirmed = () =>
-      this.#powers.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
+      this.#platform.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
     this.#reads.linearizable(this.#deadlineMs(), onConfirmed, () => {})
   }
 
@@ -174,13 +177,13 @@ export class Replica {
       if (error instanceof StoreError) return error
       if (error instanceof BackendError) return new StoreError('corrupt', error.message, { cause: error })
       const bug = error instanceof Error ? error : new Error(messageOf(error))
-      this.#powers.fatal(bug)
+      this.#platform.fatal(bug)
       return new StoreError('closed', `the member failed: ${bug.message}`)
     }
   }
 
   #deadlineMs(): number {
-    return this.#powers.clock.monotonicMs() + this.limits.requestTimeoutMs
+    return this.#platform.clock.monotonicMs() + this.limits.requestTimeoutMs
   }
 
   // ── This member in the cluster ────────────────────────────────────────────────────────────────────

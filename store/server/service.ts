@@ -2,7 +2,7 @@
  * The verbs of one member, in groups, whatever protocol they come by: `service.kv.txn`,
  * `service.leases.grant`. Each group is a file of this folder and is built on `replica.ts`.
  */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { Caller } from '../auth/actions.ts'
 import type { MemberStatus } from '../client/store-client.ts'
@@ -10,18 +10,18 @@ import type { MachineListener, StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { defaultLearnersMax } from '../members/rules.ts'
 import { SnapshotFiles } from '../snapshot-file/snapshot-writer.ts'
-import { AlarmVerbs } from './alarms.ts'
-import { AuthVerbs } from './auth.ts'
+import { AlarmOperations } from './alarms.ts'
+import { AuthOperations } from './auth.ts'
 import { openTokens } from './auth-token.ts'
-import { type ClientVerbs, checkedVerbs } from './caller-verbs.ts'
-import { CompactionVerbs } from './compaction.ts'
+import { type ClientOperations, authorizedOperations } from './authorized-operations.ts'
+import { CompactionOperations } from './compaction.ts'
 import { limitsOf, type ServiceLimits, type StoreMemberConfig } from './config.ts'
 import { CorruptionCheck } from './corruption.ts'
-import { HashVerbs } from './hashes.ts'
-import { KeyValueVerbs } from './key-values.ts'
-import { LeaseVerbs } from './leases.ts'
+import { HashOperations } from './hashes.ts'
+import { KeyValueOperations } from './key-values.ts'
+import { LeaseOperations } from './leases.ts'
 import { memberStatus } from './member-status.ts'
-import { MemberVerbs } from './member-verbs.ts'
+import { MemberOperations } from './member-operations.ts'
 import { PeerQuestions } from './peer-questions.ts'
 import { Replica } from './replica.ts'
 import { Space } from './space.ts'
@@ -30,14 +30,14 @@ import { Watches } from './watches.ts'
 export interface StoreService {
   readonly replica: Replica
   readonly limits: ServiceLimits
-  readonly kv: KeyValueVerbs
+  readonly kv: KeyValueOperations
   readonly watches: Watches
-  readonly leases: LeaseVerbs
-  readonly compaction: CompactionVerbs
-  readonly alarms: AlarmVerbs
-  readonly auth: AuthVerbs
-  readonly members: MemberVerbs
-  readonly hashes: HashVerbs
+  readonly leases: LeaseOperations
+  readonly compaction: CompactionOperations
+  readonly alarms: AlarmOperations
+  readonly auth: AuthOperations
+  readonly members: MemberOperations
+  readonly hashes: HashOperations
   readonly snapshots: SnapshotFiles
   readonly corruption: CorruptionCheck
   /** What members ask each other beside the log. */
@@ -45,7 +45,7 @@ export interface StoreService {
   /**
    * The verbs with a caller's rights. A protocol asks anew for each request, since auth may be switched on.
    */
-  verbsOf(caller: Caller | undefined): ClientVerbs
+  verbsOf(caller: Caller | undefined): ClientOperations
   status(): MemberStatus
   /** Ends all requests and watches. */
   close(): void
@@ -60,50 +60,50 @@ export interface ServiceParts {
 }
 
 export function createService(
-  powers: Powers,
+  platform: Platform,
   config: StoreMemberConfig,
   { machine, raft, initial }: ServiceParts,
 ): StoreService {
-  const { clock, log, random } = powers
+  const { clock, log, random } = platform
   const limits = limitsOf(config)
-  const replica = new Replica(powers, { machine, raft, limits })
+  const replica = new Replica(platform, { machine, raft, limits })
   const questions = new PeerQuestions(raft)
   const space = new Space(machine, limits, config.name)
-  const alarms = new AlarmVerbs(replica, space)
-  const hashes = new HashVerbs(replica, clock)
+  const alarms = new AlarmOperations(replica, space)
+  const hashes = new HashOperations(replica, clock)
   const service: StoreService = {
     replica,
     limits,
     questions,
     alarms,
     hashes,
-    kv: new KeyValueVerbs(replica, { space, alarms, limits }),
+    kv: new KeyValueOperations(replica, { space, alarms, limits }),
     watches: new Watches(replica, {
       clock,
       progressEveryMs: config.progressEveryMs ?? 5_000,
       leaderlessMs: config.leaderlessMs ?? 2_000,
     }),
-    leases: new LeaseVerbs(replica, { random, ttlSecondsMin: limits.leaseTtlSecondsMin }),
-    compaction: new CompactionVerbs(powers, replica, config.autoCompaction),
-    auth: new AuthVerbs(powers, {
+    leases: new LeaseOperations(replica, { random, ttlSecondsMin: limits.leaseTtlSecondsMin }),
+    compaction: new CompactionOperations(platform, replica, config.autoCompaction),
+    auth: new AuthOperations(platform, {
       replica,
-      jwt: openTokens(powers, config.authToken),
+      jwt: openTokens(platform, config.authToken),
       tokenTtlMs: config.authTokenTtlMs,
       bcryptCost: config.bcryptCost,
     }),
-    members: new MemberVerbs(powers, replica, {
+    members: new MemberOperations(platform, replica, {
       questions,
       initial,
       isStrict: config.strictReconfigCheck ?? true,
       learnersMax: config.maxLearners ?? defaultLearnersMax,
     }),
     snapshots: new SnapshotFiles({
-      ...powers,
+      ...platform,
       directory: `${config.dataDir}/snapshot-files`,
       source: () => machine.snapshotSource(),
     }),
     corruption: new CorruptionCheck(replica, { clock, log, hashes, questions }),
-    verbsOf: (caller) => (service.auth.isEnabled ? checkedVerbs(service, replica, caller) : service),
+    verbsOf: (caller) => (service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service),
     status: () => memberStatus({ machine, raft, name: config.name, quotaBytes: limits.quotaBytes }),
     close: () => {
       for (const part of [replica, service.compaction, service.snapshots, service.watches]) part.close()

@@ -81,7 +81,7 @@ function optionsOf(cluster: ClusterFixture, source: ByteSource, at = 0): Restore
 
 async function restoreAll(cluster: ClusterFixture, source: ByteSource): Promise<void> {
   for (const [at, { process }] of cluster.members.entries()) {
-    await cluster.settle(restoreSnapshot(process.powers, optionsOf(cluster, source, at)))
+    await cluster.settle(restoreSnapshot(process.platform, optionsOf(cluster, source, at)))
   }
 }
 
@@ -174,9 +174,9 @@ void t.test(
     const cluster = new ClusterFixture({ seed: 4n, members: 1 })
     const { process } = defined(cluster.members[0], 'member')
     const restore = (more: Partial<RestoreOptions>) =>
-      cluster.settle(restoreSnapshot(process.powers, { ...optionsOf(cluster, source), ...more }))
+      cluster.settle(restoreSnapshot(process.platform, { ...optionsOf(cluster, source), ...more }))
     await t.rejects(restore({}), { message: /\/snap\.db at offset \d+: the SHA-256 of the data is/ })
-    t.strictSame(process.powers.disk.list('/data'), [])
+    t.strictSame(process.platform.disk.list('/data'), [])
     const bare = { ...source, sizeBytes: source.sizeBytes - 32 }
     await t.rejects(restore({ source: bare }), { message: /no SHA-256 at the end.*--skip-hash-check/ })
     t.match(await restore({ source: bare, skipHashCheck: true }), { records: 304 })
@@ -186,26 +186,26 @@ void t.test(
 void t.test('a directory that is not empty is refused', async (t) => {
   const cluster = new ClusterFixture({ seed: 5n, members: 1 })
   const { process } = defined(cluster.members[0], 'member')
-  process.powers.disk.makeDirectory('/data')
-  process.powers.disk.replaceFile('/data/precious', bytes('x'))
-  const restored = restoreSnapshot(process.powers, optionsOf(cluster, fileOf(someStore())))
+  process.platform.disk.makeDirectory('/data')
+  process.platform.disk.replaceFile('/data/precious', bytes('x'))
+  const restored = restoreSnapshot(process.platform, optionsOf(cluster, fileOf(someStore())))
   await t.rejects(cluster.settle(restored), { message: /\/data: it is not empty \(it holds precious\)/ })
 })
 
 void t.test('a restore that was interrupted leaves a directory that no member starts in', async (t) => {
   const cluster = new ClusterFixture({ seed: 6n, members: 1 })
   const member = defined(cluster.members[0], 'member')
-  void restoreSnapshot(member.process.powers, optionsOf(cluster, fileOf(someStore())))
-  await cluster.world.runUntil(() => member.process.powers.disk.exists('/data/checkpoint'), 10_000)
+  void restoreSnapshot(member.process.platform, optionsOf(cluster, fileOf(someStore())))
+  await cluster.world.runUntil(() => member.process.platform.disk.exists('/data/checkpoint'), 10_000)
   cluster.kill(member)
   await t.rejects(cluster.restart(member), { message: /no identity file but holds/ })
 })
 
 void t.test('status tells revision, keys and size, and refuses what is damaged', (t) => {
-  const { powers } = defined(new ClusterFixture({ seed: 7n }).members[0], 'member').process
+  const { platform } = defined(new ClusterFixture({ seed: 7n }).members[0], 'member').process
   const real = someStore()
   const source = fileOf(real)
-  t.match(readSnapshotStatus(powers.crypto, source), {
+  t.match(readSnapshotStatus(platform.crypto, source), {
     revision: real.state.mvcc.revision,
     // Records; a lease; auth: 2, 2 users, a role; the cluster's version; meta: 4.
     totalKeys: 304 + 1 + 2 + 2 + 1 + 1 + 4,
@@ -216,7 +216,7 @@ void t.test('status tells revision, keys and size, and refuses what is damaged',
     const damaged = fileOf(real, (bytes) => {
       bytes[at] = (bytes[at] ?? 0) ^ 1
     })
-    t.throws(() => readSnapshotStatus(powers.crypto, damaged), { name: 'SnapshotFileError' }, `byte ${at}`)
+    t.throws(() => readSnapshotStatus(platform.crypto, damaged), { name: 'SnapshotFileError' }, `byte ${at}`)
   }
   t.end()
 })
@@ -230,10 +230,10 @@ async function restoreAndCrash(
   const member = defined(cluster.members[0], 'member')
   const points = new CrashPoints(crashAt, () => cluster.cutPower(member, BigInt(crashAt ?? 0)))
   points.arm()
-  const { powers } = member.process
+  const { platform } = member.process
   let isOver = false
   restoreSnapshot(
-    { ...powers, disk: points.disk(powers.disk) },
+    { ...platform, disk: points.disk(platform.disk) },
     { ...optionsOf(cluster, source), host: crashingHost(member.host, points) },
   )
     .catch((error: unknown) => {

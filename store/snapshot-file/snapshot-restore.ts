@@ -11,7 +11,7 @@
  *
  * The file `identity` comes last: a directory in which a restore was interrupted is refused at start.
  */
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
 import { beginWal } from '../../raft/index.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
@@ -67,30 +67,30 @@ export interface Restored {
   readonly records: number
 }
 
-type RestorePowers = Pick<Powers, 'clock' | 'crypto' | 'disk' | 'log' | 'fatal' | 'random'>
+type RestorePlatform = Pick<Platform, 'clock' | 'crypto' | 'disk' | 'log' | 'fatal' | 'random'>
 
 /** @throws SnapshotFileError, DataDirectoryError, BackendError, WalError: each says what to do */
-export async function restoreSnapshot(powers: RestorePowers, options: RestoreOptions): Promise<Restored> {
+export async function restoreSnapshot(platform: RestorePlatform, options: RestoreOptions): Promise<Restored> {
   const { directory, name, clusterToken } = options
   const source = options.skipHashCheck
     ? withoutDigest(options.source)
-    : checkDigest(powers.crypto, options.source)
+    : checkDigest(platform.crypto, options.source)
   const reader = new BoltReader(source)
-  checkEmpty(powers, directory)
-  const lock = lockDirectory(powers.disk, directory)
+  checkEmpty(platform, directory)
+  const lock = lockDirectory(platform.disk, directory)
   try {
-    const counted = await writeState(powers, options, reader)
-    const memberId = memberIdOf(powers.crypto, { clusterToken, name })
-    const clusterId = clusterIdOf(powers.crypto, clusterToken)
-    await beginWal({ powers, directory, clusterId, id: memberId, position: start })
-    writeIdentity(powers.disk, directory, { format: 1, name, memberId, clusterId })
+    const counted = await writeState(platform, options, reader)
+    const memberId = memberIdOf(platform.crypto, { clusterToken, name })
+    const clusterId = clusterIdOf(platform.crypto, clusterToken)
+    await beginWal({ platform, directory, clusterId, id: memberId, position: start })
+    writeIdentity(platform.disk, directory, { format: 1, name, memberId, clusterId })
     return { memberId, clusterId, ...counted }
   } finally {
     lock.release()
   }
 }
 
-function checkEmpty({ disk }: RestorePowers, directory: string): void {
+function checkEmpty({ disk }: RestorePlatform, directory: string): void {
   const found = disk.list(directory)
   if (found.length === 0) return
   throw new DataDirectoryError({
@@ -102,7 +102,7 @@ function checkEmpty({ disk }: RestorePowers, directory: string): void {
 
 /** The state as an installed snapshot of a fresh state machine. */
 async function writeState(
-  powers: RestorePowers,
+  platform: RestorePlatform,
   options: RestoreOptions,
   reader: BoltReader,
 ): Promise<{ readonly revision: number; readonly records: number }> {
@@ -111,12 +111,12 @@ async function writeState(
   // The keys alone first: the last revision stands at the head of what is written.
   const last = lastRevision(reader)
   const revision = Math.max(last, facts.compactRevision) + bumpRevision
-  const { host: wish } = options
-  const level = () => createLevelHost({ directory, clock: powers.clock })
-  const host = new WatchedHost(wish === 'level' ? level() : wish)
-  const machine = await openStoreMachine(powers, { directory, host })
+  const { host: requested } = options
+  const level = () => createLevelHost({ directory, clock: platform.clock })
+  const host = new WatchedHost(requested === 'level' ? level() : requested)
+  const machine = await openStoreMachine(platform, { directory, host })
   try {
-    const confState = initialConfState(membersOf(powers, options))
+    const confState = initialConfState(membersOf(platform, options))
     const install = machine.beginInstall({ ...start, confState })
     const encoder = new SnapshotEncoder()
     install.write(encoder.state(restoredMetadata({ ...facts, revision, confState })))
@@ -125,7 +125,7 @@ async function writeState(
       const frame = encoder.records(() => records.next(), frameBytes)
       if (frame === undefined) break
       install.write(frame)
-      await waitForDisk(powers, host)
+      await waitForDisk(platform, host)
     }
     install.write(encoder.end(records.count))
     await new Promise<void>((resolve, reject) =>
@@ -146,7 +146,7 @@ function lastRevision(reader: BoltReader): number {
   return revision
 }
 
-function membersOf({ crypto }: RestorePowers, { memberNames, clusterToken }: RestoreOptions) {
+function membersOf({ crypto }: RestorePlatform, { memberNames, clusterToken }: RestoreOptions) {
   return memberNames.map((name) => memberIdOf(crypto, { clusterToken, name }))
 }
 
@@ -172,7 +172,7 @@ function restoredMetadata(
 }
 
 /** Lets the event loop turn, and waits while the disk is far behind. */
-async function waitForDisk({ clock }: RestorePowers, host: WatchedHost): Promise<void> {
+async function waitForDisk({ clock }: RestorePlatform, host: WatchedHost): Promise<void> {
   const wait = (delayMs: number) => new Promise<void>((resolve) => clock.setTimer(delayMs, resolve))
   await wait(0)
   while (host.pendingBytes > pendingBytesMax) await wait(waitMs)

@@ -1,7 +1,7 @@
 /** What `npm test` and `npm run nightly` consist of. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
-import { rooms, sourcePaths } from '../sources.ts'
+import { moduleNames, sourcePaths } from '../sources.ts'
 import type { PoolJob } from './pool.ts'
 import { readTap, type Verdict } from './tap-output.ts'
 
@@ -52,7 +52,7 @@ function staticChecks(): readonly Job[] {
       ...check('types', 'node_modules/typescript7/bin/tsc', '-p', 'dashboard/browser'),
       name: 'browser-types',
     },
-    { ...check('dependencies', 'node_modules/.bin/depcruise', ...rooms()), read: readModuleCount },
+    { ...check('dependencies', 'node_modules/.bin/depcruise', ...moduleNames()), read: readModuleCount },
     check('unused', 'node_modules/.bin/knip', '--no-progress'),
     check('tidy', 'dist/tools/tidy.js'),
   ]

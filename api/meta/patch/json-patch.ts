@@ -74,17 +74,19 @@ function rejected(cause: string): ApiError {
 }
 
 /** The object or list that holds the last step of a path, and that step. */
-interface Place {
+interface Location {
   readonly parent: Record<string, unknown> | unknown[]
   readonly key: string
 }
 
-function placeOf(root: Root, path: string): Place | undefined {
+function placeOf(root: Root, path: string): Location | undefined {
   const steps = path.split('/').map((step) => step.replaceAll('~1', '/').replaceAll('~0', '~'))
   const key = steps.pop() ?? ''
   let parent: unknown = root
   for (const step of steps) parent = valueAt(parent, step)
-  return isObject(parent) || isArray(parent) ? { parent: trusted<Place['parent']>(parent), key } : undefined
+  return isObject(parent) || isArray(parent)
+    ? { parent: trusted<Location['parent']>(parent), key }
+    : undefined
 }
 
 function valueAt(parent: unknown, key: string): unknown {
@@ -100,7 +102,7 @@ function indexOf(key: string, length: number): number | undefined {
   return index < 0 || index > length ? undefined : index
 }
 
-function add({ parent, key }: Place, value: unknown): boolean {
+function add({ parent, key }: Location, value: unknown): boolean {
   if (!isArray(parent)) {
     setField(parent, key, value)
     return true
@@ -111,7 +113,7 @@ function add({ parent, key }: Place, value: unknown): boolean {
   return true
 }
 
-function remove({ parent, key }: Place): boolean {
+function remove({ parent, key }: Location): boolean {
   if (isArray(parent)) {
     const index = key === '-' ? undefined : indexOf(key, parent.length)
     if (index === undefined || index >= parent.length) return false
@@ -165,7 +167,7 @@ class Application {
     }
   }
 
-  #placeOf(op: string, path: string): Place {
+  #placeOf(op: string, path: string): Location {
     const place = placeOf(this.#root, path)
     if (!place) throw missing(op, path)
     return place

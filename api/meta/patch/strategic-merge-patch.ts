@@ -160,9 +160,9 @@ function ordered(
   const liveOnly = merged.filter((item) => rank(item) < 0)
   const result: unknown[] = []
   while (patched.length > 0 && liveOnly.length > 0) {
-    const livePlace = place(liveOnly[0])
-    const patchedPlace = place(patched[0])
-    const liveFirst = livePlace >= 0 && patchedPlace >= 0 && livePlace < patchedPlace
+    const liveIndex = place(liveOnly[0])
+    const patchedIndex = place(patched[0])
+    const liveFirst = liveIndex >= 0 && patchedIndex >= 0 && liveIndex < patchedIndex
     result.push(liveFirst ? liveOnly.shift() : patched.shift())
   }
   return [...result, ...patched, ...liveOnly]

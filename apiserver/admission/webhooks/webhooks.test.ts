@@ -24,7 +24,7 @@ async function started(respond: Respond): Promise<{ world: ServerWorld; asked: B
   const world = await new ServerWorld(simulation).start()
   const asked: Body[] = []
   await world.settle(
-    world.powersOn('hook').network.listenHttp({
+    world.platformOn('hook').network.listenHttp({
       address: { host: 'hook', port: 8443 },
       tls: world.identity('hook'),
       handler: {

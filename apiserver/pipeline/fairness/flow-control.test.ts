@@ -7,7 +7,7 @@ import type { User } from '../../authn/user.ts'
 import { parseRequestInfo } from '../request-info.ts'
 import { flowConfigOf } from './flow-config.ts'
 import { flowOf } from './flow-control.fixture.ts'
-import type { FlowControl, Place } from './flow-control.ts'
+import type { FlowControl, SeatReservation } from './flow-control.ts'
 import { matchFlow } from './flow-match.ts'
 import { exposeLevels } from './flow-metrics.ts'
 import { QueueSet } from './queue-set.ts'
@@ -31,13 +31,13 @@ const config = (seats: number, levels = priorityLevelObjects) =>
 
 function setUp(options: Parameters<typeof flowOf>[1] = {}) {
   const world = new SimWorld(7n)
-  const { powers } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
-  return { world, flow: flowOf(powers.clock, options) }
+  const { platform } = world.startProcess({ name: 'a1', machine: world.machine('a1') })
+  return { world, flow: flowOf(platform.clock, options) }
 }
 
 /** Requests of one user, all at once; what has become of each is seen once the world has run. */
 function send(flow: FlowControl, who: User, count: number, signal?: AbortSignal) {
-  const places: Place[] = []
+  const places: SeatReservation[] = []
   const refused: unknown[] = []
   for (let i = 0; i < count; i += 1)
     void flow

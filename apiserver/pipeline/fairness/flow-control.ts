@@ -22,7 +22,7 @@ import { RetryAdvice } from './retry-advice.ts'
 import { seatsOf } from './work-estimate.ts'
 
 /** A request that has its seats. */
-export interface Place {
+export interface SeatReservation {
   /** Once, when the request has ended; a watch when it has begun. Idempotent. */
   release(): void
 }
@@ -32,7 +32,7 @@ export interface Classified {
   /** What its response says of it. */
   readonly headers: Readonly<Record<string, string>>
   /** Waits for its turn. @throws ApiError 429 */
-  enter(signal: AbortSignal): Promise<Place>
+  enter(signal: AbortSignal): Promise<SeatReservation>
 }
 
 interface Ticket extends Waiting {
@@ -109,10 +109,10 @@ export class FlowControl {
     }))
   }
 
-  async #enter(level: Level, ticket: Omit<Ticket, 'start'>, signal: AbortSignal): Promise<Place> {
+  async #enter(level: Level, ticket: Omit<Ticket, 'start'>, signal: AbortSignal): Promise<SeatReservation> {
     const { clock, observer } = this.#options
     const arrivedMs = clock.monotonicMs()
-    let place: Place | undefined
+    let place: SeatReservation | undefined
     let wake = () => {}
     const waiting: Ticket = {
       ...ticket,
@@ -197,7 +197,7 @@ export class FlowControl {
     level: Level,
     ticket: Ticket,
     { startedMs, onEnd }: { readonly startedMs: number; readonly onEnd: (tookMs: number) => void },
-  ): Place {
+  ): SeatReservation {
     let isOpen = true
     return {
       release: () => {

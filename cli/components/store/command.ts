@@ -15,14 +15,14 @@ import {
   type TlsIdentity,
 } from '../../../platform/network.ts'
 import { createNodeFiles } from '../../../platform/node/files.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import {
   MemberRemoved,
   type StoreMember,
   type StoreMemberConfig,
   startStoreMember,
 } from '../../../store/index.ts'
-import type { Verb } from '../../subcommand.ts'
+import type { Subcommand } from '../../subcommand.ts'
 import { liveIdentity } from '../live-identity.ts'
 import { runComponent } from '../run-component.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
@@ -30,7 +30,7 @@ import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './settings.ts'
 
 /** The verb. */
-export const store: Verb = {
+export const store: Subcommand = {
   define: (command, choose) => {
     defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command.opts<StoreFlags>())))
   },
@@ -49,17 +49,17 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
     flags,
     actionToken: token,
     actions: () => faultPort?.actions,
-    wrap: (powers) => {
-      const network = everyPeerUrl(powers.network, settings.listenPeers)
-      if (token === undefined) return { ...powers, network }
-      faultPort = new FaultPort(flags.name, { ...powers, network })
-      return faultPort.powers
+    wrap: (platform) => {
+      const network = everyPeerUrl(platform.network, settings.listenPeers)
+      if (token === undefined) return { ...platform, network }
+      faultPort = new FaultPort(flags.name, { ...platform, network })
+      return faultPort.platform
     },
-    start: async (powers) => {
-      for (const warning of settings.warnings) powers.log.warn(warning)
+    start: async (platform) => {
+      for (const warning of settings.warnings) platform.log.warn(warning)
       const { name } = settings.config
       try {
-        const member = await startStoreMember(powers, await configOf(powers, settings))
+        const member = await startStoreMember(platform, await configOf(platform, settings))
         return describe(name, member)
       } catch (error) {
         throw error instanceof MemberRemoved ? removedError(name, error) : error
@@ -91,13 +91,13 @@ function everyPeerUrl(network: Network, urls: readonly StoreUrl[]): Network {
   }
 }
 
-async function configOf(powers: Powers, settings: StoreSettings): Promise<StoreMemberConfig> {
+async function configOf(platform: Platform, settings: StoreSettings): Promise<StoreMemberConfig> {
   const { config, listenClients, listenMetrics, listenPeers } = settings
-  const client = await identityOf(powers, settings, settings.clientTls, {
+  const client = await identityOf(platform, settings, settings.clientTls, {
     side: 'client',
     urls: listenClients,
   })
-  const peer = await identityOf(powers, settings, settings.peerTls, { side: 'peer', urls: listenPeers })
+  const peer = await identityOf(platform, settings, settings.peerTls, { side: 'peer', urls: listenPeers })
   const tls =
     client === undefined ? undefined : asServerTls(client, settings.mustClientsProve ? 'required' : 'ignored')
   const endpoint = ({ isSecure, address }: StoreUrl) => ({ address, tls: isSecure ? tls : undefined })
@@ -116,18 +116,18 @@ async function configOf(powers: Powers, settings: StoreSettings): Promise<StoreM
 
 /** The identity of one side. @throws FilesError */
 async function identityOf(
-  powers: Powers,
+  platform: Platform,
   settings: StoreSettings,
   source: TlsSource,
   of: { readonly side: 'client' | 'peer'; readonly urls: readonly StoreUrl[] },
 ): Promise<TlsIdentity | undefined> {
   if (source.kind === 'none') return undefined
-  if (source.kind === 'files') return liveIdentity(powers, source, source.rules)
-  const { files, clock } = powers
+  if (source.kind === 'files') return liveIdentity(platform, source, source.rules)
+  const { files, clock } = platform
   const hosts = [...new Set(['localhost', ...of.urls.map(({ address }) => address.host)])]
   const directory = `${settings.config.dataDir}/.auto-tls`
   const paths = await ensureSelfSigned(files, { directory, side: of.side, hosts, nowMs: clock.wallMs() })
-  powers.log.warn(`the ${of.side} certificate is self-signed: it encrypts and proves nothing`, { ...paths })
+  platform.log.warn(`the ${of.side} certificate is self-signed: it encrypts and proves nothing`, { ...paths })
   return {
     certificateAuthority: files.readText(paths.certificate),
     certificate: files.readText(paths.certificate),

@@ -6,7 +6,7 @@ import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
-import { createNodePowers } from '../../../platform/node/powers.ts'
+import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../../processes/store-cluster.ts'
 import type { StoreProgram } from '../../processes/store-member.ts'
@@ -93,8 +93,8 @@ function contender(program: StoreProgram, binary: string, port: number): Contend
     program === 'skedia'
       ? { leadingArgs: ['apiserver'], etcdUrls: urls.map((url) => url.replace('http', 'skedia')) }
       : { etcdUrls: urls }
-  const powers = createNodePowers({ component: 'bench', logLevel: 'silent' })
-  const server = new KubeApiserver(powers, {
+  const platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
+  const server = new KubeApiserver(platform, {
     binary,
     dir,
     port,

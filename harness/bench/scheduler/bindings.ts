@@ -9,7 +9,7 @@ import { nodes } from '../../../api/core/node.ts'
 import { pods } from '../../../api/core/pod.ts'
 import { serviceAccounts } from '../../../api/core/service-account.ts'
 import { type ApiClient, createInformers } from '../../../client/index.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { TaskGroup } from '../../../platform/tasks.ts'
 import { E2eCluster } from '../../e2e/cluster.ts'
 import { User } from '../../e2e/user.ts'
@@ -57,7 +57,7 @@ export async function* measureBindings(
         yield {
           nodes: size,
           scheduler: command.name,
-          ...(await measure(cluster.powers, client, command, options.pods)),
+          ...(await measure(cluster.platform, client, command, options.pods)),
         }
     }
   } finally {
@@ -97,10 +97,15 @@ function schedulerCommands(
   ]
 }
 
-async function measure(powers: Powers, client: ApiClient, command: Command, count: number): Promise<Rate> {
+async function measure(
+  platform: Platform,
+  client: ApiClient,
+  command: Command,
+  count: number,
+): Promise<Rate> {
   const resource = client.resource(pods, 'default')
   await forEachIndex(count, (index) => resource.create(benchPod(index, {}, { tolerations })))
-  const rate = await timeBindings(powers, client, command, count)
+  const rate = await timeBindings(platform, client, command, count)
   await forEachIndex(count, (index) => resource.delete(`pod-${index}`, { gracePeriodSeconds: 0 }))
   return rate
 }
@@ -109,13 +114,13 @@ async function measure(powers: Powers, client: ApiClient, command: Command, coun
  * Counts by an informer, because a bare watch is given up when the flood of bindings stalls the API server.
  */
 async function timeBindings(
-  powers: Powers,
+  platform: Platform,
   client: ApiClient,
   command: Command,
   count: number,
 ): Promise<Rate> {
-  const tasks = new TaskGroup((error) => powers.fatal(error))
-  const informers = createInformers(powers, client, tasks)
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const informers = createInformers(platform, client, tasks)
   let bound = 0
   informers.for(pods, { namespace: 'default', fieldSelector: 'spec.nodeName!=' }).onChange({
     add: () => {

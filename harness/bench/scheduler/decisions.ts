@@ -18,8 +18,8 @@ export async function decisionMicroseconds(
   { nodes, pods }: { nodes: number; pods: number },
 ): Promise<number> {
   const world = new SimWorld(1n)
-  const { powers } = world.startProcess({ name: 's1', machine: world.machine('s1') })
-  const cluster = new FakeCluster({ powers, run: (durationMs) => world.run(durationMs) })
+  const { platform } = world.startProcess({ name: 's1', machine: world.machine('s1') })
+  const cluster = new FakeCluster({ platform, run: (durationMs) => world.run(durationMs) })
   cluster.selectorOf = ({ labels }) => selectorFromLabels(labels)
   const running = nodes * runningPerNode
   const present = running + nodes * (workload.waitingPerNode ?? 0)

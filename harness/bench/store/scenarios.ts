@@ -17,7 +17,7 @@ const writtenKeys = 10_000
 export const listedKeys = 100_000
 const listPrefix = '/bench/list/'
 const fillKeysPerTxn = 100
-const fillUnderWay = 16
+const fillInFlight = 16
 
 /** The pseudo-random number `n` below `max`: the same for all subjects. */
 function scattered(n: number, max: number): number {
@@ -148,7 +148,7 @@ export async function fill(subject: Subject, keyOf: (n: number) => string, count
     }
   }
   try {
-    await Promise.all(Array.from({ length: fillUnderWay }, () => one()))
+    await Promise.all(Array.from({ length: fillInFlight }, () => one()))
   } finally {
     await driver.close()
   }

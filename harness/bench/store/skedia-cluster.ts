@@ -2,9 +2,9 @@
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
-import { createAuthority, issueCertificate } from '../../../platform/node/certificates.ts'
-import { createNodePowers } from '../../../platform/node/powers.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import { createCa, issueCertificate } from '../../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../../platform/node/platform.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { createStoreClient, type StoreClient } from '../../../store/client/index.ts'
 import { end, pidOf, start, until } from '../../processes/children.ts'
 import { memberFlags } from '../../processes/store-member.ts'
@@ -40,14 +40,14 @@ const faultToken = 'bench'
 export class SkediaCluster implements Cluster {
   readonly name = 'skedia'
   readonly members: readonly (MemberProcess & { readonly healthPort: number; readonly peerPort: number })[]
-  readonly powers: Powers
+  readonly platform: Platform
   readonly #options: SkediaClusterOptions
   readonly #children = new Map<string, ChildProcess>()
   #tls: TlsIdentity | undefined
 
   constructor(options: SkediaClusterOptions) {
     this.#options = options
-    this.powers = createNodePowers({ component: 'bench', logLevel: 'silent' })
+    this.platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
     this.members = [1, 2, 3].map((n) => ({
       name: `m${n}`,
       pid: 0,
@@ -167,7 +167,7 @@ export class SkediaCluster implements Cluster {
   /** A client of the native protocol. */
   client(): StoreClient {
     const endpoints = this.members.map(({ clientPort: port }): Address => ({ host: '127.0.0.1', port }))
-    return createStoreClient(this.powers, { endpoints, tls: this.#tls })
+    return createStoreClient(this.platform, { endpoints, tls: this.#tls })
   }
 
   /** The cluster under the native protocol. */
@@ -207,7 +207,7 @@ export async function leaderFirst(cluster: Cluster): Promise<readonly string[]> 
 }
 
 async function issueTo(directory: string): Promise<TlsIdentity> {
-  const authority = await createAuthority({ commonName: 'bench authority' })
+  const authority = await createCa({ commonName: 'bench authority' })
   const { certificate, privateKey } = await issueCertificate(authority, {
     commonName: 'bench',
     ipAddresses: ['127.0.0.1'],

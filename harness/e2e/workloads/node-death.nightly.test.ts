@@ -57,6 +57,6 @@ async function killContainers(cluster: E2eCluster, node: string): Promise<number
     ({ status, bundle }) => status === 'running' && bundle.startsWith(`${cluster.dir}/nodes/${node}/`),
   )
   for (const { id } of own)
-    await cluster.powers.processes.run({ command: 'runc', args: ['kill', id, 'KILL'], timeoutMs: 30_000 })
+    await cluster.platform.processes.run({ command: 'runc', args: ['kill', id, 'KILL'], timeoutMs: 30_000 })
   return own.length
 }

@@ -56,7 +56,7 @@ export class Scenario {
       t.pass(`left out: pods are simulated here: ${cluster.file.runtime.reason}`)
       return undefined
     }
-    await writeLayout(cluster.powers, `${cluster.dir}/layout`, [debianImage(image)])
+    await writeLayout(cluster.platform, `${cluster.dir}/layout`, [debianImage(image)])
     await cluster.mustSkedia('image', 'load', `${cluster.dir}/layout`)
     const scenario = new Scenario(cluster)
     await scenario.until(/default/, () => scenario.kubectl('get serviceaccount default'))

@@ -13,7 +13,7 @@ import {
 import { decodeRecords, type WalRecord } from '../../../raft/wal/records.ts'
 import { segmentPath } from '../../../raft/wal/recovery.ts'
 
-interface Place {
+interface Location {
   readonly path: string
   readonly position: number
 }
@@ -27,8 +27,8 @@ export class DurableLog {
   #version = 0
   #segment = { sequence: 0, salt: 0, path: '', position: 0 }
   #nextPath: string
-  #last: Place | undefined
-  #beforeLast: Place | undefined
+  #last: Location | undefined
+  #beforeLast: Location | undefined
 
   constructor(disk: SimDisk, directory: string) {
     this.#disk = disk
@@ -37,7 +37,7 @@ export class DurableLog {
   }
 
   /** A byte of a frame that another follows in its segment: damage there cannot pass for a torn write. */
-  get confirmedByte(): Place | undefined {
+  get confirmedByte(): Location | undefined {
     return this.#beforeLast?.path === this.#last?.path ? this.#beforeLast : undefined
   }
 

@@ -9,7 +9,7 @@ import { persistentVolumeClaims } from '../../../api/core/persistent-volume-clai
 import type { PersistentVolume, PersistentVolumeClaim } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { insist } from './insist.ts'
 
 const namespace = 'default'
@@ -30,19 +30,19 @@ function claimOf(name: string): PersistentVolumeClaim {
 
 /** Creates a pair again and again until `untilMs`; gives the claims whose creation was acknowledged. */
 export async function createClaims(
-  powers: Powers,
+  platform: Platform,
   api: ApiClient,
   claims: string[],
   untilMs: number,
 ): Promise<void> {
-  for (let number = 1; powers.clock.monotonicMs() < untilMs; number += 1) {
+  for (let number = 1; platform.clock.monotonicMs() < untilMs; number += 1) {
     const name = `claim-${number}`
     const volume = volumeOf(`volume-${number}`)
-    await insist(powers, 'create a volume', () => api.resource(persistentVolumes).create(volume))
+    await insist(platform, 'create a volume', () => api.resource(persistentVolumes).create(volume))
     const resource = api.resource(persistentVolumeClaims, namespace)
-    await insist(powers, 'create a claim', () => resource.create(claimOf(name)))
+    await insist(platform, 'create a claim', () => resource.create(claimOf(name)))
     claims.push(name)
-    await sleep(powers.clock, everyMs)
+    await sleep(platform.clock, everyMs)
   }
 }
 

@@ -3,7 +3,7 @@
  * runtime. All are production code, each on a machine of its own.
  */
 import type { NodeHost } from '../../../kubelet/index.ts'
-import type { Component } from '../../../platform/powers.ts'
+import type { Component } from '../../../platform/platform.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
 import {
   createSimNodeHost,
@@ -39,7 +39,7 @@ export class PlaneCluster {
     const { apiservers, controllerManagers, schedulers, nodes } = planeNames
     const { world } = this.#simulation
     const candidate = (process: SimProcess) => ({
-      powers: this.leaseHolders.watch(process),
+      platform: this.leaseHolders.watch(process),
       name: process.name,
       apiservers,
     })
@@ -53,10 +53,10 @@ export class PlaneCluster {
         name: `${name}-hardware`,
         machine: world.machine(`${name}-hardware`),
       })
-      const host = createSimNodeHost(hardware.powers, name)
+      const host = createSimNodeHost(hardware.platform, name)
       this.nodeHosts.set(name, host)
       this.#add(name, (process) =>
-        startSimKubelet({ powers: process.powers, name, apiservers }, guardService(process, host)),
+        startSimKubelet({ platform: process.platform, name, apiservers }, guardService(process, host)),
       )
     }
   }
@@ -74,12 +74,12 @@ export class PlaneCluster {
 
   /** The first apiserver reaches the store by its own protocol, the other by etcd's gRPC: they must agree. */
   #startApiserver(process: SimProcess, gate: { readonly isClosed: boolean }): Promise<Component> {
-    const { name, powers } = process
+    const { name, platform } = process
     const store =
       name === planeNames.apiservers[0]
-        ? this.#store.nativeClient(powers)
-        : this.#store.etcdClient(powers, this.#store.names)
-    gateWatches(store, gate, powers)
-    return startSimApiserver(powers, { name, store })
+        ? this.#store.nativeClient(platform)
+        : this.#store.etcdClient(platform, this.#store.names)
+    gateWatches(store, gate, platform)
+    return startSimApiserver(platform, { name, store })
   }
 }

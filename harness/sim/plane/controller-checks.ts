@@ -10,7 +10,7 @@ import { resourceQuotas } from '../../../api/core/resource-quota.ts'
 import type { CronJob, Job, Pod } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { insist } from './insist.ts'
 import type { ObjectLog } from './object-log.ts'
 
@@ -82,9 +82,9 @@ function minutely(name: string): CronJob {
 }
 
 /** Creates the CronJobs. */
-export async function scheduleRuns(powers: Powers, api: ApiClient): Promise<void> {
+export async function scheduleRuns(platform: Platform, api: ApiClient): Promise<void> {
   const client = api.resource(cronJobs, 'default')
-  for (const name of cronNames) await insist(powers, `create ${name}`, () => client.create(minutely(name)))
+  for (const name of cronNames) await insist(platform, `create ${name}`, () => client.create(minutely(name)))
 }
 
 /** What CronJobs still owe, in a sentence. */
@@ -98,27 +98,27 @@ export async function readRuns(api: ApiClient, watch: ControllerWatch): Promise<
 
 /** Makes and deletes pods under a quota, more than it allows, until `untilMs`. */
 export async function crowd(
-  powers: Powers,
+  platform: Platform,
   api: ApiClient,
   watch: ControllerWatch,
   untilMs: number,
 ): Promise<void> {
   const hard = { pods: String(quotaPods) }
-  await insist(powers, 'create a namespace', () =>
+  await insist(platform, 'create a namespace', () =>
     api.resource(namespaces).create({ apiVersion: 'v1', kind: 'Namespace', metadata: { name: namespace } }),
   )
   const quotas = api.resource(resourceQuotas, namespace)
-  await insist(powers, 'create a quota', () =>
+  await insist(platform, 'create a quota', () =>
     quotas.create({ apiVersion: 'v1', kind: 'ResourceQuota', metadata: { name: 'q' }, spec: { hard } }),
   )
-  await insist(powers, 'see the quota counted', async () => {
+  await insist(platform, 'see the quota counted', async () => {
     if ((await quotas.get('q')).status?.used?.['pods'] === undefined) throw new Error('it is not counted yet')
   })
   watch.limit()
   const client = api.resource(podResource, namespace)
   const spec = { containers: [{ name: 'c', image: 'skedia.local/web:1' }] }
   const made: string[] = []
-  for (let number = 0; powers.clock.monotonicMs() < untilMs; number += 1) {
+  for (let number = 0; platform.clock.monotonicMs() < untilMs; number += 1) {
     const create = async (name: string) => {
       await client.create({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec })
       made.push(name)
@@ -127,8 +127,8 @@ export async function crowd(
     const work = [create(`p-${number}-a`), create(`p-${number}-b`)]
     if (oldest !== undefined) work.push(client.delete(oldest, { gracePeriodSeconds: 0 }))
     for (const result of await Promise.allSettled(work)) {
-      if (result.status === 'rejected') powers.log.debug('a pod was refused', { error: result.reason })
+      if (result.status === 'rejected') platform.log.debug('a pod was refused', { error: result.reason })
     }
-    await sleep(powers.clock, crowdEveryMs)
+    await sleep(platform.clock, crowdEveryMs)
   }
 }

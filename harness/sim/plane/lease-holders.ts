@@ -5,7 +5,7 @@
  */
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { HttpClient } from '../../../platform/network.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import type { SimProcess } from '../../../platform/sim/index.ts'
 import type { Simulation } from '../simulation.ts'
 
@@ -33,15 +33,15 @@ export class LeaseHolders {
   }
 
   /** The powers with which the process is to be started. */
-  watch(process: SimProcess): Powers {
-    const { metrics, network } = process.powers
+  watch(process: SimProcess): Platform {
+    const { metrics, network } = process.platform
     const gauge: Metrics['gauge'] = (instrument) => {
       const inner = metrics.gauge(instrument)
       if (instrument.name !== 'leader_election_master_status') return inner
       return { ...inner, set: (value, labels) => this.#note(process, labels?.['name'] ?? '', value === 1) }
     }
     return {
-      ...process.powers,
+      ...process.platform,
       metrics: { ...metrics, gauge },
       network: { ...network, httpClient: (options) => this.#tap(process, network.httpClient(options)) },
     }

@@ -3,7 +3,7 @@
  * it must end.
  */
 import type { ApiClient } from '../../../client/index.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { adminIdentity, simApiClient } from '../components.ts'
 import { planeNames } from '../scenario.ts'
 import type { Problem, Simulation } from '../simulation.ts'
@@ -19,8 +19,8 @@ import { readRollout, rollOut } from './rollout.ts'
 
 const restWithinMs = 90_000
 
-const adminClient = (powers: Powers, apiservers: readonly string[]): ApiClient =>
-  simApiClient({ powers, apiservers }, adminIdentity, 'outside')
+const adminClient = (platform: Platform, apiservers: readonly string[]): ApiClient =>
+  simApiClient({ platform, apiservers }, adminIdentity, 'outside')
 
 export class Plane {
   readonly #simulation: Simulation

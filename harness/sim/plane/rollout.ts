@@ -8,25 +8,25 @@ import { isPodReady } from '../../../api/core/pod-conditions.ts'
 import type { Deployment, Pod } from '../../../api/types.ts'
 import type { ApiClient } from '../../../client/index.ts'
 import { sleep } from '../../../platform/clock.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { insist } from './insist.ts'
 
 const times = { createAtMs: 2000, scaleAtMs: 6000, updateAtMs: 9500 }
 const wanted = { replicas: 5, image: 'skedia.local/web:2' }
 
 /** Creates the Deployment `web`, scales it, then rolls it over to another image. */
-export async function rollOut(powers: Powers, api: ApiClient): Promise<void> {
-  const { clock } = powers
+export async function rollOut(platform: Platform, api: ApiClient): Promise<void> {
+  const { clock } = platform
   const client = api.resource(deployments, 'default')
   await sleep(clock, Math.max(0, times.createAtMs - clock.monotonicMs()))
-  await insist(powers, 'create the Deployment', () => client.create(webDeployment(3, 'skedia.local/web:1')))
+  await insist(platform, 'create the Deployment', () => client.create(webDeployment(3, 'skedia.local/web:1')))
   await sleep(clock, Math.max(0, times.scaleAtMs - clock.monotonicMs()))
-  await insist(powers, 'scale the Deployment', () =>
+  await insist(platform, 'scale the Deployment', () =>
     client.patch('web', { spec: { replicas: wanted.replicas } }, { type: 'merge' }),
   )
   await sleep(clock, Math.max(0, times.updateAtMs - clock.monotonicMs()))
   const template = { spec: { containers: [{ name: 'web', image: wanted.image }] } }
-  await insist(powers, 'update the Deployment', () =>
+  await insist(platform, 'update the Deployment', () =>
     client.patch('web', { spec: { template } }, { type: 'strategic' }),
   )
 }

@@ -1,6 +1,6 @@
 /** Makes an apiserver stale: its watch caches fall behind while its reads and writes reach the store. */
 import { sleep } from '../../../platform/clock.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import type { StoreClient } from '../../../store/client/index.ts'
 
 const pollMs = 100
@@ -10,7 +10,7 @@ const lagMs = 15
 export function gateWatches(
   client: StoreClient,
   gate: { readonly isClosed: boolean },
-  { clock, random }: Powers,
+  { clock, random }: Platform,
 ): void {
   const lags = random.fork('watch lags')
   const open = client.watch.bind(client)

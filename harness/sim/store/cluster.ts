@@ -4,7 +4,7 @@
  */
 import type { GrpcChannel } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { simIdentity } from '../../../platform/sim/index.ts'
 import type { MemberId } from '../../../raft/index.ts'
 import { createEtcdClient, createStoreClient, type StoreClient } from '../../../store/client/index.ts'
@@ -81,13 +81,13 @@ export class StoreCluster {
   }
 
   /** It goes to the leader, whichever member it reaches first. */
-  nativeClient(powers: Powers): StoreClient {
-    return createStoreClient(powers, { endpoints: this.names.map(clientAddress), tls })
+  nativeClient(platform: Platform): StoreClient {
+    return createStoreClient(platform, { endpoints: this.names.map(clientAddress), tls })
   }
 
   /** It speaks etcd's protocol, and to the named members only. */
-  etcdClient(powers: Powers, names: readonly string[]): StoreClient {
-    return createEtcdClient(powers, { endpoints: names.map(clientAddress), tls })
+  etcdClient(platform: Platform, names: readonly string[]): StoreClient {
+    return createEtcdClient(platform, { endpoints: names.map(clientAddress), tls })
   }
 
   /** Gives `call` a connection of its own to one member, as one command of etcdctl has. */

@@ -138,10 +138,10 @@ export class SimMember {
   }
 
   async #start(process: SimProcess): Promise<StoreMember> {
-    const { powers } = process
-    this.#clock = powers.clock
+    const { platform } = process
+    this.#clock = platform.clock
     this.#running = undefined
-    const network = tapPeers(powers, {
+    const network = tapPeers(platform, {
       faultsTo: (host) => this.frameFaultsTo(host),
       onMessages: (messages) => {
         if (process.isAlive) this.#sent.push(...messages)
@@ -151,7 +151,7 @@ export class SimMember {
       onSnapshotFrame: () => this.#simulation.fire('sending-snapshot', this.name),
     })
     const member = await startStoreMember(
-      { ...powers, network: withSlowReaders(network, powers.clock) },
+      { ...platform, network: withSlowReaders(network, platform.clock) },
       { ...this.#options.config, dataDir, backend: this.backend },
     )
     this.#running = { member, status: undefined }
@@ -159,10 +159,10 @@ export class SimMember {
       'removal',
       member.removed.then(() => this.slot.takeDown('kill')),
     )
-    const random = powers.random.fork('reads')
+    const random = platform.random.fork('reads')
     const readAgain = (): void => {
       this.#read(member)
-      powers.clock.setTimer(random.int(2 * readEveryMs), readAgain)
+      platform.clock.setTimer(random.int(2 * readEveryMs), readAgain)
     }
     readAgain()
     return member

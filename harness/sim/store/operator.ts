@@ -18,7 +18,7 @@ export class Operator {
   readonly #store: StoreCluster
   readonly #random: Random
   #lastNumber: number
-  #underWay = 0
+  #inFlight = 0
 
   constructor(simulation: Simulation, store: StoreCluster) {
     this.#simulation = simulation
@@ -29,7 +29,7 @@ export class Operator {
   }
 
   get isIdle(): boolean {
-    return this.#underWay === 0
+    return this.#inFlight === 0
   }
 
   /** Each of these begins its change, and returns false when it makes no sense now. */
@@ -96,14 +96,14 @@ export class Operator {
 
   #call(via: string, call: (channel: GrpcChannel) => Promise<unknown>): true {
     const attempt = async (): Promise<void> => {
-      this.#underWay += 1
+      this.#inFlight += 1
       try {
         await this.#store.withChannel(via, call)
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error
         this.#simulation.outside.log.info("the operator's request failed", { via, error })
       }
-      this.#underWay -= 1
+      this.#inFlight -= 1
     }
     this.#simulation.background('operator', attempt())
     return true

@@ -3,7 +3,7 @@
  * repeats and reorders frames, which the simulated TCP below never does and Raft must bear all the same.
  */
 import type { FrameConnection, Network } from '../../../platform/network.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { pick } from '../../../platform/random.ts'
 import type { Entry } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
@@ -33,8 +33,8 @@ interface TapOptions {
 const latenessesMs = [1, 5, 30, 150, 600]
 const holdMs = 0.001
 
-/** The network of `powers`, with every connection that it dials tapped. */
-export function tapPeers({ network, clock, random: parent }: Powers, options: TapOptions): Network {
+/** The network of `platform`, with every connection that it dials tapped. */
+export function tapPeers({ network, clock, random: parent }: Platform, options: TapOptions): Network {
   const random = parent.fork('frame faults')
   const strikes = (percent: number): boolean => percent > 0 && random.int(100) < percent
   let heldAtMs: number | undefined

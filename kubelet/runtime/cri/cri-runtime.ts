@@ -12,7 +12,7 @@ import { possibleGroupPaths } from '../../control-groups.ts'
 import { type RpcClient, unlessNotFound } from '../../rpc/socket-rpc.ts'
 import type { Cgroups } from '../oci/cgroups.ts'
 import type { ContainerLogs } from '../oci/container-logs.ts'
-import { lastWords } from '../oci/last-words.ts'
+import { readTerminationMessage } from '../oci/termination-message.ts'
 import { seccompDirsOf, seccompPathOf } from '../oci/seccomp.ts'
 import {
   type ContainerRecord,
@@ -359,7 +359,7 @@ export class CriRuntime implements RemoteRuntime {
       wasOomKilled: reason === 'OOMKilled',
       hasNotStarted: reason === 'StartError',
       terminationMessage:
-        lastWords(files, { path: this.#terminationFile(record.id), logPath }) || status.message,
+        readTerminationMessage(files, { path: this.#terminationFile(record.id), logPath }) || status.message,
     }
   }
 }

@@ -6,7 +6,7 @@ import { Containerd } from '../../testing/containerd.ts'
 import { RealNode } from '../../testing/real-node.ts'
 import { testCleanUp, testRuntime } from '../runtime.conformance.ts'
 
-const open = () => createCriNodeHost(node.powers, { ...node.machine, endpoint: containerd.socket })
+const open = () => createCriNodeHost(node.platform, { ...node.machine, endpoint: containerd.socket })
 const node: RealNode = new RealNode(open)
 const containerd: Containerd = new Containerd(node)
 

@@ -34,10 +34,10 @@ const gibibyte = 1024 ** 3
 
 /** Makes the machine. */
 export function createFakeNodeHost(
-  powers: { readonly clock: Clock },
+  platform: { readonly clock: Clock },
   options: FakeNodeHostOptions,
 ): FakeNodeHost {
-  const { clock } = powers
+  const { clock } = platform
   const runtime = new FakeRuntime({
     clock,
     createMs: options.createMs ?? 20,

@@ -14,7 +14,7 @@ import { resolveUser } from './image-user.ts'
 import { type OpenedPath, openInside } from './open-inside.ts'
 import { seccompDirsOf, seccompOf } from './seccomp.ts'
 
-export interface BundlePowers {
+export interface BundlePlatform {
   readonly files: Files
   readonly processes: Processes
   readonly cgroups: Cgroups
@@ -31,11 +31,11 @@ const accountsBytesMax = 1_000_000
  * @throws Error when a user is not in the image or a mount fails
  */
 export async function makeBundle(
-  powers: BundlePowers,
+  platform: BundlePlatform,
   spec: ContainerSpec,
   place: { readonly directory: string; readonly cgroupsPath: string },
 ): Promise<readonly string[]> {
-  const { files, cgroups, rights } = powers
+  const { files, cgroups, rights } = platform
   const { directory, cgroupsPath } = place
   if (spec.cdiDevices.length > 0)
     throw new Error(
@@ -43,7 +43,7 @@ export async function makeBundle(
     )
   const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
-  const rootfs = await mountRoot(powers.processes, spec, directory)
+  const rootfs = await mountRoot(platform.processes, spec, directory)
   const user = resolveUser({
     user: spec.user,
     group: spec.group,
@@ -56,7 +56,7 @@ export async function makeBundle(
   files.write(terminationFile, '', { mode: 0o666 })
   files.chmod(terminationFile, 0o666)
   if (spec.hasStdin) files.makeFifo(`${directory}/stdin`)
-  const imageVolumes = await makeImageVolumes(powers, spec, directory)
+  const imageVolumes = await makeImageVolumes(platform, spec, directory)
   const { granted, missing } = capabilitiesOf(spec.security, rights.capabilities)
   const wantedScore = spec.resources.oomScoreAdj
   const oomScoreAdj = Math.max(wantedScore, rights.oomScoreAdjMin)
@@ -75,7 +75,13 @@ export async function makeBundle(
         ...spec.devices.flatMap(grantedDevices),
       ],
       oomScoreAdj,
-      seccomp: seccompOf(files, seccompDirsOf(powers.rootDir), spec.security, granted, powers.architecture),
+      seccomp: seccompOf(
+        files,
+        seccompDirsOf(platform.rootDir),
+        spec.security,
+        granted,
+        platform.architecture,
+      ),
     },
   )
   writeJson(files, `${directory}/config.json`, config)
@@ -99,7 +105,7 @@ export async function makeBundle(
 
 /** Nothing happens when it is not mounted. */
 export async function unmountRoot(
-  { files, processes }: Pick<BundlePowers, 'files' | 'processes'>,
+  { files, processes }: Pick<BundlePlatform, 'files' | 'processes'>,
   directory: string,
 ): Promise<void> {
   const rootfs = `${directory}/rootfs`
@@ -133,7 +139,7 @@ async function mountRoot(processes: Processes, spec: ContainerSpec, directory: s
 
 /** Each starts with what the image has at its place, owner and mode included. */
 async function makeImageVolumes(
-  { files, processes }: BundlePowers,
+  { files, processes }: BundlePlatform,
   spec: ContainerSpec,
   directory: string,
 ): Promise<readonly ContainerMount[]> {

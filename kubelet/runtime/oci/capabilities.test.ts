@@ -6,7 +6,7 @@ import { capabilitiesOf, nodeRights } from './capabilities.ts'
 /** What a process with these capabilities in effect may hand on. */
 function rightsWith(mask: string, score = 0) {
   const world = new SimWorld(1n)
-  const { files } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).powers
+  const { files } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   files.makeDirectory('/proc/self')
   files.write('/proc/self/status', `Name:\tnode\nCapEff:\t${mask}\nSeccomp:\t0\n`)
   files.write('/proc/self/oom_score_adj', `${score}\n`)

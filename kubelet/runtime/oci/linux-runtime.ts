@@ -38,7 +38,7 @@ import {
 import { ContainerLogs } from './container-logs.ts'
 import { openExecSession } from './exec-session.ts'
 import { writeFifo } from './fifo.ts'
-import { lastWords } from './last-words.ts'
+import { readTerminationMessage } from './termination-message.ts'
 import { groupLimits } from './config-json.ts'
 import { createPidNamespaces, type PidNamespaces } from './pid-namespace.ts'
 import { isShimAlive, killShim, signalShim } from './shim-process.ts'
@@ -505,7 +505,7 @@ class LinuxRuntime implements OciRuntime {
       finishedAtMs: exit?.finishedAtMs ?? this.#options.clock.wallMs(),
       wasOomKilled: this.#options.cgroups.oomKills(stored.record.cgroupsPath) > 0,
       isExitUnknown: exit === undefined,
-      terminationMessage: lastWords(this.#files, {
+      terminationMessage: readTerminationMessage(this.#files, {
         path: `${this.#directory(id)}/termination`,
         logPath: stored.record.fallsBackToLogs && exitCode !== 0 ? stored.record.logPath : undefined,
       }),

@@ -5,7 +5,7 @@ import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { MachineFacts, MachineUsage } from '../../node-host.ts'
 
-type MachinePowers = { readonly files: Files; readonly processes: Processes }
+type MachinePlatform = { readonly files: Files; readonly processes: Processes }
 
 /** Node's architecture names as images have them. */
 const architectures: Readonly<Record<string, string>> = {
@@ -24,7 +24,7 @@ export function machineArchitecture(): string {
 /** Has a directory for each size, such as `hugepages-2048kB`. */
 const hugePagesDir = '/sys/kernel/mm/hugepages'
 
-export async function machineFacts({ files }: MachinePowers, directory: string): Promise<MachineFacts> {
+export async function machineFacts({ files }: MachinePlatform, directory: string): Promise<MachineFacts> {
   const read = (path: string) => (files.exists(path) ? files.readText(path).trim() : '')
   const disk = statfsSync(directory)
   const [, osImage = 'Linux'] = /^PRETTY_NAME="?([^"\n]*)"?$/m.exec(read('/etc/os-release')) ?? []
@@ -50,7 +50,7 @@ export async function machineFacts({ files }: MachinePowers, directory: string):
 /** USER_HZ is 100 on every Linux that matters. */
 const nanosecondsPerTick = 10_000_000
 
-export async function machineUsage({ files }: MachinePowers, directory: string): Promise<MachineUsage> {
+export async function machineUsage({ files }: MachinePlatform, directory: string): Promise<MachineUsage> {
   const disk = statfsSync(directory)
   const processesCapacity = Number(files.readText('/proc/sys/kernel/pid_max'))
   const [, processes = '0'] = /\/(\d+) /.exec(files.readText('/proc/loadavg')) ?? []

@@ -3,7 +3,7 @@ import { SimWorld } from '../../../platform/sim/index.ts'
 import { seccompOf } from './seccomp.ts'
 
 const world = new SimWorld(1n)
-const { files } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).powers
+const { files } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
 files.makeDirectory('/n1/seccomp/profiles')
 files.write('/n1/seccomp/profiles/audit.json', '{"defaultAction":"SCMP_ACT_LOG"}')
 files.write('/n1/seccomp/wrong.json', '[]')

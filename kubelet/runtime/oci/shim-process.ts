@@ -1,6 +1,6 @@
 /** Signals a container's shim. A shim is identified by its pid and start time, because pids are reused. */
 import { sleep } from '../../../platform/clock.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import { readJson, type StoredProcess } from './container-directory.ts'
 
@@ -22,7 +22,7 @@ export function signalShim(processes: Processes, shim: ShimIdentity, signal: str
  * @throws Error if it does not exit
  */
 export async function killShim(
-  { clock, files, processes }: Pick<Powers, 'clock' | 'files' | 'processes'>,
+  { clock, files, processes }: Pick<Platform, 'clock' | 'files' | 'processes'>,
   bundle: string,
 ): Promise<void> {
   const shim =

@@ -7,13 +7,13 @@ import type { Pod } from '../../../api/types.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { sleep } from '../../../platform/clock.ts'
 import type { Files } from '../../../platform/files.ts'
-import type { Powers } from '../../../platform/powers.ts'
+import type { Platform } from '../../../platform/platform.ts'
 import { signalText } from '../../container-kill.ts'
 import { allContainersOf, initContainersOf } from '../../pod-model.ts'
 import { graceSecondsOf } from '../../pod-plan.ts'
 import { readContainer, readJson, type StoredContainer } from './container-directory.ts'
 
-type ShutdownPowers = Pick<Powers, 'clock' | 'files' | 'log' | 'processes'>
+type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
 const graceSecondsMax = 60
 /** A container has this long after its signal, also when its hook has used the grace up. */
@@ -22,8 +22,8 @@ const pollMs = 10
 const signalNumbers: ReadonlyMap<string, number> = new Map(Object.entries(constants.signals))
 
 /** Resolves when each container has ended, has used up its grace, or has turned out not to listen. */
-export async function askContainersToEnd(powers: ShutdownPowers, rootDir: string): Promise<void> {
-  const { clock, files } = powers
+export async function askContainersToEnd(platform: ShutdownPlatform, rootDir: string): Promise<void> {
+  const { clock, files } = platform
   const directory = `${rootDir}/containers`
   const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])
   const askPod = async (uid: string): Promise<void> => {
@@ -38,13 +38,13 @@ export async function askContainersToEnd(powers: ShutdownPowers, rootDir: string
         .map(({ name }) => own.filter(({ record }) => record.owner.containerName === name)),
     ]
     for (const round of rounds)
-      await Promise.all(round.map((container) => ask(powers, pod, container, deadlineMs)))
+      await Promise.all(round.map((container) => ask(platform, pod, container, deadlineMs)))
   }
   await Promise.all([...new Set(all.map(({ record }) => record.owner.podUid))].map(askPod))
 }
 
 async function ask(
-  { clock, files, log, processes }: ShutdownPowers,
+  { clock, files, log, processes }: ShutdownPlatform,
   pod: Pod,
   { record, process }: StoredContainer,
   deadlineMs: number,

@@ -99,8 +99,8 @@ export function listen(server: Server, address: Address, descriptor?: number): P
       ),
     )
     const path = socketPathOf(address)
-    const ownPlace = path === undefined ? { host: address.host, port: address.port } : { path }
-    server.listen(descriptor === undefined ? ownPlace : { fd: descriptor }, () => {
+    const ownOffset = path === undefined ? { host: address.host, port: address.port } : { path }
+    server.listen(descriptor === undefined ? ownOffset : { fd: descriptor }, () => {
       const bound = server.address()
       resolve({ host: address.host, port: typeof bound === 'object' && bound ? bound.port : address.port })
     })

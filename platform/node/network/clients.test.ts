@@ -5,7 +5,7 @@ import { connect, createServer, type Socket } from 'node:net'
 import { fileURLToPath } from 'node:url'
 import t from 'tap'
 import type { ClientListenOptions } from '../../network.ts'
-import { createAuthority, issueCertificate } from '../certificates.ts'
+import { createCa, issueCertificate } from '../certificates.ts'
 import { listen } from './bytes.ts'
 import { createNodeNetwork } from './index.ts'
 import { transportOver } from './transport.ts'
@@ -49,7 +49,7 @@ t.test('clients leave a server the files that it needs: those beyond are cut off
 })
 
 t.test('a client that never finishes its TLS handshake does not hold up the end', async (t) => {
-  const authority = await createAuthority({ commonName: 'CA' })
+  const authority = await createCa({ commonName: 'CA' })
   const leaf = await issueCertificate(authority, { commonName: 'server', usages: ['server'] })
   const listener = await network.listenClients({
     ...served,
@@ -90,9 +90,9 @@ t.test(
 t.test('a wish for HTTP/2 by upgrade is answered by HTTP/1.1, on and on', async (t) => {
   const listener = await network.listenClients({ ...served, tls: undefined })
   const socket = await open(listener.address.port)
-  const wish = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'
+  const requested = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'
   for (const body of Array.from({ length: 20 }, (_, n) => `body ${n}`)) {
-    socket.write(`POST /a?b HTTP/1.1\r\nHost: a\r\n${wish}Content-Length: ${body.length}\r\n\r\n${body}`)
+    socket.write(`POST /a?b HTTP/1.1\r\nHost: a\r\n${requested}Content-Length: ${body.length}\r\n\r\n${body}`)
     const answer = String(await once(socket, 'data'))
     t.match(answer, /^HTTP\/1\.1 200 /)
     t.ok(answer.endsWith(`\r\n\r\nPOST /a?b ${body}`))

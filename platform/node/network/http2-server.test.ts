@@ -2,10 +2,10 @@ import { connect } from 'node:http2'
 import { gunzipSync } from 'node:zlib'
 import t from 'tap'
 import type { HttpHandler } from '../../network.ts'
-import { createAuthority, issueCertificate } from '../certificates.ts'
+import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 
-const authority = await createAuthority({ commonName: 'ca' })
+const authority = await createCa({ commonName: 'ca' })
 const tls = {
   certificateAuthority: authority.certificate,
   ...(await issueCertificate(authority, {

@@ -39,11 +39,11 @@ function contextOf({ ca, cert, key }: Texts, { rules }: TlsIdentity): SecureCont
  */
 export function serverOptions(identity: TlsIdentity | ServerTls): TlsOptions & { noDelay: boolean } {
   const ofPlain = identity.isUnverified === true ? 'ignored' : 'required'
-  const wish = 'clientCertificates' in identity ? identity.clientCertificates : ofPlain
+  const requested = 'clientCertificates' in identity ? identity.clientCertificates : ofPlain
   return {
     ...contextOf(textsOf(identity), identity),
-    requestCert: wish !== 'ignored',
-    rejectUnauthorized: wish === 'required',
+    requestCert: requested !== 'ignored',
+    rejectUnauthorized: requested === 'required',
     noDelay: true,
   }
 }

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { grpcConformance } from '../../grpc.conformance.ts'
 import { networkConformance, type NetworkUnderTest } from '../../network.conformance.ts'
-import { createAuthority, issueCertificate } from '../certificates.ts'
+import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 
 async function identityOf(commonName: string) {
-  const authority = await createAuthority({ commonName: `${commonName} CA` })
+  const authority = await createCa({ commonName: `${commonName} CA` })
   const leaf = await issueCertificate(authority, {
     commonName,
     organizations: ['people'],

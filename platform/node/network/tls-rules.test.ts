@@ -4,11 +4,11 @@ import { connect, type ConnectionOptions } from 'node:tls'
 import { X509Certificate, X509CrlGenerator } from '@peculiar/x509'
 import t from 'tap'
 import type { TlsIdentity, TlsRules } from '../../network.ts'
-import { createAuthority, issueCertificate } from '../certificates.ts'
+import { createCa, issueCertificate } from '../certificates.ts'
 import { createNodeNetwork } from './index.ts'
 import { parseRevocations, type Revocations } from '../../revocation-list.ts'
 
-const authority = await createAuthority({ commonName: 'members CA' })
+const authority = await createCa({ commonName: 'members CA' })
 
 async function identityOf(commonName: string, rules?: TlsRules): Promise<TlsIdentity> {
   const usages = ['server', 'client'] as const

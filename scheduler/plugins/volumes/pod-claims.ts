@@ -132,13 +132,13 @@ function provisionProblem(view: StorageView, claim: PersistentVolumeClaim, node:
 /** Only drivers that say so publish how much they can still give. */
 function hasSpace(
   view: StorageView,
-  wish: {
+  options: {
     readonly claim: PersistentVolumeClaim
     readonly storageClass: StorageClass
     readonly node: Node
   },
 ): boolean {
-  const { claim, storageClass, node } = wish
+  const { claim, storageClass, node } = options
   const { csiDrivers, capacities } = view.informers
   const driver = csiDrivers.get(undefined, storageClass.provisioner)
   if (driver?.spec?.storageCapacity !== true) return true

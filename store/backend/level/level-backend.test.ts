@@ -86,8 +86,8 @@ function picture({ state }: StoreMachine): string {
 }
 
 function openMachine(directory: string): Promise<StoreMachine> {
-  const powers = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
-  return openStoreMachine(powers, { directory, host: createLevelHost({ directory, clock }) })
+  const platform = { disk: createNodeDisk(), log: silentLog, fatal: () => {} }
+  return openStoreMachine(platform, { directory, host: createLevelHost({ directory, clock }) })
 }
 
 async function filledDirectory(): Promise<{ readonly directory: string; readonly wanted: string }> {

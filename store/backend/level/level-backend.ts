@@ -230,7 +230,7 @@ class LevelBackend implements Backend {
    */
   #notOverlaid: Queued[] = []
   #queue: Queued[] = []
-  #underWay: readonly Queued[] = []
+  #inFlight: readonly Queued[] = []
   #batches = 0
   #pendingBytes = 0
   #isFull = false
@@ -295,14 +295,14 @@ class LevelBackend implements Backend {
   #submit(): void {
     this.#gathering?.cancel()
     this.#gathering = undefined
-    if (this.#underWay.length > 0 || this.#hasFailed) return
+    if (this.#inFlight.length > 0 || this.#hasFailed) return
     if (this.#queue.length === 0) return
     if (!this.#hasRoom()) {
       this.#endDrains(Number.POSITIVE_INFINITY)
       return
     }
     const group = this.#takeGroup()
-    this.#underWay = group
+    this.#inFlight = group
     const batch = this.#handle.batch()
     for (const { writes } of group) {
       for (const { key, value } of writes) {
@@ -379,7 +379,7 @@ class LevelBackend implements Backend {
         if (this.#overlay.get(text)?.batch === batch) this.#overlay.delete(text)
       }
     }
-    this.#underWay = []
+    this.#inFlight = []
     this.#writtenBatch = group[group.length - 1]?.batch ?? this.#writtenBatch
     this.#notOverlaid = this.#notOverlaid.filter(({ batch }) => batch > this.#writtenBatch)
     this.#endDrains(this.#writtenBatch)
@@ -388,7 +388,7 @@ class LevelBackend implements Backend {
   }
 
   #refused(group: readonly Queued[], error: unknown): void {
-    this.#underWay = []
+    this.#inFlight = []
     this.#queue = [...group, ...this.#queue]
     this.#failures += 1
     if (this.#failures >= failuresMax) {

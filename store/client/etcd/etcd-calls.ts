@@ -41,18 +41,18 @@ export class EtcdCalls {
   readonly #random: Random
   readonly #endpoints: readonly EtcdEndpoint[]
   #current: number
-  #underWay = 0
+  #inFlight = 0
   /** The highest that any member has told. */
   #term = 0
   readonly #writes = new Set<SentWrite>()
   readonly #pauses = new Set<() => void>()
   #isClosed = false
 
-  constructor(powers: { clock: Clock; random: Random }, endpoints: readonly EtcdEndpoint[]) {
-    this.#clock = powers.clock
-    this.#random = powers.random
+  constructor(platform: { clock: Clock; random: Random }, endpoints: readonly EtcdEndpoint[]) {
+    this.#clock = platform.clock
+    this.#random = platform.random
     this.#endpoints = endpoints
-    this.#current = powers.random.int(endpoints.length)
+    this.#current = platform.random.int(endpoints.length)
   }
 
   /** The member that is asked now. */
@@ -93,13 +93,13 @@ export class EtcdCalls {
   async call(call: EtcdCall, options: CallOptions = {}): Promise<Uint8Array> {
     if (this.#isClosed) throw closed()
     options.signal?.throwIfAborted()
-    if (this.#underWay >= callsMax)
+    if (this.#inFlight >= callsMax)
       throw new StoreError('too-many-requests', `${callsMax} requests are under way in this client`)
-    this.#underWay += 1
+    this.#inFlight += 1
     try {
       return await this.#callUntilDone(call, options)
     } finally {
-      this.#underWay -= 1
+      this.#inFlight -= 1
     }
   }
 

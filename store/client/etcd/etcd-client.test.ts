@@ -21,17 +21,17 @@ async function simulated(): Promise<StoreUnderTest> {
   const connect = () => {
     clients += 1
     const name = `client-${clients}`
-    const { powers } = cluster.world.startProcess({ name, machine: cluster.world.machine(name) })
+    const { platform } = cluster.world.startProcess({ name, machine: cluster.world.machine(name) })
     const endpoints = cluster.members.map((member) => ({ host: member.name, port: 2379 }))
-    return createEtcdClient(powers, { endpoints, tls: simIdentity('store ca', name) })
+    return createEtcdClient(platform, { endpoints, tls: simIdentity('store ca', name) })
   }
   const client = connect()
   const memberAt = (index: number) => defined(cluster.members[index], `member ${index}`)
-  const { powers } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
+  const { platform } = cluster.world.startProcess({ name: 'test', machine: cluster.world.machine('test') })
   return {
     client,
     connect,
-    clock: powers.clock,
+    clock: platform.clock,
     prefix: '/test/',
     settle: (promise) => cluster.settle(promise, 300_000),
     members: cluster.members.length,

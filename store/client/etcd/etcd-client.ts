@@ -50,11 +50,11 @@ const pageKeysMax = 5_000
 const listTriesMax = 3
 const statusTimeoutMs = 2_000
 
-type ClientPowers = { readonly clock: Clock; readonly random: Random; readonly network: Network }
+type ClientPlatform = { readonly clock: Clock; readonly random: Random; readonly network: Network }
 
 /** Connects when first asked. */
-export function createEtcdClient(powers: ClientPowers, options: EtcdClientOptions): StoreClient {
-  return new EtcdClient(powers, options)
+export function createEtcdClient(platform: ClientPlatform, options: EtcdClientOptions): StoreClient {
+  return new EtcdClient(platform, options)
 }
 
 class EtcdClient implements StoreClient {
@@ -63,7 +63,7 @@ class EtcdClient implements StoreClient {
   readonly #watches: EtcdWatches
   #clusterId: string | undefined
 
-  constructor(powers: ClientPowers, options: EtcdClientOptions) {
+  constructor(platform: ClientPlatform, options: EtcdClientOptions) {
     assert(options.endpoints.length > 0, 'an etcd client without endpoints')
     const accepts = (clusterId: string) => {
       this.#clusterId ??= clusterId
@@ -71,10 +71,10 @@ class EtcdClient implements StoreClient {
     }
     const onTerm = (term: number) => this.#calls.sawTerm(term)
     this.#endpoints = options.endpoints.map(
-      (address) => new EtcdEndpoint(powers, { address, tls: options.tls, accepts, onTerm }),
+      (address) => new EtcdEndpoint(platform, { address, tls: options.tls, accepts, onTerm }),
     )
-    this.#calls = new EtcdCalls(powers, this.#endpoints)
-    this.#watches = new EtcdWatches(powers.clock, this.#calls)
+    this.#calls = new EtcdCalls(platform, this.#endpoints)
+    this.#watches = new EtcdWatches(platform.clock, this.#calls)
   }
 
   async range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {

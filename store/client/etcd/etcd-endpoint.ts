@@ -51,17 +51,17 @@ export class EtcdEndpoint {
   #channel: GrpcChannel | undefined
   #identity: Promise<EndpointStatus> | undefined
   #version: string | undefined
-  #underWay = 0
+  #inFlight = 0
   /** Of what is under way, those that are not streams. */
   #calls = 0
   #heardMs = 0
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(powers: { readonly clock: Clock; readonly network: Network }, options: EtcdEndpointOptions) {
+  constructor(platform: { readonly clock: Clock; readonly network: Network }, options: EtcdEndpointOptions) {
     this.name = formatAddress(options.address)
-    this.#clock = powers.clock
-    this.#network = powers.network
+    this.#clock = platform.clock
+    this.#network = platform.network
     this.#options = options
   }
 
@@ -210,16 +210,16 @@ export class EtcdEndpoint {
   }
 
   #begin(): void {
-    this.#underWay += 1
-    if (this.#underWay > 1 && this.#calls !== 1) return
-    if (this.#underWay === 1) this.#heard()
+    this.#inFlight += 1
+    if (this.#inFlight > 1 && this.#calls !== 1) return
+    if (this.#inFlight === 1) this.#heard()
     this.#timer?.cancel()
     this.#listen()
   }
 
   #end(): void {
-    this.#underWay -= 1
-    if (this.#underWay > 0) return
+    this.#inFlight -= 1
+    if (this.#inFlight > 0) return
     this.#timer?.cancel()
     this.#timer = undefined
   }

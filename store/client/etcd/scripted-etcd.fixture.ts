@@ -44,7 +44,7 @@ export class ScriptedEtcd {
   async startMember(name: string): Promise<void> {
     const process = this.world.startProcess({ name, machine: this.world.machine(name) })
     this.processes.set(name, process)
-    const listening = process.powers.network.listenClients({
+    const listening = process.platform.network.listenClients({
       address: { host: name, port },
       tls: undefined,
       frameBytesMax: 1024,
@@ -57,8 +57,8 @@ export class ScriptedEtcd {
   }
 
   client(names: readonly string[]): StoreClient {
-    const { powers } = this.world.startProcess({ name: 'client', machine: this.world.machine('client') })
-    return createEtcdClient(powers, { endpoints: names.map((host) => ({ host, port })) })
+    const { platform } = this.world.startProcess({ name: 'client', machine: this.world.machine('client') })
+    return createEtcdClient(platform, { endpoints: names.map((host) => ({ host, port })) })
   }
 
   #call(call: GrpcServerCall, member: string): void {

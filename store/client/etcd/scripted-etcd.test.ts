@@ -118,7 +118,7 @@ void t.test(
   async (t) => {
     const etcd = await scripted()
     etcd.onCall = (call, member) => {
-      const { clock } = defined(etcd.processes.get(member), member).powers
+      const { clock } = defined(etcd.processes.get(member), member).platform
       const answer = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
       clock.setTimer(500, () => call.reply(answer))
     }

@@ -13,7 +13,7 @@ import { ProtoError, TooManyMessages } from '../../etcd-protocol/proto-reader.ts
 import { statuses } from '../../etcd-protocol/statuses.ts'
 import { NotLeader } from '../answer.ts'
 import type { Credentials, MethodRight } from '../auth.ts'
-import type { ClientVerbs } from '../caller-verbs.ts'
+import type { ClientOperations } from '../authorized-operations.ts'
 import type { StoreService } from '../service.ts'
 import { EtcdRefusal, noLeader, statusOf } from './errors.ts'
 import type { Replies } from './replies.ts'
@@ -33,7 +33,7 @@ export class Reply {
   /** Whose call it is; undefined: nobody's, or auth is off. */
   readonly caller: Caller | undefined
   /** The service's verbs as the caller may use them. */
-  readonly verbs: ClientVerbs
+  readonly verbs: ClientOperations
 
   constructor(service: StoreService, call: GrpcServerCall, caller: Caller | undefined) {
     this.call = call

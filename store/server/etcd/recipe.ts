@@ -17,7 +17,7 @@ import type { TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'
 import { NotLeader } from '../answer.ts'
 import type { Credentials } from '../auth.ts'
-import type { ClientVerbs } from '../caller-verbs.ts'
+import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeAnswer, ServiceRange } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 import { credentialsOf, type EtcdContext, type Reply } from './calls.ts'
@@ -67,7 +67,7 @@ export class Recipe {
   }
 
   async #ask<T>(
-    run: (verbs: ClientVerbs, answer: (result: T | StoreError | NotLeader) => void) => void,
+    run: (verbs: ClientOperations, answer: (result: T | StoreError | NotLeader) => void) => void,
   ): Promise<T> {
     const verbs = this.#service.verbsOf(await this.#caller())
     return new Promise((resolve, reject) => {

@@ -78,7 +78,7 @@ void t.test('a client that does not read stops its snapshot; two are sent at onc
       [0, 8],
     ],
   )
-  const files = () => leader.process.powers.disk.list('/data/snapshot-files')
+  const files = () => leader.process.platform.disk.list('/data/snapshot-files')
   t.equal(files().length, 2)
   calls[0]?.onCancel()
   const second = calls[1]
@@ -96,7 +96,7 @@ void t.test('a disk without room for the file refuses the snapshot; the member g
   faults.freeBytes = 100_000
   const refused = await world.at().raw(path, Empty.encode({}))
   t.match(refused.status, { code: 8, message: 'etcdserver: mvcc: database space exceeded' })
-  t.strictSame(leader.process.powers.disk.list('/data/snapshot-files'), [])
+  t.strictSame(leader.process.platform.disk.list('/data/snapshot-files'), [])
   faults.freeBytes = undefined
   await world.put('k', 'again')
   t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
@@ -152,9 +152,9 @@ void t.test('snapshots whose files cannot be removed keep nobody from the next o
   const world = new EtcdWorld({
     seed: 7n,
     members: 1,
-    powers: (powers) => ({
-      ...powers,
-      disk: { ...powers.disk, remove: (file) => remove(powers.disk, file) },
+    platform: (platform) => ({
+      ...platform,
+      disk: { ...platform.disk, remove: (file) => remove(platform.disk, file) },
     }),
   })
   await world.start()

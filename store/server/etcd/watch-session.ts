@@ -147,9 +147,9 @@ class WatchSession {
     }
   }
 
-  #start(wish: Omit<Entry, 'watcher'>): void {
-    const watcher = this.#watcher(wish.id, wish.options)
-    this.#entries.set(wish.id, { ...wish, watcher })
+  #start(requested: Omit<Entry, 'watcher'>): void {
+    const watcher = this.#watcher(requested.id, requested.options)
+    this.#entries.set(requested.id, { ...requested, watcher })
   }
 
   #watcher(id: string, options: WatchOptions): Watcher {

@@ -19,13 +19,13 @@ async function served(options: FixtureOptions) {
   const cluster = new ClusterFixture({
     ...options,
     config: { tls: undefined, ...options.config },
-    powers: (powers) => ({ ...powers, metrics }),
+    platform: (platform) => ({ ...platform, metrics }),
   })
   await cluster.start()
   const leader = await cluster.waitForLeader()
   await cluster.waitUntilFormed()
-  const { powers } = cluster.world.startProcess({ name: 'curl', machine: cluster.world.machine('curl') })
-  const http: HttpClient = powers.network.httpClient({ connectTimeoutMs: 1000 })
+  const { platform } = cluster.world.startProcess({ name: 'curl', machine: cluster.world.machine('curl') })
+  const http: HttpClient = platform.network.httpClient({ connectTimeoutMs: 1000 })
   const ask = (at: string, path: string, body?: string): Promise<Answer> =>
     cluster.settle(
       (async () => {
@@ -205,8 +205,8 @@ void t.test(
       config: { listenMetrics: [{ address: { host: 'm1', port: 2381 }, tls: undefined }] },
     })
     await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
-    const { powers } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') })
-    const channel = powers.network.grpcChannel({
+    const { platform } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') })
+    const channel = platform.network.grpcChannel({
       address: { host: 'm1', port: 2379 },
       connectTimeoutMs: 1000,
       messageBytesMax: 1000,

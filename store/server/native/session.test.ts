@@ -23,8 +23,8 @@ class RawClient {
   }
 
   static async dial(cluster: ClusterFixture): Promise<RawClient> {
-    const { powers } = cluster.world.startProcess({ name: 'raw', machine: cluster.world.machine('raw') })
-    const dialling = powers.network.dialFrames({
+    const { platform } = cluster.world.startProcess({ name: 'raw', machine: cluster.world.machine('raw') })
+    const dialling = platform.network.dialFrames({
       address: { host: 'm1', port: 2379 },
       tls: simIdentity('store ca', 'raw'),
       frameBytesMax: 1 << 30,
@@ -173,7 +173,7 @@ void t.test('what nobody understands of a transaction does not enter the log', a
     createPackr().pack([1, [], [put, put.with(1, Buffer.from('l'))], [], 'more']),
   ])
   t.match(raw.answers(11), [['txn', 11, Number, true]])
-  const disk = cluster.members[0]?.process.powers.disk
+  const disk = cluster.members[0]?.process.platform.disk
   const names = disk?.list('/data/wal').filter((name) => name.endsWith('.wal')) ?? []
   const held = names
     .map((name) => Buffer.from(disk?.readFile(`/data/wal/${name}`) ?? []).toString('latin1'))

@@ -33,7 +33,7 @@ import { decodeTxn, parseRange } from '../../txn/txn-codec.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import type { OutgoingBatch, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
 import { NotLeader } from '../answer.ts'
-import type { ClientVerbs } from '../caller-verbs.ts'
+import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeAnswer } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 
@@ -287,7 +287,7 @@ export class Session {
 }
 
 /** In this protocol it is an error to renew a lease that is gone. */
-function keepAlive({ leases }: ClientVerbs, id: string, answer: (result: unknown) => void): void {
+function keepAlive({ leases }: ClientOperations, id: string, answer: (result: unknown) => void): void {
   leases.keepAlive(id, (result) => {
     const isGone = !(result instanceof Error) && result.ttlSeconds === 0
     answer(

@@ -1,11 +1,11 @@
 /** Serves the built page with a made-up history, and notes the commands that the page sends. */
 import { readAll } from '../../client/byte-source.ts'
 import type { HttpRequest } from '../../platform/network.ts'
-import { createNodePowers } from '../../platform/node/powers.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
 import { createDashboard, type Subject } from '../server.ts'
 import { tell } from '../story.ts'
-import { hello } from './made-up.ts'
+import { hello } from './fixtures.ts'
 
 interface MadeUpServer {
   readonly url: string
@@ -18,7 +18,7 @@ export async function serveMadeUp(
   frames: readonly Frame[],
   objects: readonly ObjectRow[],
 ): Promise<MadeUpServer> {
-  const powers = createNodePowers({ component: 'test', logLevel: 'silent' })
+  const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
   const commands: Command[] = []
   let publish: MadeUpServer['publish'] | undefined
   const subject: Subject = {
@@ -38,7 +38,7 @@ export async function serveMadeUp(
     carryOut: async (command) => void commands.push(command),
     logOf: (name) => name,
   }
-  const dashboard = createDashboard(powers, subject, `${process.cwd()}/dist/bundle/dashboard`)
+  const dashboard = createDashboard(platform, subject, `${process.cwd()}/dist/bundle/dashboard`)
   const request = async ({ method, url, body, signal }: HttpRequest) => {
     const text = new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1024, signal }))
     return (
@@ -48,7 +48,7 @@ export async function serveMadeUp(
       }
     )
   }
-  const listener = await powers.network.listenHttp({
+  const listener = await platform.network.listenHttp({
     address: { host: '127.0.0.1', port: 0 },
     tls: undefined,
     handler: { request },

@@ -14,9 +14,9 @@ import { reportPage } from './report-page.ts'
 const format = 1
 
 /** A folder does not hold a run that this release can read. */
-export class RunFolderError extends Error {
+export class RunDirectoryError extends Error {
   readonly code = 'E_RUN_FOLDER'
-  override readonly name = 'RunFolderError'
+  override readonly name = 'RunDirectoryError'
 }
 
 /** @returns the folder, `name` within `runsDir`. @throws FilesError */
@@ -37,19 +37,19 @@ export function writeRun(files: Files, runsDir: string, name: string, run: Run):
 
 /**
  * Notices files that are missing, cut off or of another format; the fields within are trusted.
- * @throws RunFolderError
+ * @throws RunDirectoryError
  */
 export function readRun(files: Files, folder: string): Run {
   const within = <T>(name: string, parse: (text: string) => T): T => {
     try {
       return parse(files.readText(`${folder}/${name}`))
     } catch (cause) {
-      throw new RunFolderError(`${name}: ${messageOf(cause)}`, { cause })
+      throw new RunDirectoryError(`${name}: ${messageOf(cause)}`, { cause })
     }
   }
   const { format: found, counts, ...run } = within('run.json', (text) => ({ ...JSON.parse(text) }))
   if (found !== format)
-    throw new RunFolderError(`run.json has format ${found}, and this release reads format ${format}`)
+    throw new RunDirectoryError(`run.json has format ${found}, and this release reads format ${format}`)
   const list = (name: 'operations' | 'watches'): readonly unknown[] =>
     within(`${name}.jsonl`, (text) => {
       const lines = text.split('\n').filter((line) => line !== '')

@@ -8,7 +8,7 @@ const fileBytesMax = 4096
 const logBytesMax = 2048
 const logLinesMax = 80
 
-export function lastWords(
+export function readTerminationMessage(
   files: Files,
   options: { readonly path: string; readonly logPath: string | undefined },
 ): string {

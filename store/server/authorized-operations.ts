@@ -12,19 +12,19 @@ import {
   checkTxnAccess,
 } from '../auth/check.ts'
 import { isReadOnly } from '../txn/validate.ts'
-import type { AlarmVerbs } from './alarms.ts'
+import type { AlarmOperations } from './alarms.ts'
 import type { Answer } from './answer.ts'
-import type { CompactionVerbs } from './compaction.ts'
-import type { KeyValueVerbs } from './key-values.ts'
-import type { LeaseVerbs } from './leases.ts'
+import type { CompactionOperations } from './compaction.ts'
+import type { KeyValueOperations } from './key-values.ts'
+import type { LeaseOperations } from './leases.ts'
 import type { Replica } from './replica.ts'
 
 /** The verbs whose rights depend on the request. Those of auth and members check their callers themselves. */
-export interface ClientVerbs {
-  readonly kv: Pick<KeyValueVerbs, 'range' | 'txn'>
-  readonly leases: Pick<LeaseVerbs, 'grant' | 'revoke' | 'keepAlive' | 'timeToLive' | 'list'>
-  readonly compaction: Pick<CompactionVerbs, 'compact'>
-  readonly alarms: Pick<AlarmVerbs, 'alarm'>
+export interface ClientOperations {
+  readonly kv: Pick<KeyValueOperations, 'range' | 'txn'>
+  readonly leases: Pick<LeaseOperations, 'grant' | 'revoke' | 'keepAlive' | 'timeToLive' | 'list'>
+  readonly compaction: Pick<CompactionOperations, 'compact'>
+  readonly alarms: Pick<AlarmOperations, 'alarm'>
 }
 
 /** @throws Refusal */
@@ -39,7 +39,11 @@ interface Gate {
   readonly rechecked: <T>(answer: Answer<T>, check: (state: CheckedState, result: T) => void) => Answer<T>
 }
 
-export function checkedVerbs(verbs: ClientVerbs, replica: Replica, caller: Caller | undefined): ClientVerbs {
+export function authorizedOperations(
+  verbs: ClientOperations,
+  replica: Replica,
+  caller: Caller | undefined,
+): ClientOperations {
   const gate = gateOf(replica, caller)
   const { may, isUser } = gate
   return {
@@ -76,7 +80,10 @@ function gateOf(replica: Replica, caller: Caller | undefined): Gate {
   }
 }
 
-function checkedKeyValues(kv: ClientVerbs['kv'], { caller, may, rechecked }: Gate): ClientVerbs['kv'] {
+function checkedKeyValues(
+  kv: ClientOperations['kv'],
+  { caller, may, rechecked }: Gate,
+): ClientOperations['kv'] {
   return {
     range: (request, answer) => {
       const check: Check = (state) => checkRead(state, caller, request)
@@ -91,7 +98,7 @@ function checkedKeyValues(kv: ClientVerbs['kv'], { caller, may, rechecked }: Gat
   }
 }
 
-function checkedLeases(leases: ClientVerbs['leases'], gate: Gate): ClientVerbs['leases'] {
+function checkedLeases(leases: ClientOperations['leases'], gate: Gate): ClientOperations['leases'] {
   const { caller, isUser, may, rechecked } = gate
   return {
     grant: (request, answer) => {

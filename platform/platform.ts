@@ -12,7 +12,7 @@ import type { Network } from './network.ts'
 import type { Processes } from './processes.ts'
 import type { Random } from './random.ts'
 
-export interface Powers {
+export interface Platform {
   readonly clock: Clock
   readonly random: Random
   readonly crypto: Crypto

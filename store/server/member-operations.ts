@@ -53,19 +53,19 @@ export interface MemberOptions {
 
 type Done = (answer: MembershipAnswer) => void
 
-export class MemberVerbs {
+export class MemberOperations {
   readonly #clock: Clock
   readonly #random: Random
   readonly #replica: Replica
   readonly #options: MemberOptions
 
   constructor(
-    powers: { readonly clock: Clock; readonly random: Random },
+    platform: { readonly clock: Clock; readonly random: Random },
     replica: Replica,
     options: MemberOptions,
   ) {
-    this.#clock = powers.clock
-    this.#random = powers.random.fork('member-ids')
+    this.#clock = platform.clock
+    this.#random = platform.random.fork('member-ids')
     this.#replica = replica
     this.#options = options
     options.questions.handle(question, ([cell], answer) => {

@@ -1,5 +1,5 @@
 /**
- * `settle`: a custom resource as it is stored and served. Unknown fields go, nulls that mean nothing go,
+ * A custom resource as it is stored and served. Unknown fields go, nulls that mean nothing go,
  * defaults come. One walk, which gives the same references wherever nothing changes.
  *
  * What is unknown below a schema that preserves stays, and so does all of apiVersion, kind and metadata of a
@@ -11,14 +11,14 @@ import { deepClone, isArray, isObject, setField } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
 import { fieldSchema, metaFields, ownProperty, preserves, type Schema } from './json-schema.ts'
 
-export interface SettleOptions {
+export interface PruneOptions {
   /** Collects the paths of fields that went because no schema knows them: `spec.list[0].typo`. */
   readonly unknownFields?: string[]
   /** Defaults are left out, for values that are defaults themselves. */
   readonly withoutDefaults?: boolean
 }
 
-interface Place {
+interface Location {
   /** What is unknown here stays: the items of a preserving list. */
   readonly keepsUnknown: boolean
   readonly isResource: boolean
@@ -26,11 +26,11 @@ interface Place {
 }
 
 /** @param isResource its apiVersion, kind and metadata stand outside of the schema */
-export function settle(
+export function pruneAndDefault(
   value: unknown,
   schema: Schema | undefined,
   isResource: boolean,
-  options: SettleOptions = {},
+  options: PruneOptions = {},
 ): unknown {
   return settleValue(value, schema, { keepsUnknown: false, isResource, path: '' }, options)
 }
@@ -38,8 +38,8 @@ export function settle(
 function settleValue(
   value: unknown,
   schema: Schema | undefined,
-  place: Place,
-  options: SettleOptions,
+  place: Location,
+  options: PruneOptions,
 ): unknown {
   if (isArray(value)) return settleList(value, schema, place, options)
   if (!isObject(value)) return value
@@ -51,8 +51,8 @@ function settleValue(
 function settleList(
   list: readonly unknown[],
   schema: Schema | undefined,
-  place: Place,
-  options: SettleOptions,
+  place: Location,
+  options: PruneOptions,
 ): readonly unknown[] {
   const keepsUnknown = place.keepsUnknown || preserves(schema)
   let isChanged = false
@@ -68,8 +68,8 @@ function settleList(
 function settleObject(
   object: JsonObject,
   schema: Schema | undefined,
-  place: Place,
-  options: SettleOptions,
+  place: Location,
+  options: PruneOptions,
 ): JsonObject {
   const result: Record<string, unknown> = {}
   let isChanged = false
@@ -120,8 +120,8 @@ function defaultedNames(schema: Schema): readonly string[] {
 function fillDefaults(
   object: Record<string, unknown>,
   schema: Schema | undefined,
-  place: Place,
-  options: SettleOptions,
+  place: Location,
+  options: PruneOptions,
 ): boolean {
   if (schema === undefined) return false
   let isChanged = false

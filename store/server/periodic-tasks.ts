@@ -1,6 +1,6 @@
 /** One timer drives what a member's verbs do by the clock, so that no request needs a timer of its own. */
 import type { Timer } from '../../platform/clock.ts'
-import type { Powers } from '../../platform/powers.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { healthyVoters } from '../members/rules.ts'
 import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
@@ -9,8 +9,8 @@ const tickMs = 250
 /** A tick that comes so late means that this process stood still. */
 const stallMs = 2_000
 
-export function startChores(
-  { clock, metrics }: Pick<Powers, 'clock' | 'metrics'>,
+export function startPeriodicTasks(
+  { clock, metrics }: Pick<Platform, 'clock' | 'metrics'>,
   service: StoreService,
 ): Timer {
   const updateMetrics = createServerMetrics(metrics)

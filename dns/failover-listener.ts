@@ -19,13 +19,13 @@ import {
   formatAddress,
   type Listener,
 } from '../platform/network.ts'
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { isReplyTo, queryFor, readReply, writeQuery } from './message.ts'
 import type { Transport } from './name-server.ts'
 import { framed, readFrames } from './stream.ts'
 
-export interface SeatOptions {
+export interface FailoverListenerOptions {
   readonly address: Address
   readonly isKeeper: boolean
   readonly identity: string
@@ -37,7 +37,7 @@ export interface SeatOptions {
   ) => Promise<Uint8Array | undefined>
 }
 
-type SeatPowers = Pick<Powers, 'clock' | 'random' | 'network' | 'log'>
+type SeatPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log'>
 
 const lookMs = 1_000
 /** While the address is not there yet. */
@@ -49,19 +49,19 @@ const connectionsMax = 256
 /** Questions of one connection that wait for their answers. */
 const pipelinedMax = 100
 
-export class Seat {
-  readonly #powers: SeatPowers
-  readonly #options: SeatOptions
+export class FailoverListener {
+  readonly #platform: SeatPlatform
+  readonly #options: FailoverListenerOptions
   readonly #tasks: TaskGroup
   #port: DatagramPort | undefined
   #listener: Listener | undefined
   #connections = 0
   #problem = ''
 
-  constructor(powers: SeatPowers, options: SeatOptions) {
-    this.#powers = powers
+  constructor(platform: SeatPlatform, options: FailoverListenerOptions) {
+    this.#platform = platform
     this.#options = options
-    this.#tasks = new TaskGroup((error, name) => powers.log.warn(`dns: ${name} ended`, { error }))
+    this.#tasks = new TaskGroup((error, name) => platform.log.warn(`dns: ${name} ended`, { error }))
   }
 
   /** Whether this process answers at the address, as far as it knows. */
@@ -74,7 +74,7 @@ export class Seat {
       for (let waitMs = firstLookMs; ; waitMs = Math.min(2 * waitMs, lookMs)) {
         await this.#look()
         const isSettled = this.isServing || !this.#options.isKeeper
-        await sleep(this.#powers.clock, isSettled ? lookMs : waitMs, signal)
+        await sleep(this.#platform.clock, isSettled ? lookMs : waitMs, signal)
       }
     })
   }
@@ -87,10 +87,10 @@ export class Seat {
   async #look(): Promise<void> {
     const { identity, isKeeper } = this.#options
     try {
-      if (this.#port === undefined) await this.#sitDown()
+      if (this.#port === undefined) await this.#bindAddress()
       let holder = await this.#askWhoAnswers()
       if (holder === undefined || (holder !== identity && isKeeper)) {
-        await this.#sitDown()
+        await this.#bindAddress()
         holder = await this.#askWhoAnswers()
       }
       if (holder === identity) await this.#listen()
@@ -99,7 +99,7 @@ export class Seat {
     } catch (error) {
       // The standby cannot have what the keeper has, and that is as it should be.
       const problem = isKeeper ? messageOf(error) : ''
-      if (problem !== this.#problem) this.#powers.log.warn('cannot serve names yet', { found: problem })
+      if (problem !== this.#problem) this.#platform.log.warn('cannot serve names yet', { found: problem })
       this.#problem = problem
     }
   }
@@ -107,9 +107,9 @@ export class Seat {
   /**
    * Takes the datagrams from whoever had them. What the old port has not read yet is lost, and asked again.
    */
-  async #sitDown(): Promise<void> {
+  async #bindAddress(): Promise<void> {
     const before = this.#port
-    this.#port = await this.#powers.network.openDatagrams({
+    this.#port = await this.#platform.network.openDatagrams({
       address: this.#options.address,
       isShared: true,
       onDatagram: (bytes, from) => this.#tasks.run('answer', () => this.#answer(bytes.slice(), from)),
@@ -123,7 +123,7 @@ export class Seat {
   }
 
   async #askWhoAnswers(): Promise<string | undefined> {
-    const { clock, network, random } = this.#powers
+    const { clock, network, random } = this.#platform
     const { address } = this.#options
     const asked = queryFor('id.server', 'TXT', 'CH')
     const id = random.int(0x10000)
@@ -149,11 +149,11 @@ export class Seat {
 
   async #listen(): Promise<void> {
     if (this.#listener !== undefined) return
-    this.#listener = await this.#powers.network.listenBytes({
+    this.#listener = await this.#platform.network.listenBytes({
       address: this.#options.address,
       onConnection: (connection) => this.#tasks.run('connection', () => this.#serve(connection)),
     })
-    this.#powers.log.info('serves names', { address: formatAddress(this.#options.address) })
+    this.#platform.log.info('serves names', { address: formatAddress(this.#options.address) })
   }
 
   async #stopListening(): Promise<void> {
@@ -168,7 +168,7 @@ export class Seat {
       return
     }
     this.#connections += 1
-    const { clock } = this.#powers
+    const { clock } = this.#platform
     let timer = clock.setTimer(idleTimeoutMs, () => connection.cancel())
     const answering = new Set<Promise<void>>()
     try {

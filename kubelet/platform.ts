@@ -1,7 +1,7 @@
 /** The powers that a kubelet is built from. */
-import type { Powers } from '../platform/powers.ts'
+import type { Platform } from '../platform/platform.ts'
 
-export type KubeletPowers = Pick<
-  Powers,
+export type KubeletPlatform = Pick<
+  Platform,
   'clock' | 'random' | 'crypto' | 'files' | 'network' | 'log' | 'metrics' | 'fatal'
 >

@@ -1,6 +1,6 @@
 /** The powers of a real process. */
 import { randomBytes } from 'node:crypto'
-import type { Powers } from '../powers.ts'
+import type { Platform } from '../platform.ts'
 import { seededRandom } from '../random.ts'
 import { createNodeClock } from './clock.ts'
 import { createNodeCrypto } from './crypto.ts'
@@ -19,11 +19,11 @@ export const exitCodeFatal = 70
  * Builds every power of this process. `fatal` defaults to a log line and exit code 70; an unhandled
  * rejection or exception is fatal too: a process in an unknown state must not go on.
  */
-export function createNodePowers(options: {
+export function createNodePlatform(options: {
   readonly component: string
   readonly logLevel?: LogLevel
   readonly fatal?: (error: Error) => void
-}): Powers {
+}): Platform {
   const log = createNodeLog({ component: options.component, level: options.logLevel ?? 'info' })
   const fatal =
     options.fatal ??
