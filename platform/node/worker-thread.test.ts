@@ -28,3 +28,11 @@ void t.test('a thread answers, says what was thrown, and after its end there is 
   t.equal(thread.pending, 0)
   await thread.close()
 })
+
+void t.test("the exit of an idle thread does not fail its successor's tasks", async (t) => {
+  const thread = new WorkerThread<string, unknown>({ module, data: 'd', idleMs: 1 })
+  t.teardown(() => thread.close())
+  // Timers of equal length fire in order, so the second task starts while the first thread terminates.
+  const second = await new Promise((resolve) => thread.run('a', () => setTimeout(() => thread.run('b', resolve), 1)))
+  t.same(second, ['d', 'b', 0])
+})

@@ -83,7 +83,7 @@ export class WorkerThread<Task, Answer> {
     worker.on('message', ({ id, answer, problem }: Reply) => {
       const done = this.#waiting.get(id)
       this.#waiting.delete(id)
-      this.#rest(worker)
+      if (this.#worker === worker) this.#rest(worker)
       done?.(problem === undefined ? (answer as Answer) : new WorkerError(problem)) // unsafe: the module's promise
     })
     worker.on('error', (error) => {
@@ -91,7 +91,8 @@ export class WorkerThread<Task, Answer> {
     })
     // What was under way fails; the next task starts a new thread.
     worker.on('exit', () => {
-      if (this.#worker === worker) this.#worker = undefined
+      if (this.#worker !== worker) return // retired while idle: the waiting tasks are its successor's
+      this.#worker = undefined
       const failed = [...this.#waiting.values()]
       this.#waiting.clear()
       for (const done of failed) done(new WorkerError(reason))
