@@ -1,10 +1,14 @@
-#!/usr/bin/env -S MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=2097152 MALLOC_TRIM_THRESHOLD_=16777216 node --max-semi-space-size=4 --heap-growing-percent=150 --single-threaded-gc --no-allocation-site-pretenuring
-// The `skedia` command. Checks the Node version before anything that an older one could not parse, then
-// hands the process (arguments, environment, output, signals) to `cli/main` as one object, so that
-// nothing below reads them from the air. Runs the bundle; SKEDIA_DIST names a folder of built files instead.
+#!/bin/sh
+':' //; exec env MALLOC_ARENA_MAX=1 MALLOC_MMAP_THRESHOLD_=2097152 MALLOC_TRIM_THRESHOLD_=16777216 node --max-semi-space-size=4 --heap-growing-percent=150 --single-threaded-gc --no-allocation-site-pretenuring "$0" "$@"
+
+// The `skedia` command. It checks the Node version, then passes arguments, environment, output and signals to
+// `cli/main` as one object. It runs the bundle, or the compiled files in SKEDIA_DIST if that is set.
 //
-// The reasons for the first line are in cluster/memory-settings.ts.
+// Line 2 is both shell and JavaScript. It starts Node with the settings in cluster/memory-settings.ts, which
+// `env -S` cannot do under BusyBox or pnpm.
 import { setMaxListeners } from 'node:events'
+import { dirname } from 'node:path'
+import { fileURLToPath, pathToFileURL } from 'node:url'
 
 const [major, minor] = process.versions.node.split('.').map(Number)
 if (major < 20 || (major === 20 && minor < 19)) {
@@ -16,16 +20,17 @@ if (major < 20 || (major === 20 && minor < 19)) {
   process.exit(64)
 }
 
-// One signal that ends a component is listened to by each of its waits: many listeners are no leak here.
+// Every wait in a component listens to its shutdown signal, so many listeners do not indicate a leak.
 setMaxListeners(0)
 
-const bundle = new URL('../dist/bundle/main.js', import.meta.url).pathname
+const entry = fileURLToPath(import.meta.url)
+const root = dirname(dirname(entry))
+const bundle = `${root}/dist/bundle/main.js`
 const built = process.env.SKEDIA_DIST ? `${process.env.SKEDIA_DIST}/cli/main.js` : bundle
-const entry = new URL(import.meta.url).pathname
 
 function output(stream) {
   stream.on('error', (error) => {
-    // The reader (head, less) has seen enough. A verb that must clean up first listens for it.
+    // The reader (head, less) closed the pipe. A command that must clean up first listens for this event.
     if (error.code === 'EPIPE' && !process.emit('EPIPE')) process.exit(0)
   })
   return {
@@ -45,7 +50,7 @@ const shell = {
   nodeVersion: process.versions.node,
   platform: `${process.platform} ${process.arch}`,
   entry,
-  root: new URL('../', import.meta.url).pathname.replace(/\/$/, ''),
+  root,
   stdout: output(process.stdout),
   stderr: output(process.stderr),
   onSignal: (signal, handler) => {
@@ -57,7 +62,7 @@ const shell = {
 
 let main
 try {
-  ;({ main } = await import(built))
+  ;({ main } = await import(pathToFileURL(built).href))
 } catch (error) {
   if (error.code !== 'ERR_MODULE_NOT_FOUND' || !String(error.message).includes(built)) throw error
   process.stderr.write(
@@ -67,6 +72,6 @@ try {
   )
   process.exit(70)
 }
-// Ends the process even when a detached child is still known to it, after a pipe has taken all output.
+// Flush both streams, then exit even if a detached child would keep the event loop alive.
 const code = await main(shell)
 process.stdout.write('', () => process.stderr.write('', () => process.exit(code)))

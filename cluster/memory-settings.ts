@@ -1,6 +1,6 @@
 /**
  * Every setting of V8 and of glibc's malloc, with its reason. A process that is started by hand gets the
- * `alone` values from the first line of `bin/skedia.js`, which a test holds to this table. The thirteen of a
+ * `alone` values from the top of `bin/skedia.js`, which a test holds to this table. The thirteen of a
  * cluster get the `supervised` values, which trade some speed for memory. Node 20 to 26 know all the flags.
  */
 export type StartedAs = 'alone' | 'supervised'

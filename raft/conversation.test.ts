@@ -5,8 +5,9 @@
 import t from 'tap'
 import { createNodeDisk } from '../platform/node/disk.ts'
 import { runConversation } from './conversation.fixture.ts'
+import { fileURLToPath } from 'node:url'
 
-const directory = new URL('./testdata/', import.meta.url).pathname
+const directory = fileURLToPath(new URL('./testdata/', import.meta.url))
 const disk = createNodeDisk()
 const names = disk.list(directory).filter((name) => name.endsWith('.txt'))
 

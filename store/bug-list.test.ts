@@ -1,8 +1,9 @@
 /** The list of bugs in docs/bugs.md says which test stands for which: each of them exists. */
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
+import { fileURLToPath } from 'node:url'
 
-const root = new URL('../../', import.meta.url).pathname
+const root = fileURLToPath(new URL('../../', import.meta.url))
 /** As in the reference's list; a number may stand for several. */
 const wanted = [
   ...['13766', '14370', '14571', '14685', '15220', '15271', '15247', '17247', '17529', '17780', '18055'],

@@ -10,8 +10,9 @@ import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from 
 import { runBareMember } from './store/bare-limit.ts'
 import { benchStore, defaultScenarios, scenarioNames } from './store/store.ts'
 import { benchUp } from './up.ts'
+import { fileURLToPath } from 'node:url'
 
-const bin = new URL('../../../bin/skedia.js', import.meta.url).pathname
+const bin = fileURLToPath(new URL('../../../bin/skedia.js', import.meta.url))
 
 function parseNumber(text: string): number {
   if (/^\d+(\.\d+)?$/.test(text)) return Number(text)
