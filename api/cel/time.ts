@@ -3,6 +3,7 @@
  *
  * Source: RFC 3339; Go's time.ParseDuration and Duration.String.
  */
+import { parseDurationNanos } from '../../platform/duration.ts'
 
 const nanosPerMs = 1_000_000n
 const nanosPerSecond = 1_000_000_000n
@@ -23,35 +24,10 @@ export class Timestamp {
   }
 }
 
-const nanosByUnit: ReadonlyMap<string, bigint> = new Map([
-  ['ns', 1n],
-  ['us', 1000n],
-  ['µs', 1000n],
-  ['μs', 1000n],
-  ['ms', nanosPerMs],
-  ['s', nanosPerSecond],
-  ['m', 60n * nanosPerSecond],
-  ['h', 3600n * nanosPerSecond],
-])
-
-const durationPart = /(\d*)(?:\.(\d*))?(ns|us|µs|μs|ms|s|m|h)/y
-
 /** Reads `1h30m`, `-1.5s`, `0`; undefined for anything else. */
 export function parseDuration(text: string): Duration | undefined {
-  const sign = /^[+-]/.exec(text)?.[0] ?? ''
-  const body = text.slice(sign.length)
-  if (body === '0') return new Duration(0n)
-  if (body === '') return undefined
-  let nanos = 0n
-  durationPart.lastIndex = 0
-  while (durationPart.lastIndex < body.length) {
-    const [, whole = '', fraction = '', unit = ''] = durationPart.exec(body) ?? []
-    const size = nanosByUnit.get(unit)
-    if (size === undefined || (whole === '' && fraction === '')) return undefined
-    nanos += BigInt(whole || '0') * size
-    if (fraction !== '') nanos += (BigInt(fraction) * size) / 10n ** BigInt(fraction.length)
-  }
-  return new Duration(sign === '-' ? -nanos : nanos)
+  const nanos = parseDurationNanos(text)
+  return nanos === undefined ? undefined : new Duration(nanos)
 }
 
 const timestampShape = /^(\d{4}-\d{2}-\d{2})[Tt](\d{2}:\d{2}:\d{2})(?:\.(\d{1,9})\d*)?([Zz]|[+-]\d{2}:\d{2})$/

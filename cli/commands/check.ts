@@ -10,11 +10,12 @@ import { describeStrike, Progress, type Run, timedLine, writeRun } from '../../h
 import { formatTime } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { parseDuration } from '../components/leader-election-flags.ts'
+import { parseDurationFlag } from '../components/component-flags.ts'
 import { chooseTarget, defaultCheckPort, type TargetFlags } from '../faults/check-target.ts'
 import { concludeRun } from '../faults/run-outcome.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addClusterFlags, wholeNumber } from './cluster-flags.ts'
+import { eraseLine } from '../output/terminal.ts'
 
 interface CheckFlags extends TargetFlags {
   readonly time: number
@@ -125,7 +126,7 @@ async function perform(
       command: `skedia check${target.flagsText} --faults ${faults} --time ${timeMs / 1000}s --clients ${clients} --seed ${seed}`,
       onStrike: (strike) => say(timedLine(strike.startMs, describeStrike(strike))),
       onProgress: (done) => {
-        progress ??= new Progress(platform.clock, shell.stderr)
+        progress ??= new Progress(platform.clock, shell.stderr, eraseLine())
         progress.update({ ...done, unit: 'operations' })
       },
     })
@@ -148,7 +149,7 @@ function parseFamilies(text: string): readonly FaultFamily[] {
 }
 
 function parseTime(text: string): number {
-  const timeMs = Math.round(parseDuration(text))
+  const timeMs = Math.round(parseDurationFlag(text))
   if (timeMs < 1000 || timeMs > timeMsMax) throw new InvalidArgumentError('expected 1s to 1h.')
   return timeMs
 }

@@ -3,7 +3,6 @@
  * configuration. A flag that needs another one says so.
  */
 import { type Command, InvalidArgumentError } from 'commander'
-import { parseDuration } from '../../api/meta/time.ts'
 import {
   type AuthenticationOptions,
   type AuthorizerConfig,
@@ -20,7 +19,7 @@ import { readFlagFile } from '../../cluster/flag-file.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
-import { parseBoolean, wrong } from './component-flags.ts'
+import { parseBoolean, wrong, parseDurationFlag } from './component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
 type AuthorizationMode = (typeof authorizationModes)[number]
@@ -82,13 +81,13 @@ export function addAccessFlags(command: Command): Command {
     .option(
       '--authorization-webhook-cache-authorized-ttl <duration>',
       'how long a yes holds',
-      duration,
+      parseDurationFlag,
       300_000,
     )
     .option(
       '--authorization-webhook-cache-unauthorized-ttl <duration>',
       'how long a no holds',
-      duration,
+      parseDurationFlag,
       30_000,
     )
 }
@@ -124,7 +123,7 @@ function addTokenFlags(command: Command): void {
     .option(
       '--authentication-token-webhook-cache-ttl <duration>',
       'how long an answer holds',
-      duration,
+      parseDurationFlag,
       120_000,
     )
     .option('--oidc-issuer-url <url>', 'an OpenID issuer whose ID tokens are taken')
@@ -161,13 +160,6 @@ function methods(text: string): readonly SignMethod[] {
 function version(text: string): WebhookConfig['version'] {
   if (text === 'v1' || text === 'v1beta1') return text
   throw new InvalidArgumentError('expected v1 or v1beta1.')
-}
-
-/** `2m0s`, as Go writes durations. */
-export function duration(text: string): number {
-  const ms = parseDuration(text)
-  if (ms === undefined || ms < 0) throw new InvalidArgumentError('expected a duration like 2m or 1m30s.')
-  return ms
 }
 
 /** The part of the API server's configuration that these flags say. Plain data. */

@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import type { Address } from '../../platform/network.ts'
 import type { LogLevel } from '../../platform/node/log.ts'
+import { parseDuration } from '../../platform/duration.ts'
 
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
@@ -60,4 +61,11 @@ export function wrong(flag: string, found: string): CliError {
     found,
     fixes: [{ command: 'skedia apiserver --help', why: 'what each flag takes' }],
   })
+}
+
+/** Parses a non-negative Go duration into milliseconds. */
+export function parseDurationFlag(text: string): number {
+  const ms = parseDuration(text)
+  if (ms === undefined || ms < 0) throw new InvalidArgumentError('expected a duration such as 500ms, 15s or 1m30s.')
+  return ms
 }

@@ -1,5 +1,6 @@
 /** The flags of Lease leader election, as kube-controller-manager and kube-scheduler have them. */
-import { type Command, InvalidArgumentError } from 'commander'
+import type { Command } from 'commander'
+import { parseDurationFlag } from './component-flags.ts'
 
 export interface LeaderElectionFlags {
   readonly identity?: string
@@ -15,16 +16,16 @@ export function addLeaderElectionFlags(command: Command): Command {
     .option(
       '--leader-elect-lease-duration <duration>',
       'how long a Lease holds without renewal',
-      parseDuration,
+      parseDurationFlag,
       15_000,
     )
     .option(
       '--leader-elect-renew-deadline <duration>',
       'a leader that could not renew for so long steps down',
-      parseDuration,
+      parseDurationFlag,
       10_000,
     )
-    .option('--leader-elect-retry-period <duration>', 'between two attempts', parseDuration, 2_000)
+    .option('--leader-elect-retry-period <duration>', 'between two attempts', parseDurationFlag, 2_000)
 }
 
 /** The timings in milliseconds, by the names that the components know them by. */
@@ -34,15 +35,4 @@ export function leaderElectionTimingsOf(flags: LeaderElectionFlags) {
     renewDeadlineMs: flags.leaderElectRenewDeadline,
     retryPeriodMs: flags.leaderElectRetryPeriod,
   }
-}
-
-/** Go's `15s`, `500ms`, `1m`, in milliseconds. */
-export function parseDuration(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h)$/.exec(text)
-  const unitMs = { ms: 1, s: 1000, m: 60_000, h: 3_600_000 }
-  const unit = match?.[2]
-  if (match === null || (unit !== 'ms' && unit !== 's' && unit !== 'm' && unit !== 'h')) {
-    throw new InvalidArgumentError('expected a duration such as 500ms, 15s or 1m.')
-  }
-  return Number(match[1]) * unitMs[unit]
 }

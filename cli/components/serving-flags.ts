@@ -5,8 +5,8 @@ import { type Command, InvalidArgumentError } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
-import { duration, parsed, readWebhook } from './access-flags.ts'
-import { wrong } from './component-flags.ts'
+import { parsed, readWebhook } from './access-flags.ts'
+import { wrong, parseDurationFlag } from './component-flags.ts'
 
 export interface ServingFlags {
   readonly maxRequestsInflight: number
@@ -34,7 +34,7 @@ export function addServingFlags(command: Command): Command {
       400,
     )
     .option('--max-mutating-requests-inflight <n>', 'see --max-requests-inflight', count, 200)
-    .option('--request-timeout <duration>', 'how long a request may take', duration, 60_000)
+    .option('--request-timeout <duration>', 'how long a request may take', parseDurationFlag, 60_000)
     .option('--audit-policy-file <file>', 'which requests are written down, and how much of them')
     .option('--audit-log-path <file>', 'where to, as lines of JSON; -: standard output')
     .option('--audit-log-maxsize <MB>', 'of one file', count, 100)
@@ -43,8 +43,8 @@ export function addServingFlags(command: Command): Command {
     .option('--audit-webhook-config-file <file>', 'a kubeconfig that says who is sent the events')
     .option('--audit-webhook-batch-buffer-size <n>', 'events that wait; further ones are lost', count, 10_000)
     .option('--audit-webhook-batch-max-size <n>', 'events that are sent together', count, 400)
-    .option('--audit-webhook-batch-max-wait <duration>', 'for others to be sent with', duration, 30_000)
-    .option('--audit-webhook-initial-backoff <duration>', 'before events are sent again', duration, 10_000)
+    .option('--audit-webhook-batch-max-wait <duration>', 'for others to be sent with', parseDurationFlag, 30_000)
+    .option('--audit-webhook-initial-backoff <duration>', 'before events are sent again', parseDurationFlag, 10_000)
 }
 
 function count(text: string): number {

@@ -6,7 +6,7 @@ import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
-import { parseDuration } from './leader-election-flags.ts'
+import { parseDurationFlag } from './component-flags.ts'
 
 export interface SigningFlags {
   readonly clusterSigningCertFile?: string
@@ -24,7 +24,7 @@ export function addSigningFlags(command: Command): Command {
     .option(
       '--cluster-signing-duration <duration>',
       'how long signed certificates are good at most',
-      parseDuration,
+      parseDurationFlag,
       yearMs,
     )
 }

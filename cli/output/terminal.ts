@@ -13,6 +13,11 @@ export function controlSequence(code: string): string {
   return marker + code
 }
 
+/** Moves the cursor to the start of the line and clears it. */
+export function eraseLine(): string {
+  return controlSequence('G') + controlSequence('K')
+}
+
 /** Prints control characters other than tabs and line breaks as `\uXXXX`. JSON keeps its meaning. */
 export function escapeOutput(output: Output): Output {
   return {

@@ -8,15 +8,15 @@ interface Output {
   write(text: string): void
 }
 
-const eraseLine = '\r\u001b[K'
-
 export class Progress {
   readonly #clock: Clock
   readonly #output: Output
+  readonly #eraseLine: string
   readonly #startMs: number
   #shownMs: number
 
-  constructor(clock: Clock, output: Output) {
+  constructor(clock: Clock, output: Output, eraseLine = '\r\u001b[K') {
+    this.#eraseLine = eraseLine
     this.#clock = clock
     this.#output = output
     this.#startMs = clock.monotonicMs()
@@ -41,11 +41,11 @@ export class Progress {
     const done = Math.min(1, fraction)
     const rate = Number((count / seconds).toPrecision(2))
     const line = `   ${Math.floor(done * 100)}% · ${count} ${unit} · ${rate} a second · ${Math.ceil(seconds / done - seconds)} s left`
-    this.#output.write(isTty ? eraseLine + line : `${line}\n`)
+    this.#output.write(isTty ? this.#eraseLine + line : `${line}\n`)
   }
 
   /** To be called before anything else is written. */
   clear(): void {
-    if (this.#output.isTty) this.#output.write(eraseLine)
+    if (this.#output.isTty) this.#output.write(this.#eraseLine)
   }
 }

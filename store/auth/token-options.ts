@@ -2,6 +2,7 @@
  * `--auth-token` as etcd spells it: `simple`, or
  * `jwt,sign-method=RS256,pub-key=<file>,priv-key=<file>,ttl=5m`. Source: etcd server/auth/options.go.
  */
+import { parseDuration } from '../../platform/duration.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 
 /** What the flag says. */
@@ -42,23 +43,11 @@ export function parseTokenOptions(text: string): TokenOptions {
   if (method.startsWith('HS') && privateKeyFile === undefined)
     throw refuse(text, `${method} has one secret for signing and checking: give its file as priv-key`)
   const ttl = options.get('ttl')
-  const ttlMs = ttl === undefined ? defaultTtlMs : durationMs(ttl)
-  if (ttlMs === undefined) throw refuse(text, `ttl is ${ttl}; give a duration such as 5m or 1h30m`)
+  const ttlMs = ttl === undefined ? defaultTtlMs : parseDuration(ttl)
+  if (ttlMs === undefined || ttlMs <= 0) throw refuse(text, `ttl is ${ttl}; give a duration such as 5m or 1h30m`)
   return { type, method, publicKeyFile, privateKeyFile, ttlMs }
 }
 
 function refuse(text: string, found: string): Error {
   return new Error(`--auth-token ${text}: ${found}`)
-}
-
-const unitMs: Readonly<Record<string, number>> = { h: 3_600_000, m: 60_000, s: 1_000, ms: 1 }
-
-/** A Go duration above zero, in hours, minutes, seconds and milliseconds. */
-function durationMs(text: string): number | undefined {
-  if (!/^(\d+(\.\d+)?(h|ms|m|s))+$/.test(text)) return undefined
-  let sum = 0
-  for (const [, count, , unit] of text.matchAll(/(\d+(\.\d+)?)(h|ms|m|s)/g)) {
-    sum += Number(count) * (unitMs[unit ?? ''] ?? 0)
-  }
-  return sum > 0 ? sum : undefined
 }

@@ -7,6 +7,7 @@ import { requestBytesLargest, type StoreMemberConfig } from '../../../store/inde
 import type { StoreFlags, StoreUrl } from './flags.ts'
 import { refuse } from './refusal.ts'
 import { clientProofOf, peerProofOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
+import { parseDuration } from '../../../platform/duration.ts'
 
 /** Where the certificates of one side (clients, or members) come from. */
 export type TlsSource =
@@ -285,21 +286,8 @@ function autoCompactionOf(flags: StoreFlags): StoreMemberConfig['autoCompaction'
   return retentionMs === 0 ? undefined : { mode: 'periodic', retentionMs }
 }
 
-const unitMs: Readonly<Record<string, number>> = {
-  h: 3_600_000,
-  m: 60_000,
-  s: 1000,
-  ms: 1,
-  us: 1e-3,
-  ns: 1e-6,
-}
-
-/** Go's durations: `1h30m`, `5s`, `100ms`. */
 function durationMs(flag: string, text: string): number {
-  const isWhole = /^(\d+(\.\d+)?(h|m|s|ms|us|ns))+$/.test(text)
-  if (!isWhole && text !== '0') throw refuse(`${flag} ${text}: expected a time such as 1h30m or 5s`)
-  let ms = 0
-  for (const [, amount, unit = 's'] of text.matchAll(/(\d+(?:\.\d+)?)(h|ms|us|ns|m|s)/g))
-    ms += Number(amount) * (unitMs[unit] ?? 0)
+  const ms = parseDuration(text)
+  if (ms === undefined || ms < 0) throw refuse(`${flag} ${text}: expected a time such as 1h30m or 5s`)
   return ms
 }
