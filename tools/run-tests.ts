@@ -1,99 +1,85 @@
 /**
- * Runs the jobs of `runner/jobs.ts` and closes with each step's time and a plain count.
- *
- *     npm test                                 all of it
- *     npm test -- --only unit,sim              some steps
- *     npm test -- raft/ store/watch            the test files whose paths contain one of these
- *     npm test -- --only unit,sim --times 30   every property and the simulation thirty times as long
- *     npm run nightly                          those ten times as long, and the files named
- *                                              `.nightly.test.ts`
- *
- * Exit 0 when every job passed. A failure is printed as soon as it is known, and every job has a deadline.
- * What a machine cannot do (root, runc, nft) is named, never skipped in silence.
+ * The test runner. Runs the jobs in `runner/jobs.ts`, each as a process with a deadline, and prints failures
+ * as they happen. The last line is `N passed, N failed, N skipped`. CONTRIBUTING.md describes the flags.
  */
 import { setMaxListeners } from 'node:events'
 import { availableParallelism } from 'node:os'
-import { parseArgs } from 'node:util'
 import { messageOf } from '../platform/assert.ts'
 import { runCommand } from './runner/command.ts'
-import { type Job, missingForKernelTests, nightlyJobs, quickJobs } from './runner/jobs.ts'
+import type { Job } from './runner/jobs.ts'
+import { type Plan, readPlan } from './runner/plan.ts'
 import { runPool } from './runner/pool.ts'
-import { notesOf, type Verdict, withoutPasses } from './runner/tap-output.ts'
-
-interface Plan {
-  readonly jobs: readonly Job[]
-  readonly times: number
-}
+import { notesOf, withoutPasses } from './runner/tap-output.ts'
+import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests, type Verdict } from './runner/verdict.ts'
 
 interface Result extends Verdict {
-  readonly step: string
+  readonly job: Job
   readonly seconds: number
 }
 
-/** A unit test file that passes sooner gets no line of its own. */
+/** A unit test file that passes faster than this is not listed. */
 const quietSeconds = 10
 const failureLinesMax = 200
-/** tap gives up so much earlier than the job is killed, so that it can say what it waited for. */
+/** tap times out this long before the job is killed, so that it can report what it was waiting for. */
 const tapMarginSeconds = 20
 
-/** @throws for arguments that it does not understand */
-function readPlan(): Plan {
-  const { values, positionals } = parseArgs({
-    allowPositionals: true,
-    options: { only: { type: 'string' }, times: { type: 'string' }, nightly: { type: 'boolean' } },
-  })
-  const times = Number(values.times ?? (values.nightly ? 10 : 1))
-  if (!Number.isInteger(times) || times < 1)
-    throw new Error(`--times needs a whole number from 1 on, found "${values.times}"`)
-  const all = values.nightly ? nightlyJobs(times) : quickJobs(times)
-  const steps = [...new Set([...all.map((job) => job.step), 'kernel'])]
-  const only = values.only?.split(',') ?? steps
-  const unknown = only.filter((step) => !steps.includes(step))
-  if (unknown.length > 0)
-    throw new Error(`unknown step ${unknown.join(', ')}; the steps are ${steps.join(', ')}`)
-  const isNamed = (job: Job): boolean => positionals.some((part) => job.name.includes(part))
-  const jobs = all.filter((job) => only.includes(job.step) && (positionals.length === 0 || isNamed(job)))
-  if (positionals.length > 0 && jobs.length === 0)
-    throw new Error(`no test file's path contains ${positionals.join(' or ')}`)
-  return { jobs, times }
+function logPathOf(job: Job): string {
+  return `.tap/logs/${job.name}.log`
 }
 
-async function runJob(job: Job, times: number, signal: AbortSignal): Promise<Result> {
-  const { step, name, args, timeoutSeconds } = job
-  const logPath = `.tap/logs/${name}.log`
-  const env = { SKEDIA_TEST_TIMES: String(times), TAP_TIMEOUT: String(timeoutSeconds - tapMarginSeconds) }
+async function execute(
+  job: Job,
+  plan: Plan,
+  signal: AbortSignal,
+): Promise<{ readonly verdict: Verdict; readonly output: string; readonly seconds: number }> {
+  const { args, timeoutSeconds, skipReason } = job
+  if (skipReason !== undefined)
+    return { verdict: { ...noTests, skipped: [skipReason] }, output: '', seconds: 0 }
+  const env = {
+    SKEDIA_TEST_TIMES: String(plan.times),
+    TAP_TIMEOUT: String(timeoutSeconds - tapMarginSeconds),
+    ...(plan.grep === undefined ? {} : { TAP_GREP: `/${plan.grep}/` }),
+  }
+  const logPath = logPathOf(job)
   const outcome = await runCommand({ program: process.execPath, args, env, timeoutSeconds, logPath, signal })
-  const { output, seconds } = outcome
-  const verdict = job.read?.(output) ?? { passed: 0, failed: 0, failure: undefined }
-  const failure = outcome.failure ?? verdict.failure
-  const line = `${seconds.toFixed(1).padStart(6)} s  ${name}`
-  if (failure !== undefined) {
-    console.log(`✗ ${line}: ${failure}; its whole output is in ${logPath}`)
+  const verdict = job.read?.(outcome.output) ?? noTests
+  return { ...outcome, verdict: { ...verdict, failure: outcome.failure ?? verdict.failure } }
+}
+
+async function runJob(job: Job, plan: Plan, signal: AbortSignal): Promise<Result> {
+  const { output, seconds, verdict: reported } = await execute(job, plan, signal)
+  const verdict = plan.isStrict ? failUnexpectedSkips(reported) : reported
+  const line = `${seconds.toFixed(1).padStart(6)} s  ${job.name}`
+  if (verdict.failure !== undefined) {
+    console.log(`✗ ${line}: ${verdict.failure}${output === '' ? '' : `; full output in ${logPathOf(job)}`}`)
     console.log(withoutPasses(output).split('\n').slice(0, failureLinesMax).join('\n'))
-  } else if (step !== 'unit' || seconds >= quietSeconds) {
+    return { ...verdict, job, seconds, failed: Math.max(1, verdict.failed) }
+  }
+  if (!isEmptyRun([verdict]) && (job.step !== 'unit' || seconds >= quietSeconds)) {
     console.log(`✓ ${line}`)
     for (const note of notesOf(output)) console.log(`            ${note}`)
   }
-  const failed = failure === undefined ? 0 : Math.max(1, verdict.failed)
-  return { step, seconds, failure, failed, passed: verdict.passed }
+  return { ...verdict, job, seconds }
 }
 
 function printSummary(results: readonly Result[]): void {
-  const sum = (some: readonly Result[], field: 'passed' | 'failed' | 'seconds'): number =>
-    some.reduce((total, result) => total + result[field], 0)
-  const counts = (some: readonly Result[]): string =>
-    `${sum(some, 'passed')} passed, ${sum(some, 'failed')} failed`
   console.log('')
-  for (const step of new Set(results.map((result) => result.step))) {
-    const own = results.filter((result) => result.step === step)
-    const time = `${sum(own, 'seconds').toFixed(1).padStart(6)} s`
-    const tests = sum(own, 'passed') > 0 ? `, ${counts(own)}` : ''
-    console.log(`${sum(own, 'failed') > 0 ? '✗' : '✓'} ${step.padEnd(13)} ${time}${tests}`)
+  for (const { job, skipped } of results)
+    for (const reason of new Set(skipped)) console.log(`- skipped in ${job.name}: ${reason}`)
+  for (const step of new Set(results.map(({ job }) => job.step))) {
+    const own = results.filter(({ job }) => job.step === step)
+    const seconds = own.reduce((total, result) => total + result.seconds, 0)
+    const hasTests = own.some(({ passed, skipped }) => passed + skipped.length > 0)
+    const mark = own.some(({ failed }) => failed > 0) ? '✗' : isEmptyRun(own) ? '-' : '✓'
+    console.log(
+      `${mark} ${step.padEnd(13)} ${seconds.toFixed(1).padStart(6)} s${hasTests ? `, ${formatCounts(own)}` : ''}`,
+    )
   }
-  console.log(`\nall steps took ${(process.uptime() / 60).toFixed(1)} minutes\n${counts(results)}`)
+  if (isEmptyRun(results)) console.log('✗ no test ran')
+  console.log(`\nfinished in ${(process.uptime() / 60).toFixed(1)} minutes\n${formatCounts(results)}`)
 }
 
-/** Jobs have process groups of their own, so the terminal's Ctrl-C does not reach them by itself. */
+/** Each job has its own process group, so Ctrl-C in the terminal does not reach it. */
 function abortOnInterrupt(): AbortSignal {
   const controller = new AbortController()
   setMaxListeners(0, controller.signal)
@@ -109,21 +95,18 @@ function abortOnInterrupt(): AbortSignal {
 async function main(): Promise<number> {
   let plan: Plan
   try {
-    plan = readPlan()
+    plan = readPlan(process.argv.slice(2), process.env)
   } catch (error) {
     console.error(messageOf(error))
     return 64
   }
-  const missing = missingForKernelTests()
-  if (missing.length > 0)
-    console.log(`this machine lacks ${missing.join(', ')}: the tests on the real kernel are left out`)
   const signal = abortOnInterrupt()
   const results: Result[] = []
   await runPool(plan.jobs, availableParallelism(), async (job) => {
-    results.push(await runJob(job, plan.times, signal))
+    results.push(await runJob(job, plan, signal))
   })
   printSummary(results)
-  return results.every((result) => result.failure === undefined) ? 0 : 1
+  return isEmptyRun(results) || results.some(({ failed }) => failed > 0) ? 1 : 0
 }
 
 process.exitCode = await main()

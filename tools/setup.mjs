@@ -8,7 +8,7 @@
  *     node tools/setup.mjs --no-system   dependencies and build
  */
 import { spawnSync } from 'node:child_process'
-import { cpSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
+import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
@@ -60,10 +60,26 @@ function modifiedMs(path) {
   return existsSync(path) ? statSync(path).mtimeMs : 0
 }
 
+function readJson(path) {
+  return existsSync(path) ? JSON.parse(readFileSync(path, 'utf8')) : undefined
+}
+
+/** Compares versions, because every checkout changes timestamps. */
+function findOutdatedDependency() {
+  const { packages } = readJson(join(root, 'package-lock.json'))
+  return Object.keys(packages).find((path) => {
+    const installed = readJson(join(root, path, 'package.json'))
+    return installed === undefined ? !packages[path].optional : path !== '' && installed.version !== packages[path].version
+  })
+}
+
 function installDependencies() {
-  const installed = join(root, 'node_modules', '.package-lock.json')
-  if (modifiedMs(installed) >= modifiedMs(join(root, 'package-lock.json'))) return
-  process.stdout.write('setup: installing the locked npm dependencies (npm ci), because they are missing or older than package-lock.json\n')
+  const outdated = findOutdatedDependency()
+  if (outdated === undefined) return
+  if (lstatSync(join(root, 'node_modules'), { throwIfNoEntry: false })?.isSymbolicLink()) {
+    fail(`${outdated} does not match package-lock.json, and node_modules is a symlink\n  fix    run npm ci in the checkout that owns it`)
+  }
+  process.stdout.write('setup: installing the locked npm dependencies (npm ci)\n')
   if (run('npm', ['ci', '--no-audit', '--no-fund', '--loglevel=error']) !== 0) fail('npm ci failed; its output is above')
 }
 

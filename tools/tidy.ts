@@ -74,7 +74,7 @@ const lineRules: readonly LineRule[] = [
     name: 'skipped or focused test',
     pattern: /\bt\.(skip|todo|only)\(|\b(skip|todo|only): /,
     applies: (source) => source.isTest,
-    instead: 'a test that runs; gate a capability by the file name .kernel.test.ts',
+    instead: 'skip() from platform/testing/skip.ts',
   },
   {
     name: 'enum or namespace',

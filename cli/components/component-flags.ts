@@ -66,6 +66,7 @@ export function wrong(flag: string, found: string): CliError {
 /** Parses a non-negative Go duration into milliseconds. */
 export function parseDurationFlag(text: string): number {
   const ms = parseDuration(text)
-  if (ms === undefined || ms < 0) throw new InvalidArgumentError('expected a duration such as 500ms, 15s or 1m30s.')
+  if (ms === undefined || ms < 0)
+    throw new InvalidArgumentError('expected a duration such as 500ms, 15s or 1m30s.')
   return ms
 }

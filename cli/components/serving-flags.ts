@@ -43,8 +43,18 @@ export function addServingFlags(command: Command): Command {
     .option('--audit-webhook-config-file <file>', 'a kubeconfig that says who is sent the events')
     .option('--audit-webhook-batch-buffer-size <n>', 'events that wait; further ones are lost', count, 10_000)
     .option('--audit-webhook-batch-max-size <n>', 'events that are sent together', count, 400)
-    .option('--audit-webhook-batch-max-wait <duration>', 'for others to be sent with', parseDurationFlag, 30_000)
-    .option('--audit-webhook-initial-backoff <duration>', 'before events are sent again', parseDurationFlag, 10_000)
+    .option(
+      '--audit-webhook-batch-max-wait <duration>',
+      'for others to be sent with',
+      parseDurationFlag,
+      30_000,
+    )
+    .option(
+      '--audit-webhook-initial-backoff <duration>',
+      'before events are sent again',
+      parseDurationFlag,
+      10_000,
+    )
 }
 
 function count(text: string): number {

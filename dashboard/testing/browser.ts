@@ -1,6 +1,8 @@
 /** The machine's own Chromium, headless, for one test file. */
 import { existsSync } from 'node:fs'
 import { chromium, type Page } from 'playwright-core'
+import t from 'tap'
+import { skipFile } from '../../platform/testing/skip.ts'
 
 const candidates = [
   '/usr/bin/chromium-browser',
@@ -16,9 +18,13 @@ interface OpenPage {
   close(): Promise<void>
 }
 
+/** Returns the path of Chromium. Skips the test file if it is not installed. */
+export function requireChromium(): string {
+  return candidates.find((path) => existsSync(path)) ?? skipFile(t, 'needs Chromium')
+}
+
 export async function openPage(): Promise<OpenPage> {
-  const executablePath = candidates.find((path) => existsSync(path))
-  if (executablePath === undefined) throw new Error(`no Chromium was found at ${candidates.join(', ')}`)
+  const executablePath = requireChromium()
   const args = [
     '--disable-gpu',
     '--no-proxy-server',

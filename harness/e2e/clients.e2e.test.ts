@@ -11,6 +11,7 @@ import * as k8s from '@kubernetes/client-node'
 import t, { type Test } from 'tap'
 import { WebSocket } from 'ws'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(testTimeoutMs)
 
@@ -31,7 +32,7 @@ function kubectls(): readonly string[] {
 /** Nobody can speak with simulated pods: the test then says so. */
 function isSimulated(t: Test): boolean {
   if (cluster.hasRealPods) return false
-  t.pass('left out: pods are simulated on this machine')
+  skip(t, 'pods are simulated on this machine')
   return true
 }
 
@@ -180,7 +181,7 @@ print('done')
 void t.test('the client for Python, where it is installed, sends input and forwards ports', async (t) => {
   const { code } = await cluster.run('/usr/bin/python3', ['-c', 'import kubernetes'])
   if (code !== 0) {
-    t.pass('left out: Debian package python3-kubernetes is not installed')
+    skip(t, 'Debian package python3-kubernetes is not installed')
     return
   }
   if (isSimulated(t)) return

@@ -1,8 +1,10 @@
 /** A newcomer follows the link that `up` prints, takes the tour, looks at pods, and packs a bug report. */
 import { readFileSync } from 'node:fs'
 import t from 'tap'
-import { openPage } from '../../dashboard/testing/browser.ts'
+import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
+
+requireChromium()
 
 t.setTimeout(timeout)
 const cluster = new E2eCluster('dashboard', 17_000)

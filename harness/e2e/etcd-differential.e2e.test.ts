@@ -15,6 +15,7 @@ import { etcdMethods } from '../../store/etcd-protocol/methods.ts'
 import { startStoreMember } from '../../store/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { hasEtcd } from '../processes/store-member.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 
@@ -369,7 +370,7 @@ class Draw {
 }
 
 if (!hasEtcd()) {
-  t.pass('left out: there is no etcd on this machine (Debian package etcd-server)')
+  skip(t, 'needs etcd (Debian package etcd-server)')
 } else {
   const directory = `${tmpdir()}/skedia-e2e-differential`
   const open = (port: number) =>

@@ -14,6 +14,7 @@ import { createEtcdClient } from '../../store/client/index.ts'
 import { StoreCluster, type StoreClusterOptions, type TlsFiles } from '../processes/store-cluster.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { E2eCluster } from './cluster.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(900_000)
 
@@ -165,7 +166,7 @@ t.teardown(async () => {
 
 conformance("the etcd client on Skedia's store", await started({ basePort: 21_840 }, 'store'))
 if (!hasEtcd()) {
-  t.pass('left out: there is no etcd on this machine (Debian package etcd-server)')
+  skip(t, 'needs etcd (Debian package etcd-server)')
 } else {
   const { files, identity } = await makeTls(`${tmpdir()}/skedia-e2e-etcd-pki`)
   const etcd = await started({ program: 'etcd', basePort: 21_850, tls: files }, 'etcd')

@@ -7,6 +7,7 @@ import { tmpdir } from 'node:os'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(120_000)
 
@@ -96,5 +97,5 @@ if (hasClient()) {
     t.equal(said, 'done\n')
   })
 } else {
-  t.pass('left out: Python has no etcd3 on this machine (Debian package python3-etcd3)')
+  skip(t, 'Python has no etcd3 on this machine (Debian package python3-etcd3)')
 }

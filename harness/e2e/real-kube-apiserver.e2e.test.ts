@@ -10,6 +10,7 @@ import { createNodePlatform } from '../../platform/node/platform.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
 import { findKubeApiserver, KubeApiserver } from './kube-apiserver.ts'
 import { hasKubectl } from './user.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(600_000)
 
@@ -183,7 +184,7 @@ function tests(kube: KubeApiserver): void {
 const binary = findKubeApiserver()
 if (binary === undefined || !hasKubectl()) {
   const missing = binary === undefined ? 'kube-apiserver' : 'kubectl'
-  t.pass(`left out: there is no ${missing} on this machine`)
+  skip(t, `needs ${missing}`)
 } else {
   const kube = new KubeApiserver(platform, {
     binary,

@@ -8,6 +8,7 @@ import * as auth from '../../store/etcd-protocol/auth.ts'
 import * as kv from '../../store/etcd-protocol/kv.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 
@@ -59,7 +60,7 @@ void t.test('a JSON web token is taken until its time is over, then refused as e
 })
 
 if (!hasEtcd()) {
-  t.pass('left out: there is no etcdctl on this machine (Debian package etcd-client)')
+  skip(t, 'needs etcdctl (Debian package etcd-client)')
 } else {
   void t.test(
     'a session of etcdctl: users, roles, auth on, what is refused and what is not, auth off',

@@ -15,6 +15,7 @@ import type { Address } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { createEtcdClient, type StoreClient } from '../../store/client/index.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 
@@ -242,7 +243,7 @@ void t.test('a full disk refuses writes, keeps reads, and is well again when the
   mkdirSync(place, { recursive: true })
   const mounted = spawnSync('mount', ['-t', 'tmpfs', '-o', 'size=160m', 'tmpfs', place])
   if (mounted.status !== 0) {
-    t.pass('left out: this machine lacks the right to mount a small disk')
+    skip(t, 'needs root to mount a tmpfs')
     return
   }
   const small = new StoreCluster({ dir: `${place}/store`, basePort: 27_720 })

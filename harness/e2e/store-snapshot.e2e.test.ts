@@ -3,6 +3,7 @@ import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(300_000)
 
@@ -32,7 +33,7 @@ async function fill(store: StoreProcesses, endpoint: string): Promise<void> {
 }
 
 if (!hasEtcd()) {
-  t.pass('left out: there is no etcd on this machine (Debian packages etcd-server and etcd-client)')
+  skip(t, 'needs etcd (Debian packages etcd-server and etcd-client)')
 } else {
   void t.test(
     "etcd's snapshot, restored, is served by three members with the same keys and users",

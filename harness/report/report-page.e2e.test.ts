@@ -1,10 +1,12 @@
 import { mkdtempSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import t from 'tap'
-import { openPage } from '../../dashboard/testing/browser.ts'
+import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { writeRun } from './run-directory.ts'
 import { markupValue, staleRun } from './stale-run.fixture.ts'
+
+requireChromium()
 
 t.test('a browser opens the report from disk and shows what went wrong', async (t) => {
   const runs = mkdtempSync(`${tmpdir()}/skedia-runs-`)

@@ -5,6 +5,7 @@ import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { findKubeApiserver, KubeApiserver } from '../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../processes/store-cluster.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 const upstream = findKubeApiserver()
 const dir = `${tmpdir()}/skedia-encryption`
@@ -12,7 +13,7 @@ const path = '/api/v1/namespaces/default/secrets'
 
 for (const provider of ['aesgcm', 'aescbc', 'secretbox']) {
   t.test(provider, { timeout: 300_000 }, async (t) => {
-    if (upstream === undefined) return void t.pass('left out: there is no kube-apiserver on this machine')
+    if (upstream === undefined) return skip(t, 'needs kube-apiserver')
     const providers = [{ [provider]: { keys: [{ name: 'k', secret: btoa('k'.repeat(32)) }] } }]
     const resources = [{ resources: ['secrets'], providers }]
     const config = JSON.stringify({

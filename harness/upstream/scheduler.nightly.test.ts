@@ -16,6 +16,7 @@ import { E2eCluster } from '../e2e/cluster.ts'
 import { findKubeApiserver } from '../e2e/kube-apiserver.ts'
 import { User } from '../e2e/user.ts'
 import { end, start } from '../processes/children.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 const binary = findKubeApiserver()?.replace(/kube-apiserver$/, 'kube-scheduler')
 const timeout = 900_000
@@ -81,7 +82,7 @@ t.setTimeout(timeout)
 
 void t.test("every plugin scores as kube-scheduler's does", { timeout }, async (t) => {
   if (binary === undefined || !existsSync(binary)) {
-    t.pass('left out: there is no kube-scheduler beside a kube-apiserver on this machine')
+    skip(t, 'needs kube-scheduler beside a kube-apiserver')
     return
   }
   const cluster = new E2eCluster('kube-scheduler', 13_480)

@@ -33,6 +33,8 @@ void t.test("the exit of an idle thread does not fail its successor's tasks", as
   const thread = new WorkerThread<string, unknown>({ module, data: 'd', idleMs: 1 })
   t.teardown(() => thread.close())
   // Timers of equal length fire in order, so the second task starts while the first thread terminates.
-  const second = await new Promise((resolve) => thread.run('a', () => setTimeout(() => thread.run('b', resolve), 1)))
+  const second = await new Promise((resolve) =>
+    thread.run('a', () => setTimeout(() => thread.run('b', resolve), 1)),
+  )
   t.same(second, ['d', 'b', 0])
 })

@@ -44,7 +44,8 @@ export function parseTokenOptions(text: string): TokenOptions {
     throw refuse(text, `${method} has one secret for signing and checking: give its file as priv-key`)
   const ttl = options.get('ttl')
   const ttlMs = ttl === undefined ? defaultTtlMs : parseDuration(ttl)
-  if (ttlMs === undefined || ttlMs <= 0) throw refuse(text, `ttl is ${ttl}; give a duration such as 5m or 1h30m`)
+  if (ttlMs === undefined || ttlMs <= 0)
+    throw refuse(text, `ttl is ${ttl}; give a duration such as 5m or 1h30m`)
   return { type, method, publicKeyFile, privateKeyFile, ttlMs }
 }
 

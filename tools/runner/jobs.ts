@@ -1,9 +1,11 @@
 /** What `npm test` and `npm run nightly` consist of. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
+import { dirname } from 'node:path'
 import { moduleNames, sourcePaths } from '../sources.ts'
 import type { PoolJob } from './pool.ts'
-import { readTap, type Verdict } from './tap-output.ts'
+import { readTap } from './tap-output.ts'
+import { noTests, type Verdict } from './verdict.ts'
 
 export interface Job extends PoolJob {
   /** What `--only` calls it; a step has one job or many. */
@@ -14,22 +16,42 @@ export interface Job extends PoolJob {
   readonly timeoutSeconds: number
   /** Without it the exit code alone decides. */
   readonly read?: (output: string) => Verdict
+  /** Set if this machine cannot run the job. */
+  readonly skipReason?: string | undefined
 }
 
 /** Heavy clusters of real processes keep real timeouts: nothing else runs beside them. */
 const alone = Number.POSITIVE_INFINITY
 
 /** `times` multiplies the seeds of the simulations and the runs of every property. */
-export function quickJobs(times: number): readonly Job[] {
+export function testJobs(times: number): readonly Job[] {
   // These share ports and addresses. They wait much of their time, so unit tests run beside them.
   const onThisMachine = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
+  const missing = missingForKernelTests()
+  const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
   return [
     ...staticChecks(),
     ...simulations(times),
-    ...(missingForKernelTests().length === 0 ? testFiles('kernel', onThisMachine) : []),
+    ...testFiles('kernel', { ...onThisMachine, skipReason }),
     ...testFiles('e2e', onThisMachine),
     ...unitTests(times),
   ]
+}
+
+/** Unit tests that together exercise the main path of each component in a few seconds. */
+const smokeTests = /^(raft\/conversation|store\/txn\/|apiserver\/server\.|cli\/main\.|tools\/)/
+
+/** Static checks, smoke tests, and the unit tests in every directory that has unpushed changes. */
+export function checkJobs(times: number): readonly Job[] {
+  const changed = new Set(changedPaths().map((path) => dirname(path)))
+  const selected = unitTests(times).filter(({ name }) => smokeTests.test(name) || changed.has(dirname(name)))
+  return [...staticChecks(), ...selected]
+}
+
+function changedPaths(): readonly string[] {
+  const git = (...args: string[]): string => spawnSync('git', args, { encoding: 'utf8' }).stdout ?? ''
+  const base = git('merge-base', 'HEAD', 'origin/HEAD').trim() || 'HEAD'
+  return (git('diff', '--name-only', base) + git('ls-files', '--others', '--exclude-standard')).split('\n')
 }
 
 export function nightlyJobs(times: number): readonly Job[] {
@@ -60,7 +82,7 @@ function staticChecks(): readonly Job[] {
 
 function readModuleCount(output: string): Verdict {
   const modules = Number(/(\d+) modules/.exec(output)?.[1] ?? 0)
-  return { passed: 0, failed: 0, failure: modules < 50 ? `it saw only ${modules} modules` : undefined }
+  return { ...noTests, failure: modules < 50 ? `it saw only ${modules} modules` : undefined }
 }
 
 function unitTests(times: number): readonly Job[] {
@@ -77,7 +99,7 @@ function simulations(times: number): readonly Job[] {
     read: (output) => {
       const held = Number(/(\d+) of \d+ seeds held/.exec(output)?.[1] ?? 0)
       const failure = held === seeds ? undefined : `${held} of ${seeds} seeds held`
-      return { passed: held, failed: seeds - held, failure }
+      return { passed: held, failed: seeds - held, skipped: [], failure }
     },
   })
   return [simulation('sim-store', 32 * times, '--store'), simulation('sim-control-plane', 2 * times)]
@@ -86,7 +108,7 @@ function simulations(times: number): readonly Job[] {
 /** One job for each test file of a kind. The kind stands in the file's name; without one it is `unit`. */
 function testFiles(
   kind: 'unit' | 'kernel' | 'e2e' | 'nightly',
-  limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds'>,
+  limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds' | 'skipReason'>,
 ): readonly Job[] {
   const kindOf = (path: string): string => /\.(kernel|e2e|nightly)\.test\.ts$/.exec(path)?.[1] ?? 'unit'
   const paths = sourcePaths().filter((path) => path.endsWith('.test.ts') && kindOf(path) === kind)
@@ -97,11 +119,12 @@ function testFiles(
 }
 
 /** What this machine lacks for real containers; empty when it can run them. */
-export function missingForKernelTests(): readonly string[] {
+function missingForKernelTests(): readonly string[] {
   const folders = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
   const programs = ['runc', 'containerd', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
   const missing = programs.filter((program) => !folders.some((folder) => existsSync(`${folder}/${program}`)))
   if (process.getuid?.() !== 0) return ['root', ...missing]
-  if (missing.length === 0 && spawnSync('ip', ['netns', 'list']).status !== 0) return ['network namespaces']
+  if (missing.length === 0 && spawnSync('unshare', ['--net', 'true']).status !== 0)
+    return ['network namespaces']
   return missing
 }

@@ -1,7 +1,10 @@
+import { spawnSync } from 'node:child_process'
 import t from 'tap'
 import { runCommand } from './command.ts'
+import { readPlan } from './plan.ts'
 import { runPool } from './pool.ts'
 import { notesOf, readTap, withoutPasses } from './tap-output.ts'
+import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests } from './verdict.ts'
 
 t.test('a command has ended although a descendant still holds its output', async (t) => {
   const args = ['-c', 'sleep 3600 & echo done']
@@ -25,16 +28,48 @@ t.test('a command that ignores polite signals is killed at its deadline', async 
   t.equal(outcome.failure, 'killed after 0.2 s')
 })
 
-t.test('only a file that counted passes and nothing else has passed', async (t) => {
-  t.same(readTap('ok 1\n# { total: 2, pass: 2 }\n'), { passed: 2, failed: 0, failure: undefined })
-  for (const other of ['fail', 'skip', 'todo']) t.ok(readTap(`# { total: 2, pass: 1, ${other}: 1 }`).failure)
-  t.ok(readTap('# { total: 0, pass: 0 }').failure)
-  t.ok(readTap('ok 1\n').failure)
+function runTap(body: string) {
+  const script = `import t from 'tap'; import { skip, skipFile } from './dist/platform/testing/skip.js'; ${body}`
+  return spawnSync(process.execPath, ['--input-type=module', '-e', script], { encoding: 'utf8', env: {} })
+    .stdout
+}
+
+t.test('tests are counted instead of assertions, and a skipped test never counts as passed', async (t) => {
+  const output = runTap(`
+    t.test('a', async (t) => { t.ok(1); t.ok(2); t.ok(3); t.comment('note: fast') })
+    t.test('group', async (t) => {
+      await t.test('b', async (t) => t.ok(1))
+      await t.test('c', async (t) => t.ok(0))
+    })
+    t.test('d', async (t) => { t.ok(1); skip(t, 'needs root') })`)
+  t.match(readTap(output), { skipped: ['needs root'], failure: /fail: 1/ })
+  t.equal(formatCounts([readTap(output)]), '2 passed, 1 failed, 1 skipped')
+  t.same(notesOf(output), ['fast'])
 })
 
-t.test('what a machine cannot test is shown, and not counted', async (t) => {
-  const output = 'ok 1\n    ok 1 - left out: no etcd\n# { total: 2, pass: 2 }\n'
-  t.same([readTap(output).passed, notesOf(output)], [1, ['left out: no etcd']])
+t.test('a run in which everything is skipped is empty', async (t) => {
+  const verdict = readTap(runTap("skipFile(t, 'needs root'); t.fail()"))
+  t.same(verdict, { ...noTests, skipped: ['needs root'] })
+  t.ok(isEmptyRun([verdict]))
+  t.notOk(isEmptyRun([verdict, { ...noTests, passed: 1 }]))
+})
+
+t.test('a file fails if it has no test or exits early', async (t) => {
+  t.ok(readTap('# { total: 0, pass: 0 }').failure)
+  t.ok(readTap('# Subtest: a\n    ok 1\nok 1 - a\n').failure)
+})
+
+t.test('CI is strict, and strict mode fails unexpected skips', async (t) => {
+  t.same(
+    [{ CI: 'true' }, {}].map((env) => readPlan([], env).isStrict),
+    [true, false],
+  )
+  t.same(failUnexpectedSkips({ ...noTests, skipped: ['needs root', 'needs kube-apiserver'] }), {
+    passed: 0,
+    failed: 1,
+    skipped: ['needs kube-apiserver'],
+    failure: 'skipped in strict mode: needs root',
+  })
 })
 
 t.test('of a failed file the failures are shown', async (t) => {

@@ -1,35 +1,55 @@
-/** Reads what one tap test file printed. */
+/** Parses the TAP output of one test file. */
+import type { Verdict } from './verdict.ts'
 
-/** What a command's output says, beside its exit code. */
-export interface Verdict {
-  readonly passed: number
-  readonly failed: number
-  /** Why it does not count as a pass; undefined when it does. */
-  readonly failure: string | undefined
+interface OpenTest {
+  readonly indent: string
+  hasSubtests: boolean
+  isSkipped: boolean
 }
 
-/** What a test says in place of its checks where the machine lacks something. It is no pass. */
-const leftOut = /^ *ok \d+ - (left out: .*)$/gm
-
-/** A file that checks nothing, skips something or ends before its closing count has failed. */
+/**
+ * Counts tests, not assertions; a test that has subtests counts as those. A test that skips any part is
+ * skipped. A file fails if it asserts nothing or exits before its summary.
+ */
 export function readTap(output: string): Verdict {
+  const counts = countTests(output)
   const totals = /^# \{ (total: .*) \}$/m.exec(output)?.[1]
-  if (totals === undefined) return { passed: 0, failed: 0, failure: 'it ended before its closing count' }
-  const count = (name: string): number => Number(new RegExp(`${name}: (\\d+)`).exec(totals)?.[1] ?? 0)
-  const isClean = count('pass') > 0 && count('fail') + count('skip') + count('todo') === 0
-  return {
-    passed: count('pass') - (output.match(leftOut)?.length ?? 0),
-    failed: count('fail'),
-    failure: isClean ? undefined : totals,
+  if (totals === undefined) return { ...counts, failure: 'exited before printing its summary' }
+  if (counts.failed > 0 || /fail|todo/.test(totals)) return { ...counts, failure: totals }
+  const isEmpty = totals.startsWith('total: 0') || counts.passed + counts.skipped.length === 0
+  return { ...counts, failure: isEmpty ? 'contains no test' : undefined }
+}
+
+function countTests(output: string): Omit<Verdict, 'failure'> {
+  const counts = { passed: 0, failed: 0 }
+  const skipped: string[] = []
+  const open: OpenTest[] = []
+  for (const [, indent = '', kind, rest = ''] of output.matchAll(
+    /^((?: {4})*)(# Subtest|ok \d+|not ok \d+)(.*)$/gm,
+  )) {
+    const current = open.at(-1)
+    if (kind === '# Subtest') {
+      if (current) current.hasSubtests = true
+      open.push({ indent, hasSubtests: false, isSkipped: false })
+      continue
+    }
+    const reason = / # SKIP ?(.*)/.exec(rest)?.[1]
+    if (reason !== undefined && !current?.isSkipped) skipped.push(reason)
+    if (current === undefined) continue
+    current.isSkipped ||= reason !== undefined
+    if (current.indent !== indent) continue
+    open.pop()
+    if (!current.hasSubtests && !current.isSkipped) counts[kind?.startsWith('ok') ? 'passed' : 'failed'] += 1
   }
+  return { ...counts, skipped }
 }
 
-/** What is shown of a file that passed: its figures, and what it left out. */
+/** The text of each `t.comment('note: …')`, which is printed even if the file passes. */
 export function notesOf(output: string): readonly string[] {
-  return [...output.matchAll(/^ *# note: (.*)$/gm), ...output.matchAll(leftOut)].map(([, text = '']) => text)
+  return [...output.matchAll(/^ *# note: (.*)$/gm)].map(([, text = '']) => text)
 }
 
-/** The output without the lines of what passed. */
+/** Removes the lines of passing tests. */
 export function withoutPasses(output: string): string {
   const isNoise = (line: string): boolean => /^\s*(ok \d+\b(?!.*# SKIP)|\d+\.\.\d+$|$)/.test(line)
   const isHeading = (line = ''): boolean => line.startsWith('# Subtest')

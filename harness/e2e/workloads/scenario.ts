@@ -4,6 +4,7 @@ import { writeLayout } from '../../../kubelet/images/image-build.ts'
 import { E2eCluster } from '../cluster.ts'
 import { User } from '../user.ts'
 import { debianImage, type ImageName, imagePrograms } from './debian-images.ts'
+import { skip } from '../../../platform/testing/skip.ts'
 
 /** Of one step. The longest waits for a node's grace of 50 s, or for the next full minute. */
 const stepTimeoutMs = 240_000
@@ -39,7 +40,7 @@ export class Scenario {
     const cluster = new E2eCluster(name, basePort)
     const programs = ['kubectl', ...Object.values(imagePrograms[image])]
     if ((await cluster.run('which', programs)).code !== 0) {
-      t.pass(`left out: it needs ${programs.join(', ')}`)
+      skip(t, `needs ${programs.join(', ')}`)
       return undefined
     }
     t.teardown(() => cluster.purge())
@@ -53,7 +54,7 @@ export class Scenario {
       ...flags,
     )
     if (!cluster.hasRealPods) {
-      t.pass(`left out: pods are simulated here: ${cluster.file.runtime.reason}`)
+      skip(t, `pods are simulated here: ${cluster.file.runtime.reason}`)
       return undefined
     }
     await writeLayout(cluster.platform, `${cluster.dir}/layout`, [debianImage(image)])

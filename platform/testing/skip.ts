@@ -1,0 +1,17 @@
+/** Reporting of tests that cannot run on this machine. */
+import type { Test } from 'tap'
+
+/**
+ * Marks `t` as skipped; the caller then returns. `reason` names what is missing, such as "needs root". In CI
+ * a skip fails the run unless `tools/runner/verdict.ts` expects it.
+ */
+export function skip(t: Pick<Test, 'pass'>, reason: string): void {
+  t.pass('not run', { skip: reason.replace(/\s+/g, ' ') })
+}
+
+/** Skips a file whose setup runs at the top level, and exits. Call it before anything is started. */
+export function skipFile(t: Pick<Test, 'pass' | 'end'>, reason: string): never {
+  skip(t, reason)
+  t.end()
+  process.exit(0)
+}
