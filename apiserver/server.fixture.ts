@@ -1,4 +1,6 @@
 /** Test-only: one apiserver over a store in memory, in a simulated world, and clients that talk to it. */
+import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
+import { trusted } from '../api/meta/json.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import { MemoryStore } from './memory-store.fixture.ts'
@@ -143,7 +145,7 @@ export class ServerWorld {
 
   /** One request, answered. Objects are sent as JSON. */
   async call(method: string, path: string, body?: unknown, options: CallOptions = {}): Promise<Answer> {
-    const text = typeof body === 'string' ? body : JSON.stringify(body)
+    const text = typeof body === 'string' ? body : stringifyJson(body)
     const answer = async (): Promise<Answer> => {
       const response = await this.#client(options).request({
         method,
@@ -206,7 +208,7 @@ async function readAll(body: ByteSource): Promise<string> {
 
 function parse(text: string): Body {
   try {
-    return JSON.parse(text)
+    return trusted(parseJsonText(text))
   } catch {
     return {}
   }

@@ -9,6 +9,7 @@
  *
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
+import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import type { Status } from '../api/types.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import { sleep, withDeadline } from '../platform/clock.ts'
@@ -225,13 +226,13 @@ export class Transport {
 
 function bodyOf(body: unknown): { body?: Uint8Array | string } {
   if (body === undefined) return {}
-  return { body: typeof body === 'string' || body instanceof Uint8Array ? body : JSON.stringify(body) }
+  return { body: typeof body === 'string' || body instanceof Uint8Array ? body : stringifyJson(body) }
 }
 
 function parseJson(text: string, attempted: string): unknown {
   if (text === '') return undefined
   try {
-    return JSON.parse(text)
+    return parseJsonText(text)
   } catch {
     throw internalError(`${attempted}: the answer is not JSON but "${text.slice(0, 80)}"`)
   }
@@ -266,7 +267,7 @@ const reasonByCode: ReadonlyMap<number, string> = new Map([
 
 function statusIn(text: string): Status | undefined {
   try {
-    const value: unknown = JSON.parse(text)
+    const value: unknown = parseJsonText(text)
     return isStatus(value) ? value : undefined
   } catch {
     return undefined

@@ -4,6 +4,7 @@
  * Ends in one of four ways: undefined (the server closed it in order, or `cancel`), ApiError (an ERROR
  * event), NetworkError (cut, or the server's own timeout plus a grace has passed in silence).
  */
+import { parseJsonText } from '../api/meta/json-text.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -96,7 +97,7 @@ export function parseWatchLine<T>(line: string): WatchEvent<T> {
 
 function parseLine(line: string): unknown {
   try {
-    return JSON.parse(line)
+    return parseJsonText(line)
   } catch {
     throw notAnEvent(line)
   }

@@ -1,4 +1,5 @@
 /** A real machine: runc below shims, overlayfs, CNI, volumes on disk. */
+import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import type { Pod } from '../api/types.ts'
 import type { Files } from '../platform/files.ts'
 import type { Platform } from '../platform/platform.ts'
@@ -163,7 +164,7 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
         if (!name.endsWith('.json')) continue
         const text = files.readText(`${directory}/${name}`)
         try {
-          pods.push(JSON.parse(text) as Pod) // unsafe: only `save` writes the file, by rename
+          pods.push(parseJsonText(text) as Pod) // unsafe: only `save` writes the file, by rename
         } catch {
           files.remove(`${directory}/${name}`)
         }
@@ -172,7 +173,7 @@ export function createFileCheckpoints(files: Files, directory: string): PodCheck
     },
     save: async (pod) => {
       const uid = pod.metadata.uid ?? ''
-      const text = JSON.stringify(pod)
+      const text = stringifyJson(pod)
       if (saved.get(uid) === text) return
       saved.set(uid, text)
       files.write(`${directory}/${uid}.json`, text, { mode: 0o600 })

@@ -8,6 +8,7 @@
 import type { CostListener, KubeObject } from '../kind.ts'
 import type { FieldError, FieldErrorType } from '../meta/field-error.ts'
 import { invalidValue } from '../meta/field-error.ts'
+import { isInteger } from '../meta/int64.ts'
 import { valueAt } from '../meta/json.ts'
 import type { CustomResourceSubresourceScale } from '../types.ts'
 import { embeddedProblems } from './embedded-resources.ts'
@@ -106,7 +107,7 @@ function scaleProblems(
     const path = scale[name]
     const value = valueAt(object, path.replace(/^\./, '').split('.'))
     if (value === undefined) return []
-    if (typeof value !== 'number' || !Number.isInteger(value))
+    if (!isInteger(value))
       return [invalidValue(path, value, `${path} accessor error: ${JSON.stringify(value)} is not an int64`)]
     if (value < 0) return [invalidValue(path, value, 'should be a non-negative integer')]
     if (value > replicasMax)

@@ -4,7 +4,9 @@
  */
 import type { Column, KubeObject } from '../kind.ts'
 import { ageColumn, nameColumn } from '../meta/columns.ts'
+import { isInteger, isNumber } from '../meta/int64.ts'
 import { type JsonPath, JsonPathError, parseJsonPath } from '../meta/json-path.ts'
+import { stringifyJson } from '../meta/json-text.ts'
 import { age, parseTime } from '../meta/time.ts'
 import type { CustomResourceColumnDefinition } from '../types.ts'
 
@@ -43,11 +45,12 @@ function cellOf(value: unknown, type: (typeof types)[number], nowMs: number): Ce
   if (value === undefined || value === null) return null
   switch (type) {
     case 'string':
-      return typeof value === 'string' ? value : JSON.stringify(value)
+      return typeof value === 'string' ? value : stringifyJson(value)
     case 'integer':
+      if (isInteger(value)) return value
       return typeof value === 'number' ? Math.trunc(value) : null
     case 'number':
-      return typeof value === 'number' ? value : null
+      return isNumber(value) ? value : null
     case 'boolean':
       return typeof value === 'boolean' ? value : null
     case 'date':

@@ -10,6 +10,8 @@
 import { compilePattern } from '../cel/library/regex.ts'
 import type { FieldError } from '../meta/field-error.ts'
 import { invalidValue, required, tooLong, tooMany } from '../meta/field-error.ts'
+import { exactValue, isInteger, isNumber } from '../meta/int64.ts'
+import { stringifyJson } from '../meta/json-text.ts'
 import { deepEqual, isArray, isObject } from '../meta/json.ts'
 import type { JsonObject } from '../meta/json.ts'
 import { hasFormat, isKnownFormat } from './formats.ts'
@@ -60,7 +62,7 @@ function fails(...problems: readonly FieldError[]): Result {
 function checkKind(value: unknown, schema: Schema, path: string, old: Old | undefined): readonly Result[] {
   const junctors = checkJunctors(value, schema, path, old)
   if (typeof value === 'string') return [junctors, checkText(value, schema, path)]
-  if (typeof value === 'number') return [junctors, checkNumber(value, schema, path)]
+  if (isNumber(value)) return [junctors, checkNumber(value, schema, path)]
   if (isArray(value)) return [junctors, checkList(value, schema, path, old)]
   if (isObject(value)) return [junctors, checkObject(value, schema, path, old)]
   return [junctors]
@@ -70,7 +72,7 @@ function checkKind(value: unknown, schema: Schema, path: string, old: Old | unde
 function typeOf(value: unknown): string {
   if (value === null) return 'null'
   if (isArray(value)) return 'array'
-  if (typeof value === 'number') return Number.isInteger(value) ? 'integer' : 'number'
+  if (isNumber(value)) return isInteger(value) ? 'integer' : 'number'
   return typeof value
 }
 
@@ -92,12 +94,12 @@ function checkType(value: unknown, schema: Schema, path: string): Result {
 function checkEnum(value: unknown, { enum: allowed }: Schema, path: string): Result {
   if (allowed === undefined || allowed.length === 0) return fits(0)
   if (allowed.some((one) => deepEqual(one, value))) return fits()
-  const texts = allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : JSON.stringify(one)))
+  const texts = allowed.map((one) => JSON.stringify(typeof one === 'string' ? one : stringifyJson(one)))
   const detail = `supported values: ${texts.join(', ')}`
   return fails({
     type: 'FieldValueNotSupported',
     field: path,
-    message: `Unsupported value: ${JSON.stringify(value)}: ${detail}`,
+    message: `Unsupported value: ${stringifyJson(value)}: ${detail}`,
   })
 }
 
@@ -118,21 +120,24 @@ function checkText(text: string, schema: Schema, path: string): Result {
 }
 
 function isMultiple(value: number, factor: number): boolean {
+  if (isInteger(value) && isInteger(factor) && factor > 0)
+    return BigInt(exactValue(value)) % BigInt(exactValue(factor)) === 0n
   const times = factor < 1 ? (1 / factor) * value : value / factor
   return Math.abs(times - Math.round(times)) < 1e-9 * Math.max(1, Math.abs(times))
 }
 
 function checkNumber(value: number, schema: Schema, path: string): Result {
   const { maximum, minimum, multipleOf } = schema
+  const exact = exactValue(value)
   const problems: FieldError[] = []
   const say = (detail: string) => problems.push(invalidValue(path, value, `${path} in body ${detail}`))
   if (multipleOf !== undefined && !isMultiple(value, multipleOf)) say(`should be a multiple of ${multipleOf}`)
   if (minimum !== undefined) {
-    if (schema.exclusiveMinimum === true ? value <= minimum : value < minimum)
+    if (schema.exclusiveMinimum === true ? exact <= minimum : exact < minimum)
       say(`should be greater than ${schema.exclusiveMinimum === true ? '' : 'or equal to '}${minimum}`)
   }
   if (maximum !== undefined) {
-    if (schema.exclusiveMaximum === true ? value >= maximum : value > maximum)
+    if (schema.exclusiveMaximum === true ? exact >= maximum : exact > maximum)
       say(`should be less than ${schema.exclusiveMaximum === true ? '' : 'or equal to '}${maximum}`)
   }
   return { problems, matches: problems.length === 0 ? 1 : 0 }
@@ -169,7 +174,7 @@ export function oldItems(
   if (type === undefined) return (_, index) => (index < list.length ? { value: list[index] } : undefined)
   const keys = schema['x-kubernetes-list-map-keys'] ?? []
   if (type !== 'map') return () => undefined
-  const keyOf = (item: unknown) => JSON.stringify(keys.map((key) => (isObject(item) ? item[key] : undefined)))
+  const keyOf = (item: unknown) => stringifyJson(keys.map((key) => (isObject(item) ? item[key] : undefined)))
   const byKey = new Map(list.map((item) => [keyOf(item), item]))
   return (item) => {
     const key = keyOf(item)

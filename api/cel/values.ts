@@ -15,6 +15,7 @@
  * JSON is converted when an expression reaches it, by its type where one is declared: a rule about one field
  * of a large object costs that field.
  */
+import { Int64, jsonInteger } from '../meta/int64.ts'
 import { isArray, isObject, type JsonObject } from '../meta/json.ts'
 import { CelError } from './errors.ts'
 import { type Duration, parseDuration, parseTimestamp, type Timestamp } from './time.ts'
@@ -207,7 +208,9 @@ function fieldFromJson(raw: JsonObject, key: MapKey, type: CelType): CelValue | 
 function scalarFromJson(value: string | number, type: CelType): CelValue {
   if (typeof value === 'number') {
     if (type.kind === 'double') return value
-    return Number.isInteger(value) ? BigInt(value) : value
+    return Number.isSafeInteger(value) || (type.kind === 'int' && Number.isInteger(value))
+      ? BigInt(value)
+      : value
   }
   switch (type.kind) {
     case 'timestamp':
@@ -225,15 +228,16 @@ function scalarFromJson(value: string | number, type: CelType): CelValue {
 export function fromJson(value: unknown, type: CelType = dyn): CelValue {
   if (typeof value === 'string' || typeof value === 'number') return scalarFromJson(value, type)
   if (typeof value === 'boolean') return value
+  if (value instanceof Int64) return type.kind === 'double' ? value.valueOf() : value.exact
   if (isArray(value)) return CelList.fromJson(value, type.kind === 'list' ? type : undefined)
   return isObject(value) ? CelMap.fromJson(value, type) : null
 }
 
 /** A value as JSON. @throws CelError for one that JSON cannot hold */
 export function toJson(value: CelValue): unknown {
-  if (typeof value === 'bigint') return Number(value)
+  if (typeof value === 'bigint') return jsonInteger(value)
   if (typeof value !== 'object' || value === null) return value
-  if (value instanceof Uint) return Number(value.value)
+  if (value instanceof Uint) return jsonInteger(value.value)
   if (value instanceof Uint8Array) return Buffer.from(value).toString('base64')
   if (value instanceof CelList) return Array.from(value, toJson)
   if (!(value instanceof CelMap))

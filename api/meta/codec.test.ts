@@ -177,12 +177,18 @@ void t.test('times are made UTC, with the digits that their type has', (t) => {
   const lease = { group: 'coordination.k8s.io', version: 'v1', kind: 'Lease' }
   const body = {
     metadata: { creationTimestamp: '2026-01-02T03:04:05.678+02:00' },
-    spec: { renewTime: '2026-01-02T03:04:05Z', acquireTime: '2026-01-02T03:04:05.1234567-01:00' },
+    spec: { renewTime: '2026-01-02T03:04:05.000000Z', acquireTime: '2026-01-02T03:04:05.123456-01:00' },
   }
   t.match(decodeJson(JSON.stringify(body), lease).object, {
     metadata: { creationTimestamp: '2026-01-02T01:04:05Z' },
     spec: { renewTime: '2026-01-02T03:04:05.000000Z', acquireTime: '2026-01-02T04:04:05.123456Z' },
   })
+  for (const renewTime of [
+    '2026-01-02T03:04:05.123Z',
+    '2025-02-30T00:00:00.000000Z',
+    '2025-01-01T24:00:00.000000Z',
+  ])
+    t.equal(refusal(() => decodeJson(JSON.stringify({ spec: { renewTime } }), lease)).code, 400, renewTime)
   const bad = { spec: { renewTime: 'yesterday' } }
   t.match(
     refusal(() => decodeJson(JSON.stringify(bad), lease)),
@@ -307,6 +313,15 @@ void t.test('what stands too deep is refused before it is worked with, in JSON a
 void t.test('of many unknown fields the first hundred are told', (t) => {
   const fields = Array.from({ length: 5_000 }, (_, at) => `"f${at}":0`)
   t.equal(decodeJson(`{${fields.join()}}`, deployment, 'Warn').warnings.length, 100)
-  t.equal(decodeJson(`{${[...fields, ...fields].join()}}`, deployment, 'Warn').warnings.length, 200)
+  t.equal(decodeJson(`{${[...fields, ...fields].join()}}`, deployment, 'Warn').warnings.length, 100)
   t.end()
+})
+
+void t.test('strict errors of a built-in kind come in document order', async (t) => {
+  const body = Buffer.from('{"spec":{"odd":1,"hostname":"a","hostname":"b","other":1}}')
+  t.same(decode(body, 'application/json', { group: '', version: 'v1', kind: 'Pod' }, 'Warn').warnings, [
+    'unknown field "spec.odd"',
+    'duplicate field "spec.hostname"',
+    'unknown field "spec.other"',
+  ])
 })

@@ -9,7 +9,8 @@ import type { Schema } from '../apiextensions/json-schema.ts'
 import { pruneAndDefault } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
 import { findDuplicateFields, isNestedDeeper } from './duplicate-fields.ts'
-import { FieldTypeError, decodeFields, decodePart } from './field-decoding.ts'
+import { decodeFields, decodePart, FieldTypeError, FloatLiteral } from './field-decoding.ts'
+import { mayContainFloat, parseJsonText, parseWith, readNumber, stringifyJson } from './json-text.ts'
 import { fieldOf, isObject, trusted } from './json.ts'
 import { parseApiVersion } from './owner.ts'
 import {
@@ -44,6 +45,7 @@ interface Parsed {
   readonly value: unknown
   /** Problems of the text itself, in the words of its format. */
   readonly duplicates: readonly string[]
+  readonly hasFloats?: boolean
 }
 
 /** The media type without its parameters, in lower case. */
@@ -62,17 +64,34 @@ const encoder = new TextEncoder()
  * @throws SyntaxError, also for one that is nested too deeply to be worked with
  */
 export function parseJson(bytes: Uint8Array): unknown {
-  if (isNestedDeeper(bytes, nestingMax)) throw new SyntaxError('exceeded max depth')
-  return JSON.parse(utf8.decode(bytes))
+  return parseJsonBytes(bytes, false).value
 }
 
 function parseJsonBytes(bytes: Uint8Array, wantsDuplicates: boolean): Parsed {
-  const value = parseJson(bytes)
-  const text = wantsDuplicates ? utf8.decode(bytes) : ''
-  const duplicates = wantsDuplicates
-    ? findDuplicateFields(text).map((path) => `duplicate field ${JSON.stringify(path)}`)
-    : []
-  return { value, duplicates }
+  if (isNestedDeeper(bytes, nestingMax)) throw new SyntaxError('exceeded max depth')
+  const text = utf8.decode(bytes)
+  const hasFloats = mayContainFloat(text)
+  const value = hasFloats ? parseWith(text, readNumber) : parseJsonText(text)
+  const duplicates = wantsDuplicates ? findDuplicateFields(text).map(duplicateFieldText) : []
+  return { value, duplicates, hasFloats }
+}
+
+function duplicateFieldText(path: string): string {
+  return `duplicate field ${JSON.stringify(path)}`
+}
+
+/** Parsing turns `1.0` into 1, so the check for it decodes a second copy that keeps such literals. */
+function refuseFloatsAsIntegers(bytes: Uint8Array, expected: ExpectedKind): void {
+  const read = (literal: string) => (/[.eE]/.test(literal) ? new FloatLiteral(literal) : readNumber(literal))
+  decodeObject(parseWith(utf8.decode(bytes), read), expected)
+}
+
+/** Go's decoder reports unknown and duplicate fields in the order in which it meets them. */
+function inDocumentOrder(bytes: Uint8Array, unknownFields: readonly string[]): readonly string[] {
+  const unknown = new Set(unknownFields)
+  return findDuplicateFields(utf8.decode(bytes), unknown).flatMap((path) =>
+    unknown.has(path) ? unknownFieldTexts([path]) : duplicateFieldText(path),
+  )
 }
 
 /** YAML that is JSON, as kubectl sends it, is read as such: thirty times faster. Undefined when it is not. */
@@ -189,6 +208,8 @@ function decodeUntyped(body: Record<string, unknown>): readonly string[] {
 /** What a body stands for, and for a custom resource its schema. */
 export interface ExpectedKind extends GroupVersionKind {
   readonly schema?: Schema | undefined
+  /** The object that the body updates; see `DecodeOptions`. */
+  readonly previous?: unknown
 }
 
 interface FieldsResult {
@@ -217,14 +238,17 @@ function decodeObject(
   const definition = definitionByGvk(actual)
   try {
     const unknownFields =
-      definition === undefined ? decodeUntyped(body) : decodeFields(body, definition, options)
+      definition === undefined
+        ? decodeUntyped(body)
+        : decodeFields(body, definition, { ...options, previous: expected.previous })
     if (definition !== undefined) withMetadata(body, definition)
     body['apiVersion'] = apiVersionText(actual)
     body['kind'] = actual.kind
     if (expected.schema !== undefined) return settleCustom(body, expected.schema, unknownFields)
     return { object: trusted<KubeObject>(body), unknownFields }
   } catch (error) {
-    if (error instanceof FieldTypeError) throw cannotBeHandled(actual, expected, error.message)
+    if (error instanceof FieldTypeError)
+      throw Object.assign(cannotBeHandled(actual, expected, error.message), { cause: error })
     throw error
   }
 }
@@ -280,7 +304,12 @@ export function decode(
   if (mediaType !== jsonMediaType && mediaType !== yamlMediaType) throw unsupportedMediaType(mediaTypes)
   const parsed = parseText(bytes, mediaType, expected, fieldValidation !== 'Ignore')
   const { object, unknownFields } = decodeObject(parsed.value, expected)
-  const problems = [...parsed.duplicates, ...unknownFieldTexts(unknownFields)]
+  const isTypedJson = mediaType === jsonMediaType && definitionByGvk(expected) !== undefined
+  if (isTypedJson && parsed.hasFloats) refuseFloatsAsIntegers(bytes, expected)
+  const problems =
+    isTypedJson && parsed.duplicates.length > 0
+      ? inDocumentOrder(bytes, unknownFields)
+      : [...parsed.duplicates, ...unknownFieldTexts(unknownFields)]
   return judged(object, expected, problems, fieldValidation)
 }
 
@@ -330,7 +359,7 @@ export function protobufMessage(value: unknown): Uint8Array {
 export function encode(value: unknown, mediaType: string): Uint8Array {
   switch (mediaTypeOf(mediaType)) {
     case jsonMediaType:
-      return encoder.encode(`${JSON.stringify(value)}\n`)
+      return encoder.encode(`${stringifyJson(value)}\n`)
     case yamlMediaType:
       return encoder.encode(formatYaml(value))
     case protobufMediaType:

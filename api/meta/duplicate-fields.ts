@@ -25,16 +25,16 @@ function childPath(frame: Frame | undefined): string {
 /** More than these are not told; so does upstream's decoder. */
 export const fieldProblemsMax = 100
 
-function readKey(frame: Frame, token: string, found: Set<string>): void {
+function readKey(frame: Frame, token: string, found: Set<string>, also?: ReadonlySet<string>): void {
   const key: unknown = JSON.parse(token)
   frame.key = String(key)
   frame.expectsKey = false
-  if (!frame.keys.has(frame.key)) frame.keys.add(frame.key)
+  if (!frame.keys.has(frame.key) && !also?.has(childPath(frame))) frame.keys.add(frame.key)
   else if (found.size < fieldProblemsMax) found.add(childPath(frame))
 }
 
-/** The paths of fields that occur more than once, each once, in the order found, the first hundred. */
-export function findDuplicateFields(json: string): readonly string[] {
+/** The first hundred paths that occur more than once or are in `also`, in document order. */
+export function findDuplicateFields(json: string, also?: ReadonlySet<string>): readonly string[] {
   const found = new Set<string>()
   const frames: Frame[] = []
   for (const [token] of json.matchAll(text)) {
@@ -48,7 +48,7 @@ export function findDuplicateFields(json: string): readonly string[] {
     else if (token === ',') {
       if (frame.isObject) frame.expectsKey = true
       else frame.index += 1
-    } else if (frame.isObject && frame.expectsKey) readKey(frame, token, found)
+    } else if (frame.isObject && frame.expectsKey) readKey(frame, token, found, also)
   }
   return [...found]
 }

@@ -7,11 +7,13 @@
  * Source: encoding/json, sigs.k8s.io/json (strict errors), apimachinery's UnmarshalJSON methods.
  */
 import { fieldProblemsMax } from './duplicate-fields.ts'
+import { isInteger, isNumber } from './int64.ts'
+import { readNumber } from './json-text.ts'
 import { isArray, isObject, trusted } from './json.ts'
 import { QuantityError, formatQuantity, parseQuantity } from './quantity.ts'
 import type { Definition, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
 import { definitionOf } from './schema.ts'
-import { formatTime, parseTime } from './time.ts'
+import { formatTime, isValidTime, parseTime } from './time.ts'
 
 /** A value of the wrong type: the whole object is refused. The message is what Go's decoder says. */
 export class FieldTypeError extends Error {
@@ -23,9 +25,26 @@ export class FieldTypeError extends Error {
 
 type MutableObject = Record<string, unknown>
 
-interface Context {
-  readonly unknownFields: string[]
+export interface DecodeOptions {
   readonly isIntent?: boolean
+  /**
+   * The object that is being updated. Releases before 0.3.0 stored impossible dates and integers outside the
+   * int64 range; such a value is accepted if this object already contains it.
+   */
+  readonly previous?: unknown
+}
+
+interface Context extends DecodeOptions {
+  readonly unknownFields: string[]
+}
+
+/** Stands for a number such as `1.0`, which Go does not decode into an integer field. */
+export class FloatLiteral {
+  readonly text: string
+
+  constructor(text: string) {
+    this.text = text
+  }
 }
 
 /** Where a value stands: `path` with indexes for strict errors, `goPath` without for type errors. */
@@ -41,7 +60,7 @@ const int32Max = 2 ** 31 - 1
 function goKind(value: unknown): string {
   if (isArray(value)) return 'array'
   if (typeof value === 'boolean') return 'bool'
-  return typeof value
+  return isNumber(value) ? 'number' : typeof value
 }
 
 function shortName(definition: string): string {
@@ -85,9 +104,10 @@ function mismatch(value: unknown, type: TypeSchema, place: Location, found = goK
 }
 
 function decodeInteger(value: unknown, type: TypeSchema, place: Location): number {
-  if (typeof value !== 'number') return mismatch(value, type, place)
+  if (value instanceof FloatLiteral) return mismatch(value, type, place, `number ${value.text}`)
+  if (!isNumber(value)) return mismatch(value, type, place)
   const isTooLarge = type.kind === 'int32' && (value > int32Max || value < -int32Max - 1)
-  if (!Number.isInteger(value) || isTooLarge) return mismatch(value, type, place, `number ${value}`)
+  if (!isInteger(value) || isTooLarge) return mismatch(value, type, place, `number ${value}`)
   return value
 }
 
@@ -107,10 +127,10 @@ function decodeBytes(value: unknown, type: TypeSchema, place: Location): string 
 
 function decodeTimeText(value: unknown, type: TypeSchema, place: Location): string {
   if (typeof value !== 'string') return mismatch(value, type, place)
-  if (parseTime(value) === undefined) {
+  if (!isValidTime(value) || (type.kind === 'microTime' && !/\.\d{6}\D/.test(value))) {
     const layout = type.kind === 'time' ? '2006-01-02T15:04:05Z07:00' : '2006-01-02T15:04:05.000000Z07:00'
     throw new FieldTypeError(
-      `parsing time ${JSON.stringify(value)} as "${layout}": cannot parse ${JSON.stringify(value)} as "2006"`,
+      `parsing time ${JSON.stringify(value)} as "${layout}": not a valid time in this layout`,
     )
   }
   return type.kind === 'time' ? wholeSeconds(value) : wholeMicroseconds(value)
@@ -132,7 +152,7 @@ function wholeMicroseconds(text: string): string {
 }
 
 function decodeQuantityText(value: unknown): string {
-  const text = typeof value === 'number' ? String(value) : value
+  const text = isNumber(value) ? String(value) : value instanceof FloatLiteral ? value.text : value
   if (typeof text !== 'string') {
     throw new FieldTypeError(new QuantityError('unable to parse quantity').message)
   }
@@ -158,7 +178,8 @@ function decodeScalar(
     case 'int64':
       return decodeInteger(value, type, place)
     case 'double':
-      return typeof value === 'number' ? value : mismatch(value, type, place)
+      if (value instanceof FloatLiteral) return Number(value.text)
+      return isNumber(value) ? readNumber(value.toExponential()) : mismatch(value, type, place)
     case 'bytes':
       return decodeBytes(value, type, place)
     case 'time':
@@ -230,8 +251,21 @@ function decodeValue(value: unknown, type: TypeSchema, place: Location, context:
       decodeMap(trusted<MutableObject>(value), type.value, place, context)
       return value
     default:
-      return decodeScalar(value, type, place)
+      return isLegacyValue(value, type, context) ? value : decodeScalar(value, type, place)
   }
+}
+
+function isLegacyValue(value: unknown, { kind }: TypeSchema, { previous }: Context): boolean {
+  if (previous === undefined) return false
+  if (kind === 'int64') return Number.isInteger(value) && !isInteger(value) && contains(previous, value)
+  if ((kind !== 'time' && kind !== 'microTime') || typeof value !== 'string') return false
+  return !isValidTime(value) && parseTime(value) !== undefined && contains(previous, value)
+}
+
+function contains(tree: unknown, leaf: unknown): boolean {
+  return isObject(tree) || isArray(tree)
+    ? Object.values(tree).some((child) => contains(child, leaf))
+    : tree === leaf
 }
 
 /** True for a value that Go would not write back. */
@@ -288,7 +322,7 @@ function decodeStruct(
 export function decodeFields(
   object: Record<string, unknown>,
   definition: Definition,
-  options: Pick<Context, 'isIntent'> = {},
+  options: DecodeOptions = {},
 ): readonly string[] {
   const context: Context = { unknownFields: [], ...options }
   decodeStruct(object, definition, { path: '', goPath: '', struct: '' }, context)

@@ -1,4 +1,5 @@
 /** A problem with one field of an object, in the words of apimachinery's `field.Error`. */
+import { stringifyJson } from './json-text.ts'
 export type FieldErrorType =
   | 'FieldValueRequired'
   | 'FieldValueInvalid'
@@ -21,7 +22,7 @@ export interface FieldError {
 
 function show(value: unknown): string {
   if (value === undefined || value === null) return 'null'
-  return JSON.stringify(value)
+  return stringifyJson(value)
 }
 
 /** `Required value`, with a reason if one is given. */

@@ -6,6 +6,7 @@
  * there is in the set), has children, or both; nodes that are neither do not exist.
  * Source: sigs.k8s.io/structured-merge-diff fieldpath (serialize.go, set.go).
  */
+import { parseJsonText, stringifyJson } from './json-text.ts'
 import type { JsonObject } from './json.ts'
 import { isObject } from './json.ts'
 
@@ -141,9 +142,9 @@ export function formatPath(path: readonly string[]): string {
       if (element.startsWith('f:')) return `.${text}`
       if (element.startsWith('v:')) return `[=${text}]`
       if (element.startsWith('i:')) return `[${text}]`
-      const key: unknown = JSON.parse(text)
+      const key: unknown = parseJsonText(text)
       const parts = Object.entries(isObject(key) ? key : {}).map(
-        ([name, value]) => `${name}=${JSON.stringify(value)}`,
+        ([name, value]) => `${name}=${stringifyJson(value)}`,
       )
       return `[${parts.join(',')}]`
     })

@@ -5,6 +5,7 @@
  * Fields, quoted fields, indexes, slices, wildcards, descent (`..`) and filters with one comparison. What is
  * not there gives nothing. Source: k8s.io/client-go util/jsonpath.
  */
+import { isNumber } from './int64.ts'
 import { deepEqual, isArray, isObject } from './json.ts'
 
 /** The text is no path. */
@@ -154,6 +155,6 @@ function compare(a: unknown, b: unknown, operator: string): boolean {
 }
 
 function orderOf(a: unknown, b: unknown): number | undefined {
-  if (typeof a === 'number' && typeof b === 'number') return a - b
+  if (isNumber(a) && isNumber(b)) return a - b
   return typeof a === 'string' && typeof b === 'string' ? (a === b ? 0 : a < b ? -1 : 1) : undefined
 }

@@ -4,6 +4,7 @@
  *
  * Absent and `undefined` are the same thing here, as they are on the wire; `null` is not.
  */
+import { Int64 } from './int64.ts'
 
 /** An object as parsed from JSON. */
 export interface JsonObject {
@@ -12,7 +13,7 @@ export interface JsonObject {
 
 /** True for `{…}`, false for arrays, null and scalars. */
 export function isObject(value: unknown): value is JsonObject {
-  return typeof value === 'object' && value !== null && !Array.isArray(value)
+  return typeof value === 'object' && value !== null && !Array.isArray(value) && !(value instanceof Int64)
 }
 
 /** True for `[…]`, with unknown items. */
@@ -50,6 +51,7 @@ export function deepEqual(a: unknown, b: unknown): boolean {
     for (let i = 0; i < a.length; i += 1) if (!deepEqual(a[i], b[i])) return false
     return true
   }
+  if (a instanceof Int64) return b instanceof Int64 && a.exact === b.exact
   return isObject(a) && isObject(b) && isDeepEqualObject(a, b)
 }
 
@@ -156,6 +158,7 @@ export function mapList<T>(
 /** JSON text with the keys of every object sorted: equal values give equal texts. */
 export function canonicalJson(value: unknown): string {
   if (isArray(value)) return `[${value.map((item) => canonicalJson(item ?? null)).join(',')}]`
+  if (value instanceof Int64) return value.toString()
   if (!isObject(value)) return JSON.stringify(value ?? null)
   const fields = Object.keys(value)
     .filter((key) => value[key] !== undefined)

@@ -7,6 +7,8 @@
  * Time, MicroTime, IntOrString, RawExtension, FieldsV1, JSON.
  */
 import protobuf from 'protobufjs/minimal.js'
+import { exactValue, int64Max, int64Min, isNumber, jsonInteger } from './int64.ts'
+import { parseJsonText, stringifyJson } from './json-text.ts'
 import { isArray, isObject, setField } from './json.ts'
 import type { Definition, Embedded, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
 import { definitionOf, jsonSchemaPropsName } from './schema.ts'
@@ -86,6 +88,11 @@ function eachField(reader: Reader, onField: (number: number, wireType: number) =
   }
 }
 
+function readInt64(reader: Reader): unknown {
+  const { low, high } = reader.int64()
+  return high === 0 ? low >>> 0 : jsonInteger((BigInt(high) << 32n) | BigInt(low >>> 0))
+}
+
 function readText(reader: Reader, number: number): string {
   let text = ''
   eachField(reader, (found) => {
@@ -130,7 +137,7 @@ function readJson(reader: Reader): unknown {
   eachField(reader, (number) => {
     if (number !== 1) return false
     const bytes = reader.bytes()
-    value = bytes.length === 0 ? undefined : JSON.parse(utf8.decode(bytes))
+    value = bytes.length === 0 ? undefined : parseJsonText(utf8.decode(bytes))
     return true
   })
   return value
@@ -164,7 +171,7 @@ function readScalar(reader: Reader, kind: ScalarKind): unknown {
     case 'int32':
       return reader.int32()
     case 'int64':
-      return Number(reader.int64())
+      return readInt64(reader)
     case 'double':
       return reader.double()
     case 'boolean':
@@ -311,6 +318,14 @@ function writeDelimited(writer: Writer, number: number, write: () => void): void
   writer.ldelim()
 }
 
+function toLong(value: unknown): number | protobuf.Long {
+  if (Number.isSafeInteger(value) || !isNumber(value)) return Number(value)
+  const exact = BigInt(exactValue(value))
+  // Releases before 0.3.0 rounded the limits of int64 to values just outside the range.
+  const clamped = exact > int64Max ? int64Max : exact < int64Min ? int64Min : exact
+  return { low: Number(BigInt.asIntN(32, clamped)), high: Number(clamped >> 32n), unsigned: false }
+}
+
 function writeTime(writer: Writer, number: number, text: string): void {
   const ms = parseTime(text)
   writeDelimited(writer, number, () => {
@@ -362,7 +377,7 @@ function writeScalar(writer: Writer, number: number, kind: ScalarKind, value: un
       tag(writer, number, wireVarint).int32(Number(value))
       return
     case 'int64':
-      tag(writer, number, wireVarint).int64(Number(value))
+      tag(writer, number, wireVarint).int64(toLong(value))
       return
     case 'double':
       tag(writer, number, wire64).double(Number(value))
@@ -383,7 +398,7 @@ function writeScalar(writer: Writer, number: number, kind: ScalarKind, value: un
     case 'raw':
     case 'fields':
     case 'json':
-      writeDelimited(writer, number, () => tag(writer, 1, wireBytes).string(JSON.stringify(value)))
+      writeDelimited(writer, number, () => tag(writer, 1, wireBytes).string(stringifyJson(value)))
       return
     case 'schemaOrArray':
     case 'schemaOrBool':

@@ -18,6 +18,13 @@ export function parseTime(text: string | undefined): number | undefined {
   return Number.isNaN(ms) ? undefined : ms
 }
 
+/** True for an RFC 3339 time that Go accepts. `parseTime` also reads February 30 and 24:00. */
+export function isValidTime(text: string): boolean {
+  const [, year, month, day, hour] = pattern.exec(text) ?? []
+  if (parseTime(text) === undefined || hour === '24' || /[tz]/.test(text)) return false
+  return Number(day) <= 28 || isoText(Date.parse(`${year}-${month}-${day}`)).slice(8, 10) === day
+}
+
 function isoText(ms: number): string {
   // A Date built from a given number reads no clock.
   return new Date(ms).toISOString()

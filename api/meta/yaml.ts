@@ -1,16 +1,30 @@
 /**
- * YAML as kubectl and the API server read it: version 1.1 (`yes` is true, 0644 is octal), timestamps left as
- * text, duplicate keys reported rather than refused.
+ * The one YAML reader, for request bodies, manifests and configuration files. It yields the JSON value that
+ * Kubernetes would see. Duplicate keys are reported rather than refused.
  *
- * Source: sigs.k8s.io/yaml on go-yaml v2.
+ * Source: sigs.k8s.io/yaml on go-yaml v2 (decode.go).
  */
-import { Lexer, LineCounter, isMap, isPair, isScalar, parseDocument, stringify, visit } from 'yaml'
-import type { Document, ParsedNode } from 'yaml'
+import {
+  Document,
+  isAlias,
+  isMap,
+  isNode,
+  isScalar,
+  isSeq,
+  LineCounter,
+  Scalar,
+  visit,
+  type YAMLMap,
+} from 'yaml'
+import { Int64 } from './int64.ts'
+import { deepClone, isArray, isObject, setField } from './json.ts'
+import { resolvePlain, resolveTagged } from './yaml-scalar.ts'
+import { syntaxTrees } from './yaml-syntax.ts'
 
-/** A text that is no YAML. */
+/** The text is not valid YAML, or has no JSON equivalent. */
 export class YamlError extends Error {
   constructor(message: string) {
-    super(message)
+    super(`error converting YAML to JSON: yaml: ${message}`)
     this.name = 'YamlError'
   }
 }
@@ -21,99 +35,136 @@ export interface ParsedYaml {
   readonly duplicates: readonly string[]
 }
 
-/** Aliases may repeat a part of a document about so often. */
+/** Aliases may multiply the size of a text by this factor, up to `aliasedSizeMax`. */
 export const aliasesMax = 100
-const tooDeep = 'error converting YAML to JSON: yaml: exceeded max depth'
-const timestampTag = 'tag:yaml.org,2002:timestamp'
+const aliasedSizeMax = 3 * 1024 * 1024
+/** Aliases may always add this much, however short the text. */
+const aliasedSizeMin = 64 * 1024
 
-function findDuplicates(document: Document<ParsedNode>, lines: LineCounter): string[] {
-  const found: string[] = []
-  visit(document, {
-    Map(_key, map) {
-      const seen = new Set<unknown>()
-      for (const pair of map.items) {
-        if (!isPair(pair) || !isScalar(pair.key)) continue
-        const key = pair.key.value
-        const line = lines.linePos(pair.key.range?.[0] ?? 0).line
-        if (seen.has(key)) found.push(`line ${line}: key ${JSON.stringify(key)} already set in map`)
-        seen.add(key)
-      }
-    },
-  })
-  return found
+/**
+ * Reads a text that holds one document; empty documents around it are ignored.
+ * @throws YamlError, also for a second document, which Kubernetes would silently drop
+ */
+export function parseYaml(text: string, nestingMax: number): ParsedYaml {
+  const [first, second] = parseYamlDocuments(text, nestingMax)
+  if (second) throw new YamlError('expected one document, found several separated by "---"')
+  return first ?? { value: null, duplicates: [] }
 }
 
-/** Whether brackets, or the signs of lists in one line, seem to stand that deep. Some of them may be text. */
-function mayNestDeeper(text: string, max: number): boolean {
-  let depth = 0
-  let signs = 0
-  for (let at = 0; at < text.length; at += 1) {
-    const character = text[at]
-    if (character === '[' || character === '{') depth += 1
-    else if (character === ']' || character === '}') depth = Math.max(0, depth - 1)
-    else if (character === '-' || character === '?') signs += 1
-    else if (character === '\n') signs = 0
-    if (depth + signs > max) return true
+/** Reads every non-empty document. @throws YamlError */
+export function* parseYamlDocuments(text: string, nestingMax: number): Generator<ParsedYaml> {
+  const lines = new LineCounter()
+  const sizeMax = text.length + Math.min(aliasedSizeMax, Math.max(aliasedSizeMin, text.length * aliasesMax))
+  try {
+    for (const { contents } of syntaxTrees(text, lines, nestingMax)) {
+      const converter = new Converter(lines, sizeMax)
+      const value = converter.convert(contents)
+      if (isValueDeeper(value, nestingMax)) throw new Error('exceeded max depth')
+      if (value !== null) yield { value, duplicates: converter.duplicates }
+    }
+  } catch (error) {
+    throw error instanceof Error ? new YamlError(error.message) : error
   }
-  return false
-}
-
-/** Whether they do: the parser calls itself for each level, the lexer does not. */
-function isNestedDeeper(text: string, max: number): boolean {
-  if (!mayNestDeeper(text, max)) return false
-  let depth = 0
-  let signs = 0
-  for (const token of new Lexer().lex(text)) {
-    if (token === '[' || token === '{') depth += 1
-    else if (token === ']' || token === '}') depth -= 1
-    else if (token === '-' || token === '?') signs += 1
-    else if (token.startsWith('\n')) signs = 0
-    if (depth + signs > max) return true
-  }
-  return false
 }
 
 function isValueDeeper(value: unknown, max: number): boolean {
-  if (typeof value !== 'object' || value === null) return false
+  if (!isObject(value) && !isArray(value)) return false
   return max === 0 || Object.values(value).some((child) => isValueDeeper(child, max - 1))
 }
 
-/**
- * Reads one YAML document.
- * @throws YamlError, also when collections stand more than `nestingMax` deep in one another
- */
-export function parseYaml(text: string, nestingMax: number): ParsedYaml {
-  if (isNestedDeeper(text, nestingMax)) throw new YamlError(tooDeep)
-  const lines = new LineCounter()
-  const document = parseDocument(text, {
-    version: '1.1',
-    uniqueKeys: false,
-    lineCounter: lines,
-    prettyErrors: false,
-    customTags: (tags) => tags.filter((tag) => typeof tag === 'string' || tag.tag !== timestampTag),
-  })
-  const problem = document.errors[0]
-  if (problem !== undefined) {
-    const line = lines.linePos(problem.pos[0]).line
-    throw new YamlError(`error converting YAML to JSON: yaml: line ${line}: ${problem.message}`)
+/** Converts one document. Aliases are copied, because decoding changes the result in place. */
+class Converter {
+  readonly duplicates: string[] = []
+  readonly #lines: LineCounter
+  readonly #sizeMax: number
+  readonly #anchors = new Map<string, { readonly value: unknown; readonly size: number }>()
+  /** Nodes plus characters produced so far. */
+  #size = 0
+
+  constructor(lines: LineCounter, sizeMax: number) {
+    this.#lines = lines
+    this.#sizeMax = sizeMax
   }
-  try {
-    const value: unknown = document.toJS({ maxAliasCount: aliasesMax })
-    if (isValueDeeper(value, nestingMax)) throw new YamlError(tooDeep)
-    const duplicates = isMap(document.contents) ? findDuplicates(document, lines) : []
-    return { value, duplicates }
-  } catch (error) {
-    if (error instanceof YamlError) throw error
-    throw new YamlError(`error converting YAML to JSON: yaml: ${error instanceof Error ? error.message : ''}`)
+
+  convert(node: unknown): unknown {
+    if (!isNode(node)) return null
+    if (isAlias(node)) {
+      const anchor = this.#anchors.get(node.source)
+      if (!anchor) throw new Error(`${this.#lineOf(node)}: unknown anchor '${node.source}' referenced`)
+      this.#size += anchor.size
+      if (this.#size > this.#sizeMax) throw new Error('document contains excessive aliasing')
+      return deepClone(anchor.value)
+    }
+    const sizeBefore = this.#size
+    this.#size += 1
+    const value = isMap(node)
+      ? this.#map(node)
+      : isSeq(node)
+        ? node.items.map((item) => this.convert(item))
+        : this.#scalar(node)
+    if (node.anchor) this.#anchors.set(node.anchor, { value, size: this.#size - sizeBefore })
+    return value
+  }
+
+  #scalar(node: Scalar): unknown {
+    const { source = '', tag, type } = node
+    this.#size += source.length
+    const value = tag ? resolveTagged(source, tag) : type === Scalar.PLAIN ? resolvePlain(source) : source
+    if (typeof value === 'number' && !Number.isFinite(value))
+      throw new Error(`${this.#lineOf(node)}: JSON cannot represent ${source}`)
+    return value
+  }
+
+  #map({ items }: YAMLMap): unknown {
+    const result: Record<string, unknown> = {}
+    const seen = new Set<string>()
+    for (const pair of items) {
+      const key = this.convert(pair.key)
+      const value = this.convert(pair.value)
+      if (key === null || isObject(key) || isArray(key))
+        throw new Error(`${this.#lineOf(pair.key)}: a key must be a string, a number or a boolean`)
+      if (key === '<<' && isScalar(pair.key) && pair.key.type === Scalar.PLAIN) {
+        merge(result, value)
+        continue
+      }
+      const name = String(key)
+      if (seen.has(name))
+        this.duplicates.push(`${this.#lineOf(pair.key)}: key ${JSON.stringify(key)} already set in map`)
+      seen.add(name)
+      setField(result, name, value)
+    }
+    return result
+  }
+
+  #lineOf(node: unknown): string {
+    return `line ${this.#lines.linePos((isNode(node) && node.range?.[0]) || 0).line}`
+  }
+}
+
+/** As in Go, a merge overwrites the keys above it. Of several merged maps, the first wins. */
+function merge(target: Record<string, unknown>, sources: unknown): void {
+  for (const source of isArray(sources) ? sources.toReversed() : [sources]) {
+    if (!isObject(source)) throw new Error('map merge requires map or sequence of maps as the value')
+    for (const [key, value] of Object.entries(source)) setField(target, key, value)
   }
 }
 
 /** A value as YAML with sorted keys, as kubectl prints it. */
 export function formatYaml(value: unknown): string {
-  return stringify(value, {
-    version: '1.1',
-    sortMapEntries: true,
-    lineWidth: 0,
-    aliasDuplicateObjects: false,
+  const options = { version: '1.1', sortMapEntries: true, aliasDuplicateObjects: false } as const
+  const document = new Document(unboxed(value), options)
+  visit(document, {
+    Scalar(_key, node) {
+      if (typeof node.value === 'string' && resolvePlain(node.value) !== node.value)
+        node.type = Scalar.QUOTE_DOUBLE
+    },
   })
+  return document.toString({ lineWidth: 0 })
+}
+
+function unboxed(value: unknown): unknown {
+  if (value instanceof Int64) return value.exact
+  if (isArray(value)) return value.map(unboxed)
+  if (!isObject(value)) return value
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, unboxed(field)]))
 }

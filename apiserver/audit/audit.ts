@@ -7,6 +7,7 @@
  * k8s.io/apiserver/pkg/endpoints/filters/audit.go.
  */
 import { decode, mediaTypeOf, parseJson, protobufMediaType } from '../../api/meta/codec.ts'
+import { parseJsonText } from '../../api/meta/json-text.ts'
 import { fieldOf, isObject } from '../../api/meta/json.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { openEnvelope } from '../../api/meta/protobuf.ts'
@@ -205,7 +206,7 @@ function isYaml(body: Uint8Array | string, mediaType: string): boolean {
 }
 
 function valueOf(body: Uint8Array | string, mediaType: string): unknown {
-  if (typeof body === 'string') return JSON.parse(body)
+  if (typeof body === 'string') return parseJsonText(body)
   if (isYaml(body, mediaType)) return parseYaml(decoder.decode(body), nestingMax).value
   if (mediaType !== protobufMediaType) return parseJson(body)
   const { apiVersion, kind } = openEnvelope(body)

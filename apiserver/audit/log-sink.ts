@@ -6,6 +6,7 @@
  *
  * Source: kube-apiserver's --audit-log-* flags; gopkg.in/natefinch/lumberjack.v2 for the names.
  */
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
@@ -54,7 +55,7 @@ export function createLogSink(
   }
   return {
     write: (event) => {
-      const line = `${JSON.stringify(event)}\n`
+      const line = `${stringifyJson(event)}\n`
       try {
         const isFull = sizeBytes > 0 && sizeBytes + line.length > options.sizeMbMax * megabyte
         if (isFull && type === 'file') rotate()

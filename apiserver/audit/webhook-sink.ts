@@ -5,6 +5,7 @@
  *
  * Source: kube-apiserver's --audit-webhook-* flags; k8s.io/apiserver/plugin/pkg/audit/{buffered,webhook}.
  */
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep, type Timer, withDeadline } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
@@ -99,7 +100,7 @@ export class WebhookSink implements AuditSink {
     const headers: Record<string, string> = { 'content-type': 'application/json' }
     if (webhook.bearerToken !== undefined) headers['authorization'] = `Bearer ${webhook.bearerToken}`
     const list = { kind: 'EventList', apiVersion: 'audit.k8s.io/v1', metadata: {}, items }
-    const call = { method: 'POST', url: webhook.url, headers, body: JSON.stringify(list) }
+    const call = { method: 'POST', url: webhook.url, headers, body: stringifyJson(list) }
     for (let attempt = 1; ; attempt += 1) {
       try {
         const attempted = `POST ${webhook.url}`

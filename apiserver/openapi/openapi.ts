@@ -9,6 +9,7 @@
  *
  * v2 comes as JSON and as gnostic's protobuf, which kubectl asks for.
  */
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { listMetaName, objectMetaName } from '../../api/meta/schema.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
 import type { Kind } from '../../api/kind.ts'
@@ -135,7 +136,7 @@ export class OpenApi {
     if (headers['if-none-match'] === etag) return { status: 304, headers: { etag } }
     const body = this.#document(part.path, part.hash, () =>
       encoder.encode(
-        JSON.stringify({
+        stringifyJson({
           openapi: '3.0.0',
           info,
           paths: pathsOf(part.served.kinds, this.#dialect),
@@ -230,7 +231,7 @@ function encodeFragment(document: DocumentV2): Fragment {
   return {
     names: [...Object.keys(paths), ...Object.keys(definitions)],
     paths: JSON.stringify(paths).slice(1, -1),
-    definitions: JSON.stringify(definitions).slice(1, -1),
+    definitions: stringifyJson(definitions).slice(1, -1),
     protobuf: encodeDocument(document),
   }
 }

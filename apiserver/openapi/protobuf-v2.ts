@@ -5,6 +5,7 @@
  * Source: google/gnostic openapiv2/OpenAPIv2.proto (field numbers).
  */
 import protobuf from 'protobufjs/minimal.js'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { isArray, isObject } from '../../api/meta/json.ts'
 
 type Writer = protobuf.Writer
@@ -147,5 +148,5 @@ function writeExtensions(writer: Writer, field: number, object: { readonly [key:
 }
 
 function writeAny(writer: Writer, field: number, value: unknown): void {
-  message(writer, field, (any) => text(any, 2, `${JSON.stringify(value)}\n`))
+  message(writer, field, (any) => text(any, 2, `${stringifyJson(value)}\n`))
 }

@@ -7,6 +7,7 @@
  * Source: k8s.io/kubernetes pkg/apis/{events,autoscaling}/v1/conversion.go.
  */
 import type { Kind, KubeObject, StoredForm } from '../../api/kind.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { asObject } from '../storage/parse.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
@@ -46,10 +47,10 @@ function readForm(form: StoredForm, stored: StoredObject): KubeObject {
 export function jsonFromStorage(kind: Kind, stored: StoredObject): readonly Uint8Array[] {
   if (kind.storedForm) {
     const object = fromStorage(kind, stored)
-    return object === stored.object() ? stored.json() : [encoder.encode(JSON.stringify(object))]
+    return object === stored.object() ? stored.json() : [encoder.encode(stringifyJson(object))]
   }
   if (stored.apiVersion === apiVersionOf(kind)) return stored.json()
-  return [encoder.encode(JSON.stringify(fromStorage(kind, stored)))]
+  return [encoder.encode(stringifyJson(fromStorage(kind, stored)))]
 }
 
 /** Has these objects converted where that takes time; `fromStorage` then knows them. @throws ApiError 500 */

@@ -3,6 +3,7 @@
  * apart by the first bytes.
  */
 import { decode, protobufMediaType } from '../../api/meta/codec.ts'
+import { parseJsonText } from '../../api/meta/json-text.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
 import { isEnvelope, openEnvelope } from '../../api/meta/protobuf.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -15,7 +16,7 @@ export function parseObject(value: Uint8Array): KubeObject {
     const { apiVersion, kind } = openEnvelope(value)
     return decode(value, protobufMediaType, { ...parseApiVersion(apiVersion), kind }).object
   }
-  return asObject(JSON.parse(decoder.decode(value)))
+  return asObject(parseJsonText(decoder.decode(value)))
 }
 
 /**

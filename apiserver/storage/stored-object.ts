@@ -6,6 +6,7 @@
  * resourceVersion; the store's modRevision is the resourceVersion, spliced in behind that beginning.
  */
 import type { KubeObject } from '../../api/kind.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { escapeJson } from '../../api/meta/json.ts'
 import type { KeyValue } from '../../store/client/store-client.ts'
 import { keyText } from './keys.ts'
@@ -21,7 +22,7 @@ const canonicalHead = /^\{"apiVersion":"([^"\\]*)","kind":"([^"\\]*)","metadata"
 export function encodeForStore(object: KubeObject): Uint8Array {
   const { apiVersion, kind, metadata, ...rest } = object
   const { resourceVersion: _resourceVersion, selfLink: _selfLink, ...meta } = metadata
-  return encoder.encode(escapeJson(JSON.stringify({ apiVersion, kind, metadata: meta, ...rest })))
+  return encoder.encode(escapeJson(stringifyJson({ apiVersion, kind, metadata: meta, ...rest })))
 }
 
 /** Objects as the store gave them, in the same order. `transformer`: how they may be encrypted there. */
@@ -104,7 +105,7 @@ export class StoredObject {
   json(): readonly Uint8Array[] {
     this.#headBytes ??= Buffer.byteLength(this.#head()?.[0] ?? '')
     const at = this.#headBytes
-    if (at === 0) return [encoder.encode(JSON.stringify(this.object()))]
+    if (at === 0) return [encoder.encode(stringifyJson(this.object()))]
     const version = Buffer.from(`"resourceVersion":"${this.revision}",`)
     return [this.value.subarray(0, at), version, this.value.subarray(at)]
   }

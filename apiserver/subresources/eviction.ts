@@ -6,6 +6,7 @@
 import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { decode } from '../../api/meta/codec.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { labelSelectorFrom, matchesLabels } from '../../api/meta/selector.ts'
 import {
   internalError,
@@ -87,7 +88,7 @@ function marked(pod: Pod, nowText: string): KubeObject {
 }
 
 function deletionOf(request: ResourceExchange, eviction: KubeObject) {
-  const inner = encoder.encode(JSON.stringify(eviction['deleteOptions'] ?? {}))
+  const inner = encoder.encode(stringifyJson(eviction['deleteOptions'] ?? {}))
   return parseDeleteOptions(inner, 'application/json', request.info.query)
 }
 

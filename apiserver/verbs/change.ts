@@ -4,6 +4,7 @@
  */
 import type { KubeObject } from '../../api/kind.ts'
 import { decodeValue, mediaTypeOf, parseJson } from '../../api/meta/codec.ts'
+import { FieldTypeError } from '../../api/meta/field-decoding.ts'
 import { invalidValue } from '../../api/meta/field-error.ts'
 import { deepClone } from '../../api/meta/json.ts'
 import { applyJsonPatch } from '../../api/meta/patch/json-patch.ts'
@@ -17,7 +18,7 @@ import { readBody } from '../pipeline/read-body.ts'
 import { applyIntent, readIntent } from './apply.ts'
 import { bodyKind, type ResourceExchange } from './resource-exchange.ts'
 import { applyPatchType } from './write-options.ts'
-import { checkNameAndNamespace, readObject, type WriteCall } from './write-scope.ts'
+import { checkNameAndNamespace, decodeBody, type WriteCall } from './write-scope.ts'
 
 export interface RequestedChange {
   /** Called again after a lost race. @throws ApiError 400, 409, 422 */
@@ -36,18 +37,31 @@ export async function readChange(
   request: ResourceExchange,
   call: WriteCall,
 ): Promise<RequestedChange> {
-  if (request.info.verb === 'update') {
-    const object = await readObject(request, call.options)
-    checkNameAndNamespace(request, object)
-    return { apply: () => object, ...(request.kind.createsOnUpdate ? { create: () => object } : {}) }
-  }
+  if (request.info.verb === 'update') return replacement(request, call, await readBody(request.http.body))
   if (call.scope.isApply) {
     const intent = await readIntent(request, call)
     const apply = (live?: KubeObject): KubeObject => applyIntent(parts, call, { intent, live })
     return { apply, create: apply }
   }
   const patched = patcherOf(request, parsePatch(await readBody(request.http.body)))
-  return { apply: (current) => decodePatched(request, call, patched(current)) }
+  return { apply: (current) => decodePatched(request, call, patched(current), current) }
+}
+
+function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Array): RequestedChange {
+  const read = (previous?: KubeObject): KubeObject => {
+    const object = decodeBody(request, call.options, bytes, previous)
+    checkNameAndNamespace(request, object)
+    return object
+  }
+  try {
+    const object = read()
+    return { apply: () => object, ...(request.kind.createsOnUpdate ? { create: () => object } : {}) }
+  } catch (error) {
+    // The invalid value may come from the stored object, which is not known yet.
+    if (error instanceof ApiError && error.cause instanceof FieldTypeError)
+      return { apply: read, create: read }
+    throw error
+  }
 }
 
 function patcherOf(
@@ -81,9 +95,14 @@ function decodePatched(
   { kind, info, warnings }: ResourceExchange,
   call: WriteCall,
   value: unknown,
+  previous: KubeObject,
 ): KubeObject {
   try {
-    const decoded = decodeValue(deepClone(value), bodyKind(kind), call.options.fieldValidation)
+    const decoded = decodeValue(
+      deepClone(value),
+      { ...bodyKind(kind), previous },
+      call.options.fieldValidation,
+    )
     warnings.push(...decoded.warnings)
     return decoded.object
   } catch (error) {

@@ -4,6 +4,7 @@
  */
 import { encode as encodeMedia } from '../../api/meta/codec.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
@@ -56,7 +57,7 @@ export function encodedResponse(
   headers: HttpResponse['headers'] = {},
 ): HttpResponse {
   const { mediaType } = representation
-  const body = mediaType === 'application/json' ? `${JSON.stringify(value)}\n` : encodeMedia(value, mediaType)
+  const body = mediaType === 'application/json' ? `${stringifyJson(value)}\n` : encodeMedia(value, mediaType)
   return { status, headers: { ...headers, 'content-type': mediaType }, body }
 }
 

@@ -5,6 +5,7 @@
  */
 import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
@@ -26,7 +27,7 @@ const eventTable: MessageTable = {
 
 const json: WatchFraming = {
   contentType: jsonMediaType,
-  ofValue: (type, object) => encoder.encode(`${JSON.stringify({ type, object })}\n`),
+  ofValue: (type, object) => encoder.encode(`${stringifyJson({ type, object })}\n`),
   ofStored: (type, kind, stored) =>
     concatBytes([encoder.encode(`{"type":"${type}","object":`), ...jsonFromStorage(kind, stored), lineEnd]),
 }

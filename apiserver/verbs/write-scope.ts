@@ -42,11 +42,19 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
 
 /** The request's object. @throws ApiError 400, 413, 415 */
 export async function readObject(request: ResourceExchange, options: WriteOptions): Promise<KubeObject> {
-  const { kind, http, warnings } = request
-  const bytes = await readBody(http.body)
+  return decodeBody(request, options, await readBody(request.http.body))
+}
+
+/** `previous` is the object that the body updates. @throws ApiError 400, 415 */
+export function decodeBody(
+  { kind, http, warnings }: ResourceExchange,
+  options: WriteOptions,
+  bytes: Uint8Array,
+  previous?: KubeObject,
+): KubeObject {
   if (bytes.length === 0) throw badRequest(`the request has no body: send a ${kind.kind}`)
   const contentType = http.headers['content-type'] ?? ''
-  const decoded = decode(bytes, contentType, bodyKind(kind), options.fieldValidation)
+  const decoded = decode(bytes, contentType, { ...bodyKind(kind), previous }, options.fieldValidation)
   warnings.push(...decoded.warnings)
   return decoded.object
 }

@@ -6,6 +6,7 @@
  * `name.namespace.svc`. Its certificate comes from its `caBundle`, or from an authority that the system
  * trusts. Redirects are not followed. Source: k8s.io/apiserver pkg/util/webhook/{client,webhook}.go.
  */
+import { parseJsonText, stringifyJson } from '../../api/meta/json-text.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, withDeadline } from '../../platform/clock.ts'
 import {
@@ -134,7 +135,7 @@ export class WebhookClient {
             'content-type': 'application/json',
             accept: 'application/json',
           },
-          body: JSON.stringify(call.body),
+          body: stringifyJson(call.body),
           signal,
         })
         const text = new TextDecoder().decode(await readBody(response.body))
@@ -176,7 +177,7 @@ function withTimeout(url: string, timeoutMs: number): string {
 
 function parsed(text: string): unknown {
   try {
-    return JSON.parse(text)
+    return parseJsonText(text)
   } catch (error) {
     throw new Error(`the response is no JSON: ${messageOf(error)}`)
   }

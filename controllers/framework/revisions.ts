@@ -6,6 +6,7 @@
 import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import type { Resource } from '../../api/kind.ts'
 import { fnv32, hashOf, safeEncode } from '../../api/meta/hash.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { deepEqual, escapeJson } from '../../api/meta/json.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
@@ -93,7 +94,7 @@ function newRevision<O extends ApiObject>(options: HistoryOptions<O>, revision: 
   const isDaemon = resource.kind === 'DaemonSet'
   const hash = isDaemon
     ? hashOf(data, collisionCount)
-    : safeEncode(String(fnv32(`${escapeJson(JSON.stringify(data))}${collisionCount ?? 0}`)))
+    : safeEncode(String(fnv32(`${escapeJson(stringifyJson(data))}${collisionCount ?? 0}`)))
   const label = isDaemon ? revisionHashLabel : 'controller.kubernetes.io/hash'
   return {
     apiVersion: apiVersionOf(controllerRevisions),

@@ -5,6 +5,7 @@
  * (`system:masters`) and whom `serverClients` names; `/healthz` is for everyone.
  */
 import { pods } from '../../api/core/pod.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { storagePath } from '../../api/storage/csi-calls.ts'
 import { parseTime } from '../../platform/clock.ts'
 import type {
@@ -260,7 +261,7 @@ class KubeletServer {
     return {
       status: 200,
       headers: { 'content-type': 'application/json' },
-      body: JSON.stringify({ apiVersion: pods.version, kind: 'PodList', metadata: {}, items }),
+      body: stringifyJson({ apiVersion: pods.version, kind: 'PodList', metadata: {}, items }),
     }
   }
 

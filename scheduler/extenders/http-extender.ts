@@ -4,6 +4,7 @@
  *
  * Source: k8s.io/kube-scheduler/extender/v1.
  */
+import { stringifyJson } from '../../api/meta/json-text.ts'
 import { isArray, isObject } from '../../api/meta/json.ts'
 import { readAll } from '../../client/byte-source.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -140,7 +141,7 @@ export class HttpExtender {
       method: 'POST',
       url,
       headers,
-      body: JSON.stringify(body),
+      body: stringifyJson(body),
       signal,
     })
     const bytes = await readAll(response.body, { sizeBytesMax: answerBytesMax, signal })

@@ -19,6 +19,7 @@ import {
   subtractSets,
   unionSets,
 } from '../field-set.ts'
+import { parseJsonText, stringifyJson } from '../json-text.ts'
 import { deepClone, deepEqual, trusted, withFields } from '../json.ts'
 import { annotationsMaxBytes } from '../labels.ts'
 import type { Manager, Writer } from '../managed-fields.ts'
@@ -116,7 +117,7 @@ function withoutZeros(object: KubeObject, name: string | undefined): KubeObject 
   const definition = findDefinition(name ?? '')
   if (definition === undefined) return object
   const copy = deepClone(object)
-  decodeFields(copy, definition)
+  decodeFields(copy, definition, { previous: object })
   return copy
 }
 
@@ -154,7 +155,7 @@ function lastAppliedFields(manager: string, live: KubeObject | undefined, typed:
   if (text === undefined) return emptySet
   let last: unknown
   try {
-    last = JSON.parse(text)
+    last = parseJsonText(text)
   } catch {
     return emptySet
   }
@@ -171,7 +172,7 @@ function withLastApplied(options: ApplyOptions, next: KubeObject): KubeObject {
   if (lastAppliedOf(options.manager, options.live) === undefined) return next
   const { [lastAppliedAnnotation]: _, ...annotations } = options.applied.metadata.annotations ?? {}
   const intent = { ...options.applied, metadata: { ...options.applied.metadata, annotations } }
-  const text = `${JSON.stringify(intent)}\n`
+  const text = `${stringifyJson(intent)}\n`
   // An object may have so much in all of its annotations; client-side apply then finds nothing and says so.
   const kept = text.length > annotationsMaxBytes ? '' : text
   const { metadata } = next

@@ -4,6 +4,7 @@
  *
  * Source: RFC 6902, RFC 6901; apiserver pkg/endpoints/handlers/patch.go (limits, error forms).
  */
+import { parseJsonText, stringifyJson } from '../json-text.ts'
 import { deepClone, deepEqual, isArray, isObject, setField, trusted } from '../json.ts'
 import { ApiError, badRequest } from '../status.ts'
 
@@ -196,13 +197,13 @@ class Application {
   }
 
   #copyOf(from: string): unknown {
-    const text = JSON.stringify(this.#valueOf('copy', from))
+    const text = stringifyJson(this.#valueOf('copy', from))
     this.copiedBytes += text.length
     if (this.copiedBytes > jsonPatchCopiedMax)
       throw rejected(
         `Unable to complete the copy, the accumulated size increase of copy is ${this.copiedBytes}, exceeding the limit ${jsonPatchCopiedMax}`,
       )
-    return JSON.parse(text)
+    return parseJsonText(text)
   }
 }
 

@@ -126,7 +126,7 @@ function patched(
   const result = isJsonPatch
     ? applyJsonPatch(object, patch)
     : merged(object, patch, typedRoot(definitionByGvk(form)?.name, form.schema))
-  const next = decodeValue(result, form, 'Strict').object
+  const next = decodeValue(result, { ...form, previous: object }, 'Strict').object
   return isWhole ? kind.setDefaults(next) : next
 }
 

@@ -5,6 +5,7 @@
  * pkg/admission/plugin/webhook/errors/statuserror.go.
  */
 import type { Kind, KubeObject } from '../../../api/kind.ts'
+import { parseJsonText } from '../../../api/meta/json-text.ts'
 import { fieldOf, isArray, isObject, trusted } from '../../../api/meta/json.ts'
 import type { JsonObject } from '../../../api/meta/json.ts'
 import { ApiError } from '../../../api/meta/status.ts'
@@ -70,7 +71,7 @@ function patchOf(response: JsonObject, { isMutating, isV1 }: Expected): readonly
     throw new Error(`webhook returned invalid response.patchType of ${JSON.stringify(patchType)}`)
   }
   const bytes = Uint8Array.from(atob(patch), (char) => char.charCodeAt(0))
-  const operations: unknown = JSON.parse(new TextDecoder().decode(bytes))
+  const operations: unknown = parseJsonText(new TextDecoder().decode(bytes))
   if (!isArray(operations)) throw new Error('webhook returned a response.patch that is no list of operations')
   return operations
 }

@@ -1,0 +1,63 @@
+/**
+ * `JSON.parse` and `JSON.stringify` for API objects: the same, except that every int64 stays exact. Both use
+ * the native function, and do more only for a value that contains a large integer.
+ */
+import { Int64, jsonInteger } from './int64.ts'
+import { isArray, isObject, trusted } from './json.ts'
+
+/** 2^53 has 16 digits. Spelled out, the pattern lets the engine skip most characters unread. */
+const sixteenDigits = new RegExp('\\d'.repeat(16))
+const largeInteger = /(?:^|[:,[])\s*-?\d{16}/
+const floatLiteral = /[:,[]\s*-?\d+[.eE][\d.eE+-]*\s*[,}\]]/
+const stringOrNumber = /"[^"\\]*(?:\\.[^"\\]*)*"|(-?\d[\d.eE+-]*)/g
+
+/** @throws SyntaxError */
+export function parseJsonText(text: string): unknown {
+  return sixteenDigits.test(text) && largeInteger.test(text) ? parseWith(text, readNumber) : JSON.parse(text)
+}
+
+/** The value of a number literal. @throws SyntaxError if it overflows a double */
+export function readNumber(literal: string): unknown {
+  if (/^-?\d{16,19}$/.test(literal)) return jsonInteger(BigInt(literal))
+  const value = Number(literal)
+  // A large double such as 1e18 is stored as an integer literal, so it must equal what is read back.
+  if (Math.abs(value) >= 2 ** 53 && Math.abs(value) < 2 ** 63) return jsonInteger(BigInt(String(value)))
+  if (Number.isFinite(value)) return value
+  throw new SyntaxError(`json: cannot unmarshal number ${literal.slice(0, 40)} into Go value of type float64`)
+}
+
+/** False if the text has no number with a fraction or an exponent. */
+export function mayContainFloat(text: string): boolean {
+  return floatLiteral.test(text)
+}
+
+/** Parses JSON, with `read` converting each number literal. @throws SyntaxError */
+export function parseWith(text: string, read: (literal: string) => unknown): unknown {
+  // Node 20 gives a reviver no source text, so a second parse, with all numbers quoted, supplies it.
+  const merge = (value: unknown, literals: unknown): unknown => {
+    if (typeof value === 'number') return read(String(literals))
+    if (typeof value !== 'object' || value === null) return value
+    const fields = trusted<Record<string, unknown>>(value)
+    for (const key of Object.keys(fields))
+      fields[key] = merge(fields[key], trusted<typeof fields>(literals)[key])
+    return value
+  }
+  const quote = (token: string, number?: string) => (number === undefined ? token : `"${number}"`)
+  return merge(JSON.parse(text), JSON.parse(text.replace(stringOrNumber, quote)))
+}
+
+export function stringifyJson(value: unknown): string {
+  const before = Int64.roundings
+  const text = JSON.stringify(value)
+  return Int64.roundings === before ? text : stringifyExactly(value)
+}
+
+function stringifyExactly(value: unknown): string {
+  if (value instanceof Int64) return value.toString()
+  if (isArray(value)) return `[${value.map((item) => stringifyExactly(item ?? null)).join(',')}]`
+  if (!isObject(value) || typeof value['toJSON'] === 'function') return JSON.stringify(value)
+  const fields = Object.entries(value)
+    .filter(([, field]) => field !== undefined)
+    .map(([key, field]) => `${JSON.stringify(key)}:${stringifyExactly(field)}`)
+  return `{${fields.join(',')}}`
+}
