@@ -1,4 +1,4 @@
-/** A real machine whose containers, images and pod network are those of a CRI runtime, such as containerd. */
+/** A node host that delegates containers, images and pod networking to a CRI runtime such as containerd. */
 import { messageOf } from '../platform/assert.ts'
 import {
   linuxMachineOf,
@@ -24,7 +24,7 @@ interface CriNodeHostOptions
   readonly nodeName: string
 }
 
-/** Connects to the runtime and takes up what this node has in it. @throws Error when it does not answer */
+/** Connects to the runtime and adopts this node's containers. @throws Error if the runtime is unreachable */
 export async function createCriNodeHost(
   platform: LinuxNodePlatform,
   options: CriNodeHostOptions,
@@ -51,7 +51,7 @@ export async function createCriNodeHost(
       isReal: true,
     }
     const sandboxes = new CriSandboxes(common)
-    const runtime = new CriRuntime({ ...common, info, sandboxes, cgroups: openCgroups(files) })
+    const runtime = new CriRuntime({ ...common, info, sandboxes, cgroups: openCgroups(files, platform.log) })
     await runtime.open()
     return { ...machine, runtime, network: sandboxes, images: createCriImages(client) }
   } catch (error) {

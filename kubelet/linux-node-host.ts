@@ -1,4 +1,4 @@
-/** A real machine: runc below shims, overlayfs, CNI, volumes on disk. */
+/** A node host that uses the built-in runtime: runc, overlayfs, CNI plugins and volumes on disk. */
 import { parseJsonText, stringifyJson } from '../api/meta/json-text.ts'
 import type { Pod } from '../api/types.ts'
 import type { Files } from '../platform/files.ts'
@@ -12,25 +12,26 @@ import type { MachineFacts, NodeHost, PodCheckpoints } from './node-host.ts'
 import { openCgroups } from './runtime/oci/cgroups.ts'
 import { logViews } from './runtime/oci/container-logs.ts'
 import { connectInside } from './runtime/oci/inside-connection.ts'
-import { openLinuxRuntime, type RuntimePrograms } from './runtime/oci/linux-runtime.ts'
-import { machineFacts, machineUsage } from './runtime/oci/machine.ts'
+import { openLinuxRuntime } from './runtime/oci/linux-runtime.ts'
+import { isOnOverlayfs, machineFacts, machineUsage } from './runtime/oci/machine.ts'
 import type { OciRuntime } from './runtime/oci-runtime.ts'
+import type { RuntimePrograms } from './runtime/oci/runc.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
 export interface LinuxNodeHostOptions {
-  /** The node's own directory. */
+  /** The kubelet's state directory. */
   readonly rootDir: string
   readonly podCidr: string
   /** May be shared by the nodes of a machine. Default `<rootDir>/images`. */
   readonly imagesDir?: string | undefined
   /** `runc` (default) or `crun`. */
   readonly runtime?: string | undefined
-  /** The runtime's own state. Default `/run/runc`, where `runc list` looks. */
+  /** The runtime's state directory. Defaults to `/run/runc`, so that `runc list` shows the containers. */
   readonly runtimeRoot?: string | undefined
-  /** Further runtimes by the handler that a RuntimeClass names: `{ crun: '/usr/bin/crun' }`. */
+  /** Additional runtimes by RuntimeClass handler: `{ crun: '/usr/bin/crun' }`. */
   readonly runtimeHandlers?: Readonly<Record<string, string>> | undefined
-  /** The node's name among the control groups: `/skedia/<cluster>/<node>`. */
+  /** The parent cgroup of the node's pods: `/skedia/<cluster>/<node>`. */
   readonly cgroupRoot: string
   readonly cniBinDirs?: readonly string[] | undefined
   /** Name of the pods' bridge in the node's network namespace. Default `cni0`. */
@@ -38,7 +39,7 @@ export interface LinuxNodeHostOptions {
   /** Where log collectors look for containers' logs. Default `/var/log`. */
   readonly logDir?: string | undefined
   readonly mtu?: number | undefined
-  /** A name server for pods that use the machine's own, where those are on its loopback alone. */
+  /** The DNS server for `dnsPolicy: Default` when the host's resolvers listen only on loopback. */
   readonly dnsRelay?: string | undefined
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
   readonly registryAuthority?: string | undefined
@@ -47,9 +48,9 @@ export interface LinuxNodeHostOptions {
 export type LinuxNodePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
 export const logDirDefault = '/var/log'
-const pluginDirsDefault = ['/usr/lib/cni', '/opt/cni/bin']
+const pluginDirsDefault = ['/usr/lib/cni', '/usr/libexec/cni', '/opt/cni/bin']
 
-/** Opens the machine over its directory. @throws Error that says what is missing */
+/** @throws Error if a prerequisite is missing */
 export async function createLinuxNodeHost(
   platform: LinuxNodePlatform,
   options: LinuxNodeHostOptions,
@@ -58,13 +59,17 @@ export async function createLinuxNodeHost(
   const { rootDir, logDir = logDirDefault } = options
   checkPrograms(files, options.runtime ?? 'runc')
   files.makeDirectory(rootDir, { mode: 0o711 })
+  if (isOnOverlayfs(rootDir))
+    throw new Error(
+      `cannot run containers from ${rootDir}: it is on overlayfs, which cannot be nested; use a directory on a volume (docker run -v)`,
+    )
   const facts = await machineFacts(platform, rootDir)
   const runtime = await openLinuxRuntime({
     clock,
     processes,
     files,
     log,
-    cgroups: openCgroups(files),
+    cgroups: openCgroups(files, log),
     rootDir,
     logDir,
     runtimes: runtimesOf(options),
@@ -115,19 +120,21 @@ export function linuxMachineOf(
   }
 }
 
-/** The usual runtime has its own name as well. Each further one keeps its state beside it, by its handler. */
+/**
+ * The default runtime is also a handler under its own name. Each other handler has its own state directory.
+ */
 function runtimesOf(options: LinuxNodeHostOptions): RuntimePrograms {
   const { runtime = 'runc', runtimeRoot = '/run/runc', runtimeHandlers = {} } = options
-  const usual = { program: runtime, root: runtimeRoot }
+  const defaultRuntime = { program: runtime, root: runtimeRoot }
   const others = Object.entries(runtimeHandlers).map(([handler, program]) => {
     const root = `${runtimeRoot.slice(0, runtimeRoot.lastIndexOf('/'))}/skedia-${handler}`
     return [handler, { program, root }] as const
   })
   const name = runtime.slice(runtime.lastIndexOf('/') + 1)
-  return { [name]: usual, ...Object.fromEntries(others), '': usual }
+  return { [name]: defaultRuntime, ...Object.fromEntries(others), '': defaultRuntime }
 }
 
-/** What is run here, and the Debian package that has it. */
+/** Required programs and their Debian packages. */
 const programs: Readonly<Record<string, string>> = {
   perl: 'perl-base',
   mount: 'mount',
@@ -140,11 +147,11 @@ const programDirs = ['/usr/sbin', '/usr/bin', '/sbin', '/bin', '/usr/local/sbin'
 
 /** @throws Error that names every missing program and its package */
 function checkPrograms(files: Files, runtime: string): void {
-  const isThere = (name: string) =>
+  const isInstalled = (name: string) =>
     name.startsWith('/')
       ? files.exists(name)
       : programDirs.some((directory) => files.exists(`${directory}/${name}`))
-  const missing = Object.entries({ ...programs, [runtime]: runtime }).filter(([name]) => !isThere(name))
+  const missing = Object.entries({ ...programs, [runtime]: runtime }).filter(([name]) => !isInstalled(name))
   if (missing.length === 0) return
   const names = missing.map(([name]) => name).join(', ')
   const packages = [...new Set(missing.map(([, owner]) => owner))].join(' ')
@@ -153,7 +160,7 @@ function checkPrograms(files: Files, runtime: string): void {
   )
 }
 
-/** One file per pod, replaced whole. */
+/** Stores one file per pod, replaced atomically. */
 export function createFileCheckpoints(files: Files, directory: string): PodCheckpoints {
   files.makeDirectory(directory, { mode: 0o700 })
   const saved = new Map<string, string>()

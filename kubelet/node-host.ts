@@ -1,6 +1,6 @@
 /**
- * The machine below a kubelet, as one bundle of powers. It outlives the kubelet: whoever starts a second
- * kubelet on the same host finds the same containers. Bodies: `createLinuxNodeHost`, `createCriNodeHost`,
+ * Everything that the kubelet needs from its machine. This state outlives the kubelet: a restarted kubelet
+ * finds the same containers. Implemented by `createLinuxNodeHost`, `createCriNodeHost` and
  * `createFakeNodeHost`.
  */
 import type { Pod } from '../api/types.ts'
@@ -12,14 +12,14 @@ import type { CsiHost } from './csi/csi-host.ts'
 import type { VolumeHost } from './volumes/volume-host.ts'
 import type { HugePagePool } from './huge-pages.ts'
 
-/** The pods that this node was last told to run, for a kubelet that starts while no apiserver answers. */
+/** The last known pod specs, used when the kubelet starts while the apiserver is unreachable. */
 export interface PodCheckpoints {
   load(): Promise<readonly Pod[]>
   save(pod: Pod): Promise<void>
   remove(podUid: string): Promise<void>
 }
 
-/** What the machine has, as Kubernetes counts it. */
+/** The source of the Node's `capacity` and `nodeInfo`. */
 export interface MachineFacts {
   readonly cpuMillis: number
   readonly memoryBytes: number
@@ -35,17 +35,17 @@ export interface MachineFacts {
   readonly hasAppArmor: boolean
 }
 
-/** Present use, for node conditions and images' clean-up. */
+/** Current usage, for node conditions and image garbage collection. */
 export interface MachineUsage {
   readonly memoryAvailableBytes: number
   readonly diskAvailableBytes: number
   readonly diskCapacityBytes: number
-  /** Files that its disk can still take, and in all. */
+  /** Free and total inodes. */
   readonly filesAvailable: number
   readonly filesCapacity: number
   readonly processesAvailable: number
   readonly processesCapacity: number
-  /** Processor time of everything on the machine since it started. */
+  /** CPU time used by the whole machine since boot. */
   readonly cpuNanoseconds: number
 }
 
@@ -55,13 +55,13 @@ export interface NodeHost<Runtime = OciRuntime | RemoteRuntime> {
   readonly network: PodNetwork
   readonly volumes: VolumeHost
   readonly storage: StorageHost
-  /** Undefined where storage drivers cannot register. */
+  /** Undefined if the host does not support CSI. */
   readonly csi: CsiHost | undefined
   readonly checkpoints: PodCheckpoints
   facts(): Promise<MachineFacts>
   usage(): Promise<MachineUsage>
   /** The node's /etc/resolv.conf, for pods with dnsPolicy Default. */
   resolvConf(): string
-  /** The node's /etc/hosts, for pods on its network. */
+  /** The node's /etc/hosts, for `hostNetwork` pods. */
   hosts(): string
 }

@@ -1,8 +1,8 @@
 /**
- * Pod networks by CNI plugins on Linux. A sandbox is two namespaces (network, IPC) held by bind mounts, so
- * it costs no process: `unshare --net=<file>` makes them, the plugins put an interface into the first.
+ * Pod networking with CNI plugins. A sandbox is a set of namespaces pinned by bind mounts, so it needs no
+ * pause process. `unshare` creates them, and the plugins add an interface.
  *
- * The plugins run in the network namespace of this very process: the node's.
+ * The plugins run in the kubelet's network namespace, which is the node's.
  * Source: CNI spec 1.0.0; plugins `bridge`, `host-local`, `portmap`.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -22,13 +22,13 @@ export interface CniNetworkOptions {
   readonly processes: Processes
   readonly network: Network
   readonly rootDir: string
-  /** Directories with plugins, the first that has one wins. */
+  /** Searched in order. */
   readonly pluginDirs: readonly string[]
-  /** One range, or one per IP family with a comma. */
+  /** One CIDR per IP family, comma-separated. */
   readonly podCidr: string
   readonly bridge: string
   readonly mtu: number | undefined
-  /** Connects to a port of 127.0.0.1 in the network namespace that a file holds. */
+  /** Connects to 127.0.0.1 inside the network namespace at `networkPath`. */
   readonly connectInside: (networkPath: string, port: number) => PodConnection
 }
 
@@ -40,7 +40,7 @@ interface StoredSandbox {
   readonly createdAtMs: number
 }
 
-/** What the last plugin answered; passed on to the next one. */
+/** A plugin's result, which is passed to the next plugin in the chain. */
 interface CniResult {
   readonly ips?: readonly { readonly address: string }[]
 }
@@ -49,7 +49,6 @@ const laterFields = { runtimeHandler: '' } as const
 
 const pluginTimeoutMs = 60_000
 
-/** Opens the network over its directory. */
 export function createCniNetwork(options: CniNetworkOptions): PodNetwork {
   return new CniNetwork(options)
 }
@@ -117,7 +116,7 @@ class CniNetwork implements PodNetwork {
       .filter((name) => name.endsWith('.json'))
       .map((name) => this.#read(name.slice(0, -'.json'.length)))
       .filter((stored) => stored !== undefined)
-      .map((stored) => this.#sandboxOf(stored, this.#isWhole(stored, mounts)))
+      .map((stored) => this.#sandboxOf(stored, this.#isIntact(stored, mounts)))
   }
 
   async get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }> {
@@ -168,14 +167,14 @@ class CniNetwork implements PodNetwork {
     if (!this.#files.exists(path)) return undefined
     try {
       const stored = JSON.parse(this.#files.readText(path)) as StoredSandbox // unsafe: only this class writes the file
-      // What a sandbox of an older release does not say.
+      // Sandboxes stored by earlier releases lack some fields.
       return { ...stored, request: { ...laterFields, ...stored.request } }
     } catch {
       return undefined
     }
   }
 
-  #isWhole({ request, ip }: StoredSandbox, mounts: ReadonlySet<string>): boolean {
+  #isIntact({ request, ip }: StoredSandbox, mounts: ReadonlySet<string>): boolean {
     const isMounted = (path: string): boolean => mounts.has(canonicalPath(this.#files, path))
     if (!request.usesHostIpc && !isMounted(this.#ipcPath(request.id))) return false
     return request.usesHostNetwork || (ip !== '' && isMounted(this.#networkPath(request.id)))
@@ -215,18 +214,18 @@ class CniNetwork implements PodNetwork {
     })
   }
 
-  /** The addresses, in the order of the node's ranges. */
+  /** Returns the pod's IPs in the order of the node's CIDRs. */
   async #attach(request: SandboxRequest): Promise<readonly string[]> {
     const bridged = await this.#call('ADD', 'bridge', request, undefined)
     const addresses = (bridged?.ips ?? []).map(({ address }) => address.replace(/\/.*$/, ''))
-    if (addresses.length === 0) throw new Error('CNI plugin bridge gave no address')
+    if (addresses.length === 0) throw new Error('CNI plugin bridge returned no IP address')
     if (request.hostPorts.length > 0) await this.#call('ADD', 'portmap', request, bridged)
     return addresses
   }
 
   async #detach(request: SandboxRequest): Promise<void> {
     for (const plugin of request.hostPorts.length > 0 ? ['portmap', 'bridge'] : ['bridge']) {
-      // What cannot be taken off is gone with its namespace; an address left over is freed by the next DEL.
+      // Best effort: the interface disappears with the namespace, and a repeated DEL releases the address.
       await this.#call('DEL', plugin, request, undefined).catch(() => undefined)
     }
   }
@@ -253,7 +252,7 @@ class CniNetwork implements PodNetwork {
           CNI_IFNAME: 'eth0',
           CNI_PATH: this.#options.pluginDirs.join(':'),
           CNI_ARGS: `IgnoreUnknown=1;K8S_POD_NAMESPACE=${request.podNamespace};K8S_POD_NAME=${request.podName}`,
-          PATH: '/usr/sbin:/usr/bin:/sbin:/bin',
+          PATH: '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin',
         },
         input: JSON.stringify(this.#configuration(plugin, request, previous)),
         timeoutMs: pluginTimeoutMs,

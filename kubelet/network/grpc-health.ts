@@ -1,6 +1,6 @@
 /**
- * Asks a server how it is by gRPC's health protocol, as probes do.
- * Source: grpc/doc/health-checking.md; kubelet `pkg/probe/grpc/grpc.go` (the messages that people know).
+ * A client for the gRPC health checking protocol, used by probes.
+ * Source: grpc/doc/health-checking.md; the messages follow kubelet `pkg/probe/grpc/grpc.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { GrpcError, grpcCodes } from '../../platform/grpc.ts'
@@ -19,7 +19,7 @@ const connectionSilenceMs = 60_000
 const messageBytesMax = 64 * 1024
 const statuses = ['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'] as const
 
-/** Resolves when the service is SERVING. @throws Error with what is wrong, fit for a probe's event */
+/** Resolves if the service is SERVING. @throws Error with a message for the probe's event */
 export async function checkHealth(network: Network, request: HealthRequest): Promise<void> {
   const { host, port, service, timeoutMs, signal } = request
   const channel = network.grpcChannel({
@@ -57,7 +57,7 @@ function failureText(error: GrpcError, timeoutMs: number): string {
 function healthRequest(service: string): Uint8Array {
   const name = new TextEncoder().encode(service)
   if (name.length === 0) return new Uint8Array()
-  // A service's name of more than 127 bytes needs a second byte for its length.
+  // The length is a varint: it takes two bytes above 127.
   const length = name.length < 128 ? [name.length] : [(name.length & 0x7f) | 0x80, name.length >> 7]
   return Uint8Array.from([0x0a, ...length, ...name])
 }

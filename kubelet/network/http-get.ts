@@ -1,4 +1,4 @@
-/** One HTTP GET as probes make it: redirects to the same host are followed, certificates not checked. */
+/** The HTTP GET of probes and hooks. It follows same-host redirects and does not verify certificates. */
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { HttpClient, Network } from '../../platform/network.ts'
 import type { PodHttpRequest } from './pod-network.ts'
@@ -31,7 +31,7 @@ async function follow(client: HttpClient, request: PodHttpRequest, signal: Abort
     if (response.status >= 300 && response.status < 400 && location !== undefined) {
       const next = new URL(location, url)
       response.body.cancel()
-      // Another host is none of the probe's business: the answer counts as it is.
+      // A redirect to another host is not followed; its own status is the result.
       if (next.hostname !== new URL(url).hostname) return { status: response.status, body: '' }
       url = next.toString()
       continue

@@ -1,23 +1,23 @@
 /**
- * A pod's network, as the kubelet sees it: namespaces that exist without a process, and an address in
- * them. `network/cni` makes them on Linux; the fake host counts addresses.
+ * The interface for pod sandboxes and for connections to pods. Implemented by `cni-network.ts`,
+ * `cri-sandboxes.ts` and the fake node host.
  */
 import type { HealthRequest } from './grpc-health.ts'
 import type { SandboxNamespaces } from '../runtime/oci-runtime.ts'
 
-/** What a pod's containers share. It lives from before the first container until after the last. */
+/** The namespaces and IPs that a pod's containers share. It outlives the containers. */
 export interface Sandbox {
   readonly id: string
   readonly podUid: string
   readonly podNamespace: string
   readonly podName: string
-  /** Empty for pods on the host's network: theirs is the node's. */
+  /** Empty for `hostNetwork` pods, which use the node's IP. */
   readonly ip: string
-  /** Its address of the other IP family, on nodes with two. */
+  /** The secondary IP on a dual-stack node. */
   readonly otherIp?: string | undefined
   readonly createdAtMs: number
   readonly namespaces: SandboxNamespaces
-  /** False when its namespaces are gone (the machine was restarted): its containers are gone too. */
+  /** False if the namespaces, and therefore the containers, are gone, for example after a reboot. */
   readonly isReady: boolean
 }
 
@@ -37,7 +37,7 @@ export interface SandboxRequest {
     readonly hostIP: string
   }[]
   /**
-   * These five are for runtimes whose sandbox is a process; the others find them in each container's spec.
+   * The next five fields are for CRI runtimes. The built-in runtime reads them from each container's spec.
    */
   readonly hostname: string
   readonly cgroupParent: string
@@ -47,21 +47,21 @@ export interface SandboxRequest {
 }
 
 export interface PodNetwork {
-  /** Undefined when pods can get addresses; else what is missing, fit for the node's Ready condition. */
+  /** Why the network is not ready, for the node's Ready condition; undefined if it is ready. */
   problem(): string | undefined
-  /** @throws Error that says which plugin failed and how; nothing is left behind then */
+  /** @throws Error naming the failed plugin, after cleaning up */
   setUp(request: SandboxRequest): Promise<Sandbox>
-  /** Frees address and namespaces. Idempotent. */
+  /** Releases the IPs and namespaces. Idempotent. */
   tearDown(sandboxId: string): Promise<void>
   list(): Promise<readonly Sandbox[]>
-  /** Whether its process has died, where a sandbox has one. */
+  /** Whether the sandbox's pause process has exited, if it has one. */
   hasEnded?(sandboxId: string): boolean
-  /** One HTTP GET to a pod, as probes and hooks make it. @throws NetworkError, DeadlineExceeded */
+  /** Sends a probe's or hook's HTTP GET. @throws NetworkError, DeadlineExceeded */
   get(request: PodHttpRequest): Promise<{ readonly status: number; readonly body: string }>
-  /** Resolves when a pod's server says by gRPC that it serves. @throws Error fit for a probe's event */
+  /** Runs a gRPC health check. @throws Error with a message for the probe's event */
   checkHealth(request: HealthRequest): Promise<void>
   /**
-   * Opens a TCP connection to a pod; with `inside` also to a program that listens on its loopback alone.
+   * Opens a TCP connection to a pod. With `inside`, it falls back to the pod's loopback interface.
    * @throws Error
    */
   dial(target: {

@@ -9,7 +9,7 @@ const { clock, network } = createNodePlatform({ component: 'test', logLevel: 'er
 const { signal } = new AbortController()
 const address = { host: '127.0.0.1', port: 0 }
 
-t.test('an HTTPS probe takes whatever certificate the container has', async (t) => {
+t.test('an HTTPS probe accepts any certificate', async (t) => {
   const authority = await createCa({ commonName: 'made by the container' })
   const leaf = await issueCertificate(authority, { commonName: 'elsewhere', usages: ['server'] })
   const listener = await network.listenHttp({
@@ -23,7 +23,7 @@ t.test('an HTTPS probe takes whatever certificate the container has', async (t) 
   await listener.close()
 })
 
-t.test('a gRPC server serves, serves not, or knows nothing of health', async (t) => {
+t.test('a gRPC probe distinguishes serving, not serving and unimplemented', async (t) => {
   const asked: string[] = []
   const listener = await network.listenClients({
     address,

@@ -205,12 +205,37 @@ export class RuntimeError extends Error {
   }
 }
 
-export interface ContainerUse {
+export interface ContainerStats {
   readonly memoryBytes: number
   /** Without cached files that nobody has read for a while. */
   readonly workingSetBytes: number
   readonly cpuNanoseconds: number
   readonly processes: number
+  // The following are absent when the runtime does not report them.
+  readonly rssBytes?: number | undefined
+  readonly cacheBytes?: number
+  readonly swapBytes?: number
+  readonly pageFaults?: number | undefined
+  readonly majorPageFaults?: number | undefined
+  readonly cfs?: Readonly<Record<'periods' | 'throttledPeriods' | 'throttledNanoseconds', number>>
+  readonly blockDevices?: readonly BlockDeviceStats[]
+  /** The interfaces of the pod's network namespace. */
+  readonly interfaces?: readonly InterfaceStats[]
+}
+
+export interface BlockDeviceStats {
+  /** `major:minor` */
+  readonly device: string
+  readonly reads: number
+  readonly writes: number
+  readonly readBytes: number
+  readonly writeBytes: number
+}
+
+export interface InterfaceStats {
+  readonly name: string
+  readonly receive: Readonly<Record<'bytes' | 'packets' | 'errors' | 'dropped', number>>
+  readonly transmit: InterfaceStats['receive']
 }
 
 export interface RuntimeInfo {
@@ -264,7 +289,7 @@ interface ContainerRuntime {
   /** Calls back after the log grew or the container ended. */
   watchLog(id: string, onChange: () => void): { close(): void }
   /** What the container has used, where known. */
-  usage(id: string): Promise<ContainerUse | undefined>
+  usage(id: string): Promise<ContainerStats | undefined>
   /** Where on the disk lies what it has written outside of volumes: its layer and its logs. */
   writablePaths(id: string): readonly string[]
   /** The size of its layer, where that is not among those paths because the runtime measures it. */

@@ -142,7 +142,7 @@ export class LinuxVolumeHost implements VolumeHost {
     const { podUid, container, index, volumePath, subPath } = options
     if (subPath.startsWith('/')) throw new Error(`subPath "${subPath}" must not be an absolute path`)
     if (subPath.split('/').includes('..')) throw new Error(`subPath "${subPath}" must not contain ".."`)
-    const opened = openInside(volumePath, subPath, { makesMissing: true, outward: 'refuse' })
+    const opened = openInside(volumePath, subPath, { createsMissing: true, onEscape: 'refuse' })
     try {
       const target = `${this.#root}/${podUid}/subpaths/${container}/${index}`
       await unmountUnder({ files: this.#files, processes: this.#processes }, target)

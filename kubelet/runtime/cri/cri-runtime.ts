@@ -18,7 +18,7 @@ import {
   type ContainerRecord,
   type ContainerResources,
   type ContainerSpec,
-  type ContainerUse,
+  type ContainerStats,
   execOutputMax,
   type ExecResult,
   type GroupResources,
@@ -230,7 +230,7 @@ export class CriRuntime implements RemoteRuntime {
   }
 
   /** The CRI does not count a container's processes. */
-  async usage(id: string): Promise<ContainerUse | undefined> {
+  async usage(id: string): Promise<ContainerStats | undefined> {
     const entry = this.#entries.get(id)
     if (entry?.record.state !== 'running') return undefined
     // A container that has just ended has no figures, and runtimes say so by errors of any code.

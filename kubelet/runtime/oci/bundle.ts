@@ -1,11 +1,11 @@
 /**
- * A container's OCI bundle on disk: the image's layers below a writable one, and `config.json`. The layers
- * are only read; what the container writes goes into `upper`, which is thrown away at its end.
+ * Builds a container's OCI bundle: an overlayfs root filesystem and `config.json`. The image layers are
+ * read-only. Writes go to `upper`, which is deleted when the container exits.
  */
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import type { ContainerMount, ContainerSpec } from '../oci-runtime.ts'
-import { capabilitiesOf, type NodeRights } from './capabilities.ts'
+import { capabilitiesOf, type NodePrivileges } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'
 import { configJson } from './config-json.ts'
 import { writeJson } from './container-directory.ts'
@@ -18,7 +18,7 @@ export interface BundlePlatform {
   readonly files: Files
   readonly processes: Processes
   readonly cgroups: Cgroups
-  readonly rights: NodeRights
+  readonly privileges: NodePrivileges
   readonly rootDir: string
   readonly architecture: string
 }
@@ -27,19 +27,19 @@ const mountTimeoutMs = 120_000
 const accountsBytesMax = 1_000_000
 
 /**
- * Fills `directory`. Gives what the node cannot do as it was asked, in sentences for events.
- * @throws Error when a user is not in the image or a mount fails
+ * Creates the bundle in `directory`. Returns warnings about settings that the node cannot honor.
+ * @throws Error if the user does not exist in the image or a mount fails
  */
 export async function makeBundle(
   platform: BundlePlatform,
   spec: ContainerSpec,
-  place: { readonly directory: string; readonly cgroupsPath: string },
+  paths: { readonly directory: string; readonly cgroupsPath: string },
 ): Promise<readonly string[]> {
-  const { files, cgroups, rights } = platform
-  const { directory, cgroupsPath } = place
+  const { files, cgroups, privileges } = platform
+  const { directory, cgroupsPath } = paths
   if (spec.cdiDevices.length > 0)
     throw new Error(
-      `a device plugin asks for the CDI device ${spec.cdiDevices[0]}, which needs a CRI runtime; have the plugin name device files`,
+      `a device plugin requested the CDI device ${spec.cdiDevices[0]}, which requires a CRI runtime; configure the plugin to return device paths`,
     )
   const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
@@ -57,9 +57,8 @@ export async function makeBundle(
   files.chmod(terminationFile, 0o666)
   if (spec.hasStdin) files.makeFifo(`${directory}/stdin`)
   const imageVolumes = await makeImageVolumes(platform, spec, directory)
-  const { granted, missing } = capabilitiesOf(spec.security, rights.capabilities)
-  const wantedScore = spec.resources.oomScoreAdj
-  const oomScoreAdj = Math.max(wantedScore, rights.oomScoreAdjMin)
+  const { granted, missing } = capabilitiesOf(spec.security, privileges.capabilities)
+  const oomScoreAdj = Math.max(spec.resources.oomScoreAdj, privileges.oomScoreAdjMin)
   const config = configJson(
     { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits },
     {
@@ -85,59 +84,64 @@ export async function makeBundle(
     },
   )
   writeJson(files, `${directory}/config.json`, config)
-  return [
-    ...(missing.length === 0
-      ? []
-      : [`the node's root has no ${missing.join(', ')}: the container runs without`]),
-    ...(oomScoreAdj === wantedScore
-      ? []
-      : [
-          `the node's root may not lower the out-of-memory score (no CAP_SYS_RESOURCE): it is ${oomScoreAdj} instead of ${wantedScore}`,
-        ]),
-    ...(hugePageLimits.length === 0 && spec.hugePageLimits.some(({ limit }) => limit > 0)
-      ? ['the node has no hugetlb controller: huge pages are limited in volumes alone']
-      : []),
-    ...(spec.security.appArmor === 'runtime-default'
-      ? ['the node has no default AppArmor profile: the container runs without one']
-      : []),
-  ]
+  return warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
 }
 
-/** Nothing happens when it is not mounted. */
-export async function unmountRoot(
-  { files, processes }: Pick<BundlePlatform, 'files' | 'processes'>,
-  directory: string,
-): Promise<void> {
-  const rootfs = `${directory}/rootfs`
-  if (!files.exists(rootfs)) return
-  await processes.run({
-    command: 'umount',
-    args: ['-l', rootfs],
-    timeoutMs: mountTimeoutMs,
-    allowFailure: true,
-  })
+function warningsOf(
+  spec: ContainerSpec,
+  applied: {
+    readonly missing: readonly string[]
+    readonly oomScoreAdj: number
+    readonly hasHugePageLimits: boolean
+  },
+): readonly string[] {
+  const { missing, oomScoreAdj, hasHugePageLimits } = applied
+  const warnings: string[] = []
+  if (missing.length > 0)
+    warnings.push(`cannot grant capabilities that the kubelet lacks: ${missing.join(', ')}`)
+  if (oomScoreAdj !== spec.resources.oomScoreAdj)
+    warnings.push(
+      `oom_score_adj is ${oomScoreAdj} instead of ${spec.resources.oomScoreAdj} because the kubelet lacks CAP_SYS_RESOURCE`,
+    )
+  if (!hasHugePageLimits && spec.hugePageLimits.some(({ limit }) => limit > 0))
+    warnings.push('the node has no hugetlb controller: huge page limits apply only to volumes')
+  if (spec.security.appArmor === 'runtime-default')
+    warnings.push('the node has no default AppArmor profile: the container runs unconfined')
+  return warnings
 }
 
 async function mountRoot(processes: Processes, spec: ContainerSpec, directory: string): Promise<string> {
   const rootfs = `${directory}/rootfs`
-  // The kernel takes the highest layer first, and at most a page of options: hence the short names.
+  // overlayfs lists the top layer first. Mount options must fit in one page, so the paths are relative.
   const [top = ''] = spec.layers
   const parent = top.slice(0, top.lastIndexOf('/'))
   const names = spec.layers.map((layer) =>
     layer.startsWith(`${parent}/`) ? layer.slice(parent.length + 1) : layer,
   )
-  const lower = names.reverse().join(':')
-  const data = `lowerdir=${lower},upperdir=${directory}/upper,workdir=${directory}/work`
+  // overlayfs rejects a repeated layer. The topmost occurrence shadows the others anyway.
+  const lower = [...new Set(names.reverse())].join(':')
+  const escaped = directory.replace(/[,:\\]/g, '\\$&')
+  const data = `lowerdir=${lower},upperdir=${escaped}/upper,workdir=${escaped}/work`
   await processes.run({
-    command: 'mount',
-    args: ['-t', 'overlay', `skedia-${spec.id.slice(0, 12)}`, '-o', data, rootfs],
+    // util-linux 2.39 and later default to fsconfig(2), which limits an option to 256 bytes.
+    command: 'env',
+    args: [
+      'LIBMOUNT_FORCE_MOUNT2=always',
+      'mount',
+      '-t',
+      'overlay',
+      `skedia-${spec.id.slice(0, 12)}`,
+      '-o',
+      data,
+      rootfs,
+    ],
     cwd: parent,
     timeoutMs: mountTimeoutMs,
   })
   return rootfs
 }
 
-/** Each starts with what the image has at its place, owner and mode included. */
+/** Each volume starts as a copy of the image's directory, including ownership and modes. */
 async function makeImageVolumes(
   { files, processes }: BundlePlatform,
   spec: ContainerSpec,
@@ -147,7 +151,7 @@ async function makeImageVolumes(
   for (const [index, destination] of spec.imageVolumes.entries()) {
     const source = `${directory}/volumes/${index}`
     files.makeDirectory(source)
-    const original = openOrNothing(`${directory}/rootfs`, destination)
+    const original = tryOpen(`${directory}/rootfs`, destination)
     if (original?.type === 'directory') {
       const args = ['--archive', '--no-target-directory', '--', `${original.path}/.`, source]
       await processes.run({ command: 'cp', args, timeoutMs: mountTimeoutMs }).finally(original.close)
@@ -157,19 +161,17 @@ async function makeImageVolumes(
   return mounts
 }
 
-function openOrNothing(rootfs: string, path: string): OpenedPath | undefined {
+function tryOpen(rootfs: string, path: string): OpenedPath | undefined {
   try {
-    return openInside(rootfs, path, { makesMissing: false, outward: 'rebase' })
+    return openInside(rootfs, path, { createsMissing: false, onEscape: 'rebase' })
   } catch {
     return undefined
   }
 }
 
-/**
- * A small file of the image, its links followed as the container would follow them; empty when there is none.
- */
+/** Reads a small file from the image, resolving symlinks within it. Returns '' if the file is missing. */
 function imageText(rootfs: string, path: string): string {
-  const opened = openOrNothing(rootfs, path)
+  const opened = tryOpen(rootfs, path)
   try {
     return opened?.readText(accountsBytesMax) ?? ''
   } finally {

@@ -1,7 +1,7 @@
 /**
- * Which rights a container's processes get, given what the kubelet itself has: root in a container or in a
- * small virtual machine often lacks some, and cannot hand on what it does not have.
- * Source: capabilities(7), linux/capability.h (the order is the numbers); defaults as containerd's.
+ * Computes a container's capabilities. The kubelet can only grant those that it has, and root in a container
+ * or a microVM often lacks some.
+ * Source: capabilities(7); `names` is indexed as in linux/capability.h; the defaults are containerd's.
  */
 import type { Files } from '../../../platform/files.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
@@ -17,16 +17,16 @@ const defaults: ReadonlySet<string> = new Set(
     .map((name) => `CAP_${name}`),
 )
 
-/** What this process may hand on to containers. */
-export interface NodeRights {
-  /** `CAP_…`, by number. */
+/** The privileges that the kubelet can grant to containers. */
+export interface NodePrivileges {
+  /** `CAP_…` names in numeric order. */
   readonly capabilities: readonly string[]
-  /** The lowest out-of-memory score that it may give a process. */
+  /** The lowest `oom_score_adj` that the kubelet can set. */
   readonly oomScoreAdjMin: number
 }
 
-/** Of this very process. */
-export function nodeRights(files: Files): NodeRights {
+/** Reads the privileges of the current process. */
+export function nodePrivileges(files: Files): NodePrivileges {
   const [, mask = ''] = /^CapEff:\s*([0-9a-f]+)$/m.exec(files.readText('/proc/self/status')) ?? []
   const bits = BigInt(`0x${mask || '0'}`)
   const capabilities = names.filter((_, number) => (bits >> BigInt(number)) & 1n)
@@ -35,14 +35,14 @@ export function nodeRights(files: Files): NodeRights {
   return { capabilities, oomScoreAdjMin: mayLowerScore ? -1000 : own }
 }
 
-/**
- * The bounding set: the defaults, less what is dropped, plus what is added; `ALL` means all that the node
- * has.
- */
+/** Applies `add` and `drop` to the default bounding set. `ALL` means every available capability. */
 export function capabilitiesOf(
   security: ContainerSecurity,
   available: readonly string[],
-): { readonly granted: readonly string[] /** Asked for by name. */; readonly missing: readonly string[] } {
+): {
+  readonly granted: readonly string[] /** Requested but unavailable. */
+  readonly missing: readonly string[]
+} {
   if (security.isPrivileged) return { granted: available, missing: [] }
   const added = security.addedCapabilities.map(fullName)
   const dropped = security.droppedCapabilities.map(fullName)

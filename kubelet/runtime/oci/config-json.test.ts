@@ -103,7 +103,7 @@ function config(more: Partial<ContainerSpec> = {}, own: Partial<BundleFacts> = {
 const namespaces = (made: Config) =>
   made.linux.namespaces.map(({ type, path }) => (path === undefined ? type : `${type}=${path}`))
 
-t.test("a container joins its pod's network and IPC, and has mount, UTS and PID of its own", async (t) => {
+t.test("a container shares the pod's network and IPC namespaces, but not mount, UTS or PID", async (t) => {
   t.same(namespaces(config()), ['mount', 'uts', 'pid', 'ipc=/ipc', 'network=/net'])
 })
 
@@ -112,19 +112,19 @@ t.test('containers that share their processes join one PID namespace', async (t)
   t.same(namespaces(config({ namespaces: shared })), ['mount', 'uts', 'pid=/pause', 'ipc'])
 })
 
-t.test("a pod on the host's namespaces joins none", async (t) => {
+t.test('hostNetwork, hostIPC and hostPID omit their namespaces', async (t) => {
   t.same(namespaces(config({ namespaces: { usesHostIpc: true, usesHostPid: true, runtimeHandler: '' } })), [
     'mount',
     'uts',
   ])
 })
 
-t.test('with cgroup v2 the container sees only its own group', async (t) => {
+t.test('with cgroup v2 a container has a cgroup namespace', async (t) => {
   t.ok(namespaces(config({}, { cgroupVersion: 2 })).includes('cgroup'))
   t.notOk(namespaces(config()).includes('cgroup'))
 })
 
-t.test("limits are the kernel's; swap is none beyond the memory limit", async (t) => {
+t.test('limits are applied, and swap is disabled', async (t) => {
   const resources = {
     cpuShares: 256,
     cpuPeriodUs: 100_000,
@@ -142,7 +142,7 @@ t.test("limits are the kernel's; swap is none beyond the memory limit", async (t
   t.same(Object.keys(config().linux.resources).sort(), ['cpu', 'devices'])
 })
 
-t.test('another user than root has no capability in effect', async (t) => {
+t.test('a non-root user has no effective capabilities', async (t) => {
   t.same(Object.keys(config({}, { user: { uid: 5, gid: 5, additionalGids: [] } }).process.capabilities), [
     'bounding',
   ])
@@ -156,7 +156,7 @@ t.test('privileged: nothing masked, all devices, /sys writable', async (t) => {
   t.ok(made.mounts.find(({ destination }) => destination === '/sys')?.options.includes('rw'))
 })
 
-t.test('a read-only root and no escalation are passed on', async (t) => {
+t.test('readOnlyRootFilesystem, allowPrivilegeEscalation and seccomp are applied', async (t) => {
   const made = config({
     security: {
       ...security,
@@ -172,7 +172,7 @@ t.test('a read-only root and no escalation are passed on', async (t) => {
 })
 
 t.test(
-  "mounts: outer before inner, the pod's own instead of the system's, the last word at its place",
+  'mounts are ordered parent first, override the defaults, and include the termination log',
   async (t) => {
     const mounts = ['/data/inner', '/data', '/sys/fs/cgroup'].map((destination) => ({
       type: 'bind' as const,
@@ -189,6 +189,10 @@ t.test(
   },
 )
 
-t.test('environment, directory and score are as given', async (t) => {
+t.test('environment, working directory and oom_score_adj are applied', async (t) => {
   t.match(config().process, { args: ['run'], env: ['A=b'], cwd: '/', oomScoreAdj: 7 })
+})
+
+t.test('with cgroup v2 an OOM kill takes down the whole container', async (t) => {
+  t.same(config({}, { cgroupVersion: 2 }).linux.resources['unified'], { 'memory.oom.group': '1' })
 })

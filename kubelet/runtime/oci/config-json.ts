@@ -1,27 +1,27 @@
 /**
- * A container's `config.json`. Pure: a spec and what is known of the machine in, an OCI runtime-spec 1.0
- * document out.
+ * Generates a container's `config.json` (OCI runtime-spec 1.0). Pure.
  *
- * Source: OCI runtime-spec config.md and config-linux.md; defaults as containerd's `oci.WithDefaultSpec`.
+ * Source: OCI runtime-spec config.md and config-linux.md; the defaults follow containerd's
+ * `oci.WithDefaultSpec`.
  */
 import type { ContainerMount, ContainerResources, ContainerSpec } from '../oci-runtime.ts'
 import type { OciDevice } from './host-devices.ts'
 
-/** What the spec leaves to the machine. */
+/** The inputs that depend on the host. */
 export interface BundleFacts {
   /** Absolute path of the mounted root file system. */
   readonly rootfs: string
-  /** Path below every controller's mount: `/skedia/n1/kubepods/pod…/…`. */
+  /** Relative to the cgroup mount: `/skedia/n1/kubepods/pod…/…`. */
   readonly cgroupsPath: string
   readonly cgroupVersion: 1 | 2
   readonly user: ResolvedUser
-  /** Host path of the file that takes the container's last word. */
+  /** Host path of the termination message file. */
   readonly terminationFile: string
-  /** True when the pod shares `/dev/shm` by a mount of its own. */
+  /** True if the spec already mounts `/dev/shm`. */
   readonly hasSharedMemoryMount: boolean
   /** The bounding set of the container's processes. */
   readonly capabilities: readonly string[]
-  /** Beyond those that every container has. */
+  /** In addition to the runtime's default devices. */
   readonly devices: readonly OciDevice[]
   readonly oomScoreAdj: number
   /** `linux.seccomp`; undefined: every system call is allowed. */
@@ -55,10 +55,10 @@ export const readonlyPaths = [
   '/proc/sysrq-trigger',
 ] as const
 
-/** The document. Stable: the same input gives the same text. */
+/** The output is deterministic. */
 export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<string, unknown>> {
   const { security } = spec
-  // Of two devices at one path the later one counts.
+  // The last device at a path wins.
   const devices = new Map(facts.devices.map(({ access: _access, ...device }) => [device.path, device]))
   return {
     ociVersion: '1.0.2',
@@ -90,7 +90,7 @@ function processOf(spec: ContainerSpec, facts: BundleFacts): Readonly<Record<str
     args: spec.arguments,
     env: spec.environment.map(({ name, value }) => `${name}=${value}`),
     cwd: spec.workingDirectory === '' ? '/' : spec.workingDirectory,
-    // Another user than root gets none in effect, only the bound up to which setuid programs may go.
+    // A non-root user gets only the bounding set, which limits what setuid programs can gain.
     capabilities: isRoot
       ? { bounding: capabilities, effective: capabilities, permitted: capabilities }
       : { bounding: capabilities },
@@ -198,7 +198,10 @@ function mountOf(mount: ContainerMount): OciMount {
   }
 }
 
-function resourcesOf(spec: ContainerSpec, { devices }: BundleFacts): Readonly<Record<string, unknown>> {
+function resourcesOf(
+  spec: ContainerSpec,
+  { devices, cgroupVersion }: BundleFacts,
+): Readonly<Record<string, unknown>> {
   const { isPrivileged } = spec.security
   const granted = isPrivileged
     ? []
@@ -207,6 +210,8 @@ function resourcesOf(spec: ContainerSpec, { devices }: BundleFacts): Readonly<Re
     devices: [{ allow: isPrivileged, access: 'rwm' }, ...granted],
     ...(spec.hugePageLimits.length === 0 ? {} : { hugepageLimits: spec.hugePageLimits }),
     ...groupLimits(spec.resources),
+    // An OOM kill takes down the whole container, so that it restarts (`singleProcessOOMKill: false`).
+    ...(cgroupVersion === 2 ? { unified: { 'memory.oom.group': '1' } } : {}),
   }
 }
 

@@ -1,17 +1,17 @@
 /**
- * What is kept on disk about one container, so that any later kubelet knows it: a record written before the
- * container exists, then one small file per step.
+ * The on-disk state of a container, from which a restarted kubelet recovers it. The record is written first,
+ * followed by one small file per lifecycle step.
  *
- *     containers/<id>/record.json   who it is, before anything else
- *                     config.json   the OCI bundle, rootfs/, upper/, work/
+ *     containers/<id>/record.json   identity and owner
+ *                     config.json   the OCI bundle, with rootfs/, upper/ and work/
  *                     shim.json     pid of the shim, written by the shim before it runs the runtime
- *                     process.json  ids of container and shim, once created
- *                     started       wall clock milliseconds, once started
- *                     ended.json    exit code and last words, once settled
- *     exits/<id>                    written by the shim when the container ends
+ *                     process.json  pids of the container and the shim, once created
+ *                     started       start time in Unix milliseconds
+ *                     ended.json    exit code and termination message
+ *     exits/<id>                    written by the shim when the container exits
  */
 import type { Files } from '../../../platform/files.ts'
-import type { ContainerOwner } from '../oci-runtime.ts'
+import type { ContainerOwner, ContainerRecord } from '../oci-runtime.ts'
 
 export interface StoredRecord {
   readonly version: 1
@@ -22,9 +22,9 @@ export interface StoredRecord {
   readonly logPath: string
   readonly fallsBackToLogs: boolean
   readonly hasTty?: boolean
-  /** Of the RuntimeClass; the usual one when absent. */
+  /** The RuntimeClass handler; absent for the default runtime. */
   readonly handler?: string
-  /** For ending it without a kubelet. Records of release 0.1.0 have neither. */
+  /** This and `stopSignal` allow stopping the container without a kubelet. Absent in 0.1.0 records. */
   readonly runtime?: { readonly program: string; readonly root: string }
   readonly stopSignal?: string | undefined
 }
@@ -38,7 +38,7 @@ export interface StoredProcess {
 
 export interface StoredEnd {
   readonly exitCode: number
-  /** Its first process was never started. */
+  /** The container failed to start. */
   readonly reason?: 'StartError'
   readonly finishedAtMs: number
   readonly wasOomKilled: boolean
@@ -46,7 +46,7 @@ export interface StoredEnd {
   readonly terminationMessage: string
 }
 
-/** Everything that the files of one container say. */
+/** The contents of a container's state files. */
 export interface StoredContainer {
   readonly record: StoredRecord
   readonly process: StoredProcess | undefined
@@ -54,7 +54,7 @@ export interface StoredContainer {
   readonly end: StoredEnd | undefined
 }
 
-/** Reads a container's files; undefined when its record is missing or torn (a crash while it was made). */
+/** Returns undefined if the record is missing or corrupt, as after a crash during creation. */
 export function readContainer(files: Files, directory: string): StoredContainer | undefined {
   const record = readJson<StoredRecord>(files, `${directory}/record.json`)
   if (record?.version !== 1) return undefined
@@ -71,12 +71,33 @@ export function writeJson(files: Files, path: string, value: unknown): void {
   files.write(path, `${JSON.stringify(value)}\n`)
 }
 
-/** Our own file, written by `writeJson` in one step: its shape is trusted, a torn one is as good as none. */
+/** Reads a file that Skedia wrote, without validating its shape. A corrupt file counts as missing. */
 export function readJson<T>(files: Files, path: string): T | undefined {
   if (!files.exists(path)) return undefined
   try {
     return JSON.parse(files.readText(path)) as T // unsafe: only this code writes the file
   } catch {
     return undefined
+  }
+}
+
+export function toContainerRecord(stored: StoredContainer): ContainerRecord {
+  const { record, startedAtMs, end } = stored
+  const known = {
+    ...record.owner,
+    id: record.id,
+    createdAtMs: record.createdAtMs,
+    ...(startedAtMs === undefined ? {} : { startedAtMs }),
+  }
+  if (end === undefined) return { ...known, state: startedAtMs === undefined ? 'created' : 'running' }
+  return {
+    ...known,
+    state: 'exited',
+    exitCode: end.exitCode,
+    finishedAtMs: end.finishedAtMs,
+    wasOomKilled: end.wasOomKilled,
+    isExitUnknown: end.isExitUnknown,
+    hasNotStarted: end.reason === 'StartError',
+    ...(end.terminationMessage === '' ? {} : { terminationMessage: end.terminationMessage }),
   }
 }

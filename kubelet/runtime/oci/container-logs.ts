@@ -1,15 +1,14 @@
 /**
- * What containers say, in CRI's log format: one directory per pod, one file per attempt. The shims write;
- * here it is read, put aside when it grows long, taken away, and shown where log collectors look for it.
+ * Container logs in the CRI format: one directory per pod and one file per attempt. The shims write them.
+ * This module reads, rotates and deletes them, and creates the symlinks that log collectors expect.
  *
  *     <rootDir>/logs/<namespace>_<pod>_<uid>/<container>/<attempt>.log
  *     <rootDir>/log-names/<pod>_<namespace>_<container>-<id>.log   → /var/log/pods/…
  *     /var/log/pods/<namespace>_<pod>_<uid>                        → <rootDir>/logs/…
  *     /var/log/containers/<pod>_<namespace>_<container>-<id>.log   → /var/log/pods/…
  *
- * A machine may have several nodes and clusters, and one /var/log. There each pod is a link of its own, whose
- * name has the pod's uid, so nobody meets anybody. A pod that mounts /var/log sees its own node's logs there
- * and no others (`views`): a collector on every node reads each line once.
+ * Several nodes and clusters can share one /var/log; the ids in the link names prevent collisions. A pod that
+ * mounts /var/log sees only its own node's logs (`logViews`), so a DaemonSet collects each line once.
  *
  * Source: kubelet `kuberuntime_logs.go`, `legacy.go` (names and links).
  */
@@ -28,11 +27,11 @@ export interface ContainerLogsOptions {
   readonly files: Files
   readonly log: Log
   readonly rootDir: string
-  /** Where the machine has its logs: `/var/log`. */
+  /** The host's log directory: `/var/log`. */
   readonly logDir: string
 }
 
-/** What pods of this node see at a place of the machine's file system, instead of what is there. */
+/** Redirects a hostPath to a per-node directory. */
 export interface NodeView {
   readonly path: string
   readonly source: string
@@ -58,7 +57,7 @@ export class ContainerLogs {
   /** Undefined where the machine's log directory cannot be written. */
   #published: string | undefined
 
-  /** Makes the directories. */
+  /** Creates the log directories. */
   constructor({ files, log, rootDir, logDir }: ContainerLogsOptions) {
     this.#files = files
     this.#directory = `${rootDir}/logs`
@@ -69,7 +68,7 @@ export class ContainerLogs {
       for (const name of ['pods', 'containers']) files.makeDirectory(`${logDir}/${name}`)
       this.#published = logDir
     } catch (error) {
-      log.warn("containers' logs are not shown in the machine's log directory", { error: messageOf(error) })
+      log.warn("cannot link container logs into the host's log directory", { error: messageOf(error) })
     }
   }
 
@@ -81,7 +80,7 @@ export class ContainerLogs {
     return `${this.directoryOf(owner)}/${owner.containerName}/${owner.attempt}.log`
   }
 
-  /** Makes room for a container's log, and the names by which others find it. */
+  /** Creates the directory and the symlinks for a container's log. */
   open({ id, owner, logPath }: LoggedContainer): void {
     this.#files.makeDirectory(logPath.slice(0, logPath.lastIndexOf('/')))
     const pod = podName(owner)
@@ -93,7 +92,7 @@ export class ContainerLogs {
     this.#files.symlink(target, `${this.#published}/containers/${name}`)
   }
 
-  /** Bytes from a position on; none at the present end. */
+  /** Returns no bytes at the end of the file. */
   read(path: string, position: number, lengthMax: number): Uint8Array {
     if (!this.#files.exists(path)) return new Uint8Array()
     return this.#files.readBytes(path, { position, length: lengthMax })
@@ -103,7 +102,7 @@ export class ContainerLogs {
     return this.#files.stat(path)?.sizeBytes ?? 0
   }
 
-  /** Puts a long log aside, in the place of the one before. True: its writer must open the file again. */
+  /** Rotates an oversized log, keeping one old file. Returns true if the writer must reopen it. */
   rotate(path: string): boolean {
     if (this.length(path) < logBytesMax) return false
     this.#files.rename(path, `${path}.1`)

@@ -1,7 +1,6 @@
 /**
- * A process in a container with live streams, by `runc exec`. Bytes, not lines, so it speaks to
- * `node:child_process` itself. A terminal is made by `script` (bsdutils), which gives runc the pty that it
- * insists on; its size is set on that pty by `stty`.
+ * Streaming exec through `runc exec`. It needs raw bytes, so it uses `node:child_process` directly. With a
+ * TTY, script(1) provides the pty that runc requires, and stty(1) resizes it.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import { readdirSync, readFileSync } from 'node:fs'
@@ -19,7 +18,6 @@ export interface ExecCommand {
 
 type Chunk = { readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array }
 
-/** Starts the process. */
 export function openExecSession(processes: Processes, options: ExecCommand): ExecSession {
   const child = start(options)
   const chunks = new ChunkPump(child)
@@ -48,6 +46,15 @@ export function openExecSession(processes: Processes, options: ExecCommand): Exe
   }
 }
 
+/** A terminal session has no stderr, so the error goes to stdout. */
+const runInTerminal = `
+command -v script >/dev/null || {
+  printf 'exec with a TTY needs script(1) on the node: install util-linux-script or bsdutils\\r\\n'
+  exit 127
+}
+export SHELL=/bin/sh TERM=xterm
+exec script --quiet --flush --return --command "$1" /dev/null`
+
 function start(options: ExecCommand): ChildProcess {
   const { runtime, runtimeRoot, id, command, hasTty, hasStdin } = options
   const args = [
@@ -61,10 +68,7 @@ function start(options: ExecCommand): ChildProcess {
   const stdin = hasStdin || hasTty ? 'pipe' : 'ignore'
   if (!hasTty) return spawn(runtime, args, { stdio: [stdin, 'pipe', 'pipe'] })
   const line = [runtime, ...args].map(quote).join(' ')
-  return spawn('script', ['--quiet', '--flush', '--return', '--command', line, '/dev/null'], {
-    stdio: ['pipe', 'pipe', 'pipe'],
-    env: { PATH: '/usr/sbin:/usr/bin:/sbin:/bin', SHELL: '/bin/sh', TERM: 'xterm' },
-  })
+  return spawn('sh', ['-c', runInTerminal, 'sh', line], { stdio: ['pipe', 'pipe', 'pipe'] })
 }
 
 function quote(text: string): string {
@@ -76,7 +80,7 @@ function terminalOf(scriptPid: number): string | undefined {
   try {
     for (const child of childrenOf(scriptPid)) return `/proc/${child}/fd/0`
   } catch {
-    return undefined // it has just ended
+    return undefined // the process has exited
   }
   return undefined
 }
@@ -88,7 +92,7 @@ function childrenOf(pid: number): readonly string[] {
     .filter(Boolean)
 }
 
-/** Both outputs in order of arrival; holds the child back while nobody reads. */
+/** Merges stdout and stderr in arrival order, with backpressure. */
 class ChunkPump {
   readonly #chunks: Chunk[] = []
   readonly #child: ChildProcess
@@ -104,7 +108,7 @@ class ChunkPump {
       source.on('data', (bytes: Uint8Array) => this.#push({ stream: name, bytes: new Uint8Array(bytes) }))
       source.once('close', () => this.#closeOne())
     }
-    child.stdin?.on('error', () => {}) // the process closed its input: it says the rest by exiting
+    child.stdin?.on('error', () => {}) // EPIPE: the exit code reports any failure
   }
 
   read(): Promise<Chunk | undefined> {

@@ -1,4 +1,4 @@
-/** Writing to a container's standard input without ever blocking this process. */
+/** Non-blocking writes to a container's stdin. */
 import { closeSync, constants, openSync, writeSync } from 'node:fs'
 import { type Clock, sleep } from '../../../platform/clock.ts'
 import { RuntimeError } from '../oci-runtime.ts'
@@ -6,7 +6,7 @@ import { RuntimeError } from '../oci-runtime.ts'
 const retryMs = 20
 const timeoutMs = 30_000
 
-/** Resolves when the pipe has taken the bytes. @throws RuntimeError when nobody reads for 30 s */
+/** Resolves when all bytes are in the pipe. @throws RuntimeError if the container does not read for 30 s */
 export async function writeFifo(clock: Clock, path: string, bytes: Uint8Array): Promise<void> {
   const fd = openSync(path, constants.O_WRONLY | constants.O_NONBLOCK)
   try {

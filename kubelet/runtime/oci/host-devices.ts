@@ -1,6 +1,6 @@
 /**
- * The machine's devices: all for privileged containers, single ones for those that were given them.
- * Source: containerd `oci.WithHostDevices`, which leaves out what a container has of its own.
+ * Lists host devices: all of them for privileged containers, or those allocated to a container.
+ * Source: containerd `oci.WithHostDevices`, which skips the devices that each container has its own copy of.
  */
 import { lstatSync, readdirSync, realpathSync } from 'node:fs'
 import type { ContainerDevice } from '../oci-runtime.ts'
@@ -14,7 +14,7 @@ export interface OciDevice {
   readonly fileMode: number
   readonly uid: number
   readonly gid: number
-  /** What the devices controller allows, where the container is not privileged. */
+  /** The devices cgroup permissions of an unprivileged container. */
   readonly access?: string
 }
 
@@ -28,7 +28,7 @@ const ownOfContainers: ReadonlySet<string> = new Set([
   '.udev',
 ])
 
-/** All below a directory, `/dev`. One that vanishes meanwhile is left out. */
+/** Lists devices recursively, skipping any that disappear during the scan. */
 export function hostDevices(directory: string): readonly OciDevice[] {
   return readdirSync(directory, { withFileTypes: true })
     .filter((entry) => !ownOfContainers.has(entry.name))
@@ -39,16 +39,16 @@ export function hostDevices(directory: string): readonly OciDevice[] {
     })
 }
 
-/** The devices at a host path, as the container shall see them. @throws Error when there is none */
+/** Maps the devices at a host path to their container paths. @throws Error if there are none */
 export function grantedDevices({
   hostPath,
   containerPath,
   permissions,
 }: ContainerDevice): readonly OciDevice[] {
   const real = realpathSync(hostPath)
-  // Only the machine's own directories count: in a volume, a pod may have made any device file.
+  // Only directories under /dev are expanded, because a pod can create arbitrary device nodes in a volume.
   const found = real.startsWith('/dev/') && lstatSync(real).isDirectory() ? hostDevices(real) : deviceAt(real)
-  if (found.length === 0) throw new Error(`${hostPath} is no device`)
+  if (found.length === 0) throw new Error(`${hostPath} is not a device`)
   return found.map((device) => ({
     ...device,
     path: `${containerPath}${device.path.slice(real.length)}`,
@@ -66,7 +66,7 @@ export function deviceAt(path: string): readonly OciDevice[] {
   ]
 }
 
-/** As glibc packs them: 12 bits of major and 20 of minor, in four pieces. */
+/** Decodes glibc's `dev_t`, which interleaves a 12-bit major and a 20-bit minor number. */
 function numbersOf(device: number): { readonly major: number; readonly minor: number } {
   const packed = BigInt(device)
   const major = ((packed >> 8n) & 0xfffn) | ((packed >> 32n) & 0xfffff000n)

@@ -1,7 +1,6 @@
 /**
- * Who a container runs as: numbers stand for themselves, names are looked up in the image's own
- * /etc/passwd and /etc/group. Pure.
- * Source: OCI image-spec config.md, "User"; Kubernetes' SecurityContext overrides come in as numbers.
+ * Resolves a container's uid and gids. Names are looked up in the image's /etc/passwd and /etc/group. Pure.
+ * Source: OCI image-spec config.md, "User". SecurityContext overrides are always numeric.
  */
 import type { ResolvedUser } from './config-json.ts'
 
@@ -11,9 +10,9 @@ export interface UserRequest {
   /** Overrides the group. */
   readonly group: number | undefined
   readonly supplementalGroups: readonly number[]
-  /** The groups of which the image makes the user a member are left out. */
+  /** Ignore the user's memberships in the image's /etc/group. */
   readonly isStrict?: boolean
-  /** Texts of the image's files; empty when it has none. */
+  /** The contents of the image's files; empty if they are missing. */
   readonly passwd: string
   readonly groups: string
 }
@@ -26,7 +25,7 @@ export function resolveUser(request: UserRequest): ResolvedUser {
   const entry = entries.find((fields) => (byNumber ? fields[2] === userPart : fields[0] === userPart))
   if (userPart !== '' && !byNumber && entry === undefined) {
     throw new Error(
-      `unable to find user ${userPart}: no matching entries in the image's /etc/passwd; name a numeric runAsUser`,
+      `unable to find user ${userPart}: no matching entries in the image's /etc/passwd; set a numeric runAsUser`,
     )
   }
   const uid = userPart === '' ? 0 : byNumber ? Number(userPart) : Number(entry?.[2])

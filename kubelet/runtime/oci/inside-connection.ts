@@ -1,16 +1,13 @@
 /**
- * A connection to a program that listens on a pod's own loopback, which no address outside reaches: `nc` in
- * the pod's network namespace, its standard streams for the bytes. Each such connection costs a process.
+ * Connects to a server that listens only on a pod's loopback interface, by running `nc` in the pod's network
+ * namespace. Each connection uses one process.
  */
 import { type ChildProcess, spawn } from 'node:child_process'
 import type { PodConnection } from '../../network/pod-network.ts'
 
 const connectSeconds = 10
 
-/**
- * Connects to a port of 127.0.0.1 in the namespace that a file holds. Resolves at once: whether somebody
- * listens shows when reading. @throws Error from `read` when `nc` failed
- */
+/** Returns immediately. If the connection fails, `read` throws. */
 export function connectInside(networkPath: string, port: number): PodConnection {
   const args = [
     `--net=${networkPath}`,
@@ -24,7 +21,7 @@ export function connectInside(networkPath: string, port: number): PodConnection 
   const child = spawn('nsenter', args, { stdio: ['pipe', 'pipe', 'pipe'] })
   const { stdin, stdout } = child
   const problem = problemOf(child)
-  // A write to a process that has ended: `read` tells why.
+  // EPIPE: `read` reports the cause.
   stdin.on('error', () => {})
   const chunks = stdout[Symbol.asyncIterator]()
   return {
@@ -45,14 +42,14 @@ export function connectInside(networkPath: string, port: number): PodConnection 
   }
 }
 
-/** What `nc` complained of, once it has ended; undefined when it went well or was ended from here. */
+/** Waits for `nc` to exit and returns its error output; undefined if it succeeded or was cancelled. */
 async function problemOf(child: ChildProcess): Promise<string | undefined> {
-  let complaint = ''
+  let stderr = ''
   child.stderr?.on('data', (bytes: Buffer) => {
-    complaint = (complaint + bytes.toString()).slice(-1000)
+    stderr = (stderr + bytes.toString()).slice(-1000)
   })
   return await new Promise((resolve) => {
     child.once('error', (error) => resolve(`nsenter could not be started: ${error.message}`))
-    child.once('close', (code) => resolve(code === null || code === 0 ? undefined : complaint.trim()))
+    child.once('close', (code) => resolve(code === null || code === 0 ? undefined : stderr.trim()))
   })
 }

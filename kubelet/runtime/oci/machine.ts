@@ -1,4 +1,4 @@
-/** What the machine has and how much of it is free, from /proc and a few files. */
+/** Reads the machine's capacity and usage from /proc, /sys and /etc. */
 import { statfsSync } from 'node:fs'
 import { arch, availableParallelism } from 'node:os'
 import type { Files } from '../../../platform/files.ts'
@@ -7,7 +7,7 @@ import type { MachineFacts, MachineUsage } from '../../node-host.ts'
 
 type MachinePlatform = { readonly files: Files; readonly processes: Processes }
 
-/** Node's architecture names as images have them. */
+/** Maps Node.js architecture names to OCI's. */
 const architectures: Readonly<Record<string, string>> = {
   x64: 'amd64',
   arm64: 'arm64',
@@ -16,9 +16,15 @@ const architectures: Readonly<Record<string, string>> = {
   ppc64: 'ppc64le',
 }
 
-/** `amd64`, `arm64` of this machine. */
+/** The OCI architecture name, such as `amd64` or `arm64`. */
 export function machineArchitecture(): string {
   return architectures[arch()] ?? arch()
+}
+
+const overlayfsMagic = 0x794c7630
+
+export function isOnOverlayfs(directory: string): boolean {
+  return statfsSync(directory).type === overlayfsMagic
 }
 
 /** Has a directory for each size, such as `hugepages-2048kB`. */
@@ -47,7 +53,7 @@ export async function machineFacts({ files }: MachinePlatform, directory: string
   }
 }
 
-/** USER_HZ is 100 on every Linux that matters. */
+/** USER_HZ is 100 on all supported architectures. */
 const nanosecondsPerTick = 10_000_000
 
 export async function machineUsage({ files }: MachinePlatform, directory: string): Promise<MachineUsage> {

@@ -1,11 +1,10 @@
 /**
- * Opens a path below a directory that others write to, without ever leaving it. Whoever may write there can
- * put links in the way and change them at any moment, so no path is looked at first and used later: each
- * step is opened below the one before it, links are read and walked here, and what comes out is an open file
- * that no later change can turn into another one.
+ * Opens a path within an untrusted directory without escaping it. A container can swap in symlinks at any
+ * time, so checking a path before using it would be a race. Instead, each component is opened relative to its
+ * parent, symlinks are resolved here, and the result is a file descriptor.
  *
- * `/proc/self/fd/<n>/<name>` is Node's way to say `openat(n, name)`: the kernel goes straight to the open
- * directory. Source: kubelet `volume/util/subpath/subpath_linux.go` (CVE-2017-1002101, CVE-2021-25741).
+ * Node has no `openat(n, name)`; `/proc/self/fd/<n>/<name>` is equivalent.
+ * Source: kubelet `volume/util/subpath/subpath_linux.go` (CVE-2017-1002101, CVE-2021-25741).
  */
 import {
   chmodSync,
@@ -19,27 +18,27 @@ import {
 } from 'node:fs'
 import { pid } from 'node:process'
 
-/** Linux' O_PATH, which Node does not name: a handle for the place, not for its content. */
+/** Linux's O_PATH, for which Node has no constant. */
 const pathOnly = 0o10000000
 const linksMax = 40
 
 export interface OpenedPath {
-  /** Leads to the opened place from any process of this machine, until `close`. */
+  /** A /proc path to the descriptor, which other processes can use until `close`. */
   readonly path: string
   readonly type: 'directory' | 'file' | 'other'
-  /** Its content, when it is a file of at most so many bytes; else empty. */
+  /** Returns '' unless this is a regular file of at most `sizeMax` bytes. */
   readText(sizeMax: number): string
   close(): void
 }
 
 export interface OpenInsideOptions {
-  /** Directories that are missing are made, with the mode of `root`. Else a missing one is an error. */
-  readonly makesMissing: boolean
-  /** An absolute link, or one that climbs out: refused, or followed as if `root` were `/` (chroot). */
-  readonly outward: 'refuse' | 'rebase'
+  /** Create missing directories with the mode of `root`, instead of failing. */
+  readonly createsMissing: boolean
+  /** Whether an absolute or escaping symlink is rejected, or resolved as if `root` were `/`. */
+  readonly onEscape: 'refuse' | 'rebase'
 }
 
-/** @throws Error when the path leads out of `root`; Node's error with its code when something is missing */
+/** @throws Error if the path escapes `root`, or ENOENT if a component is missing */
 export function openInside(root: string, path: string, options: OpenInsideOptions): OpenedPath {
   const opened = [openSync(root, pathOnly | constants.O_DIRECTORY)]
   const close = () => {
@@ -49,11 +48,11 @@ export function openInside(root: string, path: string, options: OpenInsideOption
     walk(opened, path, options)
     const descriptor = opened.at(-1) ?? -1
     const stat = fstatSync(descriptor)
-    const place = `/proc/${pid}/fd/${descriptor}`
+    const entryPath = `/proc/${pid}/fd/${descriptor}`
     return {
-      path: place,
+      path: entryPath,
       type: stat.isDirectory() ? 'directory' : stat.isFile() ? 'file' : 'other',
-      readText: (sizeMax) => (stat.isFile() && stat.size <= sizeMax ? readFileSync(place, 'utf8') : ''),
+      readText: (sizeMax) => (stat.isFile() && stat.size <= sizeMax ? readFileSync(entryPath, 'utf8') : ''),
       close,
     }
   } catch (error) {
@@ -62,21 +61,21 @@ export function openInside(root: string, path: string, options: OpenInsideOption
   }
 }
 
-/** Leaves in `opened` the root and every step below it. */
-function walk(opened: number[], path: string, { makesMissing, outward }: OpenInsideOptions): void {
-  const makeMode = makesMissing ? fstatSync(opened[0] ?? -1).mode & 0o7777 : undefined
-  const leadsOut = (target: string) => new Error(`"${path}" leads out of its volume, to ${target}`)
+/** Pushes a descriptor for each path component onto `opened`, which starts with the root. */
+function walk(opened: number[], path: string, { createsMissing, onEscape }: OpenInsideOptions): void {
+  const makeMode = createsMissing ? fstatSync(opened[0] ?? -1).mode & 0o7777 : undefined
+  const leadsOut = (target: string) => new Error(`"${path}" escapes its volume through ${target}`)
   const pending = path.split('/').reverse()
   let linkCount = 0
   for (let name = pending.pop(); name !== undefined; name = pending.pop()) {
     if (name === '' || name === '.') continue
     if (name === '..') {
       if (opened.length > 1) closeSync(opened.pop() ?? -1)
-      else if (outward === 'refuse') throw leadsOut('its parent')
+      else if (onEscape === 'refuse') throw leadsOut('its parent')
       continue
     }
-    const place = `/proc/self/fd/${opened.at(-1)}/${name}`
-    const descriptor = openStep(place, makeMode)
+    const entryPath = `/proc/self/fd/${opened.at(-1)}/${name}`
+    const descriptor = openStep(entryPath, makeMode)
     if (!fstatSync(descriptor).isSymbolicLink()) {
       opened.push(descriptor)
       continue
@@ -84,31 +83,31 @@ function walk(opened: number[], path: string, { makesMissing, outward }: OpenIns
     closeSync(descriptor)
     linkCount += 1
     if (linkCount > linksMax) throw new Error(`"${path}" goes through more than ${linksMax} links`)
-    const target = readlinkSync(place)
+    const target = readlinkSync(entryPath)
     if (target.startsWith('/')) {
-      if (outward === 'refuse') throw leadsOut(target)
+      if (onEscape === 'refuse') throw leadsOut(target)
       for (const left of opened.splice(1)) closeSync(left)
     }
     pending.push(...target.split('/').reverse())
   }
 }
 
-/** Opens one name without following it, and makes a directory of that name when it may. */
-function openStep(place: string, makeMode: number | undefined): number {
+/** Opens one component without following symlinks. With `makeMode`, creates it as a directory if missing. */
+function openStep(entryPath: string, makeMode: number | undefined): number {
   try {
-    return openSync(place, pathOnly | constants.O_NOFOLLOW)
+    return openSync(entryPath, pathOnly | constants.O_NOFOLLOW)
   } catch (error) {
     if (makeMode === undefined || codeOf(error) !== 'ENOENT') throw error
   }
   try {
-    mkdirSync(place, makeMode)
+    mkdirSync(entryPath, makeMode)
   } catch (error) {
-    // Somebody was quicker: it is opened as whatever it is.
+    // If it was created concurrently, open whatever is there.
     if (codeOf(error) !== 'EEXIST') throw error
-    return openSync(place, pathOnly | constants.O_NOFOLLOW)
+    return openSync(entryPath, pathOnly | constants.O_NOFOLLOW)
   }
-  const descriptor = openSync(place, pathOnly | constants.O_NOFOLLOW)
-  // `mkdir` has left out what the umask forbids.
+  const descriptor = openSync(entryPath, pathOnly | constants.O_NOFOLLOW)
+  // `mkdir` applied the umask.
   if (fstatSync(descriptor).isDirectory()) chmodSync(`/proc/self/fd/${descriptor}`, makeMode)
   return descriptor
 }

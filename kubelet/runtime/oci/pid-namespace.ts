@@ -1,14 +1,13 @@
 /**
- * One PID namespace for all containers of a pod (`shareProcessNamespace`). Such a namespace lives as long as
- * its first process, which therefore belongs to no container: it does nothing but take in the orphans of the
- * others.
+ * The shared PID namespace of a pod (`shareProcessNamespace`). A PID namespace lasts as long as its PID 1, so
+ * a pause process outside all containers holds it and reaps orphans.
  *
- * Containers see it as process 1, and those that may trace processes can reach what it has: so it has
- * nothing. It is in the pod's network and IPC namespaces, its file system is empty, its program lies on a
- * read-only mount, and it is nobody.
+ * A container that may ptrace can take over PID 1, so the pause process has no privileges. It runs as
+ * `nobody` in the pod's network and IPC namespaces, with an empty root and its executable on a read-only
+ * mount.
  *
- *     pause/<pod uid>    `<pid> <start ticks>`, so that any later kubelet finds it
- *     pause/root         where its empty file system is mounted, in its own namespace only
+ *     pause/<pod uid>    `<pid> <start ticks>`, for a restarted kubelet
+ *     pause/root         the mount point of the empty root, within the pause process's mount namespace
  */
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
@@ -16,28 +15,27 @@ import type { SandboxNamespaces } from '../oci-runtime.ts'
 
 export interface PidNamespaces {
   /**
-   * The path of a pod's namespace, made when it has none. `join` moves a process into the pod's control
-   * group.
+   * Returns the path of the pod's namespace, creating it if needed. `join` adds a pid to the pod's cgroup.
    */
   open(
     podUid: string,
     namespaces: Pick<SandboxNamespaces, 'networkPath' | 'ipcPath'>,
     join: (pid: number) => void,
   ): Promise<string>
-  /** Ends what lives in it. Idempotent. */
+  /** Kills every process in the namespace. Idempotent. */
   close(podUid: string): void
 }
 
 /**
- * Numbers of mount, pivot_root, umount2, setsid, setresgid, setresuid, close, unshare and setns, for which
- * Perl has no words.
+ * System calls that Perl has no built-in for: mount, pivot_root, umount2, setsid, setresgid, setresuid,
+ * close, unshare and setns.
  */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
   amd64: [165, 155, 166, 112, 119, 117, 3, 272, 308],
   arm64: [40, 41, 39, 157, 149, 147, 57, 97, 268],
 }
 
-/** Makes the namespaces; its child is the first process in them. */
+/** Creates the namespaces and forks the pause process into them. */
 const program = String.raw`
 my ($next, $root, $network, $ipc, @calls) = @ARGV;
 my ($mount, $unshare, $setns) = map { $_ + 0 } @calls[0, 7, 8];
@@ -60,7 +58,7 @@ if ($pid) { print "pid $pid\n"; exit 0; }
 exec($perl, '-e', $next, $root, @calls);
 `
 
-/** The first process: puts everything away and waits for ever. */
+/** The pause process: drops its privileges and sleeps forever. */
 const pause = String.raw`
 my ($root, @calls) = @ARGV;
 my ($mount, $pivot, $umount, $setsid, $setgid, $setuid, $close) = map { $_ + 0 } @calls;
@@ -87,7 +85,7 @@ select(undef, undef, undef, 86400) while 1;
 
 const startTimeoutMs = 10_000
 
-/** Makes the directory, and no namespace yet. */
+/** Creates the state directory. Namespaces are created on demand. */
 export function createPidNamespaces(options: {
   readonly files: Files
   readonly processes: Processes
@@ -112,7 +110,7 @@ export function createPidNamespaces(options: {
       const { stdout, stderr } = await processes.run({ command: 'perl', args, timeoutMs: startTimeoutMs })
       const pid = Number(/^pid (\d+)$/m.exec(stdout)?.[1] ?? 0)
       if (pid === 0 || !stdout.includes('ready'))
-        throw new Error(`cannot make a PID namespace for the pod: ${stderr.trim()}`)
+        throw new Error(`failed to create the pod's PID namespace: ${stderr.trim()}`)
       files.write(`${directory}/${podUid}`, `${pid} ${processes.find(pid)?.startTicks}`)
       join(pid)
       return `/proc/${pid}/ns/pid`

@@ -18,16 +18,16 @@ const of = (seccomp: Security['seccomp'], capabilities: readonly string[] = [], 
     'amd64',
   )
 
-t.test('a capability brings the system calls that it is for', async (t) => {
+t.test('a capability unblocks its system calls', async (t) => {
   t.match(JSON.stringify(of('runtime-default')), /"mount"/)
   const asAdmin = JSON.stringify(of('runtime-default', ['CAP_SYS_ADMIN']))
   t.notMatch(asAdmin, /"mount"/)
   t.match(asAdmin, /"reboot"/)
-  t.equal(of('runtime-default', [], true), undefined, 'privileged: nothing is refused')
+  t.equal(of('runtime-default', [], true), undefined, 'a privileged container is unconfined')
   t.equal(of('unconfined'), undefined)
 })
 
-t.test("a profile of the node's is read; one that is not there or is none is an error", async (t) => {
+t.test('a Localhost profile is loaded; a missing or invalid one is an error', async (t) => {
   t.same(of({ file: 'profiles/audit.json' }), { defaultAction: 'SCMP_ACT_LOG' })
   t.throws(() => of({ file: 'none.json' }), /not in \/n1\/seccomp or \/var\/lib\/kubelet\/seccomp/)
   t.throws(() => of({ file: 'wrong.json' }), /no defaultAction/)

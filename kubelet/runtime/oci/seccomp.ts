@@ -1,19 +1,18 @@
 /**
- * Which system calls a container may make.
+ * Seccomp profiles.
  *
- * `RuntimeDefault`: what nobody in a container needs and what has broken out of containers is refused,
- * everything else allowed. Smaller than containerd's, which lists what is allowed; as there, a capability
- * brings the calls that it is for. A name that the kernel or libseccomp does not know is ignored by the
- * runtime.
+ * `RuntimeDefault` is a denylist of system calls that containers do not need or that have enabled escapes;
+ * containerd's profile is an allowlist. As in containerd, a capability unblocks the calls that it governs.
+ * The runtime ignores names that libseccomp does not know.
  *
- * `Localhost`: a file of the node, in OCI's form (`linux.seccomp`).
+ * `Localhost` is a file on the node in the format of OCI's `linux.seccomp`.
  *
  * Source: containerd `contrib/seccomp/seccomp_default.go`; kubelet `--seccomp-profile-root`.
  */
 import type { Files } from '../../../platform/files.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 
-/** What a capability allows of what is refused otherwise. */
+/** The system calls that each capability unblocks. */
 const allowedWith: Readonly<Record<string, readonly string[]>> = {
   CAP_BPF: ['bpf'],
   CAP_DAC_READ_SEARCH: ['open_by_handle_at'],
@@ -111,8 +110,8 @@ const refused = [
 ] as const
 
 /**
- * The `linux.seccomp` object, or none. `directories` hold the node's own profiles.
- * @throws Error when one is missing or no JSON
+ * Returns `linux.seccomp`, or undefined if unconfined. Localhost profiles are looked up in `directories`.
+ * @throws Error if the profile is missing or invalid
  */
 export function seccompOf(
   files: Files,
@@ -170,15 +169,12 @@ function runtimeDefault(capabilities: readonly string[], architecture: string): 
   }
 }
 
-/**
- * Where a node's own profiles are: in its directory, or where Kubernetes' documentation tells users to put
- * them.
- */
+/** Localhost profiles are read from the kubelet's directory, then from Kubernetes' default location. */
 export function seccompDirsOf(rootDir: string): readonly string[] {
   return [`${rootDir}/seccomp`, '/var/lib/kubelet/seccomp']
 }
 
-/** The file of a node's own profile. @throws Error when it is in none of the directories */
+/** Finds a Localhost profile. @throws Error if it does not exist */
 export function seccompPathOf(files: Files, directories: readonly string[], name: string): string {
   const path = directories.map((directory) => `${directory}/${name}`).find((one) => files.exists(one))
   if (path !== undefined) return path

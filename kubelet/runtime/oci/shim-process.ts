@@ -1,13 +1,34 @@
-/** Signals a container's shim. A shim is identified by its pid and start time, because pids are reused. */
+/** Starts and signals shims. A shim is identified by its pid and start time, because pids are reused. */
 import { sleep } from '../../../platform/clock.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { Processes } from '../../../platform/processes.ts'
 import { readJson, type StoredProcess } from './container-directory.ts'
+import { runtimeTimeoutMs } from './runc.ts'
+import { createFailure, type ShimOptions, shimArguments } from './shim.ts'
 
 type ShimIdentity = Pick<StoredProcess, 'shimPid' | 'shimStartTicks'>
 
 const exitTimeoutMs = 10_000
 const pollMs = 10
+
+/**
+ * Starts a shim, which creates the container. The container's process waits for `runc start`.
+ * @throws Error with the runtime's message
+ */
+export async function startShim(processes: Processes, options: ShimOptions): Promise<StoredProcess> {
+  const args = shimArguments(options)
+  const result = await processes.run({
+    command: 'perl',
+    args,
+    timeoutMs: runtimeTimeoutMs,
+    allowFailure: true,
+  })
+  const [pid, shimPid] = /^ok (\d+) (\d+)/.exec(result.stdout)?.slice(1).map(Number) ?? []
+  if (pid === undefined || shimPid === undefined)
+    throw new Error(createFailure(result.stderr || `exit ${result.code}`))
+  const ticks = (id: number): number => processes.find(id)?.startTicks ?? 0
+  return { pid, pidStartTicks: ticks(pid), shimPid, shimStartTicks: ticks(shimPid) }
+}
 
 export function isShimAlive(processes: Processes, shim: ShimIdentity): boolean {
   return processes.find(shim.shimPid)?.startTicks === shim.shimStartTicks

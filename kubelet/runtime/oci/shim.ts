@@ -1,35 +1,34 @@
 /**
- * The shim: one small process per container that outlives the kubelet. It is the container's parent (as a
- * subreaper, since `runc create` hands the process over), writes what the container says in CRI's log
- * format, and leaves the exit code in a file whose appearance the kubelet watches.
+ * The shim is a small per-container process that outlives the kubelet. As a subreaper, it becomes the
+ * container's parent when `runc create` exits. It writes the container's output in the CRI log format, and
+ * the exit code to a file that the kubelet watches for.
  *
- * In Perl without modules, because Debian always has it, it can make the two system calls that a shell
- * cannot, and it holds half a megabyte of memory of its own where a Node process holds forty and a waiting
- * `runc run` ten. See docs/decisions.
+ * It is written in core Perl, which Debian always installs and which, unlike a shell, can make raw system
+ * calls. It uses about 0.5 MB of private memory, against 40 MB for Node and 10 MB for `runc run`. See
+ * docs/decisions.
  *
- * Invariants: the exit file is written once, by rename, after the last log line; without an exit file the
- * container lives or its shim was killed.
+ * The exit file is written once, atomically, after the last log line. If there is none, the container is
+ * running or its shim was killed.
  */
 
-/** Numbers of the system calls that Perl has no word for, by machine (`uname -m`). */
+/** System calls that Perl has no built-in for, by architecture. */
 const systemCalls: Readonly<Record<string, readonly number[]>> = {
   // prctl, setsid, clock_gettime, recvmsg
   amd64: [157, 112, 228, 47],
   arm64: [167, 157, 113, 212],
 }
 
-/** The shim's program for this machine. @throws Error on a machine whose system calls it does not know */
+/** Returns the shim's source. @throws Error on an unsupported architecture */
 export function shimProgram(architecture: string): string {
   const calls = systemCalls[architecture]
   if (calls === undefined) {
     throw new Error(
-      `cannot run containers on ${architecture}: the shim knows ${Object.keys(systemCalls).join(', ')}; use --fake-nodes`,
+      `cannot run containers on ${architecture}: the supported architectures are ${Object.keys(systemCalls).join(', ')}; use --fake-nodes`,
     )
   }
   return `my ($nr_prctl, $nr_setsid, $nr_clock, $nr_recvmsg) = (${calls.join(', ')});\n${program}`
 }
 
-/** Where the shim of a container finds and leaves things. */
 export interface ShimOptions {
   readonly program: string
   readonly runtime: string
@@ -40,7 +39,7 @@ export interface ShimOptions {
   readonly exitFile: string
   /** A FIFO to read the container's standard input from, or none. */
   readonly stdin: string | undefined
-  /** Gives the container a terminal: one stream for input and both outputs. */
+  /** Allocate a pty for stdin, stdout and stderr. */
   readonly hasTty: boolean
 }
 
@@ -50,7 +49,7 @@ export function shimArguments(options: ShimOptions): readonly string[] {
   return [program, runtime, runtimeRoot, bundle, id, log, exitFile, stdin ?? '', hasTty ? 'tty' : '']
 }
 
-/** What the shim left at the container's end. */
+/** The contents of an exit file. */
 export interface ShimExit {
   readonly exitCode: number
   readonly finishedAtMs: number
@@ -203,7 +202,7 @@ sub take {
   }
   while (length($text) - $at > $limit) { $lines_out .= "$head P " . substr($text, $at, $limit) . "\n"; $at += $limit; }
   $rest{$key} = substr($text, $at);
-  # A prompt has no end of line, and whoever is attached must see it.
+  # Flush partial lines, so that an attached client sees prompts.
   if ($tty && length $rest{$key}) { $lines_out .= "$head P $rest{$key}\n"; $rest{$key} = ''; }
   put($lines_out);
   return 1;
@@ -218,7 +217,7 @@ sub ready {
   if ($sink && $pending ne '') { vec($writable, fileno($sink), 1) = 1; }
   my $n = select($bits, $writable, undef, $closing ? 0.05 : $timeout);
   if ($n <= 0) {
-    # Nothing is left to read: the input ends. A terminal's ends by a key.
+    # All input is delivered, so close stdin. On a terminal, Ctrl-D does that instead.
     if ($closing && $sink && $pending eq '' && !$tty) { close $sink; undef $sink; }
     $closing = 0 unless $sink && $pending ne '';
     return ();
@@ -239,7 +238,8 @@ sub reap {
 }
 reap();
 until (defined $status) {
-  take($_) for ready(undef);
+  # Perl defers signal handlers, so a signal that arrives just before select does not wake it.
+  take($_) for ready(1);
   reap();
 }
 @done = now() unless @done;
@@ -256,7 +256,7 @@ close $file;
 rename("$exit.new", $exit);
 `
 
-/** The line of runc's log that says why, in the words that users know from containerd. */
+/** Extracts the cause from runc's log and formats it as containerd does. */
 export function createFailure(output: string): string {
   const reasons = [...output.matchAll(/msg="((?:[^"\\]|\\.)*)"/g)].map(
     (match) => match[1]?.replaceAll('\\"', '"') ?? '',

@@ -1,6 +1,7 @@
 /**
- * Asks a node's containers to end after its kubelet has stopped, from what lies in its directory: the preStop
- * command, the stop signal, and the pod's grace. Sidecars come last. Whoever calls this kills what is left.
+ * Gracefully stops a node's containers after its kubelet has exited, using the state on disk. It runs preStop
+ * exec hooks, sends the stop signals, and waits for the grace period. Sidecars stop last. The caller kills
+ * whatever remains.
  */
 import { constants } from 'node:os'
 import type { Pod } from '../../../api/types.ts'
@@ -16,17 +17,17 @@ import { readContainer, readJson, type StoredContainer } from './container-direc
 type ShutdownPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 
 const graceSecondsMax = 60
-/** A container has this long after its signal, also when its hook has used the grace up. */
+/** The minimum time after the stop signal, even if the preStop hook used up the grace period. */
 const signalGraceMs = 2000
 const pollMs = 10
 const signalNumbers: ReadonlyMap<string, number> = new Map(Object.entries(constants.signals))
 
-/** Resolves when each container has ended, has used up its grace, or has turned out not to listen. */
+/** Resolves when every container has exited, run out of grace, or is known to ignore its stop signal. */
 export async function askContainersToEnd(platform: ShutdownPlatform, rootDir: string): Promise<void> {
   const { clock, files } = platform
   const directory = `${rootDir}/containers`
   const all = files.list(directory).flatMap((id) => readContainer(files, `${directory}/${id}`) ?? [])
-  const askPod = async (uid: string): Promise<void> => {
+  const stopPod = async (uid: string): Promise<void> => {
     const pod = readJson<Pod>(files, `${rootDir}/checkpoints/${uid}.json`)
     if (pod === undefined) return
     const deadlineMs = clock.monotonicMs() + Math.min(graceSecondsOf(pod), graceSecondsMax) * 1000
@@ -38,12 +39,12 @@ export async function askContainersToEnd(platform: ShutdownPlatform, rootDir: st
         .map(({ name }) => own.filter(({ record }) => record.owner.containerName === name)),
     ]
     for (const round of rounds)
-      await Promise.all(round.map((container) => ask(platform, pod, container, deadlineMs)))
+      await Promise.all(round.map((container) => stopContainer(platform, pod, container, deadlineMs)))
   }
-  await Promise.all([...new Set(all.map(({ record }) => record.owner.podUid))].map(askPod))
+  await Promise.all([...new Set(all.map(({ record }) => record.owner.podUid))].map(stopPod))
 }
 
-async function ask(
+async function stopContainer(
   { clock, files, log, processes }: ShutdownPlatform,
   pod: Pod,
   { record, process }: StoredContainer,
@@ -57,13 +58,13 @@ async function ask(
     processes
       .run({ command: runtime.program, args: ['--root', runtime.root, ...args], timeoutMs: leftMs() })
       .catch((error: unknown) =>
-        log.warn('a container could not be asked to end', { id, error: messageOf(error) }),
+        log.warn('failed to stop a container gracefully', { id, error: messageOf(error) }),
       )
   const hook = allContainersOf(pod).find(({ name }) => name === owner.containerName)?.lifecycle?.preStop?.exec
     ?.command
   if (hook !== undefined && isAlive()) await run('exec', id, ...hook)
   const signal = signalText(stopSignal)
-  if (!isAlive() || !listensFor(files, process.pid, signalNumbers.get(signal) ?? Number(signal))) return
+  if (!isAlive() || !handlesSignal(files, process.pid, signalNumbers.get(signal) ?? Number(signal))) return
   if (signalNumbers.has(signal)) processes.kill(process.pid, signal)
   else await run('kill', id, signal)
   const endMs = clock.monotonicMs() + leftMs()
@@ -71,15 +72,15 @@ async function ask(
 }
 
 /**
- * By a handler, by blocking it (signalfd), or in sigtimedwait, where inits such as tini wait and no mask
- * shows it.
+ * Whether the process catches the signal, blocks it (signalfd), or is in sigtimedwait. Init programs such as
+ * tini use sigtimedwait, which does not show in the signal masks.
  */
-function listensFor(files: Files, pid: number, signal: number): boolean {
+function handlesSignal(files: Files, pid: number, signal: number): boolean {
   try {
     const masks = files.readText(`/proc/${pid}/status`).matchAll(/^Sig(?:Cgt|Blk):\s*(\w+)$/gm)
     const isInMask = [...masks].some(([, mask]) => ((BigInt(`0x${mask}`) >> BigInt(signal - 1)) & 1n) === 1n)
     return isInMask || files.readText(`/proc/${pid}/wchan`).includes('sigtimedwait')
   } catch {
-    return false // it has ended meanwhile, or the image names no signal that exists
+    return false // the process has exited, or the image's stop signal is invalid
   }
 }

@@ -1,0 +1,221 @@
+/**
+ * Tracks the containers of a node and processes their exits. All state is also on disk (see
+ * `container-directory.ts`), so a restarted kubelet sees the same containers.
+ *
+ * Each exit is processed once: the status is recorded, runc's state and the cgroup are deleted, and the root
+ * filesystem is unmounted. The record and the log remain until the container is removed.
+ */
+import { messageOf } from '../../../platform/assert.ts'
+import { unmountUnder } from '../../../platform/mounts.ts'
+import type { Platform } from '../../../platform/platform.ts'
+import { RuntimeError } from '../oci-runtime.ts'
+import type { Cgroups } from './cgroups.ts'
+import {
+  readContainer,
+  type StoredContainer,
+  type StoredEnd,
+  type StoredProcess,
+  writeJson,
+} from './container-directory.ts'
+import type { ContainerLogs } from './container-logs.ts'
+import { type RuntimePrograms, runc } from './runc.ts'
+import { parseExit } from './shim.ts'
+import { isShimAlive, killShim, signalShim } from './shim-process.ts'
+import { readTerminationMessage } from './termination-message.ts'
+
+export interface ContainerTrackerOptions extends Pick<Platform, 'clock' | 'files' | 'log' | 'processes'> {
+  readonly cgroups: Cgroups
+  readonly rootDir: string
+  readonly runtimes: RuntimePrograms
+}
+
+/** How often running containers are polled, in case a shim was killed and cannot report an exit. */
+const relistMs = 10_000
+
+export class ContainerTracker {
+  readonly #options: ContainerTrackerOptions
+  readonly #logs: ContainerLogs
+  readonly #containers = new Map<string, StoredContainer>()
+  readonly #exitsInFlight = new Map<string, Promise<void>>()
+  readonly #listeners = new Set<(podUid: string) => void>()
+  #watch: { close(): void } | undefined
+  #relist: { cancel(): void } | undefined
+
+  constructor(options: ContainerTrackerOptions, logs: ContainerLogs) {
+    this.#options = options
+    this.#logs = logs
+  }
+
+  /** Loads the existing containers and starts watching for exits. */
+  async open(): Promise<void> {
+    const { files, rootDir } = this.#options
+    const exits = `${rootDir}/exits`
+    for (const path of [`${rootDir}/containers`, exits]) files.makeDirectory(path, { mode: 0o711 })
+    for (const id of files.list(`${rootDir}/containers`)) {
+      const stored = readContainer(files, this.directory(id))
+      if (stored === undefined) await this.discard(id)
+      else this.#containers.set(id, stored)
+    }
+    this.#watch = files.watch(exits, () => {
+      // The watch also fires when the node's directory is deleted.
+      for (const id of files.exists(exits) ? files.list(exits) : []) this.#refreshInBackground(id)
+    })
+    this.#scheduleRelist()
+  }
+
+  async close(): Promise<void> {
+    this.#watch?.close()
+    this.#relist?.cancel()
+    this.#listeners.clear()
+    await Promise.all(this.#exitsInFlight.values())
+  }
+
+  directory(id: string): string {
+    return `${this.#options.rootDir}/containers/${id}`
+  }
+
+  exitFile(id: string): string {
+    return `${this.#options.rootDir}/exits/${id}`
+  }
+
+  find(id: string): StoredContainer | undefined {
+    return this.#containers.get(id)
+  }
+
+  /** @throws RuntimeError if the container does not exist */
+  get(id: string): StoredContainer {
+    const stored = this.#containers.get(id)
+    if (stored === undefined) throw new RuntimeError('E_NO_CONTAINER', `no container ${id} on this node`)
+    return stored
+  }
+
+  list(podUid: string | undefined): readonly StoredContainer[] {
+    return [...this.#containers.values()].filter(
+      ({ record }) => podUid === undefined || record.owner.podUid === podUid,
+    )
+  }
+
+  /** Adds a container or replaces its record. */
+  setRecord(record: StoredContainer['record']): void {
+    const { files } = this.#options
+    const directory = this.directory(record.id)
+    files.makeDirectory(directory)
+    files.chmod(directory, 0o711)
+    writeJson(files, `${directory}/record.json`, record)
+    const created = { process: undefined, startedAtMs: undefined, end: undefined }
+    this.#containers.set(record.id, { ...(this.find(record.id) ?? created), record })
+  }
+
+  setProcess(id: string, process: StoredProcess): void {
+    writeJson(this.#options.files, `${this.directory(id)}/process.json`, process)
+    this.#containers.set(id, { ...this.get(id), process })
+  }
+
+  setStarted(id: string, startedAtMs: number): void {
+    this.#options.files.write(`${this.directory(id)}/started`, String(startedAtMs))
+    this.#containers.set(id, { ...this.get(id), startedAtMs })
+  }
+
+  /** A container that could not be started counts as exited with code 128, like CRI's StartError. */
+  async setStartError(id: string, message: string): Promise<void> {
+    await this.#exitsInFlight.get(id)
+    const end: StoredEnd = {
+      exitCode: 128,
+      reason: 'StartError',
+      finishedAtMs: this.#options.clock.wallMs(),
+      wasOomKilled: false,
+      isExitUnknown: false,
+      terminationMessage: message,
+    }
+    await this.#finalize({ ...this.get(id), end })
+  }
+
+  subscribe(onExit: (podUid: string) => void): { close(): void } {
+    this.#listeners.add(onExit)
+    return { close: () => void this.#listeners.delete(onExit) }
+  }
+
+  /** Processes the container's exit if it has exited. Does not wait for a running container. */
+  async refresh(id: string): Promise<void> {
+    const { files, processes } = this.#options
+    const inFlight = this.#exitsInFlight.get(id)
+    const stored = this.find(id)
+    if (inFlight !== undefined || stored?.process === undefined || stored.end !== undefined) return inFlight
+    const { process } = stored
+    if (!files.exists(this.exitFile(id))) {
+      if (processes.find(process.pid)?.startTicks === process.pidStartTicks) return
+      // The shim has yet to report the exit. One started by an earlier release can miss SIGCHLD.
+      if (isShimAlive(processes, process)) return signalShim(processes, process, 'SIGCHLD')
+    }
+    const exit = this.#processExit(stored).finally(() => this.#exitsInFlight.delete(id))
+    this.#exitsInFlight.set(id, exit)
+    await exit
+  }
+
+  /** Deletes a container in any state, except for its log. */
+  async discard(id: string): Promise<void> {
+    const { cgroups, files } = this.#options
+    const stored = this.find(id)
+    if (stored?.process === undefined) await killShim(this.#options, this.directory(id))
+    // The record is written first. Without one, a runc container with this name is somebody else's.
+    if (stored !== undefined && stored.end === undefined)
+      await runc(this.#options, stored.record.handler, ['delete', '--force', id])
+    await this.#exitsInFlight.get(id)
+    await unmountUnder(this.#options, this.directory(id))
+    if (stored !== undefined) cgroups.remove(stored.record.cgroupsPath)
+    this.#containers.delete(id)
+    files.remove(this.directory(id))
+    files.remove(this.exitFile(id))
+  }
+
+  #scheduleRelist(): void {
+    this.#relist = this.#options.clock.setTimer(relistMs, () => {
+      for (const { record, process, end } of this.#containers.values()) {
+        if (end !== undefined || process === undefined) continue
+        this.#refreshInBackground(record.id)
+        const isRunning = !this.#exitsInFlight.has(record.id)
+        if (isRunning && this.#logs.rotate(record.logPath))
+          signalShim(this.#options.processes, process, 'SIGHUP')
+      }
+      this.#scheduleRelist()
+    })
+  }
+
+  #refreshInBackground(id: string): void {
+    this.refresh(id).catch((error: unknown) =>
+      this.#options.log.error('failed to process a container exit', { id, error: messageOf(error) }),
+    )
+  }
+
+  async #processExit(stored: StoredContainer): Promise<void> {
+    const { cgroups, clock, files } = this.#options
+    const { id, cgroupsPath, createdAtMs, fallsBackToLogs, logPath } = stored.record
+    const exit = files.exists(this.exitFile(id)) ? parseExit(files.readText(this.exitFile(id))) : undefined
+    const exitCode = exit?.exitCode ?? 137
+    const end: StoredEnd = {
+      exitCode,
+      finishedAtMs: exit?.finishedAtMs ?? clock.wallMs(),
+      wasOomKilled: cgroups.oomKills(cgroupsPath) > 0,
+      isExitUnknown: exit === undefined,
+      terminationMessage: readTerminationMessage(files, {
+        path: `${this.directory(id)}/termination`,
+        logPath: fallsBackToLogs && exitCode !== 0 ? logPath : undefined,
+      }),
+    }
+    // A short-lived container can exit before its start time is recorded.
+    await this.#finalize({ ...stored, startedAtMs: stored.startedAtMs ?? createdAtMs, end })
+  }
+
+  /** Records the exit status and frees everything except the record and the log. */
+  async #finalize(stored: StoredContainer): Promise<void> {
+    const { files } = this.#options
+    const { id, handler, owner } = stored.record
+    const directory = this.directory(id)
+    writeJson(files, `${directory}/ended.json`, stored.end)
+    this.#containers.set(id, stored)
+    for (const listener of [...this.#listeners]) listener(owner.podUid)
+    await runc(this.#options, handler, ['delete', '--force', id])
+    await unmountUnder(this.#options, directory)
+    for (const name of ['upper', 'work', 'volumes']) files.remove(`${directory}/${name}`)
+  }
+}
