@@ -10,6 +10,7 @@
  * Source: Kubernetes API concepts (verbs, list, watch); client-go `rest.Request`.
  */
 import type { Resource } from '../api/kind.ts'
+import type { Persisted } from '../api/persisted.ts'
 import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
@@ -105,15 +106,15 @@ export interface WatchStream<T> {
  * One resource in one namespace (or in all, or at cluster scope).
  * @throws ApiError, NetworkError in every call
  */
-export interface ResourceClient<T> {
-  get(name: string, options?: GetOptions): Promise<T>
-  list(options?: ListOptions): Promise<ListResult<T>>
-  watch(options: WatchOptions): Promise<WatchStream<T>>
+export interface ResourceClient<T, Result = T> {
+  get(name: string, options?: GetOptions): Promise<Result>
+  list(options?: ListOptions): Promise<ListResult<Result>>
+  watch(options: WatchOptions): Promise<WatchStream<Result>>
   /** Namespace: the object's own, else the client's. */
-  create(object: T, options?: WriteOptions): Promise<T>
-  update(object: T, options?: WriteOptions): Promise<T>
-  updateStatus(object: T, options?: WriteOptions): Promise<T>
-  patch(name: string, patch: unknown, options: PatchOptions): Promise<T>
+  create(object: T, options?: WriteOptions): Promise<Result>
+  update(object: T, options?: WriteOptions): Promise<Result>
+  updateStatus(object: T, options?: WriteOptions): Promise<Result>
+  patch(name: string, patch: unknown, options: PatchOptions): Promise<Result>
   delete(name: string, options?: DeleteCallOptions): Promise<void>
   deleteCollection(options?: DeleteCallOptions & SelectorOptions): Promise<void>
   getSubresource(name: string, subresource: string, options?: CallOptions): Promise<unknown>
@@ -141,7 +142,7 @@ export interface RawResponse {
 
 export interface ApiClient {
   /** `namespace` undefined: all namespaces, or cluster scope. */
-  resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T>
+  resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T, Persisted<T>>
   /** GET of any path (and query), from the root: the JSON that is there. @throws ApiError, NetworkError */
   read(path: string, options?: CallOptions & { readonly accept?: string }): Promise<unknown>
   /** Any request; HTTP errors come back as responses. @throws NetworkError */

@@ -1,5 +1,6 @@
 /** One informer per collection and selector, shared by all that ask (client-go's SharedInformerFactory). */
 import type { Resource } from '../api/kind.ts'
+import type { Persisted } from '../api/persisted.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { TaskGroup } from '../platform/tasks.ts'
 import type { ApiClient, ApiObject, ClientPlatform, SelectorOptions } from './api-client.ts'
@@ -13,7 +14,7 @@ export interface InformerScope extends SelectorOptions {
 
 export interface Informers {
   /** The shared informer of this collection; made on first use, running once `start` was called. */
-  for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<T>
+  for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   /** Starts every informer, and each that is asked for later. */
   start(): void
   /** Resolves when every informer asked for so far has its first list. @throws the signal's reason */
@@ -40,7 +41,7 @@ export function createInformers(
     for (const waiter of [...waiters]) waiter()
   }
   const create = <T extends ApiObject>(resource: Resource<T>, scope: InformerScope, name: string) => {
-    const cache = new Cache<T>({
+    const cache = new Cache<Persisted<T>>({
       onSynced,
       onHandlerError: (error) =>
         platform.log.error('an informer handler failed', {
@@ -52,14 +53,14 @@ export function createInformers(
     const { namespace, labelSelector, fieldSelector } = scope
     const run = () =>
       tasks.run(`reflector ${name}`, (signal) =>
-        runReflector<T>(
+        runReflector<Persisted<T>>(
           platform,
           {
             name,
             client: client.resource(resource, namespace),
             selectors: { labelSelector, fieldSelector },
             target: cache,
-            resourceVersionOf: (object) => object.metadata.resourceVersion ?? '',
+            resourceVersionOf: (object) => object.metadata.resourceVersion,
           },
           signal,
         ),
@@ -69,11 +70,11 @@ export function createInformers(
     return cache
   }
   return {
-    for: <T extends ApiObject>(resource: Resource<T>, scope: InformerScope = {}): Informer<T> => {
+    for: <T extends ApiObject>(resource: Resource<T>, scope: InformerScope = {}): Informer<Persisted<T>> => {
       const name = scopeName(resource, scope)
       const known = byName.get(name)
       // The name holds group, version and resource, which decide T.
-      if (known !== undefined) return trusted<Informer<T>>(known)
+      if (known !== undefined) return trusted<Informer<Persisted<T>>>(known)
       const cache = create(resource, scope, name)
       byName.set(name, cache)
       return cache

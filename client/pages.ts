@@ -10,7 +10,7 @@ export const pageLimit = 500
  * asked for at once, as client-go's pager does, so that the result is never of two moments.
  */
 export async function listAll<T>(
-  client: Pick<ResourceClient<T>, 'list'>,
+  client: Pick<ResourceClient<unknown, T>, 'list'>,
   options: ListOptions = {},
 ): Promise<ListResult<T>> {
   const items: T[] = []

@@ -27,7 +27,7 @@ export interface ReflectorTarget<T> {
 
 export interface ReflectorOptions<T> {
   readonly name: string
-  readonly client: Pick<ResourceClient<T>, 'list' | 'watch'>
+  readonly client: Pick<ResourceClient<unknown, T>, 'list' | 'watch'>
   readonly selectors: SelectorOptions
   readonly target: ReflectorTarget<T>
   readonly resourceVersionOf: (object: T) => string

@@ -1,5 +1,6 @@
 /** The verbs of one resource as HTTP: paths, queries, bodies. */
 import type { Resource } from '../api/kind.ts'
+import type { Persisted } from '../api/persisted.ts'
 import { defined } from '../platform/assert.ts'
 import type {
   ApiObject,
@@ -79,7 +80,7 @@ function deleteBody(options: DeleteCallOptions): unknown {
 }
 
 /** `object` with the apiVersion and kind that list items leave out. */
-function withType<T extends ApiObject>(resource: Resource<T>, object: T): T {
+function withType<T extends ApiObject>(resource: Resource<unknown>, object: T): T {
   if (object.kind && object.apiVersion) return object
   const apiVersion = resource.group === '' ? resource.version : `${resource.group}/${resource.version}`
   return { ...object, apiVersion, kind: resource.kind }
@@ -90,7 +91,7 @@ async function listPage<T extends ApiObject>(
   resource: Resource<T>,
   namespace: string | undefined,
   options: ListOptions,
-): Promise<ListResult<T>> {
+): Promise<ListResult<Persisted<T>>> {
   const query = formatQuery({
     ...selectorQuery(options),
     resourceVersion: options.resourceVersion,
@@ -100,7 +101,7 @@ async function listPage<T extends ApiObject>(
   })
   const answer = trusted<{
     metadata?: { resourceVersion?: string; continue?: string }
-    items?: readonly T[] | null
+    items?: readonly Persisted<T>[] | null
   }>(
     await transport.json({
       method: 'GET',
@@ -121,7 +122,7 @@ async function openWatch<T extends ApiObject>(
   resource: Resource<T>,
   namespace: string | undefined,
   options: WatchOptions,
-): Promise<WatchStream<T>> {
+): Promise<WatchStream<Persisted<T>>> {
   const timeoutSeconds = options.timeoutSeconds ?? watchTimeoutSecondsDefault
   const query = formatQuery({
     watch: true,
@@ -145,7 +146,7 @@ async function openWatch<T extends ApiObject>(
       options.signal?.removeEventListener('abort', onAbort)
       throw error
     })
-  return watchStream<T>({
+  return watchStream<Persisted<T>>({
     stream: {
       body: stream.body,
       close: () => {
@@ -165,12 +166,12 @@ export function resourceClient<T extends ApiObject>(
   transport: Transport,
   resource: Resource<T>,
   namespace: string | undefined,
-): ResourceClient<T> {
+): ResourceClient<T, Persisted<T>> {
   const path = (name: string, subresource?: string) =>
     resourcePath(resource, { namespace, name, subresource })
   const scopeOf = (object: T) => object.metadata.namespace ?? namespace
-  const send = async (method: string, target: string, body: unknown, options?: WriteOptions): Promise<T> =>
-    trusted<T>(
+  const send = async (method: string, target: string, body: unknown, options?: WriteOptions) =>
+    trusted<Persisted<T>>(
       await transport.json({
         method,
         path: `${target}${formatQuery(writeQuery(options))}`,
@@ -188,7 +189,7 @@ export function resourceClient<T extends ApiObject>(
     )
   return {
     get: async (name, options) =>
-      trusted<T>(
+      trusted<Persisted<T>>(
         await transport.json({
           method: 'GET',
           path: `${path(name)}${formatQuery({ resourceVersion: options?.resourceVersion })}`,

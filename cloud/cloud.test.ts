@@ -2,7 +2,9 @@ import t from 'tap'
 import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { parseIpBlock } from '../api/meta/ip-address.ts'
-import type { Node, Service, ServiceSpec } from '../api/types.ts'
+import type { Node, Service } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
+import type { ServiceSpec } from '../api/types.ts'
 import { startControllerManager } from '../controllers/index.ts'
 import { testWorld } from '../client/testing/world.ts'
 import type { Processes } from '../platform/processes.ts'
@@ -15,7 +17,7 @@ import { balancedNodes, cleanupFinalizer, wantsLoadBalancer } from './service-co
 const serviceOf = (name: string, spec: Partial<ServiceSpec> = {}, ip?: string): Service => ({
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: { name, namespace: 'default', uid: `uid-${name}` },
+  metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
   spec: { type: 'LoadBalancer', ports: [{ port: 80 }], ...spec },
   status: { loadBalancer: ip === undefined ? {} : { ingress: [{ ip }] } },
 })
@@ -23,7 +25,7 @@ const serviceOf = (name: string, spec: Partial<ServiceSpec> = {}, ip?: string): 
 const nodeOf = (name: string, address: string, isReady = true, labels = {}): Node => ({
   apiVersion: 'v1',
   kind: 'Node',
-  metadata: { name, labels },
+  metadata: persistedMeta({ name, labels }),
   spec: { podCIDR: `10.244.${address.at(-1)}.0/24` },
   status: {
     addresses: [{ type: 'InternalIP', address }],

@@ -1,5 +1,6 @@
 /** What a cloud controller is handed by the manager that runs it, while it leads. */
 import type { Resource } from '../api/kind.ts'
+import type { Persisted } from '../api/persisted.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -11,7 +12,7 @@ import type {
 
 export interface CloudContext {
   readonly client: ApiClient
-  informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<T>
+  informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   recorder(component: string): EventRecorder
   /** A queue whose workers begin once the caches are filled. A failed key comes again with back-off. */
   reconciler(

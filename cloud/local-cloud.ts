@@ -19,7 +19,8 @@ import {
   sizeOfBlock,
 } from '../api/meta/ip-address.ts'
 import { services } from '../api/core/service.ts'
-import type { LoadBalancerStatus, Node, Service } from '../api/types.ts'
+import type { Node, Service, Unsaved } from '../api/persisted.ts'
+import type { LoadBalancerStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Processes } from '../platform/processes.ts'
 import type { Platform } from '../platform/platform.ts'
@@ -58,7 +59,7 @@ export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConf
  * The lowest address that nobody has; the Service's own if it has one, or the one it asks for. Pure.
  * @throws Error
  */
-export function chooseAddress(range: IpBlock, service: Service, all: readonly Service[]): string {
+export function chooseAddress(range: IpBlock, service: Service, all: readonly Unsaved<Service>[]): string {
   const taken = new Set(
     all.filter((other) => other.metadata.uid !== service.metadata.uid).flatMap(addressesOf),
   )
@@ -81,7 +82,7 @@ export function chooseAddress(range: IpBlock, service: Service, all: readonly Se
   throw new Error('all addresses for load balancers are taken')
 }
 
-function addressesOf({ status }: Service): readonly string[] {
+function addressesOf({ status }: Unsaved<Service>): readonly string[] {
   return (status?.loadBalancer?.ingress ?? []).flatMap(({ ip }) => ip ?? [])
 }
 
@@ -100,7 +101,7 @@ class LocalBalancers implements LoadBalancers {
   readonly #routed = new Map<string, string>()
   /** Given in this moment, and in no status yet. */
   readonly #fresh = new Map<string, string>()
-  #allServices: () => readonly Service[] = () => []
+  #allServices: () => readonly Unsaved<Service>[] = () => []
 
   constructor(platform: LocalPlatform, range: IpBlock, bridge: string | undefined) {
     this.#platform = platform
@@ -120,7 +121,7 @@ class LocalBalancers implements LoadBalancers {
   }
 
   async ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus> {
-    const uid = service.metadata.uid ?? ''
+    const uid = service.metadata.uid
     const address = this.#addressFor(service, uid)
     const balancer = {
       address,
@@ -133,7 +134,7 @@ class LocalBalancers implements LoadBalancers {
   }
 
   async ensureDeleted({ metadata }: Service): Promise<void> {
-    const uid = metadata.uid ?? ''
+    const uid = metadata.uid
     const address = this.#balancers.get(uid)?.address
     this.#balancers.delete(uid)
     this.#fresh.delete(uid)
@@ -144,7 +145,7 @@ class LocalBalancers implements LoadBalancers {
 
   #addressFor(service: Service, uid: string): string {
     const others = [...this.#fresh].filter(([owner]) => owner !== uid)
-    const given = others.map(([owner, ip]): Service => {
+    const given = others.map(([owner, ip]): Unsaved<Service> => {
       const status = { loadBalancer: { ingress: [{ ip }] } }
       return { apiVersion: 'v1', kind: 'Service', metadata: { uid: owner }, status }
     })
@@ -236,9 +237,9 @@ function localInstances({ files }: LocalPlatform, prefix: string): Instances {
   const namespaceOf = (name: string) => `/run/netns/${prefix}${name}`
   return {
     exists: async ({ metadata, spec }) =>
-      !(spec?.providerID ?? '').startsWith(scheme) || files.exists(namespaceOf(metadata.name ?? '')),
+      !(spec?.providerID ?? '').startsWith(scheme) || files.exists(namespaceOf(metadata.name)),
     metadata: async ({ metadata, status }) => {
-      const name = metadata.name ?? ''
+      const name = metadata.name
       if (!files.exists(namespaceOf(name))) return undefined
       return { providerId: `${scheme}${prefix}${name}`, addresses: status?.addresses ?? [] }
     },

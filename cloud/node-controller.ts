@@ -6,7 +6,8 @@
  */
 import { nodes } from '../api/core/node.ts'
 import { isNotFound } from '../api/meta/status.ts'
-import type { Node, NodeAddress } from '../api/types.ts'
+import type { Node } from '../api/persisted.ts'
+import type { NodeAddress } from '../api/types.ts'
 import { keyOf } from '../client/index.ts'
 import type { CloudContext, CloudController } from './context.ts'
 import type { InstanceMetadata, Instances } from './provider.ts'
@@ -37,7 +38,7 @@ export function cloudNodeLifecycleController(instances: Instances): CloudControl
       context.every('cloud-node-lifecycle', lookMs, async (signal) => {
         for (const node of context.informer(nodes).list()) {
           if (isReady(node) || (await instances.exists(node))) continue
-          const { name = '', uid } = node.metadata
+          const { name, uid } = node.metadata
           events.event(
             node,
             'Normal',

@@ -3,7 +3,8 @@
  * Kubernetes' `cloudprovider.Interface`, so that a provider written for one fits the other.
  * Source: k8s.io/cloud-provider cloud.go.
  */
-import type { LoadBalancerStatus, Node, NodeAddress, Service } from '../api/types.ts'
+import type { Node, Service } from '../api/persisted.ts'
+import type { LoadBalancerStatus, NodeAddress } from '../api/types.ts'
 import type { CloudContext } from './context.ts'
 
 export interface CloudProvider {

@@ -4,7 +4,7 @@
  * Source: k8s.io/cloud-provider controllers/route.
  */
 import { nodes } from '../api/core/node.ts'
-import type { Node } from '../api/types.ts'
+import type { Node } from '../api/persisted.ts'
 import type { CloudController } from './context.ts'
 import type { Route, Routes } from './provider.ts'
 

@@ -10,7 +10,8 @@ import { nodes } from '../api/core/node.ts'
 import { services } from '../api/core/service.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { isNotFound } from '../api/meta/status.ts'
-import type { LoadBalancerStatus, Node, Service } from '../api/types.ts'
+import type { Node, Service } from '../api/persisted.ts'
+import type { LoadBalancerStatus } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { CloudContext, CloudController } from './context.ts'
@@ -137,7 +138,7 @@ async function writeStatus(
   loadBalancer: LoadBalancerStatus,
   signal: AbortSignal,
 ): Promise<void> {
-  const { namespace, name = '' } = service.metadata
+  const { namespace, name } = service.metadata
   const before = service.status?.loadBalancer?.ingress ?? []
   if (deepEqual(before, loadBalancer.ingress ?? [])) return
   const patch = { status: { loadBalancer: { ingress: loadBalancer.ingress ?? null } } }
@@ -153,7 +154,7 @@ async function writeFinalizers(
   isWanted: boolean,
   signal: AbortSignal,
 ): Promise<void> {
-  const { namespace, name = '' } = service.metadata
+  const { namespace, name } = service.metadata
   const client = context.client.resource(services, namespace)
   const { metadata } = await client.get(name, { signal })
   const others = (metadata.finalizers ?? []).filter((finalizer) => finalizer !== cleanupFinalizer)

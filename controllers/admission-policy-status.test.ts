@@ -1,7 +1,7 @@
 /** What is said of policies' expressions. */
 import t from 'tap'
 import { trusted } from '../api/meta/json.ts'
-import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/types.ts'
+import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/persisted.ts'
 import { policyStatus } from './admission-policy-status.ts'
 
 function policy(group: string, resource: string, expressions: readonly string[]): ValidatingAdmissionPolicy {

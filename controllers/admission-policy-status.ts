@@ -15,11 +15,8 @@ import { findKind } from '../api/catalog.ts'
 import { definitionType } from '../api/cel/definition-type.ts'
 import { schemaType } from '../api/cel/schema-type.ts'
 import { isObject } from '../api/meta/json.ts'
-import type {
-  CustomResourceDefinition,
-  ValidatingAdmissionPolicy,
-  ValidatingAdmissionPolicyStatus,
-} from '../api/types.ts'
+import type { CustomResourceDefinition, ValidatingAdmissionPolicy } from '../api/persisted.ts'
+import type { ValidatingAdmissionPolicyStatus } from '../api/types.ts'
 import { keyOf } from '../client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'

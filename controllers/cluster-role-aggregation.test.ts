@@ -1,12 +1,13 @@
 import t from 'tap'
-import type { ClusterRole } from '../api/types.ts'
+import type { ClusterRole } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { aggregatedRules } from './cluster-role-aggregation.ts'
 
 function role(name: string, labels: Record<string, string>, resources: readonly string[]): ClusterRole {
   return {
     apiVersion: 'rbac.authorization.k8s.io/v1',
     kind: 'ClusterRole',
-    metadata: { name, labels },
+    metadata: persistedMeta({ name, labels }),
     rules: resources.map((resource) => ({ apiGroups: [''], resources: [resource], verbs: ['get'] })),
   }
 }

@@ -1,19 +1,25 @@
 import t from 'tap'
 import { formatTime } from '../api/meta/time.ts'
-import type { Secret, ServiceAccount } from '../api/types.ts'
+import type { Secret, ServiceAccount } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { invalidSinceLabel, lastUsedLabel, planToken, unusedMs } from './legacy-token-cleaner.ts'
 import { epochMs, podOf } from './testing/objects.ts'
 
 const account: ServiceAccount = {
   apiVersion: 'v1',
   kind: 'ServiceAccount',
-  metadata: { name: 'default', namespace: 'default', uid: 'uid-sa' },
+  metadata: persistedMeta({ name: 'default', namespace: 'default', uid: 'uid-sa' }),
   secrets: [{ name: 'token' }],
 }
 
 function tokenWith(labels: Readonly<Record<string, string>> = {}): Secret {
   const annotations = { 'kubernetes.io/service-account.uid': 'uid-sa' }
-  const metadata = { name: 'token', creationTimestamp: formatTime(epochMs), annotations, labels }
+  const metadata = persistedMeta({
+    name: 'token',
+    creationTimestamp: formatTime(epochMs),
+    annotations,
+    labels,
+  })
   return { apiVersion: 'v1', kind: 'Secret', metadata, type: 'kubernetes.io/service-account-token' }
 }
 

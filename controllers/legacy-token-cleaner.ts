@@ -8,7 +8,7 @@ import { pods as podResource } from '../api/core/pod.ts'
 import { secrets } from '../api/core/secret.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import { parseTime } from '../api/meta/time.ts'
-import type { ConfigMap, Pod, Secret, ServiceAccount } from '../api/types.ts'
+import type { ConfigMap, Pod, Secret, ServiceAccount } from '../api/persisted.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 import { accountNameAnnotation, accountUidAnnotation, tokenSecretType } from './service-account-token.ts'
@@ -82,7 +82,7 @@ async function clean(context: ControllerContext, signal: AbortSignal): Promise<v
   if (!isTracked(tracking(context).get(trackingMap.namespace, trackingMap.name), nowMs)) return
   for (const secret of context.informer(secrets).list()) {
     if (secret.type !== tokenSecretType) continue
-    const { name = '', namespace, uid, resourceVersion, annotations } = secret.metadata
+    const { name, namespace, uid, resourceVersion, annotations } = secret.metadata
     const account = context
       .informer(serviceAccounts)
       .get(namespace, annotations?.[accountNameAnnotation] ?? '')

@@ -10,7 +10,8 @@ import { serviceAccounts } from '../api/core/service-account.ts'
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
 import { conflict, serviceUnavailable } from '../api/meta/status.ts'
-import type { Deployment, Job } from '../api/types.ts'
+import type { Deployment, Job } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { seededRandom } from '../platform/random.ts'
 import { controllers } from './catalog.ts'
 import { chooseControllers } from './manager.ts'
@@ -25,7 +26,10 @@ const web = { namespace: 'default', name: 'web' }
 function changeSpec(world: ClusterWorld, change: Partial<Deployment['spec']>): void {
   world.cluster.change(deployments, web.namespace, web.name, (deployment) => {
     const generation = (deployment.metadata.generation ?? 1) + 1
-    return trustedSpec({ ...deployment, metadata: { ...deployment.metadata, generation } }, change)
+    return trustedSpec(
+      { ...deployment, metadata: persistedMeta({ ...deployment.metadata, generation }) },
+      change,
+    )
   })
 }
 
@@ -132,7 +136,7 @@ function jobOf(name: string, spec: Partial<Job['spec']>): Job {
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',
-    metadata: { name, namespace: 'default', uid: `uid-${name}` },
+    metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
     spec: {
       completions: 1,
       parallelism: 1,
@@ -349,7 +353,10 @@ t.test('orphaned sets and pods are adopted by a Deployment that selects them', a
     world.cluster.set(replicaSets, { ...set, metadata: { ...set.metadata, ownerReferences: [] } })
   }
   world.cluster.remove(deployments, web.namespace, web.name)
-  world.createDeployment({ ...deploymentOf('web'), metadata: { name: 'web', namespace: 'default' } })
+  world.createDeployment({
+    ...deploymentOf('web'),
+    metadata: persistedMeta({ name: 'web', namespace: 'default' }),
+  })
   await world.until(() => isRolledOut(world, 3, 'web:1'), 'the new Deployment')
   t.same(new Set(world.activePods().map(({ metadata }) => metadata.uid)), uids, 'the same pods go on')
   t.equal(world.replicaSetCount(), 1)

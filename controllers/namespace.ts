@@ -13,7 +13,8 @@ import type { Kind, Resource } from '../api/kind.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { setCondition } from '../api/meta/conditions.ts'
 import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
-import type { Namespace, NamespaceCondition } from '../api/types.ts'
+import type { Namespace, Unsaved } from '../api/persisted.ts'
+import type { NamespaceCondition } from '../api/types.ts'
 import { type ApiClient, type ApiObject, keyOf, listAll } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
@@ -38,7 +39,7 @@ export interface Remains {
 
 /** The conditions that tell why a namespace is still there. Texts are upstream's. Pure. */
 export function namespaceConditions(
-  namespace: Namespace,
+  namespace: Unsaved<Namespace>,
   remains: Remains,
   now: string,
 ): readonly NamespaceCondition[] {
@@ -228,7 +229,7 @@ async function finalize(client: ApiClient, namespace: Namespace, signal: AbortSi
   const finalizers = (namespace.spec?.finalizers ?? []).filter(
     (finalizer) => finalizer !== namespaceFinalizer,
   )
-  const name = namespace.metadata.name ?? ''
+  const name = namespace.metadata.name
   const resource = client.resource(namespaces)
   const body = { ...namespace, spec: { ...namespace.spec, finalizers } }
   await ignoreNotFound(resource.updateSubresource(name, 'finalize', body, { signal }))

@@ -71,7 +71,7 @@ export const nodeIpamController: Controller = {
       add: (node) => {
         if (!node.spec?.podCIDR) queue.add(keyOf(node))
       },
-      delete: (node) => given.delete(node.metadata.name ?? ''),
+      delete: (node) => given.delete(node.metadata.name),
     })
   },
 }

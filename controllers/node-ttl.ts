@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/ttl/ttl_controller.go.
  */
 import { nodes } from '../api/core/node.ts'
-import type { Node } from '../api/types.ts'
+import type { Node } from '../api/persisted.ts'
 import { keyOf } from '../client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'

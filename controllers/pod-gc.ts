@@ -7,7 +7,8 @@ import { nodes } from '../api/core/node.ts'
 import { isPodScheduled, isPodTerminal, isPodTerminating } from '../api/core/pod-conditions.ts'
 import { pods as podResource } from '../api/core/pod.ts'
 import { parseTime } from '../api/meta/time.ts'
-import type { Pod, PodCondition } from '../api/types.ts'
+import type { Pod } from '../api/persisted.ts'
+import type { PodCondition } from '../api/types.ts'
 import { setCondition } from '../api/meta/conditions.ts'
 import { compareTexts } from './framework/adoption.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
@@ -80,7 +81,7 @@ async function collect(
     .informer(nodes)
     .list()
     .filter((node) => isOutOfService(node) && !isNodeReady(node))
-  const shutDownNodes = new Set(shutDown.map(({ metadata }) => metadata.name ?? ''))
+  const shutDownNodes = new Set(shutDown.map(({ metadata }) => metadata.name))
   const plan = planPodGc({ pods, shutDownNodes, isNodeGone: (name) => gone.has(name), terminatedMax })
   const cause = 'DeletionByPodGC'
   for (const pod of plan.orphaned) {
@@ -119,7 +120,7 @@ async function failAndDelete(
   disruption: { readonly reason: string; readonly message: string } | undefined,
   signal: AbortSignal,
 ): Promise<void> {
-  const { name = '', namespace, uid } = pod.metadata
+  const { name, namespace, uid } = pod.metadata
   const resource = context.client.resource(podResource, namespace)
   if (!isPodTerminal(pod)) {
     const target: PodCondition = { type: 'DisruptionTarget', status: 'True', ...disruption }

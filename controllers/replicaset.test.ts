@@ -3,7 +3,8 @@ import t from 'tap'
 import { replicaSets } from '../api/apps/replica-set.ts'
 import { pods } from '../api/core/pod.ts'
 import { forbidden, namespaceTerminating } from '../api/meta/status.ts'
-import type { ReplicaSet } from '../api/types.ts'
+import type { ReplicaSet } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { planReplicaSet, replicaSetStatus } from './replicaset.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
@@ -16,7 +17,7 @@ function setOf(replicas: number, more: Partial<NonNullable<ReplicaSet['spec']>> 
   return {
     apiVersion: 'apps/v1',
     kind: 'ReplicaSet',
-    metadata: { name: 'web', namespace: 'default', generation: 3 },
+    metadata: persistedMeta({ name: 'web', namespace: 'default', generation: 3 }),
     spec: {
       replicas,
       selector: { matchLabels: labels },

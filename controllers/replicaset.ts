@@ -17,7 +17,8 @@ import { deepEqual } from '../api/meta/json.ts'
 import { controllerOf } from '../api/meta/owner.ts'
 import { labelSelectorFrom, matchesLabels, selectorFromLabels } from '../api/meta/selector.ts'
 import { isNamespaceTerminating } from '../api/meta/status.ts'
-import type { Pod, ReplicaSet, ReplicaSetCondition, ReplicaSetStatus } from '../api/types.ts'
+import type { Persisted, Pod, ReplicaSet } from '../api/persisted.ts'
+import type { ReplicaSetCondition, ReplicaSetStatus } from '../api/types.ts'
 import { type ApiObject, keyOf, splitKey } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from './framework/adoption.ts'
@@ -105,7 +106,7 @@ export interface ReplicaKind<O extends ApiObject> {
   readonly component: string
   readonly resource: Resource<O>
   /** The same object as a ReplicaSet: plans and status are those of ReplicaSets. */
-  readonly asReplicaSet: (object: O) => ReplicaSet
+  readonly asReplicaSet: (object: Persisted<O>) => ReplicaSet
 }
 
 /** The controller of one of the two kinds. */
@@ -145,7 +146,7 @@ export function replicaController<O extends ApiObject>(kind: ReplicaKind<O>): Co
 }
 
 /** The controller of ReplicaSets. */
-export const replicaSetController = replicaController<ReplicaSet>({
+export const replicaSetController = replicaController({
   name: 'replicaset-controller',
   component: 'replicaset-controller',
   resource: replicaSets,
@@ -185,7 +186,7 @@ async function reconcile<O extends ApiObject>(look: Look<O>): Promise<ReconcileR
 
 async function observe<O extends ApiObject>(
   { context, kind, signal }: Look<O>,
-  object: O,
+  object: Persisted<O>,
 ): Promise<ObservedReplicaSet> {
   const pods = context.informer(podResource)
   const replicaSet = kind.asReplicaSet(object)
@@ -201,7 +202,7 @@ async function observe<O extends ApiObject>(
   // The sets of the same Deployment, this one among them.
   const owner = controllerOf(object)
   const sets = owner ? context.informer(kind.resource).byIndex(controllerIndex, owner.uid) : [object]
-  const siblings = sets.flatMap(({ metadata }) => pods.byIndex(controllerIndex, metadata.uid ?? ''))
+  const siblings = sets.flatMap(({ metadata }) => pods.byIndex(controllerIndex, metadata.uid))
   return { replicaSet, pods: owned, siblings: siblings.filter(isPodActive), nowMs: context.nowMs() }
 }
 

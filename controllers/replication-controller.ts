@@ -4,7 +4,7 @@
  * Source: Kubernetes pkg/controller/replication (conversion.go).
  */
 import { replicationControllers } from '../api/core/replication-controller.ts'
-import type { ReplicaSet, ReplicationController } from '../api/types.ts'
+import type { ReplicaSet, ReplicationController } from '../api/persisted.ts'
 import { replicaController } from './replicaset.ts'
 
 /** The ReplicaSet that wants the same pods. Pure. */
@@ -14,7 +14,7 @@ export function asReplicaSet({ spec, ...object }: ReplicationController): Replic
 }
 
 /** The controller of ReplicationControllers. */
-export const replicationControllerController = replicaController<ReplicationController>({
+export const replicationControllerController = replicaController({
   name: 'replicationcontroller-controller',
   component: 'replication-controller',
   resource: replicationControllers,

@@ -1,21 +1,22 @@
 import t from 'tap'
-import type { Secret, ServiceAccount } from '../api/types.ts'
+import type { Secret, ServiceAccount } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { SimWorld, simTokenKey } from '../platform/sim/index.ts'
 import { planTokenSecret, signToken, tokenSecretType } from './service-account-token.ts'
 
 const account: ServiceAccount = {
   apiVersion: 'v1',
   kind: 'ServiceAccount',
-  metadata: { name: 'robot', namespace: 'default', uid: 'uid-robot' },
+  metadata: persistedMeta({ name: 'robot', namespace: 'default', uid: 'uid-robot' }),
 }
 const secret: Secret = {
   apiVersion: 'v1',
   kind: 'Secret',
-  metadata: {
+  metadata: persistedMeta({
     name: 'tok',
     namespace: 'default',
     annotations: { 'kubernetes.io/service-account.name': 'robot' },
-  },
+  }),
   type: tokenSecretType,
 }
 const plan = (options: { secret?: Secret; account?: ServiceAccount | undefined }) =>

@@ -5,7 +5,7 @@
  */
 import { secrets } from '../api/core/secret.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Secret, ServiceAccount } from '../api/types.ts'
+import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import type { Crypto } from '../platform/crypto.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
@@ -34,12 +34,12 @@ export function planTokenSecret({ secret, account, rootCa, sign }: ObservedToken
     return { type: 'none' }
   const uid = secret.metadata.annotations?.[accountUidAnnotation]
   if (!account || (uid !== undefined && uid !== account.metadata.uid)) return { type: 'delete' }
-  const { name = '', namespace = '' } = secret.metadata
-  const accountUid = account.metadata.uid ?? ''
+  const { name, namespace = '' } = secret.metadata
+  const accountUid = account.metadata.uid
   const data: Record<string, string> = { ...secret.data }
   const isComplete = data.token && data['ca.crt'] === toBase64(rootCa) && data.namespace && uid !== undefined
   if (isComplete) return { type: 'none' }
-  const accountName = account.metadata.name ?? ''
+  const accountName = account.metadata.name
   data.token ||= toBase64(
     sign({
       iss: 'kubernetes/serviceaccount',

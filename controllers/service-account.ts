@@ -4,7 +4,7 @@
  */
 import { namespaces } from '../api/core/namespace.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
-import type { Namespace } from '../api/types.ts'
+import type { Namespace } from '../api/persisted.ts'
 import { keyOf } from '../client/index.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { createOnce } from './framework/errors.ts'

@@ -14,7 +14,8 @@ import { isSameTaint, toleratesTaint } from '../api/core/taints.ts'
 import { setCondition } from '../api/meta/conditions.ts'
 import { deepEqual } from '../api/meta/json.ts'
 import { parseTime } from '../api/meta/time.ts'
-import type { Node, Pod, Taint } from '../api/types.ts'
+import type { Node, Pod } from '../api/persisted.ts'
+import type { Taint } from '../api/types.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
@@ -101,7 +102,7 @@ async function reconcile(
 }
 
 async function evict(context: ControllerContext, pod: Pod, signal: AbortSignal): Promise<void> {
-  const { name = '', namespace, uid } = pod.metadata
+  const { name, namespace, uid } = pod.metadata
   const resource = context.client.resource(podResource, namespace)
   const message = `Marking for deletion Pod ${namespace}/${name}`
   context.recorder('taint-eviction-controller').event(pod, 'Normal', 'TaintManagerEviction', message)

@@ -1,6 +1,7 @@
 import t from 'tap'
 import { jobs } from '../api/batch/job.ts'
-import type { Job } from '../api/types.ts'
+import type { Job } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { ClusterWorld } from './testing/cluster-world.ts'
 import { epochMs } from './testing/objects.ts'
 import { expiryMs } from './ttl-after-finished.ts'
@@ -8,7 +9,7 @@ import { expiryMs } from './ttl-after-finished.ts'
 const job: Job = {
   apiVersion: 'batch/v1',
   kind: 'Job',
-  metadata: { name: 'j', namespace: 'default' },
+  metadata: persistedMeta({ name: 'j', namespace: 'default' }),
   spec: { ttlSecondsAfterFinished: 60, template: {} },
   status: { conditions: [{ type: 'Complete', status: 'True', lastTransitionTime: '2026-01-01T00:00:00Z' }] },
 }

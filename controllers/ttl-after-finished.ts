@@ -4,7 +4,7 @@
  */
 import { jobs } from '../api/batch/job.ts'
 import { parseTime } from '../api/meta/time.ts'
-import type { Job } from '../api/types.ts'
+import type { Job } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
 import type { Controller, ControllerContext, ReconcileResult } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'

@@ -6,7 +6,7 @@
  */
 import { deepEqual } from '../api/meta/json.ts'
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
-import type { Namespace, Node, Pod } from '../api/types.ts'
+import type { Namespace, Node, Pod } from '../api/persisted.ts'
 import type { Informer } from '../client/index.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import type { ClusterChange } from './framework/cluster-change.ts'
@@ -91,7 +91,7 @@ class CoreFeeder {
   }
 
   removeNode(node: Node): void {
-    this.#core.cache.removeNode(node.metadata.name ?? '')
+    this.#core.cache.removeNode(node.metadata.name)
     this.#core.queue.move({ resource: 'node', action: 'delete', previous: node })
   }
 
@@ -100,7 +100,7 @@ class CoreFeeder {
     const { cache, queue } = this.#core
     const pod = next ?? previous
     if (pod === undefined) return
-    const uid = pod.metadata.uid ?? ''
+    const uid = pod.metadata.uid
     const wasOnNode = previous !== undefined && occupiesNode(previous)
     if (next !== undefined && occupiesNode(next)) {
       cache.setPod(next)

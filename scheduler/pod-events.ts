@@ -2,7 +2,7 @@
  * Records the scheduler's events under the name of each pod's profile. Explanations have recorders of their
  * own, so they never use up the queue or the allowance of `Scheduled` and `FailedScheduling`.
  */
-import type { Pod } from '../api/types.ts'
+import type { Pod } from '../api/persisted.ts'
 import {
   type ApiClient,
   type ClientPlatform,

@@ -1,5 +1,6 @@
 import t from 'tap'
-import type { PodDisruptionBudget } from '../api/types.ts'
+import type { PodDisruptionBudget } from '../api/persisted.ts'
+import { persistedMeta } from '../api/testing/persisted-meta.ts'
 import { nodeInfoOf } from './cache/node-info.ts'
 import { podInfoOf } from './cache/pod-info.ts'
 import { CycleState } from './framework/cycle-state.ts'
@@ -39,7 +40,7 @@ function budget(app: string, disruptionsAllowed: number): PodDisruptionBudget {
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: { name: app, namespace: 'default' },
+    metadata: persistedMeta({ name: app, namespace: 'default' }),
     spec: { selector: { matchLabels: { app } } },
     status: { disruptionsAllowed, currentHealthy: 1, desiredHealthy: 1, expectedPods: 1 },
   }

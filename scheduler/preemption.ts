@@ -11,7 +11,7 @@
  * Source: `pkg/scheduler/framework/preemption`, `…/plugins/defaultpreemption`.
  */
 import { labelSelectorFrom, matchesLabels } from '../api/meta/selector.ts'
-import type { PodDisruptionBudget } from '../api/types.ts'
+import type { PodDisruptionBudget } from '../api/persisted.ts'
 import { parseTime } from '../platform/clock.ts'
 import { type NodeInfo, withoutPod, withPod } from './cache/node-info.ts'
 import type { PodInfo } from './cache/pod-info.ts'

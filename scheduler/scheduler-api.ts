@@ -5,7 +5,8 @@
 import { persistentVolumeClaims } from '../api/core/persistent-volume-claim.ts'
 import { persistentVolumes } from '../api/core/persistent-volume.ts'
 import { pods } from '../api/core/pod.ts'
-import type { PersistentVolume, PersistentVolumeClaim, Pod, PodCondition } from '../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, Pod } from '../api/persisted.ts'
+import type { PodCondition } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import type { PodInfo } from './cache/pod-info.ts'
 

@@ -8,7 +8,8 @@
  * other; a popped pod ends in exactly one of: bound, requeued, or let go because it is gone or has a node.
  */
 import { deepEqual } from '../api/meta/json.ts'
-import type { Pod, PodCondition } from '../api/types.ts'
+import type { Pod } from '../api/persisted.ts'
+import type { PodCondition } from '../api/types.ts'
 import { type RateLimit, TokenBucket } from '../client/index.ts'
 import { assert, AssertionFailed, messageOf } from '../platform/assert.ts'
 import { formatTime, sleep } from '../platform/clock.ts'

@@ -19,7 +19,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../api/types.ts'
+} from '../api/persisted.ts'
 import { type ApiObject, type Informer, type Informers, keyOf, objectKey } from '../client/index.ts'
 
 /** Where the view comes from. */

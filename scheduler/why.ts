@@ -3,7 +3,8 @@
  * only read.
  */
 import { events } from '../api/core/event.ts'
-import type { Event, Pod } from '../api/types.ts'
+import type { Pod } from '../api/persisted.ts'
+import type { Event } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { podInfoOf, withNodeName } from './cache/pod-info.ts'

@@ -133,11 +133,11 @@ export interface MatchOptions {
  * ones that with the fewest access modes, then the first by name. `volumes` may hold others than fitting
  * ones.
  */
-export function findVolumeFor(
+export function findVolumeFor<V extends PersistentVolume>(
   claim: PersistentVolumeClaim,
-  volumes: readonly PersistentVolume[],
+  volumes: readonly V[],
   { node, isDelayed, taken }: MatchOptions,
-): PersistentVolume | undefined {
+): V | undefined {
   const isReachable = (volume: PersistentVolume) => node === undefined || isVolumeReachable(volume, node)
   const usable = volumes.filter(
     (volume) => taken?.has(volume.metadata.name ?? '') !== true && isUsable(volume, claim),
@@ -177,7 +177,7 @@ function bySize(a: PersistentVolume, b: PersistentVolume): number {
 }
 
 /** The volume with its half of the tie; the same object when it has it. */
-export function volumeTiedTo(volume: PersistentVolume, claim: PersistentVolumeClaim): PersistentVolume {
+export function volumeTiedTo<V extends PersistentVolume>(volume: V, claim: PersistentVolumeClaim): V {
   const { namespace, name, uid, resourceVersion } = claim.metadata
   const known = volume.spec?.claimRef
   if (known?.uid === uid && known?.name === name && known?.namespace === namespace) return volume
@@ -187,7 +187,7 @@ export function volumeTiedTo(volume: PersistentVolume, claim: PersistentVolumeCl
 }
 
 /** The claim with its half of the tie; the same object when it has it. */
-export function claimTiedTo(claim: PersistentVolumeClaim, volume: PersistentVolume): PersistentVolumeClaim {
+export function claimTiedTo<C extends PersistentVolumeClaim>(claim: C, volume: PersistentVolume): C {
   const volumeName = volume.metadata.name ?? ''
   const named =
     claim.spec?.volumeName === volumeName

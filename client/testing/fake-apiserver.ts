@@ -7,6 +7,7 @@
  */
 import { catalog } from '../../api/catalog.ts'
 import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { deepEqual, fieldOf, isArray, trusted, valueAt, withValueAt } from '../../api/meta/json.ts'
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { applyStrategicMergePatch } from '../../api/meta/patch/strategic-merge-patch.ts'
@@ -82,22 +83,30 @@ export class FakeCluster {
     return this.#version
   }
 
-  all<T extends ApiObject>(kind: Kind<T>): readonly T[] {
-    return trusted<readonly T[]>([...this.#collection(trusted<Kind>(kind)).values()])
+  all<T extends ApiObject>(kind: Kind<T>): readonly Persisted<T>[] {
+    return trusted<readonly Persisted<T>[]>([...this.#collection(trusted<Kind>(kind)).values()])
   }
 
-  get<T extends ApiObject>(kind: Kind<T>, namespace: string | undefined, name: string): T | undefined {
-    return trusted<T | undefined>(this.#collection(trusted<Kind>(kind)).get(objectKey(namespace, name)))
+  get<T extends ApiObject>(
+    kind: Kind<T>,
+    namespace: string | undefined,
+    name: string,
+  ): Persisted<T> | undefined {
+    return trusted<Persisted<T> | undefined>(
+      this.#collection(trusted<Kind>(kind)).get(objectKey(namespace, name)),
+    )
   }
 
   /** Creates or replaces an object, status included. */
-  set<T extends ApiObject>(kind: Kind<T>, object: T): T {
+  set<T extends ApiObject>(kind: Kind<T>, object: T): Persisted<T> {
     const known = this.get(kind, object.metadata.namespace, object.metadata.name ?? '')
     const next = trusted<KubeObject>(
       known ? { ...object, metadata: { ...known.metadata, ...object.metadata } } : object,
     )
-    if (known) return trusted<T>(this.#store(trusted<Kind>(kind), next, 'MODIFIED'))
-    return trusted<T>(this.#store(trusted<Kind>(kind), this.#named(trusted<Kind>(kind), next), 'ADDED'))
+    if (known) return trusted<Persisted<T>>(this.#store(trusted<Kind>(kind), next, 'MODIFIED'))
+    return trusted<Persisted<T>>(
+      this.#store(trusted<Kind>(kind), this.#named(trusted<Kind>(kind), next), 'ADDED'),
+    )
   }
 
   /** Changes an object by a function of it. */

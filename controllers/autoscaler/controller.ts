@@ -8,13 +8,8 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import type { Resource } from '../../api/kind.ts'
 import { deepEqual, trusted } from '../../api/meta/json.ts'
 import { matchesLabels, parseLabelSelector, SelectorError } from '../../api/meta/selector.ts'
-import type {
-  HorizontalPodAutoscaler,
-  HorizontalPodAutoscalerStatus,
-  MetricSpec,
-  Pod,
-  Scale,
-} from '../../api/types.ts'
+import type { HorizontalPodAutoscaler, Pod } from '../../api/persisted.ts'
+import type { HorizontalPodAutoscalerStatus, MetricSpec, Scale } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'

@@ -2,12 +2,9 @@ import fc from 'fast-check'
 import t from 'tap'
 import { findCondition } from '../../api/meta/conditions.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type {
-  HorizontalPodAutoscaler,
-  HorizontalPodAutoscalerSpec,
-  MetricSpec,
-  Pod,
-} from '../../api/types.ts'
+import type { HorizontalPodAutoscaler, Pod } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { HorizontalPodAutoscalerSpec, MetricSpec } from '../../api/types.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { decide, emptyHistory, type ScaleHistory, withChange } from './behavior.ts'
@@ -24,7 +21,7 @@ function autoscalerOf(spec: Partial<HorizontalPodAutoscalerSpec> = {}): Horizont
   return {
     apiVersion: 'autoscaling/v2',
     kind: 'HorizontalPodAutoscaler',
-    metadata: { name: 'web', namespace: 'default' },
+    metadata: persistedMeta({ name: 'web', namespace: 'default' }),
     spec: {
       minReplicas: 1,
       maxReplicas: 100,

@@ -9,12 +9,8 @@
 import { setCondition } from '../../api/meta/conditions.ts'
 import { parseQuantity, toNumber } from '../../api/meta/quantity.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type {
-  HorizontalPodAutoscaler,
-  HorizontalPodAutoscalerStatus,
-  MetricStatus,
-  Pod,
-} from '../../api/types.ts'
+import type { HorizontalPodAutoscaler, Pod } from '../../api/persisted.ts'
+import type { HorizontalPodAutoscalerStatus, MetricStatus } from '../../api/types.ts'
 import { decide, type Reason, type ScaleHistory } from './behavior.ts'
 import { failureReasons, propose, type Proposal, type Reading } from './proposal.ts'
 import { MetricError } from './replicas.ts'

@@ -11,7 +11,7 @@
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
 import { milliOf, tryParseQuantity } from '../../api/meta/quantity.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
 
 /**
  * A new pod's CPU says little for this long (upstream:
@@ -69,7 +69,7 @@ function groupPods({ pods, nowMs }: ScaledPods, readings: PodReadings, resource:
   const groups = { unready: [] as string[], missing: [] as string[], ignored: [] as string[] }
   let readyCount = 0
   for (const pod of pods) {
-    const { name = '', deletionTimestamp } = pod.metadata
+    const { name, deletionTimestamp } = pod.metadata
     const reading = readings.get(name)
     if (deletionTimestamp !== undefined || pod.status?.phase === 'Failed') groups.ignored.push(name)
     else if (pod.status?.phase === 'Pending') groups.unready.push(name)
@@ -168,7 +168,7 @@ export function replicasByUtilization(
 ): PodsProposal & { readonly percent: number } {
   const { targetPercent } = metric
   const requests = new Map(
-    scaled.pods.map((pod) => [pod.metadata.name ?? '', requestOf(pod, metric.resource, metric.container)]),
+    scaled.pods.map((pod) => [pod.metadata.name, requestOf(pod, metric.resource, metric.container)]),
   )
   const fullPercent = BigInt(Math.max(100, targetPercent))
   const { replicas, usage } = replicasByPods(scaled, {

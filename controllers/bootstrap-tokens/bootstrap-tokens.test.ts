@@ -3,7 +3,8 @@ import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { Secret } from '../../api/types.ts'
+import type { Secret } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { createNodeCrypto } from '../../platform/node/crypto.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { epochMs } from '../testing/objects.ts'
@@ -20,7 +21,7 @@ function tokenOf(id: string, more: Readonly<Record<string, string>> = {}): Secre
   return {
     apiVersion: 'v1',
     kind: 'Secret',
-    metadata: { name: `bootstrap-token-${id}`, namespace: 'kube-system' },
+    metadata: persistedMeta({ name: `bootstrap-token-${id}`, namespace: 'kube-system' }),
     type: 'bootstrap.kubernetes.io/token',
     data: Object.fromEntries(Object.entries(data).map(([key, text]) => [key, btoa(text)])),
   }

@@ -5,7 +5,7 @@
  */
 import { configMaps } from '../../api/core/config-map.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import type { ConfigMap } from '../../api/types.ts'
+import type { ConfigMap } from '../../api/persisted.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { type SigningToken, signingToken, tokenInformer } from './token.ts'

@@ -4,7 +4,7 @@
  */
 import { secrets } from '../../api/core/secret.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Secret } from '../../api/types.ts'
+import type { Secret } from '../../api/persisted.ts'
 import type { Informer } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 

@@ -8,7 +8,7 @@ import { subjectAccessReviews } from '../../api/authorization/subject-access-rev
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
 import { DerError } from '../../api/meta/der.ts'
-import type { CertificateSigningRequest } from '../../api/types.ts'
+import type { CertificateSigningRequest } from '../../api/persisted.ts'
 import { keyOf } from '../../client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'

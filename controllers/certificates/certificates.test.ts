@@ -1,7 +1,9 @@
 import t from 'tap'
 import { certificateRequest } from '../../api/testing/certificate-requests.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { CertificateSigningRequest, CertificateSigningRequestSpec } from '../../api/types.ts'
+import type { CertificateSigningRequest } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { CertificateSigningRequestSpec } from '../../api/types.ts'
 import { ServerWorld } from '../../apiserver/server.fixture.ts'
 import { createAccountClients, createApiClient } from '../../client/index.ts'
 import type { CertificateOptions } from '../../platform/crypto.ts'
@@ -23,7 +25,7 @@ function requestOf(
   return {
     apiVersion: 'certificates.k8s.io/v1',
     kind: 'CertificateSigningRequest',
-    metadata: { name: 'r', creationTimestamp: formatTime(epochMs) },
+    metadata: persistedMeta({ name: 'r', creationTimestamp: formatTime(epochMs) }),
     spec: {
       request: certificateRequest({ commonName: 'jane' }),
       signerName: clientSigner,

@@ -5,7 +5,7 @@
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
 import { certificateEndMs } from '../../api/certificates/certificate.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { CertificateSigningRequest } from '../../api/types.ts'
+import type { CertificateSigningRequest } from '../../api/persisted.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
 import { ignoreNotFound } from '../framework/errors.ts'
 
@@ -38,7 +38,7 @@ export const certificateCleanerController: Controller = {
 async function clean(context: ControllerContext, signal: AbortSignal): Promise<void> {
   const resource = context.client.resource(certificateSigningRequests)
   for (const request of context.informer(certificateSigningRequests).list()) {
-    const { name = '', uid } = request.metadata
+    const { name, uid } = request.metadata
     if (!isOver(request, context.nowMs())) continue
     await ignoreNotFound(resource.delete(name, { preconditions: { uid }, signal }))
   }

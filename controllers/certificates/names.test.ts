@@ -6,6 +6,7 @@ import { webcrypto } from 'node:crypto'
 import { Pkcs10CertificateRequestGenerator } from '@peculiar/x509'
 import t from 'tap'
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createCertificateSigner } from '../../platform/node/certificate-signer.ts'
 import { createNodeNetwork } from '../../platform/node/network/index.ts'
@@ -30,7 +31,7 @@ async function certificateOf(request: string): Promise<string> {
     {
       apiVersion: 'certificates.k8s.io/v1',
       kind: 'CertificateSigningRequest',
-      metadata: { name: 'r' },
+      metadata: persistedMeta({ name: 'r' }),
       spec: { request, signerName: clientSigner, usages: ['client auth'] },
       status: { conditions: [{ type: 'Approved', status: 'True' }] },
     },

@@ -8,7 +8,7 @@ import { parseCertificateRequest } from '../../api/certificates/certificate-requ
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
 import { DerError } from '../../api/meta/der.ts'
-import type { CertificateSigningRequest } from '../../api/types.ts'
+import type { CertificateSigningRequest } from '../../api/persisted.ts'
 import { keyOf } from '../../client/index.ts'
 import type { CertificateSigner, CertificateOptions } from '../../platform/crypto.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'

@@ -9,7 +9,8 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { CronJob, CronJobStatus, Job } from '../../api/types.ts'
+import type { CronJob, Job, Unsaved } from '../../api/persisted.ts'
+import type { CronJobStatus } from '../../api/types.ts'
 import { keyOf, referenceTo, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { addOwnerIndexes, controllerIndex } from '../framework/adoption.ts'
@@ -66,7 +67,7 @@ function isQuiet({ status, events, run, forget }: CronJobPlan, { status: known }
 }
 
 async function plan(context: ControllerContext, cronJob: CronJob, signal: AbortSignal): Promise<CronJobPlan> {
-  const { uid = '', namespace } = cronJob.metadata
+  const { uid, namespace } = cronJob.metadata
   const jobs = context.informer(jobResource).byIndex(controllerIndex, uid)
   const missing = new Set<string>()
   // The cache may not show a Job that was made a moment ago.
@@ -90,7 +91,7 @@ async function carryOut(performing: Performing, { status, ...plan }: CronJobPlan
   for (const { type, reason, message } of plan.events) recorder.event(cronJob, type, reason, message)
   for (const { name = '', uid } of plan.replace) await deleteJob(performing, name, uid)
   const next = plan.run ? await start(performing, status, plan.run) : status
-  for (const { metadata } of plan.forget) await deleteJob(performing, metadata.name ?? '', metadata.uid)
+  for (const { metadata } of plan.forget) await deleteJob(performing, metadata.name, metadata.uid)
   if (deepEqual(next, cronJob.status ?? {})) return
   const resource = context.client.resource(cronJobs, cronJob.metadata.namespace)
   await ignoreNotFound(resource.updateStatus({ ...cronJob, status: next }, { signal }))
@@ -112,7 +113,10 @@ async function start(
 }
 
 /** The Job of that name if it is this CronJob's, made now or before; undefined when there can be none. */
-async function createJob({ context, cronJob, signal }: Performing, job: Job): Promise<Job | undefined> {
+async function createJob(
+  { context, cronJob, signal }: Performing,
+  job: Unsaved<Job>,
+): Promise<Job | undefined> {
   const resource = context.client.resource(jobResource, cronJob.metadata.namespace)
   const recorder = context.recorder(component)
   try {

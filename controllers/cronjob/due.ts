@@ -11,7 +11,7 @@
  */
 import { type CronSchedule, nextCronTime, type OffsetAt } from '../../api/batch/cron-schedule.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { CronJob } from '../../api/types.ts'
+import type { CronJob } from '../../api/persisted.ts'
 
 /** More than this many missed runs are worth a warning. */
 export const missedMax = 100

@@ -3,7 +3,9 @@ import t from 'tap'
 import { cronJobs } from '../../api/batch/cron-job.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { CronJob, CronJobSpec, Job } from '../../api/types.ts'
+import type { CronJob, Job } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { CronJobSpec } from '../../api/types.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs } from '../testing/objects.ts'
 import { planCronJob } from './plan.ts'
@@ -14,12 +16,12 @@ function cronJobOf(spec: Partial<CronJobSpec> = {}, status: CronJob['status'] = 
   return {
     apiVersion: 'batch/v1',
     kind: 'CronJob',
-    metadata: {
+    metadata: persistedMeta({
       name: 'cj',
       namespace: 'default',
       uid: 'uid-cj',
       creationTimestamp: formatTime(epochMs),
-    },
+    }),
     spec: {
       schedule: '* * * * *',
       concurrencyPolicy: 'Allow',
@@ -38,7 +40,11 @@ function jobOf(name: string, ended?: 'Complete' | 'Failed', startMs = epochMs): 
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',
-    metadata: { name, uid: `uid-${name}`, ownerReferences: [ownerReferenceFor(cronJobOf(), cronJobs)] },
+    metadata: persistedMeta({
+      name,
+      uid: `uid-${name}`,
+      ownerReferences: [ownerReferenceFor(cronJobOf(), cronJobs)],
+    }),
     status: { startTime, conditions },
   }
 }

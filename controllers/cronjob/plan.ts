@@ -13,7 +13,8 @@ import { findTimeZone } from '../../api/batch/time-zone.ts'
 import { findCondition, isConditionTrue } from '../../api/meta/conditions.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { CronJob, CronJobStatus, Job, ObjectReference } from '../../api/types.ts'
+import type { CronJob, Job, Unsaved } from '../../api/persisted.ts'
+import type { CronJobStatus, ObjectReference } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { dueRun, missedMax, type Schedule } from './due.ts'
 
@@ -37,7 +38,7 @@ export interface CronJobPlan {
   readonly status: CronJobStatus
   readonly events: readonly CronEvent[]
   /** The Job that is due, and its time. */
-  readonly run?: { readonly job: Job; readonly scheduledMs: number } | undefined
+  readonly run?: { readonly job: Unsaved<Job>; readonly scheduledMs: number } | undefined
   /** Deleted before the run: the policy is Replace. */
   readonly replace: readonly ObjectReference[]
   /** Ended Jobs beyond the history limits. */
@@ -57,7 +58,7 @@ export function planCronJob(observed: ObservedCronJob): CronJobPlan {
   const { cronJob, nowMs } = observed
   const accounted = account(observed)
   const forget = outdated(observed)
-  const gone = new Set(forget.map(({ metadata }) => metadata.uid))
+  const gone = new Set<string | undefined>(forget.map(({ metadata }) => metadata.uid))
   const active = (accounted.status.active ?? []).filter(({ uid }) => !gone.has(uid))
   const base = {
     status: { ...accounted.status, active: active.length > 0 ? active : undefined },
@@ -136,8 +137,8 @@ function withRun(
 function jobFor(
   cronJob: CronJob,
   { scheduledMs, schedule }: { readonly scheduledMs: number; readonly schedule: Schedule },
-): Job {
-  const { name = '', namespace } = cronJob.metadata
+): Unsaved<Job> {
+  const { name, namespace } = cronJob.metadata
   const { metadata, spec } = cronJob.spec?.jobTemplate ?? {}
   const at = zonedTime(scheduledMs, schedule.offsetAt(scheduledMs))
   return {

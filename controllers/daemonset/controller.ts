@@ -7,7 +7,7 @@ import { nodes as nodeResource } from '../../api/core/node.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
-import type { DaemonSet, Node } from '../../api/types.ts'
+import type { DaemonSet, Node } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
@@ -129,7 +129,7 @@ async function currentHash(
   set: DaemonSet,
   signal: AbortSignal,
 ): Promise<string | undefined> {
-  const { uid = '', namespace } = set.metadata
+  const { uid, namespace } = set.metadata
   const revisions = await ownedRevisions(context, daemonSets, set)
   const { collisionCount } = set.status ?? {}
   const plan = planHistory({

@@ -8,7 +8,8 @@ import { daemonSets } from '../../api/apps/daemon-set.ts'
 import { matchesRequiredNodeAffinity } from '../../api/core/node-affinity.ts'
 import { findUntoleratedTaint } from '../../api/core/taints.ts'
 import { deepEqual } from '../../api/meta/json.ts'
-import type { DaemonSet, Node, Pod, PodSpec, Toleration } from '../../api/types.ts'
+import type { DaemonSet, Node, Pod, Unsaved } from '../../api/persisted.ts'
+import type { PodSpec, Toleration } from '../../api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 
@@ -59,7 +60,7 @@ export function fitOf(set: DaemonSet, node: Node): NodeFit {
 export function daemonPod(
   set: DaemonSet,
   options: { readonly nodeName: string; readonly hash: string },
-): Pod {
+): Unsaved<Pod> {
   const pod = podFromTemplate(set.spec?.template, set, daemonSets)
   const spec = withDaemonTolerations(pod.spec ?? { containers: [] })
   const matchFields = [{ key: 'metadata.name', operator: 'In', values: [options.nodeName] }]
@@ -78,7 +79,7 @@ export function daemonPod(
 }
 
 /** The node for which a daemon's pod was made: where it is, or where its affinity sends it. */
-export function targetNode(pod: Pod): string | undefined {
+export function targetNode(pod: Unsaved<Pod>): string | undefined {
   if (pod.spec?.nodeName) return pod.spec.nodeName
   const terms =
     pod.spec?.affinity?.nodeAffinity?.requiredDuringSchedulingIgnoredDuringExecution?.nodeSelectorTerms ?? []

@@ -1,7 +1,8 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
-import type { DaemonSet, Node, Pod } from '../../api/types.ts'
+import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, nodeOf, podOf } from '../testing/objects.ts'
 import { daemonPod, fitOf, targetNode } from './node-fit.ts'
@@ -13,7 +14,7 @@ function setOf(
   return {
     apiVersion: 'apps/v1',
     kind: 'DaemonSet',
-    metadata: { name: 'agent', namespace: 'default', uid: 'uid-agent', generation: 1 },
+    metadata: persistedMeta({ name: 'agent', namespace: 'default', uid: 'uid-agent', generation: 1 }),
     spec: {
       selector: { matchLabels: { app: 'agent' } },
       template: { metadata: { labels: { app: 'agent' } }, spec: { containers: [{ name: 'c' }] } },

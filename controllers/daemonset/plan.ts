@@ -10,7 +10,8 @@
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { DaemonSet, DaemonSetStatus, Node, Pod } from '../../api/types.ts'
+import type { DaemonSet, Node, Pod } from '../../api/persisted.ts'
+import type { DaemonSetStatus } from '../../api/types.ts'
 import { byName, compareTexts } from '../framework/adoption.ts'
 import { podBurstMax } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
@@ -83,7 +84,7 @@ function viewsOf({ set, nodes, pods }: ObservedDaemonSet): readonly NodeView[] {
     if (name !== undefined) byNode.set(name, [...(byNode.get(name) ?? []), pod])
   }
   return [...nodes].sort(byName).map((node) => {
-    const nodeName = node.metadata.name ?? ''
+    const nodeName = node.metadata.name
     const here = byNode.get(nodeName) ?? []
     const staying = here.filter((pod) => !isPodTerminating(pod)).sort(byAge)
     return { nodeName, fit: fitOf(set, node), pods: staying, hasGoing: staying.length < here.length }

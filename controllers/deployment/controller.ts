@@ -11,7 +11,8 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { isControlledBy } from '../../api/meta/owner.ts'
 import { isEverything, labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists, isNamespaceTerminating } from '../../api/meta/status.ts'
-import type { Deployment, DeploymentStatus, ReplicaSet } from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { DeploymentStatus, ReplicaSet } from '../../api/types.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
@@ -129,7 +130,7 @@ async function perform(
   action: DeploymentAction,
 ): Promise<DeploymentStatus | undefined> {
   const { context, deployment, signal } = performing
-  const { namespace, name = '' } = deployment.metadata
+  const { namespace, name } = deployment.metadata
   const sets = context.client.resource(replicaSets, namespace)
   switch (action.type) {
     case 'create-replica-set':

@@ -2,7 +2,8 @@
  * A world of one Deployment without servers, for tests: plans are carried out at once, pods are counts that
  * the test makes ready or not.
  */
-import type { Deployment, DeploymentSpec, ReplicaSet } from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { DeploymentSpec, ReplicaSet } from '../../api/types.ts'
 import { formatTime } from '../../api/meta/time.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { epochMs } from '../testing/objects.ts'

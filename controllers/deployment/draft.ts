@@ -7,13 +7,8 @@ import { podTemplateHashLabel } from '../../api/meta/labels.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type {
-  Deployment,
-  DeploymentStatus,
-  ObjectMeta,
-  PodTemplateSpec,
-  ReplicaSet,
-} from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
 export const revisionAnnotation = 'deployment.kubernetes.io/revision'

@@ -9,7 +9,8 @@ import { deployments } from '../../api/apps/deployment.ts'
 import { podTemplateHash } from '../../api/meta/hash.ts'
 import { podTemplateHashLabel } from '../../api/meta/labels.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Deployment, ReplicaSet } from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { ReplicaSet } from '../../api/types.ts'
 import {
   annotatedNumber,
   type Draft,
@@ -98,7 +99,7 @@ function newReplicaSet(draft: Draft, replicas: number): ReplicaSet {
     apiVersion: apiVersionOf(replicaSetResource),
     kind: replicaSetResource.kind,
     metadata: {
-      name: `${deployment.metadata.name ?? ''}-${hash}`,
+      name: `${deployment.metadata.name}-${hash}`,
       namespace: deployment.metadata.namespace,
       labels,
       annotations: {

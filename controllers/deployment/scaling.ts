@@ -4,7 +4,8 @@
  * rollout; what rounding leaves goes to the largest.
  * Source: Kubernetes pkg/controller/deployment/sync.go (scale), util (GetReplicaSetProportion).
  */
-import type { Deployment, ReplicaSet } from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { ReplicaSet } from '../../api/types.ts'
 import {
   allSets,
   annotatedNumber,

@@ -5,7 +5,8 @@
  */
 import { findCondition, removeCondition } from '../../api/meta/conditions.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { Deployment, DeploymentCondition, DeploymentStatus } from '../../api/types.ts'
+import type { Deployment } from '../../api/persisted.ts'
+import type { DeploymentCondition, DeploymentStatus } from '../../api/types.ts'
 import { allSets, availableOf, type Draft, desiredReplicas, fenceposts, sizeOf, sum } from './draft.ts'
 
 const noDeadline = 2147483647

@@ -1,13 +1,15 @@
 import t from 'tap'
 import { replicaSets } from '../../api/apps/replica-set.ts'
-import type { PodDisruptionBudget, PodDisruptionBudgetSpec, ReplicaSet } from '../../api/types.ts'
+import type { PodDisruptionBudget, ReplicaSet } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { PodDisruptionBudgetSpec } from '../../api/types.ts'
 import { planBudget } from './plan.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 
 const owner: ReplicaSet = {
   apiVersion: 'apps/v1',
   kind: 'ReplicaSet',
-  metadata: { name: 'web', namespace: 'default', uid: 'uid-set' },
+  metadata: persistedMeta({ name: 'web', namespace: 'default', uid: 'uid-set' }),
 }
 const pods = ['a', 'b', 'c', 'd'].map((name) =>
   podOf({ name, owner: { object: owner, resource: replicaSets } }),
@@ -21,7 +23,7 @@ function budgetOf(
   return {
     apiVersion: 'policy/v1',
     kind: 'PodDisruptionBudget',
-    metadata: { name: 'b', generation: 2 },
+    metadata: persistedMeta({ name: 'b', generation: 2 }),
     spec,
     status,
   }

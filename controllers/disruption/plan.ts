@@ -8,7 +8,8 @@ import { setCondition } from '../../api/meta/conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { formatTime, parseTime } from '../../api/meta/time.ts'
-import type { Condition, Pod, PodDisruptionBudget, PodDisruptionBudgetStatus } from '../../api/types.ts'
+import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
+import type { Condition, PodDisruptionBudgetStatus } from '../../api/types.ts'
 
 /** An evicted pod that is still there after this long was not evicted. */
 export const disruptedTimeoutMs = 120_000
@@ -42,8 +43,7 @@ export function planBudget(observed: ObservedBudget): BudgetPlan {
   const disrupted = stillDisrupted(observed)
   const counts = expectedCounts(observed)
   const currentHealthy = pods.filter(
-    (pod) =>
-      !isPodTerminating(pod) && disrupted.pods[pod.metadata.name ?? ''] === undefined && isPodReady(pod),
+    (pod) => !isPodTerminating(pod) && disrupted.pods[pod.metadata.name] === undefined && isPodReady(pod),
   ).length
   const { expectedPods, desiredHealthy } = counts ?? { expectedPods: 0, desiredHealthy: 0 }
   const surplus = currentHealthy - desiredHealthy
@@ -90,7 +90,7 @@ function stillDisrupted({ budget, pods, nowMs }: ObservedBudget) {
   const overdue: string[] = []
   let untilMs: number | undefined
   for (const pod of pods) {
-    const { name = '' } = pod.metadata
+    const { name } = pod.metadata
     const at = noted[name]
     if (at === undefined || isPodTerminating(pod)) continue
     const endMs = (parseTime(at) ?? 0) + disruptedTimeoutMs

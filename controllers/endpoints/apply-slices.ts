@@ -18,6 +18,6 @@ export async function applySlicePlan(
   for (const slice of plan.update) await resource.update(slice, { signal })
   for (const { metadata } of plan.delete) {
     const preconditions = { uid: metadata.uid }
-    await ignoreNotFound(resource.delete(metadata.name ?? '', { preconditions, signal }))
+    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal }))
   }
 }

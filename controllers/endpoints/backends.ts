@@ -5,7 +5,8 @@
  */
 import { isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { canonicalJson } from '../../api/meta/json.ts'
-import type { Pod, Service, ServicePort } from '../../api/types.ts'
+import type { Pod, Service } from '../../api/persisted.ts'
+import type { ServicePort } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 
 export interface BackendPort {

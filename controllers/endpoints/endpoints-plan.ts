@@ -3,14 +3,8 @@
  * Source: Kubernetes pkg/controller/endpoint; at most 1000 addresses, the rest is cut off and said so.
  */
 import { deepEqual } from '../../api/meta/json.ts'
-import type {
-  EndpointPort,
-  EndpointAddress,
-  Endpoints,
-  EndpointSubset,
-  Pod,
-  Service,
-} from '../../api/types.ts'
+import type { Pod, Service } from '../../api/persisted.ts'
+import type { EndpointAddress, EndpointPort, Endpoints, EndpointSubset } from '../../api/types.ts'
 import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
 import { headlessLabel } from './slice-plan.ts'
 

@@ -1,15 +1,16 @@
 import t from 'tap'
-import type { Endpoints, EndpointSlice, Service } from '../../api/types.ts'
+import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
+import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { planMirror } from './mirror-plan.ts'
 
-const metadata = { name: 'db', namespace: 'default', uid: 'uid-db' }
+const metadata = persistedMeta({ name: 'db', namespace: 'default', uid: 'uid-db' })
 const service: Service = { apiVersion: 'v1', kind: 'Service', metadata, spec: { ports: [{ port: 5432 }] } }
 
 function endpointsOf(ips: readonly string[], more: Partial<Endpoints['metadata']> = {}): Endpoints {
   return {
     apiVersion: 'v1',
     kind: 'Endpoints',
-    metadata: { ...metadata, labels: { team: 'a' }, ...more },
+    metadata: persistedMeta({ ...metadata, labels: { team: 'a' }, ...more }),
     subsets: [
       {
         addresses: ips.map((ip) => ({ ip })),
@@ -42,14 +43,14 @@ t.test('each family of addresses has its slices, and looking again writes nothin
     },
     { addressType: 'IPv6', endpoints: [{ addresses: ['fd00::1'] }] },
   ])
-  const again = planMirror({ endpoints, service, slices: plan.create })
+  const again = planMirror({ endpoints, service, slices: plan.create.map(persisted) })
   t.same(again, { create: [], update: [], delete: [] })
   t.end()
 })
 
 t.test('nothing is mirrored for a selector, without a Service, and where the Endpoints say so', (t) => {
   const endpoints = endpointsOf(['10.0.0.1'])
-  const { create: slices } = planMirror({ endpoints, service, slices: [] })
+  const slices = planMirror({ endpoints, service, slices: [] }).create.map(persisted)
   const left = (observed: { endpoints?: Endpoints; service?: Service; slices?: readonly EndpointSlice[] }) =>
     slices.length - planMirror({ endpoints, service, slices, ...observed }).delete.length
   t.equal(left({}), 1)

@@ -6,14 +6,8 @@
 import { endpoints as endpointsResource } from '../../api/core/endpoints.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type {
-  Endpoint,
-  EndpointAddress,
-  Endpoints,
-  EndpointSlice,
-  EndpointSubset,
-  Service,
-} from '../../api/types.ts'
+import type { Endpoints, EndpointSlice, Service } from '../../api/persisted.ts'
+import type { Endpoint, EndpointAddress, EndpointSubset } from '../../api/types.ts'
 import type { AddressType } from './backends.ts'
 import { type EndpointGroup, isGoing, managedByLabel, planFamily, type SlicePlan } from './slices.ts'
 
@@ -47,7 +41,7 @@ export function planMirror({ endpoints, service, slices }: ObservedEndpoints): S
   const present = slices.filter((slice) => !isGoing(slice))
   if (!endpoints || !service || !isMirrored(endpoints, service))
     return { create: [], update: [], delete: present }
-  const { name = '', namespace, uid, labels, annotations } = endpoints.metadata
+  const { name, namespace, uid, labels, annotations } = endpoints.metadata
   const kept = Object.entries(annotations ?? {}).filter(([key]) => !ownAnnotations.has(key))
   const owner = {
     name,

@@ -1,6 +1,7 @@
 import fc from 'fast-check'
 import t from 'tap'
-import type { EndpointSlice, Pod, Service } from '../../api/types.ts'
+import type { EndpointSlice, Pod, Service } from '../../api/persisted.ts'
+import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { podOf } from '../testing/objects.ts'
 import { planEndpoints } from './endpoints-plan.ts'
@@ -10,7 +11,7 @@ import { endpointsPerSliceMax } from './slices.ts'
 const service: Service = {
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: { name: 'web', namespace: 'default', uid: 'uid-svc', labels: { team: 'a' } },
+  metadata: persistedMeta({ name: 'web', namespace: 'default', uid: 'uid-svc', labels: { team: 'a' } }),
   spec: {
     clusterIP: '10.96.0.9',
     ipFamilies: ['IPv4'],
@@ -40,7 +41,7 @@ function apply(
     .filter(({ metadata }) => !gone.has(metadata.name))
     .map((slice) => updated.get(slice.metadata.name) ?? slice)
   return {
-    slices: [...kept, ...plan.create],
+    slices: [...kept, ...plan.create].map(persisted),
     writes: plan.create.length + plan.update.length + plan.delete.length,
   }
 }
@@ -85,7 +86,7 @@ t.test('with PreferClose a ready endpoint is for its own zone', (t) => {
     pods: [podAt(1), podAt(2, { ready: false })],
     slices: [],
     nodes: () => [],
-    node: () => ({ apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', labels: zone } }),
+    node: () => ({ apiVersion: 'v1', kind: 'Node', metadata: persistedMeta({ name: 'n1', labels: zone }) }),
   })
   t.match(create[0]?.endpoints, [{ hints: { forZones: [{ name: 'z1' }] } }, { hints: undefined, zone: 'z1' }])
   t.end()

@@ -2,7 +2,8 @@
 import { services } from '../../api/core/service.ts'
 import { serviceNameLabel } from '../../api/meta/labels.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
-import type { Endpoint, EndpointSlice, Node, Pod, Service } from '../../api/types.ts'
+import type { EndpointSlice, Node, Pod, Service } from '../../api/persisted.ts'
+import type { Endpoint } from '../../api/types.ts'
 import { addressTypes, type Backend, backendGroups, isHeadless } from './backends.ts'
 import {
   type EndpointGroup,
@@ -49,7 +50,7 @@ export function planSlices(observed: ObservedService): SlicePlan {
 }
 
 function ownerOf(service: Service): SliceOwner {
-  const { name = '', namespace, uid, labels } = service.metadata
+  const { name, namespace, uid, labels } = service.metadata
   const own = { [serviceNameLabel]: name, [managedByLabel]: managedBy }
   const { [headlessLabel]: _, ...inherited } = labels ?? {}
   return {

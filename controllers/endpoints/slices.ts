@@ -10,7 +10,8 @@ import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
 import { hashOf } from '../../api/meta/hash.ts'
 import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
-import type { Endpoint, EndpointSlice, ObjectMeta } from '../../api/types.ts'
+import type { EndpointSlice, Unsaved } from '../../api/persisted.ts'
+import type { Endpoint, ObjectMeta } from '../../api/types.ts'
 import { byName } from '../framework/adoption.ts'
 import type { AddressType, BackendPort } from './backends.ts'
 
@@ -32,8 +33,8 @@ export interface SliceOwner {
 }
 
 export interface SlicePlan {
-  readonly create: readonly EndpointSlice[]
-  readonly update: readonly EndpointSlice[]
+  readonly create: readonly Unsaved<EndpointSlice>[]
+  readonly update: readonly Unsaved<EndpointSlice>[]
   readonly delete: readonly EndpointSlice[]
 }
 
@@ -52,8 +53,8 @@ export function planFamily(
 ): SlicePlan {
   const names = new Set(slices.map(({ metadata }) => metadata.name))
   const left = new Set([...slices].sort(byName))
-  const create: EndpointSlice[] = []
-  const update: EndpointSlice[] = []
+  const create: Unsaved<EndpointSlice>[] = []
+  const update: Unsaved<EndpointSlice>[] = []
   for (const group of groups) {
     const matching = [...left].filter((slice) => isSamePorts(slice, group.ports))
     const { kept, contents } = distribute(group, matching)
@@ -71,7 +72,7 @@ export function planFamily(
 function reuse(plan: SlicePlan): SlicePlan {
   const spare = [...plan.delete]
   const update = [...plan.update]
-  const create: EndpointSlice[] = []
+  const create: Unsaved<EndpointSlice>[] = []
   for (const slice of plan.create) {
     const old = spare.shift()
     if (!old) create.push(slice)
@@ -119,7 +120,7 @@ function takeKnown(slice: EndpointSlice, wanted: Map<string, Endpoint>): Endpoin
   })
 }
 
-function isSamePorts(slice: EndpointSlice, ports: readonly BackendPort[]): boolean {
+function isSamePorts(slice: Unsaved<EndpointSlice>, ports: readonly BackendPort[]): boolean {
   const own = (slice.ports ?? []).map(({ name = '', port, protocol = 'TCP', appProtocol }) => ({
     name,
     port,
@@ -129,7 +130,7 @@ function isSamePorts(slice: EndpointSlice, ports: readonly BackendPort[]): boole
   return canonicalJson(own) === canonicalJson(ports)
 }
 
-function isSameSlice(a: EndpointSlice, b: EndpointSlice): boolean {
+function isSameSlice(a: Unsaved<EndpointSlice>, b: Unsaved<EndpointSlice>): boolean {
   return (
     deepEqual(a.endpoints ?? [], b.endpoints) &&
     deepEqual(a.metadata.labels ?? {}, b.metadata.labels ?? {}) &&
@@ -142,7 +143,7 @@ function sliceWith(
   owner: SliceOwner,
   content: { type: AddressType; ports: readonly BackendPort[]; endpoints: readonly Endpoint[] },
   existing: EndpointSlice | undefined,
-): EndpointSlice {
+): Unsaved<EndpointSlice> {
   return {
     apiVersion: apiVersionOf(endpointSlices),
     kind: endpointSlices.kind,

@@ -1,11 +1,12 @@
 import t from 'tap'
-import type { Node, Service } from '../../api/types.ts'
+import type { Node, Service } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { hintedZones, zoneLabel } from './zone-hints.ts'
 
 const service: Service = {
   apiVersion: 'v1',
   kind: 'Service',
-  metadata: { annotations: { 'service.kubernetes.io/topology-mode': 'Auto' } },
+  metadata: persistedMeta({ annotations: { 'service.kubernetes.io/topology-mode': 'Auto' } }),
 }
 
 /** A letter is the zone of one node or endpoint, `-` is none. */
@@ -14,7 +15,7 @@ function hints(zonesOf: { nodes: string; endpoints: string }): string {
     (zone): Node => ({
       apiVersion: 'v1',
       kind: 'Node',
-      metadata: { labels: zone === '-' ? {} : { [zoneLabel]: zone } },
+      metadata: persistedMeta({ labels: zone === '-' ? {} : { [zoneLabel]: zone } }),
       status: { allocatable: { cpu: '4' }, conditions: [{ type: 'Ready', status: 'True' }] },
     }),
   )

@@ -8,7 +8,8 @@
  * Source: KEP-4444; KEP-2433, kubernetes.io/docs/concepts/services-networking/topology-aware-routing.
  */
 import { parseQuantity, toMilli } from '../../api/meta/quantity.ts'
-import type { Endpoint, Node, Service } from '../../api/types.ts'
+import type { Node, Service } from '../../api/persisted.ts'
+import type { Endpoint } from '../../api/types.ts'
 import { compareTexts } from '../framework/adoption.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 

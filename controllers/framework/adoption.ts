@@ -11,6 +11,7 @@ import type { Resource } from '../../api/kind.ts'
 import { controllerOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { ApiClient, ApiObject, Informer } from '../../client/index.ts'
 
 /** Index of objects by the uid of their controller. */
@@ -30,9 +31,12 @@ export function addOwnerIndexes<T extends ApiObject>(informer: Informer<T>): voi
 }
 
 /** What `owner` controls, and the orphans of its namespace. */
-export function candidatesFor<T extends ApiObject>(informer: Informer<T>, owner: ApiObject): readonly T[] {
+export function candidatesFor<T extends ApiObject>(
+  informer: Informer<T>,
+  owner: Persisted<ApiObject>,
+): readonly T[] {
   return [
-    ...informer.byIndex(controllerIndex, owner.metadata.uid ?? ''),
+    ...informer.byIndex(controllerIndex, owner.metadata.uid),
     ...informer.byIndex(orphanIndex, owner.metadata.namespace ?? ''),
   ]
 }
@@ -70,11 +74,11 @@ export function planAdoption<T extends ApiObject>(
 
 export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
   readonly client: ApiClient
-  readonly owner: O
+  readonly owner: Persisted<O>
   readonly ownerResource: Resource<O>
   readonly resource: Resource<T>
   readonly selector: Selector
-  readonly candidates: readonly T[]
+  readonly candidates: readonly Persisted<T>[]
   /** Further fields of the adoption patch's metadata (a Job's finalizer). */
   readonly adoptMetadata?: ((object: T) => Readonly<Record<string, unknown>>) | undefined
   readonly signal?: AbortSignal | undefined
@@ -83,7 +87,7 @@ export interface AdoptionOptions<O extends ApiObject, T extends ApiObject> {
 /** Adopts and releases; gives what is owned afterwards, sorted by name. @throws ApiError, NetworkError */
 export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
   options: AdoptionOptions<O, T>,
-): Promise<readonly T[]> {
+): Promise<readonly Persisted<T>[]> {
   const { client, owner, resource, selector, candidates, signal } = options
   const plan = planAdoption(owner, selector, candidates)
   const objects = client.resource(resource, owner.metadata.namespace)
@@ -91,7 +95,7 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
   if (plan.adopt.length > 0 && (await canAdopt(options))) {
     for (const orphan of plan.adopt) {
       const adopted = await patchQuietly(() =>
-        objects.patch(orphan.metadata.name ?? '', adoptPatch(options, orphan), { type: 'strategic', signal }),
+        objects.patch(orphan.metadata.name, adoptPatch(options, orphan), { type: 'strategic', signal }),
       )
       if (adopted) owned.push(adopted)
     }
@@ -103,7 +107,7 @@ export async function adoptAndRelease<O extends ApiObject, T extends ApiObject>(
         ownerReferences: [{ $patch: 'delete', uid: owner.metadata.uid }],
       },
     }
-    await patchQuietly(() => objects.patch(object.metadata.name ?? '', patch, { type: 'strategic', signal }))
+    await patchQuietly(() => objects.patch(object.metadata.name, patch, { type: 'strategic', signal }))
   }
   return owned.sort(byName)
 }
@@ -141,7 +145,7 @@ async function canAdopt<O extends ApiObject, T extends ApiObject>(
   try {
     const live = await client
       .resource(ownerResource, owner.metadata.namespace)
-      .get(owner.metadata.name ?? '', { signal })
+      .get(owner.metadata.name, { signal })
     return live.metadata.uid === owner.metadata.uid && live.metadata.deletionTimestamp === undefined
   } catch (error) {
     if (isNotFound(error)) return false

@@ -13,6 +13,7 @@ import type {
 } from '../../client/index.ts'
 import type { Resource } from '../../api/kind.ts'
 import type { IpFamily } from '../../api/meta/ip-address.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type { CertificateSigner } from '../../platform/crypto.ts'
 import type { Platform } from '../../platform/platform.ts'
 
@@ -65,7 +66,7 @@ export interface ControllerContext {
   readonly config: ControllerManagerConfig
   /** Aborts when leadership ends. */
   readonly signal: AbortSignal
-  informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<T>
+  informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   recorder(component: string): EventRecorder
   /** A queue whose workers begin once the caches are filled. A failed key comes again with back-off. */
   reconciler(name: string, reconciler: Reconciler): WorkQueue

@@ -1,6 +1,6 @@
 /** What several controllers ask about a node. */
 import { findCondition } from '../../api/meta/conditions.ts'
-import type { Node } from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
 
 export function isNodeReady(node: Node): boolean {
   return findCondition(node.status?.conditions, 'Ready')?.status === 'True'

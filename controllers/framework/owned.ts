@@ -8,10 +8,11 @@
  */
 import { controllerOf } from '../../api/meta/owner.ts'
 import { matchesLabels, type Selector } from '../../api/meta/selector.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { type ApiObject, type Informer, keyOf, type WorkQueue } from '../../client/index.ts'
 import type { Expectations } from './expectations.ts'
 
-export interface OwnedHandlerOptions<O extends ApiObject, T extends ApiObject> {
+export interface OwnedHandlerOptions<O extends ApiObject, T extends Persisted<ApiObject>> {
   readonly owners: Informer<O>
   /** The owners' kind, as controller references name it. */
   readonly kind: string
@@ -23,7 +24,7 @@ export interface OwnedHandlerOptions<O extends ApiObject, T extends ApiObject> {
 }
 
 /** Enqueues owners as what they own comes, changes and goes, and settles expectations. */
-export function handleOwned<O extends ApiObject, T extends ApiObject>(
+export function handleOwned<O extends ApiObject, T extends Persisted<ApiObject>>(
   options: OwnedHandlerOptions<O, T>,
 ): void {
   const { owners, owned, queue, expectations } = options
@@ -34,8 +35,7 @@ export function handleOwned<O extends ApiObject, T extends ApiObject>(
       if (matchesLabels(options.selectorOf(owner), object.metadata.labels)) queue.add(keyOf(owner))
     }
   }
-  const markDeleted = (object: T, key: string) =>
-    expectations?.deletionObserved(key, object.metadata.uid ?? '')
+  const markDeleted = (object: T, key: string) => expectations?.deletionObserved(key, object.metadata.uid)
   owned.onChange({
     add: (object) => {
       const key = ownerKey(object)

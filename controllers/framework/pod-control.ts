@@ -6,7 +6,8 @@ import type { Resource } from '../../api/kind.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { ownerReferenceFor } from '../../api/meta/owner.ts'
 import { ApiError, isNamespaceTerminating, isNotFound } from '../../api/meta/status.ts'
-import type { Pod, PodTemplateSpec } from '../../api/types.ts'
+import type { Pod, Unsaved } from '../../api/persisted.ts'
+import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject, EventRecorder } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { NetworkError } from '../../platform/network.ts'
@@ -21,7 +22,7 @@ export function podFromTemplate<O extends ApiObject>(
   template: PodTemplateSpec | undefined,
   owner: O,
   resource: Resource<O>,
-): Pod {
+): Unsaved<Pod> {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
@@ -64,7 +65,7 @@ export interface CreatePodsOptions {
   readonly owner: ApiObject
   /** The key of its expectations. */
   readonly key: string
-  readonly pods: readonly Pod[]
+  readonly pods: readonly Unsaved<Pod>[]
   readonly signal: AbortSignal
 }
 
@@ -108,7 +109,7 @@ export async function deletePods(control: PodControl, options: DeletePodsOptions
   if (pods.length === 0) return undefined
   expectations.expectDeletions(
     key,
-    pods.map((pod) => pod.metadata.uid ?? ''),
+    pods.map((pod) => pod.metadata.uid),
   )
   const resource = client.resource(podResource, owner.metadata.namespace)
   const errors = await inBatches(pods.length, async (index) => {

@@ -11,7 +11,7 @@
  */
 import { isPodReady, podCondition } from '../../api/core/pod-conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
 import { compareTexts } from './adoption.ts'
 
 const deletionCostAnnotation = 'controller.kubernetes.io/pod-deletion-cost'
@@ -59,7 +59,7 @@ function rankOf(pod: Pod, perNode: ReadonlyMap<string, number>, nowMs: number): 
       -restartsOf(pod),
       ageBucket(parseTime(pod.metadata.creationTimestamp), nowMs),
     ],
-    uid: pod.metadata.uid ?? '',
+    uid: pod.metadata.uid,
   }
 }
 

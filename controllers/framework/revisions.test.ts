@@ -1,13 +1,14 @@
 import t from 'tap'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { daemonSets } from '../../api/apps/daemon-set.ts'
-import type { ControllerRevision, DaemonSet, StatefulSet } from '../../api/types.ts'
+import type { ControllerRevision, DaemonSet, StatefulSet } from '../../api/persisted.ts'
+import { persisted, persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { hashOfRevision, planHistory } from './revisions.ts'
 
 const owner: DaemonSet = {
   apiVersion: 'apps/v1',
   kind: 'DaemonSet',
-  metadata: { name: 'd', namespace: 'default', uid: 'u' },
+  metadata: persistedMeta({ name: 'd', namespace: 'default', uid: 'u' }),
 }
 const template = (image: string) => ({ spec: { containers: [{ name: 'c', image }] } })
 const plan = (image: string, revisions: readonly ControllerRevision[], collisionCount?: number) =>
@@ -19,10 +20,10 @@ t.test(
     const first = plan('a', [])
     t.equal(first.type, 'create')
     t.equal(first.revision.revision, 1)
-    t.equal(plan('a', [first.revision]).type, 'keep')
-    const second = plan('b', [first.revision])
+    t.equal(plan('a', [first.revision].map(persisted)).type, 'keep')
+    const second = plan('b', [first.revision].map(persisted))
     t.same([second.type, second.revision.revision], ['create', 2])
-    const back = plan('a', [second.revision, first.revision])
+    const back = plan('a', [second.revision, first.revision].map(persisted))
     t.same(
       [back.type, back.revision.revision, back.revision.metadata.name],
       ['renumber', 3, first.revision.metadata.name],
@@ -42,7 +43,7 @@ t.test('a collision changes the name, and the label is the hash', (t) => {
 t.test('a revision that was written in another form is the same revision', (t) => {
   const { revision } = plan('a', [])
   const older = { ...revision, data: { spec: { template: { ...template('a'), $patch: 'replace' } } } }
-  t.equal(plan('a', [older]).type, 'keep')
+  t.equal(plan('a', [older].map(persisted)).type, 'keep')
   t.end()
 })
 

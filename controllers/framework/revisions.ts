@@ -11,7 +11,8 @@ import { deepEqual, escapeJson } from '../../api/meta/json.ts'
 import { apiVersionOf, ownerReferenceFor } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { ControllerRevision, DaemonSet, PodTemplateSpec, StatefulSet } from '../../api/types.ts'
+import type { ControllerRevision, DaemonSet, Persisted, StatefulSet, Unsaved } from '../../api/persisted.ts'
+import type { PodTemplateSpec } from '../../api/types.ts'
 import type { ApiClient, ApiObject } from '../../client/index.ts'
 import { adoptAndRelease, candidatesFor, compareTexts } from './adoption.ts'
 import type { ControllerContext } from './controller.ts'
@@ -35,16 +36,16 @@ export type HistoryPlan =
   | { readonly type: 'keep'; readonly revision: ControllerRevision }
   /** It is there, under a number that is not the highest: it came back. */
   | { readonly type: 'renumber'; readonly revision: ControllerRevision }
-  | { readonly type: 'create'; readonly revision: ControllerRevision }
+  | { readonly type: 'create'; readonly revision: Unsaved<ControllerRevision> }
 
 /**
  * The owner's revisions, with those that a predecessor left behind as orphans.
  * @throws ApiError, NetworkError
  */
-export function ownedRevisions<O extends DaemonSet | StatefulSet>(
+export function ownedRevisions<O extends Unsaved<DaemonSet | StatefulSet>>(
   context: ControllerContext,
   ownerResource: Resource<O>,
-  owner: O,
+  owner: Persisted<O>,
 ): Promise<readonly ControllerRevision[]> {
   return adoptAndRelease({
     client: context.client,
@@ -68,7 +69,7 @@ export function planHistory<O extends ApiObject>(options: HistoryOptions<O>): Hi
 }
 
 /** Whether two revisions hold the same template, however it was written. */
-function isSameData(a: ControllerRevision, b: ControllerRevision): boolean {
+function isSameData(a: Unsaved<ControllerRevision>, b: Unsaved<ControllerRevision>): boolean {
   return deepEqual(templatePatch(templateOf(a)), templatePatch(templateOf(b)))
 }
 
@@ -80,7 +81,7 @@ function sortRevisions(revisions: readonly ControllerRevision[]): readonly Contr
 }
 
 /** The hash under which pods of this revision are labelled. */
-export function hashOfRevision(revision: ControllerRevision): string {
+export function hashOfRevision(revision: Unsaved<ControllerRevision>): string {
   return revision.metadata.labels?.[revisionHashLabel] ?? ''
 }
 
@@ -88,7 +89,10 @@ export function hashOfRevision(revision: ControllerRevision): string {
  * StatefulSets count the collisions from 0 and hash the bytes; DaemonSets have a hash and a label of their
  * own.
  */
-function newRevision<O extends ApiObject>(options: HistoryOptions<O>, revision: number): ControllerRevision {
+function newRevision<O extends ApiObject>(
+  options: HistoryOptions<O>,
+  revision: number,
+): Unsaved<ControllerRevision> {
   const { owner, resource, template, collisionCount } = options
   const data = templatePatch(template)
   const isDaemon = resource.kind === 'DaemonSet'
@@ -148,6 +152,6 @@ export async function cleanHistory(
   for (const { metadata } of idle.slice(0, Math.max(idle.length - options.limit, 0))) {
     const preconditions = { uid: metadata.uid }
     const resource = client.resource(controllerRevisions, metadata.namespace)
-    await ignoreNotFound(resource.delete(metadata.name ?? '', { preconditions, signal: options.signal }))
+    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal: options.signal }))
   }
 }

@@ -39,7 +39,7 @@ const find = (world: ClusterWorld, name: string): ConfigMap | undefined =>
 const names = (world: ClusterWorld) =>
   world.cluster
     .all(kind)
-    .map(({ metadata }) => metadata.name ?? '')
+    .map(({ metadata }) => metadata.name)
     .toSorted()
 
 /** Deletes as a user would. */

@@ -86,7 +86,7 @@ export const garbageCollectorController: Controller = {
       context.informer(kind).onChange({
         add: put,
         update: (_, object) => put(object),
-        delete: (object) => remove(object.metadata.uid ?? ''),
+        delete: (object) => remove(object.metadata.uid),
       })
     }
     context.every('garbage-collector-discovery', discoveryMs, (signal) => found.refresh(signal))

@@ -10,6 +10,7 @@
  */
 import type { Resource } from '../../api/kind.ts'
 import { parseApiVersion } from '../../api/meta/owner.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import { type ApiObject, type ReflectorTarget, runReflector } from '../../client/index.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { ControllerContext } from '../framework/controller.ts'
@@ -17,7 +18,7 @@ import { type DiscoveredResource, discoverResources } from '../framework/discove
 import type { Identity } from './graph.ts'
 
 export interface ObjectSink {
-  put(object: ApiObject): void
+  put(object: Persisted<ApiObject>): void
   remove(uid: string): void
   /** Look at this one again: its kind, or its owner's, has come. */
   lookAgain(uid: string): void
@@ -78,17 +79,17 @@ export class FoundKinds {
       client: client.resource(resource),
       selectors: {},
       target: targetOf(this.#sink),
-      resourceVersionOf: ({ metadata }: ApiObject) => metadata.resourceVersion ?? '',
+      resourceVersionOf: ({ metadata }: Persisted<ApiObject>) => metadata.resourceVersion,
     }
     void withAnySignal([signal, ending.signal], (either) => runReflector(platform, options, either))
   }
 }
 
 /** Passes objects on and keeps their uids alone, to know after a new list which are gone. */
-function targetOf(sink: ObjectSink): ReflectorTarget<ApiObject> {
+function targetOf(sink: ObjectSink): ReflectorTarget<Persisted<ApiObject>> {
   const uids = new Set<string>()
-  const put = (object: ApiObject) => {
-    uids.add(object.metadata.uid ?? '')
+  const put = (object: Persisted<ApiObject>) => {
+    uids.add(object.metadata.uid)
     sink.put(object)
   }
   const remove = (uid: string) => {
@@ -96,13 +97,13 @@ function targetOf(sink: ObjectSink): ReflectorTarget<ApiObject> {
   }
   return {
     replace: (items) => {
-      const present = new Set(items.map(({ metadata }) => metadata.uid ?? ''))
+      const present = new Set(items.map(({ metadata }) => metadata.uid))
       for (const uid of [...uids]) if (!present.has(uid)) remove(uid)
       for (const item of items) put(item)
     },
     apply: (event) => {
       if (event.type === 'BOOKMARK') return
-      if (event.type === 'DELETED') remove(event.object.metadata.uid ?? '')
+      if (event.type === 'DELETED') remove(event.object.metadata.uid)
       else put(event.object)
     },
   }

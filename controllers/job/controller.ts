@@ -8,7 +8,7 @@ import { deepEqual } from '../../api/meta/json.ts'
 import { controllerOf } from '../../api/meta/owner.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isInvalid, isNotFound } from '../../api/meta/status.ts'
-import type { Job, Pod } from '../../api/types.ts'
+import type { Job, Pod } from '../../api/persisted.ts'
 import { keyOf, splitKey, type WorkQueue } from '../../client/index.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor } from '../framework/adoption.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
@@ -69,7 +69,7 @@ function selectorOf(job: Job) {
 }
 
 /** Forgets a release that the cache has reached. An adoption may have brought the finalizer back since. */
-function settleRelease({ released }: JobState, { metadata: { uid = '', resourceVersion } }: Pod): void {
+function settleRelease({ released }: JobState, { metadata: { uid, resourceVersion } }: Pod): void {
   if (Number(resourceVersion) >= (released.get(uid) ?? Infinity)) released.delete(uid)
 }
 
@@ -78,7 +78,7 @@ function watchReleases(state: JobState): void {
   context.informer(podResource).onChange({
     add: (pod) => settleRelease(state, pod),
     update: (_, pod) => settleRelease(state, pod),
-    delete: (pod) => released.delete(pod.metadata.uid ?? ''),
+    delete: (pod) => released.delete(pod.metadata.uid),
   })
 }
 
@@ -173,7 +173,7 @@ async function carryOut(
 
 /** Takes the tracking finalizer off. A pod that is gone needs none. */
 async function release(state: JobState, pod: Pod, signal: AbortSignal): Promise<void> {
-  const { name = '', namespace, uid = '' } = pod.metadata
+  const { name, namespace, uid } = pod.metadata
   if (!isTracked(pod) || state.released.has(uid)) return
   const patch = {
     metadata: { uid, '$deleteFromPrimitiveList/finalizers': [trackingFinalizer] },

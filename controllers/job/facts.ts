@@ -3,7 +3,7 @@
  * Source: Kubernetes pkg/controller/job/job_controller.go (syncJob).
  */
 import { isPodActive } from '../../api/core/pod-conditions.ts'
-import type { Job, Pod } from '../../api/types.ts'
+import type { Job, Pod } from '../../api/persisted.ts'
 import { meaningOf } from './failure-policy.ts'
 import { awaitingSuccessor, hasLimitPerIndex, lostIndexes } from './index-failures.ts'
 import { parseIndexes } from './indexes.ts'
@@ -44,7 +44,7 @@ export interface JobFacts {
   readonly predecessors: ReadonlyMap<number, Pod>
 }
 
-export const uidOf = (pod: Pod) => pod.metadata.uid ?? ''
+export const uidOf = (pod: Pod) => pod.metadata.uid
 
 /** Whether a pod belongs to one of the Job's indexes; always true without them. */
 export function hasPlace(job: Job, pod: Pod): boolean {

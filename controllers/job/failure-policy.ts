@@ -3,10 +3,9 @@
  * decides; without one a failure counts. Pure.
  * Source: KEP-3329; Kubernetes pkg/controller/job/pod_failure_policy.go.
  */
+import type { Job, Pod } from '../../api/persisted.ts'
 import type {
   ContainerStatus,
-  Job,
-  Pod,
   PodFailurePolicyOnExitCodesRequirement,
   PodFailurePolicyRule,
 } from '../../api/types.ts'

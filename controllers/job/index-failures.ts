@@ -7,7 +7,7 @@
  *
  * Source: KEP-3850; Kubernetes pkg/controller/job/indexed_job_utils.go.
  */
-import type { Job, Pod } from '../../api/types.ts'
+import type { Job, Pod } from '../../api/persisted.ts'
 import { meaningOf } from './failure-policy.ts'
 import { parseIndexes } from './indexes.ts'
 import { finishedMs, indexOf, isFailed } from './job-pods.ts'

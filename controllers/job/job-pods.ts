@@ -2,7 +2,8 @@
 import { jobs } from '../../api/batch/job.ts'
 import { isPodTerminal, isPodTerminating, podCondition } from '../../api/core/pod-conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Container, Job, Pod, PodSpec } from '../../api/types.ts'
+import type { Job, Pod, Unsaved } from '../../api/persisted.ts'
+import type { Container, PodSpec } from '../../api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 
 export const trackingFinalizer = 'batch.kubernetes.io/job-tracking'
@@ -77,10 +78,10 @@ export function newJobPod(
   job: Job,
   index: number | undefined,
   annotations: Readonly<Record<string, string>> = {},
-): Pod {
+): Unsaved<Pod> {
   const pod = podFromTemplate(job.spec?.template, job, jobs)
-  const name = job.metadata.name ?? ''
-  const tracked: Pod = {
+  const name = job.metadata.name
+  const tracked: Unsaved<Pod> = {
     ...pod,
     metadata: {
       ...pod.metadata,
@@ -111,8 +112,8 @@ function indexedName(name: string, index: number): string {
 /** The labels by which a Job's generated selector finds its pods. */
 export function jobLabels(job: Job): Record<string, string> {
   if (job.spec?.manualSelector) return {}
-  const uid = job.metadata.uid ?? ''
-  const name = job.metadata.name ?? ''
+  const uid = job.metadata.uid
+  const name = job.metadata.name
   return {
     'batch.kubernetes.io/controller-uid': uid,
     'batch.kubernetes.io/job-name': name,

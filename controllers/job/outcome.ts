@@ -5,7 +5,7 @@
  */
 import { findCondition } from '../../api/meta/conditions.ts'
 import { parseTime } from '../../api/meta/time.ts'
-import type { Job } from '../../api/types.ts'
+import type { Job } from '../../api/persisted.ts'
 import type { JobFacts, ObservedJob } from './facts.ts'
 import { meaningOf } from './failure-policy.ts'
 import { isFailed, isIndexed } from './job-pods.ts'

@@ -2,7 +2,9 @@ import fc from 'fast-check'
 import t from 'tap'
 import { jobs } from '../../api/batch/job.ts'
 import { isConditionTrue } from '../../api/meta/conditions.ts'
-import type { Job, JobSpec, Pod } from '../../api/types.ts'
+import type { Job, Pod } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { JobSpec } from '../../api/types.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { newJobPod, trackingFinalizer } from './job-pods.ts'
@@ -12,7 +14,7 @@ function jobOf(spec: Partial<JobSpec>, status?: Job['status']): Job {
   return {
     apiVersion: 'batch/v1',
     kind: 'Job',
-    metadata: { name: 'j', namespace: 'default', uid: 'uid-j' },
+    metadata: persistedMeta({ name: 'j', namespace: 'default', uid: 'uid-j' }),
     spec: {
       completions: 3,
       parallelism: 2,

@@ -2,7 +2,7 @@
  * A Job's successPolicy: indexes that suffice, though others have not succeeded. Pure.
  * Source: KEP-3998; Kubernetes pkg/controller/job/success_policy.go.
  */
-import type { Job } from '../../api/types.ts'
+import type { Job } from '../../api/persisted.ts'
 import { parseIndexes } from './indexes.ts'
 
 /** Says which rule is met; undefined when none is. */

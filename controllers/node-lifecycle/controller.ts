@@ -8,7 +8,7 @@ import { isPodReady } from '../../api/core/pod-conditions.ts'
 import { pods as podResource } from '../../api/core/pod.ts'
 import { setCondition } from '../../api/meta/conditions.ts'
 import { isConflict } from '../../api/meta/status.ts'
-import type { Node, Pod } from '../../api/types.ts'
+import type { Node, Pod } from '../../api/persisted.ts'
 import { keyOf, TokenBucket } from '../../client/index.ts'
 import { byName } from '../framework/adoption.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'
@@ -58,7 +58,7 @@ export const nodeLifecycleController: Controller = {
       add: (node) => queue.add(keyOf(node)),
       update: (_, node) => queue.add(keyOf(node)),
       delete: (node) => {
-        const { name = '' } = node.metadata
+        const { name } = node.metadata
         monitor.health.delete(name)
         recorder.event(
           node,
@@ -79,7 +79,7 @@ async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
   for (const node of nodes) await lookAtNode(monitor, node, signal)
   rateZones(monitor, nodes)
   for (const node of nodes) {
-    await syncTaints(monitor, node.metadata.name ?? '', signal).catch((error: unknown) => {
+    await syncTaints(monitor, node.metadata.name, signal).catch((error: unknown) => {
       if (!isConflict(error)) throw error
     })
   }
@@ -87,7 +87,7 @@ async function look(monitor: Monitor, signal: AbortSignal): Promise<void> {
 
 async function lookAtNode(monitor: Monitor, node: Node, signal: AbortSignal): Promise<void> {
   const { context, health } = monitor
-  const name = node.metadata.name ?? ''
+  const name = node.metadata.name
   const monotonicMs = context.platform.clock.monotonicMs()
   const previous = health.get(name)
   const lease = context.informer(leases, { namespace: nodeLeaseNamespace }).get(nodeLeaseNamespace, name)

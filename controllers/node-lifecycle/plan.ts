@@ -10,7 +10,8 @@
  */
 import { findCondition } from '../../api/meta/conditions.ts'
 import { isSameTaint } from '../../api/core/taints.ts'
-import type { Lease, Node, NodeCondition, Taint } from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
+import type { Lease, NodeCondition, Taint } from '../../api/types.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 
 export const graceMs = 50_000

@@ -3,7 +3,8 @@ import t from 'tap'
 import type { QuotaObject } from '../../api/core/quota/quota.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { KubeObject } from '../../api/kind.ts'
-import type { ResourceQuota } from '../../api/types.ts'
+import type { ResourceQuota } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { QuotaAccount } from './account.ts'
@@ -15,7 +16,7 @@ const podNamed = (name: string, more: Partial<Parameters<typeof podOf>[0]> = {})
 })
 
 function quotaWith(used: string | undefined): ResourceQuota {
-  const metadata = { name: 'q', namespace: 'default' }
+  const metadata = persistedMeta({ name: 'q', namespace: 'default' })
   const hard = { pods: '10' }
   const status = used === undefined ? {} : { hard, used: { pods: used } }
   return { apiVersion: 'v1', kind: 'ResourceQuota', metadata, spec: { hard }, status }

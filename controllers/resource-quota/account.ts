@@ -26,7 +26,8 @@ import {
   tryParseQuantity,
   zeroQuantity,
 } from '../../api/meta/quantity.ts'
-import type { Pod, ResourceQuota, ResourceQuotaStatus } from '../../api/types.ts'
+import type { Pod, ResourceQuota } from '../../api/persisted.ts'
+import type { ResourceQuotaStatus } from '../../api/types.ts'
 
 const isPod = ({ subject }: QuotaObject) => subject.group === '' && subject.resource === 'pods'
 const uidOf = ({ object }: QuotaObject) => object.metadata.uid ?? ''

@@ -6,7 +6,7 @@
 import { services } from '../../api/core/service.ts'
 import { parseIpAddress } from '../../api/meta/ip-address.ts'
 import { ipAddresses, isOfService, ofServiceLabels } from '../../api/networking/ip-address.ts'
-import type { IPAddress, Service } from '../../api/types.ts'
+import type { IPAddress, Service, Unsaved } from '../../api/persisted.ts'
 import { keyOf, objectKey } from '../../client/index.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
@@ -45,7 +45,7 @@ async function reconcile(context: ControllerContext, name: string, signal: Abort
   await ignoreNotFound(resource.delete(name, { preconditions: { uid: existing.metadata.uid }, signal }))
 }
 
-function ipAddressOf(address: string, { metadata: { namespace, name = '' } }: Service): IPAddress {
+function ipAddressOf(address: string, { metadata: { namespace, name } }: Service): Unsaved<IPAddress> {
   const family = address.includes(':') ? 'IPv6' : 'IPv4'
   return {
     apiVersion: 'networking.k8s.io/v1',

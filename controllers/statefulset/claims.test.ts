@@ -3,7 +3,9 @@ import { controllerRevisions } from '../../api/apps/controller-revision.ts'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
 import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.ts'
 import { pods } from '../../api/core/pod.ts'
-import type { StatefulSet, StatefulSetPersistentVolumeClaimRetentionPolicy } from '../../api/types.ts'
+import type { StatefulSet } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { StatefulSetPersistentVolumeClaimRetentionPolicy } from '../../api/types.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { podOf } from '../testing/objects.ts'
 import { claimOwners, claimsFor } from './claims.ts'
@@ -15,7 +17,7 @@ function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas
   return {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
-    metadata: { name: 'db', namespace: 'default' },
+    metadata: persistedMeta({ name: 'db', namespace: 'default' }),
     spec: {
       replicas,
       serviceName: 'db',
@@ -31,7 +33,7 @@ function setOf(policy: StatefulSetPersistentVolumeClaimRetentionPolicy, replicas
 
 t.test('a claim belongs to nobody, to its set, or to the pod that is scaled away', (t) => {
   const ownersOf = (policy: StatefulSetPersistentVolumeClaimRetentionPolicy, ordinal: number) => {
-    const set = { ...setOf(policy), metadata: { name: 'db', uid: 'uid-set' } }
+    const set = { ...setOf(policy), metadata: persistedMeta({ name: 'db', uid: 'uid-set' }) }
     const [claim] = claimsFor(set, ordinal)
     return claim && claimOwners(set, podOf({ name: `db-${ordinal}` }), claim).map(({ kind }) => kind)
   }

@@ -10,7 +10,7 @@ import { pods as podResource } from '../../api/core/pod.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { labelSelectorFrom } from '../../api/meta/selector.ts'
 import { isAlreadyExists } from '../../api/meta/status.ts'
-import type { StatefulSet } from '../../api/types.ts'
+import type { StatefulSet } from '../../api/persisted.ts'
 import { keyOf, splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { addOwnerIndexes, adoptAndRelease, candidatesFor, controllerIndex } from '../framework/adoption.ts'
@@ -96,7 +96,7 @@ async function syncRevisions(
   set: StatefulSet,
   signal: AbortSignal,
 ): Promise<{ readonly current: Revision; readonly update: Revision } | undefined> {
-  const { uid = '', namespace } = set.metadata
+  const { uid, namespace } = set.metadata
   const known = await ownedRevisions(context, statefulSets, set)
   const { collisionCount, currentRevision } = set.status ?? {}
   const { template } = set.spec ?? {}
@@ -113,9 +113,9 @@ async function syncRevisions(
     await context.client.resource(statefulSets, namespace).updateStatus({ ...set, status }, { signal })
     return undefined
   }
-  const update = { name: found.metadata.name ?? '', template }
+  const update = { name: found.metadata.name, template }
   const before = known.find(({ metadata }) => metadata.name === currentRevision)
-  const current = before ? { name: before.metadata.name ?? '', template: templateOf(before) } : update
+  const current = before ? { name: before.metadata.name, template: templateOf(before) } : update
   const pods = context.informer(podResource).byIndex(controllerIndex, uid)
   const live = new Set([
     update.name,
@@ -134,7 +134,7 @@ async function carryOut(
   { set, plan, signal }: { set: StatefulSet; plan: StatefulSetPlan; signal: AbortSignal },
 ): Promise<void> {
   const recorder = context.recorder(component)
-  const { namespace, name = '' } = set.metadata
+  const { namespace, name } = set.metadata
   const resource = context.client.resource(podResource, namespace)
   for (const { ordinal, revision } of plan.create) {
     await ensureClaims(context, set, ordinal, signal)
@@ -156,7 +156,7 @@ async function carryOut(
     }
   }
   for (const pod of plan.delete) {
-    const { name: podName = '', uid } = pod.metadata
+    const { name: podName, uid } = pod.metadata
     await ignoreNotFound(resource.delete(podName, { preconditions: { uid }, signal }))
     recorder.event(
       set,

@@ -4,14 +4,8 @@
  * Source: Kubernetes pkg/controller/statefulset/stateful_set_utils.go.
  */
 import { statefulSets } from '../../api/apps/stateful-set.ts'
-import type {
-  PersistentVolumeClaim,
-  Pod,
-  PodSpec,
-  PodTemplateSpec,
-  StatefulSet,
-  Volume,
-} from '../../api/types.ts'
+import type { Pod, StatefulSet, Unsaved } from '../../api/persisted.ts'
+import type { PersistentVolumeClaim, PodSpec, PodTemplateSpec, Volume } from '../../api/types.ts'
 import { podFromTemplate } from '../framework/pod-control.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 
@@ -28,13 +22,13 @@ export function wantedReplicas(set: StatefulSet): number {
 }
 
 export function podName(set: StatefulSet, ordinal: number): string {
-  return `${set.metadata.name ?? ''}-${ordinal}`
+  return `${set.metadata.name}-${ordinal}`
 }
 
 /** The ordinal in a pod's name; undefined when the name is not one of this set's. */
 export function ordinalOf(set: StatefulSet, pod: Pod): number | undefined {
-  const prefix = `${set.metadata.name ?? ''}-`
-  const name = pod.metadata.name ?? ''
+  const prefix = `${set.metadata.name}-`
+  const name = pod.metadata.name
   const suffix = name.startsWith(prefix) ? name.slice(prefix.length) : ''
   return /^(0|[1-9]\d*)$/.test(suffix) ? Number(suffix) : undefined
 }
@@ -51,7 +45,7 @@ export interface Revision {
 }
 
 /** The pod of an ordinal, made from a revision's template. */
-export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Pod {
+export function statefulPod(set: StatefulSet, ordinal: number, revision: Revision): Unsaved<Pod> {
   const name = podName(set, ordinal)
   const pod = podFromTemplate(revision.template, set, statefulSets)
   const { generateName: _, ...metadata } = pod.metadata

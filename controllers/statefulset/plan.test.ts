@@ -1,7 +1,9 @@
 import fc from 'fast-check'
 import t from 'tap'
 import { statefulSets } from '../../api/apps/stateful-set.ts'
-import type { Pod, StatefulSet, StatefulSetSpec } from '../../api/types.ts'
+import type { Pod, StatefulSet } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { StatefulSetSpec } from '../../api/types.ts'
 import { runs } from '../../platform/testing/runs.ts'
 import { epochMs, podOf } from '../testing/objects.ts'
 import { claimsFor } from './claims.ts'
@@ -17,7 +19,7 @@ function setOf(spec: Partial<StatefulSetSpec> = {}): StatefulSet {
   return {
     apiVersion: 'apps/v1',
     kind: 'StatefulSet',
-    metadata: { name: 'db', namespace: 'default', uid: 'uid-db', generation: 1 },
+    metadata: persistedMeta({ name: 'db', namespace: 'default', uid: 'uid-db', generation: 1 }),
     spec: { selector: { matchLabels: { app: 'db' } }, template: {}, serviceName: 'db', replicas: 3, ...spec },
   }
 }
@@ -51,7 +53,7 @@ class Model {
       return { ...pod, status: podOf({ name: 'x', ready: !isBroken }).status }
     })
     const gone = new Set(plan.delete.map(({ metadata }) => metadata.name))
-    this.gone.push(...plan.delete.map(({ metadata }) => metadata.name ?? ''))
+    this.gone.push(...plan.delete.map(({ metadata }) => metadata.name))
     this.pods = this.pods.map((pod) =>
       gone.has(pod.metadata.name)
         ? { ...pod, metadata: { ...pod.metadata, deletionTimestamp: '2026-01-01T00:00:00Z' } }
@@ -63,7 +65,11 @@ class Model {
       if (this.pods.some(({ metadata }) => metadata.name === pod.metadata.name))
         throw new Error(`${pod.metadata.name} twice`)
       const { status } = podOf({ name: 'x', phase: 'Pending' })
-      this.pods.push({ ...pod, metadata: { ...pod.metadata, uid: `uid-${this.made.length}` }, status })
+      this.pods.push({
+        ...pod,
+        metadata: persistedMeta({ ...pod.metadata, uid: `uid-${this.made.length}` }),
+        status,
+      })
     }
     const isChanged = JSON.stringify(plan.status) !== JSON.stringify(set.status)
     this.set = { ...set, status: plan.status }
@@ -80,7 +86,7 @@ class Model {
   }
 
   names(): readonly string[] {
-    return this.pods.map(({ metadata }) => metadata.name ?? '').toSorted()
+    return this.pods.map(({ metadata }) => metadata.name).toSorted()
   }
 
   available(): number {
@@ -95,7 +101,7 @@ class Model {
   revisions(): Record<string, string | undefined> {
     return Object.fromEntries(
       this.pods
-        .map(({ metadata }) => [metadata.name ?? '', metadata.labels?.['controller-revision-hash']] as const)
+        .map(({ metadata }) => [metadata.name, metadata.labels?.['controller-revision-hash']] as const)
         .toSorted(([a], [b]) => (a < b ? -1 : 1)),
     )
   }

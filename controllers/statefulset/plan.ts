@@ -11,7 +11,8 @@
  */
 import { isPodAvailable, isPodReady, isPodTerminal, isPodTerminating } from '../../api/core/pod-conditions.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import type { Pod, StatefulSet, StatefulSetStatus } from '../../api/types.ts'
+import type { Pod, StatefulSet } from '../../api/persisted.ts'
+import type { StatefulSetStatus } from '../../api/types.ts'
 import { revisionHashLabel } from '../framework/revisions.ts'
 import { firstOrdinal, ordinalOf, type Revision, wantedReplicas } from './identity.ts'
 

@@ -10,7 +10,7 @@ import { namespaces } from '../../api/core/namespace.ts'
 import { nodes } from '../../api/core/node.ts'
 import { pods } from '../../api/core/pod.ts'
 import { formatTime } from '../../api/meta/time.ts'
-import type { Deployment, Job, Namespace, Node, Pod } from '../../api/types.ts'
+import type { Deployment, Job, Namespace, Node, Pod, Unsaved } from '../../api/persisted.ts'
 import { type ControllerManager, startControllerManager } from '../manager.ts'
 import { isNodeReady } from '../framework/node-state.ts'
 import { type TestWorld, testWorld } from '../../client/testing/world.ts'
@@ -127,7 +127,7 @@ export class ClusterWorld {
   }
 
   #advance(pod: Pod): void {
-    const { name = '', namespace, deletionTimestamp, finalizers } = pod.metadata
+    const { name, namespace, deletionTimestamp, finalizers } = pod.metadata
     const nodeName = pod.spec?.nodeName
     if (nodeName !== undefined && this.deadNodes.has(nodeName)) return
     if (deletionTimestamp !== undefined && (finalizers ?? []).length === 0) {
@@ -153,8 +153,8 @@ export class ClusterWorld {
   #setPhase(pod: Pod, phase: string): void {
     const now = formatTime(this.base.world.nowMs + epochOf(this.base))
     const ready = phase === 'Running' ? 'True' : 'False'
-    const ip = `10.0.0.${(Number(/\d+$/.exec(pod.metadata.uid ?? '')?.[0] ?? '0') % 250) + 1}`
-    this.cluster.change(pods, pod.metadata.namespace, pod.metadata.name ?? '', (known) => ({
+    const ip = `10.0.0.${(Number(/\d+$/.exec(pod.metadata.uid)?.[0] ?? '0') % 250) + 1}`
+    this.cluster.change(pods, pod.metadata.namespace, pod.metadata.name, (known) => ({
       ...known,
       status: {
         ...known.status,
@@ -170,10 +170,9 @@ export class ClusterWorld {
   #pickNode(pod: Pod): string | undefined {
     const candidates = this.cluster
       .all(nodes)
-      .filter((node) => !this.deadNodes.has(node.metadata.name ?? '') && isSchedulable(node))
-    return candidates[
-      Number(/\d+$/.exec(pod.metadata.uid ?? '')?.[0] ?? '0') % Math.max(candidates.length, 1)
-    ]?.metadata.name
+      .filter((node) => !this.deadNodes.has(node.metadata.name) && isSchedulable(node))
+    return candidates[Number(/\d+$/.exec(pod.metadata.uid)?.[0] ?? '0') % Math.max(candidates.length, 1)]
+      ?.metadata.name
   }
 
   /** What a kubelet does that finds itself called silent. */
@@ -188,7 +187,7 @@ export class ClusterWorld {
 
   #renew(): void {
     for (const { metadata } of this.cluster.all(nodes)) {
-      const { name = '' } = metadata
+      const { name } = metadata
       if (this.deadNodes.has(name)) continue
       this.#reportReady(name)
       const renewTime = String(this.base.world.nowMs)
@@ -212,7 +211,7 @@ function epochOf({ servers }: TestWorld): number {
   return first ? first.platform.clock.wallMs() - Math.floor(first.platform.clock.monotonicMs()) : 0
 }
 
-export function namespaceOf(name: string): Namespace {
+export function namespaceOf(name: string): Unsaved<Namespace> {
   return {
     apiVersion: 'v1',
     kind: 'Namespace',

@@ -13,7 +13,7 @@ import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
-import type { PersistentVolume, Pod, VolumeAttachment } from '../../api/types.ts'
+import type { PersistentVolume, Pod, Unsaved, VolumeAttachment } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
@@ -106,9 +106,7 @@ async function reconcile(
   if (leaving.length > 0) waits.set(name, new Map(leaving.map((nodeName) => [nodeName, sinceMs(nodeName)])))
   const resource = context.client.resource(volumeAttachments)
   for (const { metadata } of plan.detach)
-    await ignoreNotFound(
-      resource.delete(metadata.name ?? '', { preconditions: { uid: metadata.uid }, signal }),
-    )
+    await ignoreNotFound(resource.delete(metadata.name, { preconditions: { uid: metadata.uid }, signal }))
   for (const nodeName of plan.attach)
     await createOnce(resource.create(attachmentOf(context, volume, nodeName), { signal }))
   const message = `Multi-Attach error for volume "${name}" Volume is already exclusively attached to one node and can't be attached to another`
@@ -121,7 +119,7 @@ function attachmentOf(
   context: ControllerContext,
   { metadata, spec }: PersistentVolume,
   nodeName: string,
-): VolumeAttachment {
+): Unsaved<VolumeAttachment> {
   const { driver = '', volumeHandle = '' } = spec?.csi ?? {}
   const { crypto } = context.platform
   return {

@@ -9,7 +9,7 @@
  * Source: Kubernetes pkg/controller/volume/attachdetach/reconciler.
  */
 import { uniqueVolumeName } from '../../api/storage/csi-volumes.ts'
-import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../api/types.ts'
+import type { Node, PersistentVolume, Pod, VolumeAttachment } from '../../api/persisted.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
 import { isNodeReady, isOutOfService } from '../framework/node-state.ts'
 

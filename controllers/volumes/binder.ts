@@ -14,7 +14,7 @@ import { claimClassOf, volumeClassOf, volumeUntied } from '../../api/core/volume
 import { isConflict, isNotFound } from '../../api/meta/status.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { defaultStorageClassOf, storageClasses } from '../../api/storage/storage-class.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { keyOf, objectKey, splitKey, type WorkQueue } from '../../client/index.ts'
 import { messageOf, unreachable } from '../../platform/assert.ts'
 import type { Controller, ControllerContext, ReconcileResult } from '../framework/controller.ts'
@@ -90,8 +90,8 @@ export const persistentVolumeBinder: Controller = {
         if (claim.status?.phase !== 'Bound') queues.claims.add(keyOf(claim))
     }
     classes.onChange({
-      add: ({ metadata }) => lookAtClass(metadata.name ?? ''),
-      update: (_, { metadata }) => lookAtClass(metadata.name ?? ''),
+      add: ({ metadata }) => lookAtClass(metadata.name),
+      update: (_, { metadata }) => lookAtClass(metadata.name),
     })
     publishCapacities(context)
   },
@@ -130,7 +130,7 @@ async function reconcileClaim(
     defaultClass: defaultStorageClassOf(context.informer(storageClasses).list())?.metadata.name,
     waitingPods: podsUsing(context.informer(podResource), key)
       .filter((pod) => isPodActive(pod) && !isPodScheduled(pod))
-      .map(({ metadata }) => metadata.name ?? ''),
+      .map(({ metadata }) => metadata.name),
   })
   return await carryOut(context, queues, { claim, plan }, signal)
 }

@@ -5,7 +5,8 @@ import { persistentVolumeClaims } from '../../api/core/persistent-volume-claim.t
 import { persistentVolumes } from '../../api/core/persistent-volume.ts'
 import { claimTiedTo, volumeTiedTo } from '../../api/core/volume-binding.ts'
 import { deepEqual, withFields } from '../../api/meta/json.ts'
-import type { PersistentVolume, PersistentVolumeClaim, PersistentVolumeClaimStatus } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
+import type { PersistentVolumeClaimStatus } from '../../api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 
 export interface VolumePhase {

@@ -4,7 +4,8 @@ import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { csiStorageCapacities } from '../../api/storage/csi-storage-capacity.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { CSINode, Node } from '../../api/types.ts'
+import type { CSINode, Node } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { nodeOf } from '../testing/objects.ts'
 import { segmentsOf } from './capacity.ts'
@@ -16,7 +17,7 @@ const gibibyte = 1024 ** 3
 const driverOn = (name: string, topologyKeys: readonly string[]): CSINode => ({
   apiVersion: 'storage.k8s.io/v1',
   kind: 'CSINode',
-  metadata: { name },
+  metadata: persistedMeta({ name }),
   spec: { drivers: [{ name: driver, nodeID: name, topologyKeys }] },
 })
 
@@ -31,7 +32,7 @@ t.test('storage is measured once for nodes that share it, and not for nodes with
   const segments = (keys: readonly string[]) =>
     segmentsOf(
       driver,
-      known.map(({ metadata }) => driverOn(metadata.name ?? '', keys)),
+      known.map(({ metadata }) => driverOn(metadata.name, keys)),
       find,
     )
   t.same(segments(['zone']), [

@@ -17,7 +17,8 @@ import { csiNodes } from '../../api/storage/csi-node.ts'
 import { csiStorageCapacities } from '../../api/storage/csi-storage-capacity.ts'
 import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { CSINode, CSIStorageCapacity, Node, StorageClass } from '../../api/types.ts'
+import type { CSINode, Node, StorageClass } from '../../api/persisted.ts'
+import type { CSIStorageCapacity } from '../../api/types.ts'
 import { toHex } from '../../platform/hex.ts'
 import type { ControllerContext, ReconcileResult } from '../framework/controller.ts'
 import { createOnce, ignoreNotFound } from '../framework/errors.ts'
@@ -46,7 +47,7 @@ export function segmentsOf(
 ): readonly Segment[] {
   const segments = new Map<string, Segment>()
   for (const { metadata, spec } of drivers) {
-    const { name: nodeName = '' } = metadata
+    const { name: nodeName } = metadata
     const known = spec.drivers.find(({ name }) => name === driver)
     const { labels = {} } = nodeOf(nodeName)?.metadata ?? {}
     const keys = known?.topologyKeys?.toSorted() ?? []
@@ -68,7 +69,7 @@ export function publishCapacities(context: ControllerContext): void {
     reconcile: (name, signal) => reconcile(context, name, signal),
   })
   const lookAtAll = () => {
-    for (const { metadata } of classes.list()) queue.add(metadata.name ?? '')
+    for (const { metadata } of classes.list()) queue.add(metadata.name)
   }
   const look = (name: string | undefined) => queue.add(name ?? '')
   classes.onChange({
@@ -110,7 +111,7 @@ async function reconcile(
   for (const { metadata } of published) {
     if (wanted.some((one) => one.metadata.name === metadata.name)) continue
     const preconditions = { uid: metadata.uid }
-    await ignoreNotFound(resource.delete(metadata.name ?? '', { preconditions, signal }))
+    await ignoreNotFound(resource.delete(metadata.name, { preconditions, signal }))
   }
   for (const next of wanted) {
     const known = published.find(({ metadata }) => metadata.name === next.metadata.name)
@@ -164,7 +165,7 @@ function capacityOf(
 ): CSIStorageCapacity {
   const { storageClass, segment, answer } = measured
   const { provisioner: driver, metadata } = storageClass
-  const storageClassName = metadata.name ?? ''
+  const storageClassName = metadata.name
   const id = toHex(platform.crypto.digest(JSON.stringify([driver, storageClassName, segment.labels])))
   const largest = answer.maximumVolumeSize?.value
   const bytes = (count: number) => formatQuantity(quantityOf(count, 'BinarySI'))

@@ -20,7 +20,7 @@ import {
   selectedNodeAnnotation,
   waitsForConsumer,
 } from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
 
 export interface EventText {
   readonly type: 'Normal' | 'Warning'

@@ -1,6 +1,6 @@
 /** Pods by the claims that they use. */
 import { claimNamesOf } from '../../api/core/volume-claims.ts'
-import type { Pod } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
 import { type Informer, objectKey } from '../../client/index.ts'
 
 const claimIndex = 'claims'

@@ -13,7 +13,8 @@ import type { CreateVolumeRequest, CsiTopology } from '../../api/storage/csi-cal
 import { csiNodes } from '../../api/storage/csi-node.ts'
 import { volumeCapabilityOf } from '../../api/storage/csi-volumes.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { Node, PersistentVolumeClaim, SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
+import type { Node, PersistentVolumeClaim, Unsaved } from '../../api/persisted.ts'
+import type { SecretReference, VolumeNodeAffinity } from '../../api/types.ts'
 import type { ControllerContext } from '../framework/controller.ts'
 import { callAnywhere, type ProvisionedSpec, type ProvisionRequest, type StorageDriver } from './drivers.ts'
 
@@ -47,7 +48,7 @@ export function csiStorageDriver(context: ControllerContext, driver: string): St
     remove: async (volume, signal) => {
       const storageClass = context.informer(storageClasses).get(undefined, volumeClassOf(volume))
       const { claimRef, csi } = volume.spec ?? {}
-      const names = { volume: volume.metadata.name ?? '', claim: claimRef ?? {} }
+      const names = { volume: volume.metadata.name, claim: claimRef ?? {} }
       const secret = secretReference(storageClass?.parameters, 'provisioner', names)
       const request = {
         volumeId: csi?.volumeHandle ?? '',
@@ -115,7 +116,7 @@ export function topologyFor(
   node: Node | undefined,
 ): CreateVolumeRequest['accessibilityRequirements'] {
   if (node === undefined) return undefined
-  const known = context.informer(csiNodes).get(undefined, node.metadata.name ?? '')
+  const known = context.informer(csiNodes).get(undefined, node.metadata.name)
   const keys = known?.spec.drivers.find(({ name }) => name === driver)?.topologyKeys ?? []
   if (keys.length === 0) return undefined
   const segments = Object.fromEntries(keys.map((key) => [key, node.metadata.labels?.[key] ?? '']))
@@ -139,7 +140,7 @@ export function secretReference(
   use: string,
   names: {
     readonly volume: string
-    readonly claim: Pick<PersistentVolumeClaim['metadata'], 'name' | 'namespace'>
+    readonly claim: Pick<Unsaved<PersistentVolumeClaim>['metadata'], 'name' | 'namespace'>
   },
 ): SecretReference | undefined {
   const fill = (text: string) =>

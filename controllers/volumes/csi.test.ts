@@ -8,7 +8,8 @@ import { csiNodes } from '../../api/storage/csi-node.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { notFound } from '../../api/meta/status.ts'
-import type { VolumeAttachment } from '../../api/types.ts'
+import type { VolumeAttachment } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
 import { ClusterWorld } from '../testing/cluster-world.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
 import { planAttachments } from './attachment-plan.ts'
@@ -20,7 +21,7 @@ const csi = { driver, volumeHandle: 'h' }
 const attachmentOf = (nodeName: string): VolumeAttachment => ({
   apiVersion: 'storage.k8s.io/v1',
   kind: 'VolumeAttachment',
-  metadata: { name: nodeName },
+  metadata: persistedMeta({ name: nodeName }),
   spec: { attacher: driver, nodeName, source: { persistentVolumeName: 'v' } },
 })
 

@@ -8,13 +8,8 @@ import { trusted } from '../../api/meta/json.ts'
 import { isNotFound } from '../../api/meta/status.ts'
 import { type CsiCall, type CsiCalls, type CsiMethod, storagePath } from '../../api/storage/csi-calls.ts'
 import { csiNodes } from '../../api/storage/csi-node.ts'
-import type {
-  Node,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  PersistentVolumeSpec,
-  StorageClass,
-} from '../../api/types.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
+import type { PersistentVolumeSpec } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { NetworkError } from '../../platform/network.ts'
 import type { ControllerContext } from '../framework/controller.ts'
@@ -87,7 +82,7 @@ export function nodesWithDriver(
     .informer(csiNodes)
     .list()
     .filter(({ spec }) => spec.drivers.some(({ name }) => name === driver))
-    .map(({ metadata }) => metadata.name ?? '')
+    .map(({ metadata }) => metadata.name)
     .sort()
   return [...names.filter((name) => name === preferred), ...names.filter((name) => name !== preferred)]
 }

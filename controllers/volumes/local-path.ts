@@ -34,7 +34,7 @@ export function localPath(client: ApiClient): StorageDriver {
         volumeCapabilities: [{ mount: {}, accessMode: { mode: 'SINGLE_NODE_WRITER' } }],
         parameters: {
           'csi.storage.k8s.io/pvc/namespace': claim.metadata.namespace ?? '',
-          'csi.storage.k8s.io/pvc/name': claim.metadata.name ?? '',
+          'csi.storage.k8s.io/pvc/name': claim.metadata.name,
         },
       }
       const nodeName = node?.metadata.name ?? ''

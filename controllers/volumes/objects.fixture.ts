@@ -1,11 +1,7 @@
 /** Test-only: volumes, claims and classes with just what a test says about them. */
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  PersistentVolumeClaimSpec,
-  PersistentVolumeSpec,
-  StorageClass,
-} from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { PersistentVolumeClaimSpec, PersistentVolumeSpec } from '../../api/types.ts'
 
 export function volumeOf(
   name: string,
@@ -17,7 +13,7 @@ export function volumeOf(
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
-    metadata: { name, ...metadata },
+    metadata: persistedMeta({ name, ...metadata }),
     spec: {
       capacity: { storage },
       accessModes: ['ReadWriteOnce'],
@@ -38,7 +34,7 @@ export function claimOf(
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
-    metadata: { name, namespace: 'default', uid: `uid-${name}`, ...metadata },
+    metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}`, ...metadata }),
     spec: {
       accessModes: ['ReadWriteOnce'],
       resources: { requests: { storage } },
@@ -53,7 +49,7 @@ export function classOf(name: string, more: Partial<StorageClass> = {}): Storage
   return {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'StorageClass',
-    metadata: { name },
+    metadata: persistedMeta({ name }),
     provisioner: 'example.com/disks',
     reclaimPolicy: 'Delete',
     volumeBindingMode: 'Immediate',
@@ -63,5 +59,5 @@ export function classOf(name: string, more: Partial<StorageClass> = {}): Storage
 
 export function defaultClassOf(name: string, more: Partial<StorageClass> = {}): StorageClass {
   const annotations = { 'storageclass.kubernetes.io/is-default-class': 'true' }
-  return classOf(name, { ...more, metadata: { name, annotations, ...more.metadata } })
+  return classOf(name, { ...more, metadata: persistedMeta({ name, annotations, ...more.metadata }) })
 }

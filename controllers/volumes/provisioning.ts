@@ -21,7 +21,7 @@ import {
 } from '../../api/core/volume-binding.ts'
 import { withFields } from '../../api/meta/json.ts'
 import { storageClasses } from '../../api/storage/storage-class.ts'
-import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass, Unsaved } from '../../api/persisted.ts'
 import { splitKey } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ControllerContext } from '../framework/controller.ts'
@@ -123,7 +123,7 @@ async function makeVolume(context: ControllerContext, work: Work, signal: AbortS
 }
 
 /** The volume's object, tied to its claim from the start. Pure. */
-export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): PersistentVolume {
+export function volumeFrom(request: ProvisionRequest, made: ProvisionedSpec): Unsaved<PersistentVolume> {
   const { name, claim, storageClass } = request
   const { metadata, spec } = claim
   const { uid, namespace, resourceVersion } = metadata
@@ -186,7 +186,7 @@ export async function removeStorage(
   // Another provisioner deletes what it has made; it watches for the phase.
   if (driver === undefined) return undefined
   const volumes = context.client.resource(persistentVolumes)
-  const { name = '', uid } = volume.metadata
+  const { name, uid } = volume.metadata
   // Asked of the server: the cache may not show yet what the last look has removed.
   const live = await ignoreNotFound(volumes.get(name, { signal }))
   if (live === undefined || live.metadata.uid !== uid) return undefined

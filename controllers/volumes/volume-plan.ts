@@ -12,7 +12,7 @@ import {
   isVolumeModeDifferent,
   provisionedByAnnotation,
 } from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 
 export interface ObservedVolume {
   readonly volume: PersistentVolume

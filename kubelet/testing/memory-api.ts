@@ -6,6 +6,7 @@
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { alreadyExists, conflict, notFound } from '../../api/meta/status.ts'
 import type { Resource } from '../../api/kind.ts'
+import type { Persisted } from '../../api/persisted.ts'
 import type {
   ApiClient,
   ApiObject,
@@ -61,9 +62,12 @@ export class MemoryApi implements ApiClient {
     this.#clock = clock
   }
 
-  resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T> {
+  resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T, Persisted<T>> {
     // unsafe: one store for all types; every caller reads back what it put under its own resource
-    return this.#client(resource as unknown as Resource<ApiObject>, namespace) as unknown as ResourceClient<T>
+    return this.#client(resource as unknown as Resource<ApiObject>, namespace) as unknown as ResourceClient<
+      T,
+      Persisted<T>
+    >
   }
 
   read(): Promise<never> {

@@ -11,7 +11,8 @@ import {
   type Selector,
   SelectorError,
 } from '../../api/meta/selector.ts'
-import type { LabelSelector, Pod, PodAffinityTerm } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
+import type { LabelSelector, PodAffinityTerm } from '../../api/types.ts'
 
 export interface AffinityTerm {
   readonly topologyKey: string

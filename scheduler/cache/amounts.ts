@@ -7,7 +7,8 @@ import { maxResources, parseResources, podRequests, type Resources } from '../..
 import { findCondition } from '../../api/meta/conditions.ts'
 import { deepEqual } from '../../api/meta/json.ts'
 import { formatQuantity, toMilli, toWhole } from '../../api/meta/quantity.ts'
-import type { Container, Pod, PodSpec } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
+import type { Container, PodSpec } from '../../api/types.ts'
 
 export interface Amounts {
   readonly milliCpu: number

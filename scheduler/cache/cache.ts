@@ -17,7 +17,7 @@
  * Source: `pkg/scheduler/backend/cache`.
  */
 import type { Clock } from '../../platform/clock.ts'
-import type { Node, Pod } from '../../api/types.ts'
+import type { Node, Pod } from '../../api/persisted.ts'
 import { LabelIndex } from './label-index.ts'
 import { type NodeInfo, nodeInfoOf, withNode, withoutPod, withPod, zoneOf } from './node-info.ts'
 import { type PodInfo, podInfoOf } from './pod-info.ts'
@@ -59,7 +59,7 @@ export class SchedulerCache {
 
   /** A node was added or changed. */
   setNode(node: Node): void {
-    const name = node.metadata.name ?? ''
+    const name = node.metadata.name
     const previous = this.#nodes.get(name)
     const next = previous
       ? withNode(previous, node)

@@ -2,7 +2,7 @@
  * A node with the pods on it and the sums over them. Never changed: adding a pod gives a new one, so a
  * scheduling cycle may keep what it has seen, and preemption may try things out on the side.
  */
-import type { Node } from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
 import { noTerms } from './affinity-terms.ts'
 import { type Amounts, amountsOf, combine, noAmounts } from './amounts.ts'
 import type { HostPort, PodInfo } from './pod-info.ts'
@@ -31,7 +31,7 @@ export function nodeInfoOf(node: Node, pods: readonly PodInfo[] = []): NodeInfo 
   let requested = noAmounts
   for (const pod of pods) requested = combine(requested, pod.requests, 1)
   return {
-    name: node.metadata.name ?? '',
+    name: node.metadata.name,
     node,
     labels: node.metadata.labels ?? {},
     allocatable: amountsOf(allocatable),

@@ -3,7 +3,8 @@
  * Source: kube-scheduler framework `PodInfo`; non-zero requests as in `pkg/scheduler/util/pod_resources.go`.
  */
 import { claimNamesOf } from '../../api/core/volume-claims.ts'
-import type { ContainerPort, Pod } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
+import type { ContainerPort } from '../../api/types.ts'
 import { type AffinityTerms, affinityTermsOf } from './affinity-terms.ts'
 import { type Amounts, podAmounts, scoredPodAmounts } from './amounts.ts'
 
@@ -42,7 +43,7 @@ const noLabels: Readonly<Record<string, string>> = {}
 /** Computes a pod's facts. `pod` is shared and never changed. */
 export function podInfoOf(pod: Pod): PodInfo {
   const namespace = pod.metadata.namespace ?? ''
-  const name = pod.metadata.name ?? ''
+  const name = pod.metadata.name
   const scored = scoredPodAmounts(pod, { milliCpu: defaultMilliCpu, memoryBytes: defaultMemoryBytes })
   return {
     pod,

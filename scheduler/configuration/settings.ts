@@ -1,5 +1,6 @@
 /** What a KubeSchedulerConfiguration can set, with kube-scheduler's defaults. */
-import type { NodeAffinity, Pod, TopologySpreadConstraint } from '../../api/types.ts'
+import type { Pod } from '../../api/persisted.ts'
+import type { NodeAffinity, TopologySpreadConstraint } from '../../api/types.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import type { ExtensionPoint } from '../framework/extension-points.ts'
 

@@ -5,7 +5,7 @@
  *
  * Source: KEP-4247 (per-plugin queueing hints).
  */
-import type { Node, PersistentVolumeClaim, Pod } from '../../api/types.ts'
+import type { Node, PersistentVolumeClaim, Pod } from '../../api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 
 export type NodeAction =

@@ -1,5 +1,5 @@
 /** What a plugin may use beyond its arguments. Handed to its factory once, when the framework is built. */
-import type { Pod, PodDisruptionBudget } from '../../api/types.ts'
+import type { Pod, PodDisruptionBudget } from '../../api/persisted.ts'
 import type { Selector } from '../../api/meta/selector.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'

@@ -2,7 +2,7 @@
  * Keeps pods off cordoned nodes (`spec.unschedulable`), unless they tolerate the taint that stands for it.
  */
 import { isTaintTolerated } from '../../api/core/taints.ts'
-import type { Node } from '../../api/types.ts'
+import type { Node } from '../../api/persisted.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Plugin } from '../framework/extension-points.ts'
 import { unresolvable } from '../framework/rejection.ts'

@@ -14,7 +14,7 @@ import {
   volumeTiedTo,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
-import type { PersistentVolume, PersistentVolumeClaim } from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim } from '../../api/persisted.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
@@ -48,7 +48,7 @@ interface Assumed {
 function isOwnClaim(pod: PodInfo, change: ClusterChange): boolean {
   if (change.resource !== 'persistentVolumeClaim') return true
   const { metadata } = change.next
-  return metadata.namespace === pod.namespace && pod.claimNames.includes(metadata.name ?? '')
+  return metadata.namespace === pod.namespace && pod.claimNames.includes(metadata.name)
 }
 
 export function volumeBinding(handle: Handle): Plugin {
@@ -121,7 +121,7 @@ function assume(view: StorageView, { ties, provisions }: NodeVolumes, nodeName: 
   const claims = provisions.map((claim) => withAnnotation(claim, selectedNodeAnnotation, nodeName))
   for (const volume of volumes) view.assumeVolume(volume)
   for (const claim of claims) view.assumeClaim(claim)
-  const names = [...ties.map(({ claim }) => claim), ...claims].map(({ metadata }) => metadata.name ?? '')
+  const names = [...ties.map(({ claim }) => claim), ...claims].map(({ metadata }) => metadata.name)
   return { volumes, claims, names }
 }
 

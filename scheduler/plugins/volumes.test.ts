@@ -6,12 +6,9 @@ import {
   volumeTiedTo,
   withAnnotation,
 } from '../../api/core/volume-binding.ts'
-import type {
-  PersistentVolume,
-  PersistentVolumeClaim,
-  PersistentVolumeSpec,
-  StorageClass,
-} from '../../api/types.ts'
+import type { PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { PersistentVolumeSpec } from '../../api/types.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { FakeCluster } from '../testing/fake-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
@@ -42,7 +39,7 @@ function claimOf(name: string, spec: PersistentVolumeClaim['spec'] = {}): Persis
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
-    metadata: { name, namespace: 'default', uid: `uid-${name}` },
+    metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } }, ...spec },
     status: { phase: 'Pending' },
   }
@@ -66,7 +63,7 @@ function volumeOf(
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
-    metadata: { name, labels },
+    metadata: persistedMeta({ name, labels }),
     spec: { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], ...spec },
     status: { phase: 'Available' },
   }
@@ -76,7 +73,7 @@ function classOf(name: string, provisioner: string): StorageClass {
   return {
     apiVersion: 'storage.k8s.io/v1',
     kind: 'StorageClass',
-    metadata: { name },
+    metadata: persistedMeta({ name }),
     provisioner,
     volumeBindingMode: 'WaitForFirstConsumer',
   }
@@ -227,7 +224,7 @@ void t.test(
       cluster.put(cluster.storage.csiNodes, {
         apiVersion: 'storage.k8s.io/v1',
         kind: 'CSINode',
-        metadata: { name: 'n1' },
+        metadata: persistedMeta({ name: 'n1' }),
         spec: { drivers: [{ name: driver, nodeID: 'n1', allocatable: { count: 1 } }] },
       })
       for (const name of ['a', 'b']) {

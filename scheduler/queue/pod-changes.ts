@@ -3,7 +3,7 @@
  * Source: `pkg/scheduler/framework/events.go`.
  */
 import { deepEqual } from '../../api/meta/json.ts'
-import type { Node, Pod } from '../../api/types.ts'
+import type { Node, Pod } from '../../api/persisted.ts'
 import { type Amounts, podAmounts } from '../cache/amounts.ts'
 import type { ClusterChange, NodeAction } from '../framework/cluster-change.ts'
 

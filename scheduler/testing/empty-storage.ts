@@ -6,7 +6,7 @@ import type {
   PersistentVolume,
   PersistentVolumeClaim,
   StorageClass,
-} from '../../api/types.ts'
+} from '../../api/persisted.ts'
 import { Cache } from '../../client/index.ts'
 
 export function emptyStorage() {

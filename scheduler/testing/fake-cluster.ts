@@ -3,7 +3,8 @@
  * bindings, informers that hear of changes late, and binds that fail in every way a network knows.
  */
 import { conflict, notFound } from '../../api/meta/status.ts'
-import type { Node, Pod, PodCondition, PodDisruptionBudget } from '../../api/types.ts'
+import type { Node, Pod, PodDisruptionBudget } from '../../api/persisted.ts'
+import type { PodCondition } from '../../api/types.ts'
 import { nothing, type Selector } from '../../api/meta/selector.ts'
 import { type ApiObject, Cache } from '../../client/index.ts'
 import { NetworkError } from '../../platform/network.ts'

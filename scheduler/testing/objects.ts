@@ -1,5 +1,7 @@
 /** Pods and nodes for tests, with just what a test says about them. */
-import type { Node, Pod, PodSpec, Taint } from '../../api/types.ts'
+import type { Node, Pod } from '../../api/persisted.ts'
+import { persistedMeta } from '../../api/testing/persisted-meta.ts'
+import type { PodSpec, Taint } from '../../api/types.ts'
 
 export interface PodShape {
   readonly name: string
@@ -25,7 +27,7 @@ export function podOf(shape: PodShape): Pod {
   return {
     apiVersion: 'v1',
     kind: 'Pod',
-    metadata: {
+    metadata: persistedMeta({
       name,
       namespace,
       uid: shape.uid ?? `uid-${name}`,
@@ -41,7 +43,7 @@ export function podOf(shape: PodShape): Pod {
             },
           ]
         : undefined,
-    },
+    }),
     spec: {
       containers: [{ name: 'c', image: 'i', resources: { requests }, ports }],
       priority,
@@ -69,7 +71,11 @@ export function nodeOf(shape: NodeShape): Node {
   return {
     apiVersion: 'v1',
     kind: 'Node',
-    metadata: { name, uid: `uid-${name}`, labels: { 'kubernetes.io/hostname': name, ...labels } },
+    metadata: persistedMeta({
+      name,
+      uid: `uid-${name}`,
+      labels: { 'kubernetes.io/hostname': name, ...labels },
+    }),
     spec: { taints, unschedulable },
     status: { allocatable: { cpu, memory, pods: String(pods), ...extra }, images },
   }

@@ -22,13 +22,8 @@ import {
 import { claimNameOf, foreignClaimProblem } from '../../../api/core/volume-claims.ts'
 import { compareQuantities } from '../../../api/meta/quantity.ts'
 import { labelSelectorFrom, matchesLabels } from '../../../api/meta/selector.ts'
-import type {
-  Node,
-  PersistentVolume,
-  PersistentVolumeClaim,
-  StorageClass,
-  Volume,
-} from '../../../api/types.ts'
+import type { Node, PersistentVolume, PersistentVolumeClaim, StorageClass } from '../../../api/persisted.ts'
+import type { Volume } from '../../../api/types.ts'
 import type { PodInfo } from '../../cache/pod-info.ts'
 import type { StorageView } from '../../storage-view.ts'
 
@@ -111,7 +106,7 @@ export function volumesOnNode(view: StorageView, claims: PodClaims, node: Node):
     const volume =
       chosen === undefined ? findVolumeFor(claim, volumes, { node, isDelayed: true, taken }) : undefined
     if (volume !== undefined) {
-      taken.add(volume.metadata.name ?? '')
+      taken.add(volume.metadata.name)
       ties.push({ claim, volume })
       continue
     }
