@@ -33,8 +33,8 @@ interface StorageLocation {
   readonly namespaced: boolean
 }
 
-/** The objects of a kind, in one namespace or in all. */
-type Read = (kind: StorageLocation, namespace: string | undefined) => Promise<readonly StoredObject[]>
+/** The objects of a kind, in one namespace or in all. With `node`, pods on other nodes may be omitted. */
+type Read = (kind: StorageLocation, namespace: string | undefined, node?: string) => Promise<readonly StoredObject[]>
 
 export class NodeRelations {
   readonly #cachers: CacherSet
@@ -55,12 +55,12 @@ export class NodeRelations {
   }
 
   #reader(isFresh: boolean): Read {
-    return async (kind, namespace) => {
+    return async (kind, namespace, node) => {
       const cacher = this.#cachers.for(kind)
       const prefix = collectionPrefix(kind, namespace)
-      if (isFresh) return await this.#cachers.freshObjects(cacher, prefix, loadWaitMs)
+      if (isFresh) return await this.#cachers.freshObjects(cacher, prefix, loadWaitMs, node)
       await cacher.waitFor(0, loadWaitMs)
-      return cacher.list(prefix)
+      return cacher.list(prefix, node)
     }
   }
 }
@@ -89,7 +89,7 @@ async function isRelated(read: Read, node: string, object: NamedObject): Promise
 
 async function podsOf(read: Read, node: string, namespace: string): Promise<readonly Pod[]> {
   if (namespace === '') return []
-  return (await read(pods, namespace))
+  return (await read(pods, namespace, node))
     .map((stored) => trusted<Pod>(stored.object()))
     .filter((pod) => pod.spec?.nodeName === node)
 }

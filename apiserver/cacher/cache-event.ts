@@ -1,5 +1,6 @@
 /** What the watch cache tells its watchers: one change of one key, with what was there before. */
 import type { StoredObject } from '../storage/stored-object.ts'
+import { nodeNameOf } from './node-index.ts'
 
 type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
 
@@ -12,7 +13,8 @@ export class CacheEvent {
   /** Before the change; undefined when it created the key. */
   readonly previous: StoredObject | undefined
   #last: StoredObject | undefined
-  readonly #encoded = new Map<string, Uint8Array>()
+  #nodeNames: readonly string[] | undefined
+  #encoded: Map<string, Uint8Array> | undefined
 
   constructor(options: {
     revision: number
@@ -26,6 +28,12 @@ export class CacheEvent {
     this.previous = options.previous
   }
 
+  /** For a pod: the distinct nodes that it is on before and after the change. */
+  get nodeNames(): readonly string[] {
+    this.#nodeNames ??= [...new Set([this.previous, this.current].map(nodeNameOf))].filter((name) => name !== '')
+    return this.#nodeNames
+  }
+
   /** The state before the change with the change's revision: what a DELETED event carries. */
   lastState(): StoredObject | undefined {
     this.#last ??= this.previous?.at(this.revision)
@@ -34,13 +42,14 @@ export class CacheEvent {
 
   /** Lets go of what was memorised: nobody is expected to read this change soon. */
   forget(): void {
-    this.#encoded.clear()
+    this.#encoded = undefined
     this.#last = undefined
     this.previous?.forget()
   }
 
   /** The bytes of this change in one form (event type and media type), encoded once for all watchers. */
   encoded(form: string, encode: () => Uint8Array): Uint8Array {
+    this.#encoded ??= new Map()
     const known = this.#encoded.get(form)
     if (known) return known
     const bytes = encode()

@@ -78,12 +78,13 @@ export class CacherSet {
 
   /**
    * The objects below `prefix` with every write acknowledged before this call: from the cache if it can catch
-   * up, else from the store. @throws DeadlineExceeded; StoreError
+   * up, else from the store. With `nodeName`, pods on other nodes may be omitted.
+   * @throws DeadlineExceeded; StoreError
    */
-  async freshObjects(cacher: Cacher, prefix: string, timeoutMs: number): Promise<readonly StoredObject[]> {
+  async freshObjects(cacher: Cacher, prefix: string, timeoutMs: number, nodeName?: string): Promise<readonly StoredObject[]> {
     try {
       await cacher.waitFor(await this.#revisions.current(), timeoutMs)
-      return cacher.list(prefix)
+      return cacher.list(prefix, nodeName)
     } catch (error) {
       if (!(error instanceof CannotCatchUp)) throw error
       return (await readPresent(this.#store, prefix, { transformer: this.#transformer })).objects

@@ -8,6 +8,7 @@ import { MemoryStore } from '../memory-store.fixture.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 import { Cacher, RevisionTooOld, type WatchStart } from './cacher.ts'
 import type { RingLimits } from './event-ring.ts'
+import { nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
 import { queuedEventsMax, type WatchItem } from './watcher.ts'
 
@@ -272,4 +273,25 @@ void t.test('a sorted map gives one run of keys per prefix', (t) => {
   t.same(map.withPrefix(''), [2, 1, 3, 0])
   t.same(map.withPrefix('c'), [])
   t.end()
+})
+
+void t.test('lists and watches of one node see its pods, and examine no others', async (t) => {
+  const store = new MemoryStore()
+  const put = (name: string, nodeName: string) =>
+    store.put(prefix + name, JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: { nodeName } }))
+  const start = put('b', 'n1')
+  const { cacher, settle, stop } = await running(store)
+  const examined = new Set<string>()
+  const matches = (object: StoredObject) => examined.add(object.key) && nodeNameOf(object) === 'n1'
+  const watch = () => cacher.watch(startOf({ nodeName: 'n1', matches, afterRevision: start }))
+  const live = watch()
+  put('other', 'n2')
+  put('a', '')
+  const expected = [`ADDED a ${put('a', 'n1')}`, `DELETED b ${put('b', 'n2')}`, `DELETED a ${store.remove(`${prefix}a`)}`]
+  await settle()
+  for (const watcher of [live, watch()]) t.same((await watcher.read(10))?.map(textOf), expected)
+  t.notOk(examined.has(`${prefix}other`))
+  t.same(cacher.list(prefix, 'n1'), [])
+  t.same(cacher.list(prefix, 'n2').map(({ key }) => key), [`${prefix}b`, `${prefix}other`])
+  await stop()
 })

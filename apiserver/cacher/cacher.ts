@@ -25,6 +25,7 @@ import { fromStore, type StoredObject } from '../storage/stored-object.ts'
 import type { ValueTransformer } from '../storage/value-transformer.ts'
 import { CacheEvent } from './cache-event.ts'
 import { defaultRingLimits, EventRing, type RingLimits } from './event-ring.ts'
+import { NodeIndex, nodeNameOf } from './node-index.ts'
 import { SortedMap } from './sorted-map.ts'
 import { Watcher, type WatchItem } from './watcher.ts'
 
@@ -48,6 +49,8 @@ export interface CacherOptions {
 export interface WatchStart {
   readonly prefix: string
   readonly matches: (object: StoredObject) => boolean
+  /** Set if `matches` accepts only pods on this node. */
+  readonly nodeName?: string | undefined
   /** Begin with the present objects as ADDED events. */
   readonly withInitial: boolean
   /**
@@ -87,7 +90,10 @@ export class RevisionTooOld extends Error {
 export class Cacher {
   readonly #options: CacherOptions
   readonly #objects = new SortedMap<StoredObject>()
-  readonly #watchers = new Set<Watcher>()
+  /** Watchers that select no single node are filed under the empty name. */
+  readonly #watchers = new NodeIndex<Watcher>()
+  /** Built on first use, so only the cache of pods has it. */
+  #keysByNode: NodeIndex<string> | undefined
   readonly #waiting = new Set<() => void>()
   #ring: EventRing | undefined
   #revision = 0
@@ -149,9 +155,19 @@ export class Cacher {
     return this.#objects.get(key)
   }
 
-  /** Objects below `prefix` in key order, all of revision `this.revision`. */
-  list(prefix: string): readonly StoredObject[] {
-    return this.#objects.withPrefix(prefix)
+  /** Objects under `prefix` in key order, at `this.revision`. With `nodeName`, only the pods on that node. */
+  list(prefix: string, nodeName?: string): readonly StoredObject[] {
+    if (!nodeName) return this.#objects.withPrefix(prefix)
+    const keys = [...this.#indexByNode().on(nodeName)].filter((key) => key.startsWith(prefix))
+    return keys.sort().flatMap((key) => this.#objects.get(key) ?? [])
+  }
+
+  #indexByNode(): NodeIndex<string> {
+    if (this.#keysByNode === undefined) {
+      this.#keysByNode = new NodeIndex()
+      for (const pod of this.#objects.withPrefix('')) this.#keysByNode.add(pod.key, nodeNameOf(pod))
+    }
+    return this.#keysByNode
   }
 
   /**
@@ -193,8 +209,11 @@ export class Cacher {
       onClose: (closed) => this.#watchers.delete(closed),
     })
     if (start.withInitial) watcher.begin(this.#initialItems(start))
-    if (isResume) for (const event of ring.since(start.afterRevision ?? 0)) watcher.push(event)
-    if (watcher.end === 'open') this.#watchers.add(watcher)
+    const { nodeName = '' } = start
+    if (nodeName !== '') this.#indexByNode()
+    for (const event of isResume ? ring.since(start.afterRevision ?? 0) : [])
+      if (nodeName === '' || event.nodeNames.includes(nodeName)) watcher.push(event)
+    if (watcher.end === 'open') this.#watchers.add(watcher, nodeName)
     return watcher
   }
 
@@ -219,13 +238,13 @@ export class Cacher {
   /** Tells every watcher that wants bookmarks how far the cache has come. */
   sendBookmarks(): void {
     if (!this.isReady) return
-    for (const watcher of [...this.#watchers]) watcher.bookmark(this.#revision)
+    for (const watcher of this.#watchers.all()) watcher.bookmark(this.#revision)
   }
 
   #initialItems(start: WatchStart): readonly WatchItem[] {
     const items: WatchItem[] = []
     const { objects, revision } = start.present ?? {
-      objects: this.list(start.prefix),
+      objects: this.list(start.prefix, start.nodeName),
       revision: this.#revision,
     }
     for (const object of objects) {
@@ -285,6 +304,7 @@ export class Cacher {
     const { store, prefix, transformer } = this.#options
     const { objects: loaded, revision } = await readPresent(store, prefix, { at, signal, transformer })
     this.#objects.clear()
+    this.#keysByNode = undefined
     for (const object of loaded) this.#objects.set(object.key, object)
     this.#revision = revision
     this.#changes += 1
@@ -309,15 +329,24 @@ export class Cacher {
     if (isNewer) this.#revision = batch.revision
     if (events.length > 0) {
       this.#changes += 1
+      for (const event of events) this.#dispatch(event)
       this.#ring?.append(events, this.#options.clock.monotonicMs())
-      for (const watcher of [...this.#watchers]) for (const event of events) watcher.push(event)
     }
     if (isNewer) this.#wakeWaiting()
   }
 
+  #dispatch(event: CacheEvent): void {
+    for (const watcher of this.#watchers.on('')) watcher.push(event)
+    if (this.#keysByNode === undefined) return
+    this.#keysByNode.delete(event.key)
+    if (event.current) this.#keysByNode.add(event.key, nodeNameOf(event.current))
+    for (const nodeName of event.nodeNames)
+      for (const watcher of this.#watchers.on(nodeName)) watcher.push(event)
+  }
+
   #reset(): void {
     this.#ring = undefined
-    for (const watcher of [...this.#watchers]) watcher.close('reset')
+    for (const watcher of this.#watchers.all()) watcher.close('reset')
     this.#wakeWaiting()
   }
 

@@ -1,10 +1,8 @@
-/**
- * Keys in order over a hash map: changes cost O(1), the order is made again when somebody lists after keys
- * came or went. Namespaces are prefixes, so a namespace's objects are one run of the order.
- */
+/** A map that also keeps its keys sorted. Namespaces are key prefixes, so their objects are contiguous. */
 export class SortedMap<V> {
   readonly #map = new Map<string, V>()
-  #keys: string[] | undefined = []
+  /** Names are ASCII, so UTF-16 order equals the store's byte order. */
+#keys: string[] = []
 
   get size(): number {
     return this.#map.size
@@ -15,12 +13,12 @@ export class SortedMap<V> {
   }
 
   set(key: string, value: V): void {
-    if (!this.#map.has(key)) this.#keys = undefined
+    if (!this.#map.has(key)) this.#keys.splice(lowerBound(this.#keys, key), 0, key)
     this.#map.set(key, value)
   }
 
   delete(key: string): void {
-    if (this.#map.delete(key)) this.#keys = undefined
+    if (this.#map.delete(key)) this.#keys.splice(lowerBound(this.#keys, key), 1)
   }
 
   clear(): void {
@@ -30,7 +28,7 @@ export class SortedMap<V> {
 
   /** Values whose key starts with `prefix`, in key order. */
   withPrefix(prefix: string): V[] {
-    const keys = this.#sortedKeys()
+    const keys = this.#keys
     const values: V[] = []
     for (let at = lowerBound(keys, prefix); at < keys.length; at += 1) {
       const key = keys[at]
@@ -40,16 +38,6 @@ export class SortedMap<V> {
     }
     return values
   }
-
-  #sortedKeys(): readonly string[] {
-    this.#keys ??= [...this.#map.keys()].sort(byBytes)
-    return this.#keys
-  }
-}
-
-/** Names are ASCII, so the order of UTF-16 units is the store's order of bytes. */
-function byBytes(a: string, b: string): number {
-  return a < b ? -1 : a > b ? 1 : 0
 }
 
 function lowerBound(keys: readonly string[], prefix: string): number {

@@ -34,23 +34,16 @@ export class Watcher {
   readonly #initial: WatchItem[] = []
   #initialAt = 0
   #queue: WatchItem[] = []
-  #sentRevision: number
   #waiting: (() => void) | undefined
   #end: WatcherEnd = 'open'
 
   constructor(options: WatcherOptions) {
     this.#options = options
-    this.#sentRevision = options.afterRevision
   }
 
   /** Why it ended, or `open`. */
   get end(): WatcherEnd {
     return this.#end
-  }
-
-  /** Everything up to this revision has been queued. */
-  get revision(): number {
-    return this.#sentRevision
   }
 
   /** Synthetic events that come before everything else. Only before the first read. */
@@ -61,7 +54,6 @@ export class Watcher {
   /** A change from the cache, in revision order. */
   push(event: CacheEvent): void {
     if (this.#end !== 'open' || event.revision <= this.#options.afterRevision) return
-    this.#sentRevision = event.revision
     if (!event.key.startsWith(this.#options.prefix)) return
     const view = this.#viewOf(event)
     if (view) this.#enqueue({ kind: 'event', ...view })

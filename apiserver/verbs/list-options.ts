@@ -126,6 +126,8 @@ function watchProblems(options: ListOptions): readonly FieldError[] {
 export interface Selection {
   /** Storage keys below it; narrowed to one key where a name is fixed. */
   readonly prefix: string
+  /** Set if only the pods on this node match. */
+  readonly nodeName?: string | undefined
   readonly isEverything: boolean
   readonly matches: (object: StoredObject) => boolean
 }
@@ -140,6 +142,7 @@ export function parseSelection(kind: Kind, namespace: string, query: URLSearchPa
   const isNarrow = name !== undefined && name !== '' && (!kind.namespaced || namespace !== '')
   return {
     prefix: isNarrow ? objectKey(kind, namespace, name) : collectionPrefix(kind, namespace),
+    nodeName: kind.storagePath === 'pods' ? requiredValue(fields, 'spec.nodeName') : undefined,
     isEverything: isEverything(labels) && fields.length === 0,
     matches: matcher(kind, labels, fields),
   }

@@ -56,7 +56,7 @@ async function readList(sources: ReadSources, request: ListRequest): Promise<Lis
 async function listFromCache(cacher: Cacher, request: ListRequest): Promise<ListPayload> {
   const { selection, options, kind } = request
   const { revision } = cacher
-  const all = cacher.list(selection.prefix)
+  const all = cacher.list(selection.prefix, selection.nodeName)
   if (!selection.isEverything) await prepare(kind, all)
   const objects = selection.isEverything ? all : all.filter(selection.matches)
   const limit = options.resourceVersion === '0' ? 0 : options.limit

@@ -107,6 +107,7 @@ function startWatcher(
     (options.sendInitialEvents === undefined && (revision === undefined || revision === 0))
   return cacher.watch({
     prefix: selection.prefix,
+    nodeName: selection.nodeName,
     // Objects that a webhook converts are selected when they are read.
     matches: isConvertedElsewhere(kind) ? () => true : selection.matches,
     withInitial,

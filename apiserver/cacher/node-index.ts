@@ -1,0 +1,46 @@
+/**
+ * Pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and is authorized by
+ * them, so without this index the work per pod grows with the size of the cluster.
+ */
+import { fieldOf } from '../../api/meta/json.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
+
+/** Empty for a pod that is unscheduled or cannot be decoded. */
+export function nodeNameOf(pod: StoredObject | undefined): string {
+  try {
+    const name = fieldOf(pod?.object()['spec'], 'nodeName')
+    return typeof name === 'string' ? name : ''
+  } catch {
+    return ''
+  }
+}
+
+export class NodeIndex<T> {
+  readonly #byNode = new Map<string, Set<T>>()
+  readonly #nodes = new Map<T, string>()
+
+  get size(): number {
+    return this.#nodes.size
+  }
+
+  all(): Iterable<T> {
+    return this.#nodes.keys()
+  }
+
+  on(nodeName: string): Iterable<T> {
+    return this.#byNode.get(nodeName) ?? []
+  }
+
+  add(item: T, nodeName: string): void {
+    this.#nodes.set(item, nodeName)
+    this.#byNode.set(nodeName, (this.#byNode.get(nodeName) ?? new Set()).add(item))
+  }
+
+  delete(item: T): void {
+    const nodeName = this.#nodes.get(item) ?? ''
+    const items = this.#byNode.get(nodeName)
+    this.#nodes.delete(item)
+    items?.delete(item)
+    if (items?.size === 0) this.#byNode.delete(nodeName)
+  }
+}
