@@ -7,6 +7,7 @@
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { objectSpreadPlugin } from './object-spread.mjs'
 
 /** The packages that an installation needs besides the bundle; `dependencies` in package.json. */
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
@@ -37,6 +38,7 @@ export async function bundle(root) {
     platform: 'node',
     target: 'node20',
     external,
+    plugins: [objectSpreadPlugin],
     banner: { js: banner },
     legalComments: 'none',
     logLevel: 'warning',

@@ -34,7 +34,11 @@ interface StorageLocation {
 }
 
 /** The objects of a kind, in one namespace or in all. With `node`, pods on other nodes may be omitted. */
-type Read = (kind: StorageLocation, namespace: string | undefined, node?: string) => Promise<readonly StoredObject[]>
+type Read = (
+  kind: StorageLocation,
+  namespace: string | undefined,
+  node?: string,
+) => Promise<readonly StoredObject[]>
 
 export class NodeRelations {
   readonly #cachers: CacherSet

@@ -30,7 +30,9 @@ export class CacheEvent {
 
   /** For a pod: the distinct nodes that it is on before and after the change. */
   get nodeNames(): readonly string[] {
-    this.#nodeNames ??= [...new Set([this.previous, this.current].map(nodeNameOf))].filter((name) => name !== '')
+    this.#nodeNames ??= [...new Set([this.previous, this.current].map(nodeNameOf))].filter(
+      (name) => name !== '',
+    )
     return this.#nodeNames
   }
 

@@ -81,7 +81,12 @@ export class CacherSet {
    * up, else from the store. With `nodeName`, pods on other nodes may be omitted.
    * @throws DeadlineExceeded; StoreError
    */
-  async freshObjects(cacher: Cacher, prefix: string, timeoutMs: number, nodeName?: string): Promise<readonly StoredObject[]> {
+  async freshObjects(
+    cacher: Cacher,
+    prefix: string,
+    timeoutMs: number,
+    nodeName?: string,
+  ): Promise<readonly StoredObject[]> {
     try {
       await cacher.waitFor(await this.#revisions.current(), timeoutMs)
       return cacher.list(prefix, nodeName)

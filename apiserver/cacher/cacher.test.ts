@@ -278,7 +278,10 @@ void t.test('a sorted map gives one run of keys per prefix', (t) => {
 void t.test('lists and watches of one node see its pods, and examine no others', async (t) => {
   const store = new MemoryStore()
   const put = (name: string, nodeName: string) =>
-    store.put(prefix + name, JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: { nodeName } }))
+    store.put(
+      prefix + name,
+      JSON.stringify({ apiVersion: 'v1', kind: 'Pod', metadata: { name }, spec: { nodeName } }),
+    )
   const start = put('b', 'n1')
   const { cacher, settle, stop } = await running(store)
   const examined = new Set<string>()
@@ -287,11 +290,18 @@ void t.test('lists and watches of one node see its pods, and examine no others',
   const live = watch()
   put('other', 'n2')
   put('a', '')
-  const expected = [`ADDED a ${put('a', 'n1')}`, `DELETED b ${put('b', 'n2')}`, `DELETED a ${store.remove(`${prefix}a`)}`]
+  const expected = [
+    `ADDED a ${put('a', 'n1')}`,
+    `DELETED b ${put('b', 'n2')}`,
+    `DELETED a ${store.remove(`${prefix}a`)}`,
+  ]
   await settle()
   for (const watcher of [live, watch()]) t.same((await watcher.read(10))?.map(textOf), expected)
   t.notOk(examined.has(`${prefix}other`))
   t.same(cacher.list(prefix, 'n1'), [])
-  t.same(cacher.list(prefix, 'n2').map(({ key }) => key), [`${prefix}b`, `${prefix}other`])
+  t.same(
+    cacher.list(prefix, 'n2').map(({ key }) => key),
+    [`${prefix}b`, `${prefix}other`],
+  )
   await stop()
 })

@@ -2,7 +2,7 @@
 export class SortedMap<V> {
   readonly #map = new Map<string, V>()
   /** Names are ASCII, so UTF-16 order equals the store's byte order. */
-#keys: string[] = []
+  #keys: string[] = []
 
   get size(): number {
     return this.#map.size

@@ -22,9 +22,9 @@ import { type AdaptiveTimeout, timeoutMsMax, timeoutMsMin } from './adaptive-tim
 import type { Backend } from './backend-pool.ts'
 
 /** Between two questions to a backend that is ready, by default. */
-export const checkMs = 250
+export const checkMs = 1_000
 /** Between two questions to one that is not: its return should be seen soon. */
-export const checkUnreadyMs = 50
+export const checkUnreadyMs = 150
 /** Silence of this many patiences means that it will not answer any more. */
 const timeoutsUntilFrozen = 8
 export const frozenMsMin = timeoutsUntilFrozen * timeoutMsMin

@@ -8,9 +8,8 @@
 import { nodes } from '../../api/core/node.ts'
 import { services } from '../../api/core/service.ts'
 import type { Node, Service } from '../../api/types.ts'
-import type { EventRecorder, Informer, Informers } from '../../client/index.ts'
+import { type EventRecorder, type Informer, type Informers, WorkQueue } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
-import { sleep } from '../../platform/clock.ts'
 import type { Address, ByteConnection, DatagramPort } from '../../platform/network.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import { isLoopback } from '../../platform/resolver-file.ts'
@@ -35,7 +34,6 @@ export interface WantedPort {
 
 const dialTimeoutMs = 500
 const retryMs = 10_000
-const pollMs = 50
 const udpIdleMs = 30_000
 /** Conversations over UDP at one port; beyond it new ones are dropped. */
 const udpClientsMax = 256
@@ -69,7 +67,6 @@ class NodePorts {
   readonly #told = new Map<string, string>()
   /** The node that took a connection of that port last. */
   readonly #lastNode = new Map<number, string>()
-  #isDirty = true
 
   constructor(platform: NodePortPlatform, config: NodePortsConfig) {
     this.#platform = platform
@@ -80,21 +77,15 @@ class NodePorts {
   }
 
   start(): void {
-    const touch = () => {
-      this.#isDirty = true
-    }
+    const queue = new WorkQueue({ clock: this.#platform.clock, name: 'node-ports' })
+    const touch = () => queue.add('all')
     this.#services.onChange({ add: touch, update: touch, delete: touch })
-    this.#tasks.run('looking', async (signal) => {
-      let lookedMs = 0
-      for (;;) {
-        const nowMs = this.#platform.clock.monotonicMs()
-        const isDue = this.#told.size > 0 && nowMs - lookedMs > retryMs
-        if (this.#services.hasSynced() && (this.#isDirty || isDue)) {
-          this.#isDirty = false
-          lookedMs = nowMs
-          await this.#sync()
-        }
-        await sleep(this.#platform.clock, pollMs, signal)
+    this.#tasks.signal.addEventListener('abort', () => queue.close(), { once: true })
+    this.#tasks.run('sync', async () => {
+      for (let key = await queue.next(); key !== undefined; key = await queue.next()) {
+        await this.#sync()
+        queue.done(key)
+        if (this.#told.size > 0) queue.addAfter(key, retryMs)
       }
     })
   }

@@ -18,7 +18,8 @@ import type { Supervisor } from './supervisor.ts'
 
 /** Ends in a row after which a process is no longer waited for. */
 export const failuresMax = 6
-const pollMs = 30
+/** Polling competes with the starting processes for CPU time. */
+const pollMs = 120
 /** After it the API can be written to. */
 export const apiStage = 'apiservers, front'
 

@@ -15,8 +15,13 @@ interface Family {
   readonly instrument: Instrument
   readonly buckets: readonly number[]
   readonly series: Map<string, Series>
-  /** The labels that were used last, rendered: one event to many watches brings the same ones for each. */
-  last: { readonly labels: Labels | undefined; readonly key: string }
+  trie: LabelTrie
+}
+
+/** Finds a series by the names and values of its labels in turn, so that labels are rendered only once. */
+interface LabelTrie {
+  children: Map<string | undefined, LabelTrie> | undefined
+  series: Series | undefined
 }
 
 /** A counter's or gauge's value; a histogram's sum, and its observations per bucket, not cumulated. */
@@ -38,7 +43,7 @@ export function createNodeMetrics(): Metrics {
       instrument,
       buckets,
       series: new Map(),
-      last: { labels: undefined, key: '' },
+      trie: emptyTrie(),
     }
     families.set(instrument.name, made)
     // What has no labels is there from the start: a reader can tell zero from absent.
@@ -60,7 +65,10 @@ export function createNodeMetrics(): Metrics {
         set: (value, labels) => {
           seriesOf(gauge, labels).value = value
         },
-        clear: () => gauge.series.clear(),
+        clear: () => {
+          gauge.series.clear()
+          gauge.trie = emptyTrie()
+        },
       }
     },
     histogram: (instrument) => {
@@ -83,9 +91,28 @@ export function createNodeMetrics(): Metrics {
   }
 }
 
+function emptyTrie(): LabelTrie {
+  return { children: undefined, series: undefined }
+}
+
+function childOf(trie: LabelTrie, key: string | undefined): LabelTrie {
+  trie.children ??= new Map()
+  let child = trie.children.get(key)
+  if (child === undefined) {
+    child = emptyTrie()
+    trie.children.set(key, child)
+  }
+  return child
+}
+
 function seriesOf(family: Family, labels: Labels | undefined): Series {
-  if (labels !== family.last.labels) family.last = { labels, key: renderLabels(labels ?? {}) }
-  const { key } = family.last
+  let { trie } = family
+  for (const name in labels) trie = childOf(childOf(trie, name), labels[name])
+  trie.series ??= seriesByKey(family, renderLabels(labels ?? {}))
+  return trie.series
+}
+
+function seriesByKey(family: Family, key: string): Series {
   const known = family.series.get(key)
   if (known !== undefined) return known
   const made: Series = { value: 0, count: 0, inBucket: family.buckets.map(() => 0) }

@@ -124,17 +124,19 @@ async function streamBody(body: ByteSource, response: ServerResponse): Promise<v
   }
 }
 
+function clientDisconnected(): NetworkError {
+  return new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true })
+}
+
 async function answer(
   handler: HttpHandler,
   message: IncomingMessage,
   response: ServerResponse,
 ): Promise<void> {
   const controller = new AbortController()
-  response.on('close', () =>
-    controller.abort(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client went away', maybeDelivered: true }),
-    ),
-  )
+  response.on('close', () => {
+    if (!response.writableEnded) controller.abort(clientDisconnected())
+  })
   const result = await handler.request(requestOf(message, controller.signal))
   if (response.destroyed) {
     if (typeof result.body === 'object' && 'cancel' in result.body) result.body.cancel()
@@ -177,11 +179,7 @@ async function upgrade(
 ): Promise<void> {
   const controller = new AbortController()
   socket.on('error', () => socket.destroy())
-  socket.on('close', () =>
-    controller.abort(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client went away', maybeDelivered: true }),
-    ),
-  )
+  socket.on('close', () => controller.abort(clientDisconnected()))
   const result = await handler.upgrade(requestOf(message, controller.signal))
   const lines = Object.entries(result.headers).map(([name, value]) => `${name}: ${String(value)}\r\n`)
   if ('serve' in result) {
