@@ -24,7 +24,7 @@ module.exports = {
     only('platform', [], 'platform/ is the ground: move what it needs down into it.'),
     only('raft', ['platform'], 'Raft knows neither the store nor Kubernetes: state what it needs in raft/state-machine.ts.'),
     only('store', ['platform', 'raft'], 'The store knows nothing of Kubernetes.'),
-    only('api', [], 'api/ is pure: no I/O, no powers. Hand in what it needs as an argument.', { exceptFrom: test, exceptTo: '^platform/duration\\.ts$' }),
+    only('api', [], 'api/ is pure: no I/O, no powers. Hand in what it needs as an argument.', { exceptFrom: test, exceptTo: '^platform/der\\.ts$', exceptTo: '^platform/duration\\.ts$' }),
     only('client', ['platform', 'api'], 'Clients meet the API server at the API.', { exceptFrom: test }),
     only('dashboard', ['platform', 'api', 'client'], 'What needs the supervisor or the store belongs in cli/observer.'),
     only('apiserver', ['platform', 'api', 'store'], 'The apiserver stands between clients and the store.', { exceptFrom: test }),

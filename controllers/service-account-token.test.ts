@@ -1,8 +1,7 @@
 import t from 'tap'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { persistedMeta } from '../api/testing/persisted-meta.ts'
-import { SimWorld, simTokenKey } from '../platform/sim/index.ts'
-import { planTokenSecret, signToken, tokenSecretType } from './service-account-token.ts'
+import { planTokenSecret, tokenSecretType } from './service-account-token.ts'
 
 const account: ServiceAccount = {
   apiVersion: 'v1',
@@ -33,24 +32,5 @@ t.test('a token Secret is filled once and goes with its account', (t) => {
   const another = { ...account, metadata: { ...account.metadata, uid: 'uid-other' } }
   t.equal(plan({ secret: filled.secret, account: another }).type, 'delete')
   t.equal(plan({ secret: { ...secret, type: 'Opaque' }, account: undefined }).type, 'none')
-  t.end()
-})
-
-t.test('a token is three parts that the public key verifies', (t) => {
-  const { crypto } = new SimWorld(1n).startProcess({
-    name: 'p',
-    machine: new SimWorld(1n).machine('p'),
-  }).platform
-  const key = simTokenKey('tokens')
-  const [header = '', claims = '', signature = ''] = signToken(crypto, key.privateKey, { sub: 'x' }).split(
-    '.',
-  )
-  const bytes = (text: string) =>
-    Uint8Array.from(atob(text.replaceAll('-', '+').replaceAll('_', '/')), (letter) => letter.charCodeAt(0))
-  t.match(JSON.parse(new TextDecoder().decode(bytes(header))), { alg: 'RS256' })
-  t.match(JSON.parse(new TextDecoder().decode(bytes(claims))), { sub: 'x' })
-  const input = new TextEncoder().encode(`${header}.${claims}`)
-  const by = { method: 'RS256', publicKey: key.publicKey } as const
-  t.ok(crypto.verify(by, { bytes: input, signature: bytes(signature) }))
   t.end()
 })

@@ -7,7 +7,7 @@ import { secrets } from '../api/core/secret.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Secret, ServiceAccount } from '../api/persisted.ts'
 import { keyOf, splitKey } from '../client/index.ts'
-import type { Crypto } from '../platform/crypto.ts'
+import { keyIdOf, signJwt } from '../platform/jwt.ts'
 import type { Controller, ControllerContext } from './framework/controller.ts'
 import { ignoreNotFound } from './framework/errors.ts'
 
@@ -56,29 +56,8 @@ export function planTokenSecret({ secret, account, rootCa, sign }: ObservedToken
   return { type: 'update', secret: { ...secret, metadata: { ...secret.metadata, annotations }, data } }
 }
 
-/** A JWS in compact form, RS256 (RFC 7515). */
-export function signToken(
-  crypto: Crypto,
-  privateKey: string,
-  claims: Readonly<Record<string, string>>,
-): string {
-  const keyId = toBase64Url(crypto.digest(crypto.publicKeyOf(privateKey)))
-  const encode = (value: unknown) => toBase64Url(new TextEncoder().encode(JSON.stringify(value)))
-  const input = `${encode({ alg: 'RS256', kid: keyId })}.${encode(claims)}`
-  const signature = crypto.sign({ method: 'RS256', privateKey }, new TextEncoder().encode(input))
-  return `${input}.${toBase64Url(signature)}`
-}
-
 function toBase64(text: string): string {
-  return bytesToBase64(new TextEncoder().encode(text))
-}
-
-function bytesToBase64(bytes: Uint8Array): string {
-  return btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(''))
-}
-
-function toBase64Url(bytes: Uint8Array): string {
-  return bytesToBase64(bytes).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '')
+  return Buffer.from(text).toString('base64')
 }
 
 /** The controller; without a private key it does nothing. */
@@ -117,8 +96,13 @@ async function reconcile(
   // A token is deleted only when its account is really gone, not when the cache is behind.
   const account =
     cached ?? (accountName === '' ? undefined : await ignoreNotFound(accounts.get(accountName, { signal })))
+  const { crypto } = context.platform
   const sign = (claims: Readonly<Record<string, string>>) =>
-    signToken(context.platform.crypto, privateKey, claims)
+    signJwt(
+      crypto,
+      { method: 'RS256', privateKey, keyId: keyIdOf(crypto, crypto.publicKeyOf(privateKey)) },
+      claims,
+    )
   const action = planTokenSecret({ secret, account, rootCa: context.config.rootCa, sign })
   const resource = context.client.resource(secrets, namespace)
   const { uid, resourceVersion } = secret.metadata

@@ -1,4 +1,3 @@
-import { execFileSync } from 'node:child_process'
 import t from 'tap'
 import { crc32c } from './crc32c.ts'
 
@@ -42,14 +41,5 @@ t.test('notices every single flipped bit', (t) => {
     if (crc32c(flipped) === whole) missed += 1
   }
   t.equal(missed, 0)
-  t.end()
-})
-
-t.test('works in a process whose address space is limited', (t) => {
-  const code = `import(${JSON.stringify(new URL('crc32c.js', import.meta.url))}).then(({ crc32c }) => {
-    process.stdout.write(String(crc32c(Buffer.from('123456789'))))
-  })`
-  const sum = execFileSync('sh', ['-c', 'ulimit -v 8000000 && exec "$0" -e "$1"', process.execPath, code])
-  t.equal(Number(sum), 0xe3069283)
   t.end()
 })

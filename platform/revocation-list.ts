@@ -3,17 +3,13 @@
  * named its file: neither its signature nor its dates are looked at, so a list that has run out locks nobody
  * out.
  */
+import { type DerElement, DerError, derContents, derElements, derInside, derTags } from './der.ts'
 import { toHex } from './hex.ts'
 
 /** By revoked serial number, the names of the authorities that revoked it. Both are the hex of their DER. */
 export type Revocations = ReadonlyMap<string, readonly string[]>
 
-interface Element {
-  readonly tag: number
-  readonly content: Uint8Array
-}
-
-const tags = { integer: 0x02, utcTime: 0x17, generalizedTime: 0x18, sequence: 0x30, version: 0xa0 } as const
+const tags = { ...derTags, utcTime: 0x17, generalizedTime: 0x18, version: 0xa0 } as const
 
 /** Reads one list as DER, or any number as PEM. @throws Error when there is none, or one is malformed */
 export function parseRevocations(file: Uint8Array): Revocations {
@@ -24,11 +20,12 @@ export function parseRevocations(file: Uint8Array): Revocations {
   for (const list of lists) {
     const fields = signedFields(list)
     const [, issuer, thisUpdate, ...rest] = fields[0]?.tag === tags.integer ? fields.slice(1) : fields
-    if (thisUpdate?.tag !== tags.utcTime && thisUpdate?.tag !== tags.generalizedTime) throw malformed()
-    const name = toHex(contentOf(issuer, tags.sequence))
+    if (thisUpdate?.tag !== tags.utcTime && thisUpdate?.tag !== tags.generalizedTime)
+      throw new DerError('not a certificate revocation list')
+    const name = toHex(derContents(issuer, tags.sequence))
     const entries = rest.find(({ tag }) => tag === tags.sequence)
     for (const entry of entries ? childrenOf(entries) : []) {
-      const serial = toHex(contentOf(childrenOf(entry)[0], tags.integer))
+      const serial = toHex(derContents(childrenOf(entry)[0], tags.integer))
       revocations.set(serial, [...(revocations.get(serial) ?? []), name])
     }
   }
@@ -43,41 +40,18 @@ export function parseRevocations(file: Uint8Array): Revocations {
 export function isRevoked(revocations: Revocations, chain: readonly Uint8Array[]): boolean {
   return chain.some((certificate, depth) => {
     const [serial, , issuer] = signedFields(certificate).filter(({ tag }) => tag !== tags.version)
-    const revokers = revocations.get(toHex(contentOf(serial, tags.integer)))
+    const revokers = revocations.get(toHex(derContents(serial, tags.integer)))
     return (
-      revokers !== undefined && (depth === 0 || revokers.includes(toHex(contentOf(issuer, tags.sequence))))
+      revokers !== undefined && (depth === 0 || revokers.includes(toHex(derContents(issuer, tags.sequence))))
     )
   })
 }
 
 /** The fields of what a list or a certificate signs. */
-function signedFields(der: Uint8Array): readonly Element[] {
-  return childrenOf(childrenOf(elementsOf(der)[0])[0])
+function signedFields(der: Uint8Array): readonly DerElement[] {
+  return childrenOf(childrenOf(derElements(der)[0])[0])
 }
 
-function childrenOf(sequence: Element | undefined): readonly Element[] {
-  return elementsOf(contentOf(sequence, tags.sequence))
-}
-
-function contentOf(element: Element | undefined, tag: number): Uint8Array {
-  if (element?.tag !== tag) throw malformed()
-  return element.content
-}
-
-function elementsOf(der: Uint8Array): readonly Element[] {
-  const elements: Element[] = []
-  for (let at = 0; at < der.length; ) {
-    const [tag = 0, first = 0] = der.subarray(at, at + 2)
-    const start = at + 2 + (first < 0x80 ? 0 : first - 0x80)
-    const length =
-      first < 0x80 ? first : der.subarray(at + 2, start).reduce((sum, byte) => sum * 256 + byte, 0)
-    at = start + length
-    if (first === 0x80 || at > der.length) throw malformed()
-    elements.push({ tag, content: der.subarray(start, at) })
-  }
-  return elements
-}
-
-function malformed(): Error {
-  return new Error('it is cut short, or is something else')
+function childrenOf(sequence: DerElement | undefined): readonly DerElement[] {
+  return derInside(sequence, tags.sequence)
 }

@@ -14,7 +14,7 @@ import {
   derInside,
   derTags,
   objectIdText,
-} from '../meta/der.ts'
+} from '../../platform/der.ts'
 import { pemBlocks, pemOf } from './pem.ts'
 
 export interface CertificateRequest {

@@ -1,5 +1,5 @@
 /** What is read from certificates themselves (RFC 5280 4.1). Pure. */
-import { type DerElement, derElements, DerError, derInside, derTags } from '../meta/der.ts'
+import { type DerElement, derElements, DerError, derInside, derTags } from '../../platform/der.ts'
 import { pemBlocks } from './pem.ts'
 
 const utcTimeTag = 0x17

@@ -2,7 +2,7 @@
  * PEM blocks in a text (RFC 7468), found as Go's encoding/pem finds them: text around them does not count,
  * headers are allowed. What is no base64 is an error here, and not skipped. Pure.
  */
-import { DerError } from '../meta/der.ts'
+import { DerError } from '../../platform/der.ts'
 
 export interface PemBlock {
   /** `CERTIFICATE REQUEST` */

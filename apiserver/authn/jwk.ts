@@ -1,5 +1,5 @@
 /** Modulus and exponent of an RSA public key in SubjectPublicKeyInfo PEM, as RFC 7517 wants them. */
-import { derContents, derElements, derInside, derTags } from '../../api/meta/der.ts'
+import { derContents, derElements, derInside, derTags } from '../../platform/der.ts'
 
 /** @throws DerError on bytes that are no such key */
 export function rsaPublicJwk(pem: string): { readonly n: string; readonly e: string } {

@@ -7,7 +7,7 @@
 import { subjectAccessReviews } from '../../api/authorization/subject-access-review.ts'
 import { parseCertificateRequest } from '../../api/certificates/certificate-request.ts'
 import { certificateSigningRequests } from '../../api/certificates/certificate-signing-request.ts'
-import { DerError } from '../../api/meta/der.ts'
+import { DerError } from '../../platform/der.ts'
 import type { CertificateSigningRequest } from '../../api/persisted.ts'
 import { keyOf } from '../../client/index.ts'
 import type { Controller, ControllerContext } from '../framework/controller.ts'

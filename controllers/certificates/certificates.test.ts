@@ -137,7 +137,7 @@ void t.test('a kubelet that may renews its certificate by itself', async (t) => 
   const requests = '/apis/certificates.k8s.io/v1/certificatesigningrequests'
   const body = requestOf({ request: certificateRequest(node), signerName: kubeletClientSigner })
   const user = { user: 'system:node:n1', groups: ['system:nodes'] }
-  const made = await world.call('POST', requests, body, user)
+  const made = await world.call('POST', requests, { ...body, metadata: { name: 'r' } }, user)
   t.equal(made.status, 201, made.text)
   await sim.runUntil(() => requested.length > 0, 60_000)
   await sim.run(2000)

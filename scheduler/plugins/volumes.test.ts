@@ -39,7 +39,7 @@ function claimOf(name: string, spec: PersistentVolumeClaim['spec'] = {}): Persis
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolumeClaim',
-    metadata: persistedMeta({ name, namespace: 'default', uid: `uid-${name}` }),
+    metadata: persistedMeta({ name, resourceVersion: '', namespace: 'default', uid: `uid-${name}` }),
     spec: { accessModes: ['ReadWriteOnce'], resources: { requests: { storage: '1Gi' } }, ...spec },
     status: { phase: 'Pending' },
   }
@@ -63,7 +63,7 @@ function volumeOf(
   return {
     apiVersion: 'v1',
     kind: 'PersistentVolume',
-    metadata: persistedMeta({ name, labels }),
+    metadata: persistedMeta({ name, resourceVersion: '', labels }),
     spec: { capacity: { storage: '1Gi' }, accessModes: ['ReadWriteOnce'], ...spec },
     status: { phase: 'Available' },
   }

@@ -155,7 +155,7 @@ export class FakeCluster {
   put<T extends ApiObject>(cache: Cache<T>, object: T): void {
     const { namespace, name = '', resourceVersion } = object.metadata
     const known = cache.get(namespace, name)
-    if (known && resourceVersion !== undefined && resourceVersion !== known.metadata.resourceVersion)
+    if (known && resourceVersion && resourceVersion !== known.metadata.resourceVersion)
       throw conflict(subject, name, 'the object has been modified')
     cache.apply({ type: 'MODIFIED', object: this.#stamped(object) })
   }
