@@ -35,7 +35,7 @@ export async function writeAddons(
   cluster: ClusterFile,
   adminTls: TlsIdentity,
 ): Promise<readonly string[]> {
-  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: 1_000 })
+  const client = platform.network.httpClient({ tls: adminTls, connectTimeoutMs: timeoutMs })
   const deadlineMs = platform.clock.monotonicMs() + timeoutMs
   const write = async (addon: Addon): Promise<string | undefined> => {
     const { path, object } = addon

@@ -7,7 +7,7 @@ import { sleep } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { uuid } from '../platform/random.ts'
-import { isLocalOnly, isLoopback, nameServersIn, resolverText } from '../platform/resolver-file.ts'
+import { stubResolvers } from '../platform/resolver-file.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { NameServer } from './name-server.ts'
 import { NameTable } from './names.ts'
@@ -25,16 +25,13 @@ export function startRelay(platform: RelayPlatform, address: Address): Component
   )
   let seat: FailoverListener | undefined
   tasks.run('relay', async (signal) => {
-    while (!isLocalOnly(resolverText(platform.files))) await sleep(platform.clock, lookMs, signal)
+    while (stubResolvers(platform.files).length === 0) await sleep(platform.clock, lookMs, signal)
     const identity = uuid(platform.random)
     const server = new NameServer(platform, {
       zone: undefined,
       names: async () => new NameTable(),
       identity,
-      upstreams: () =>
-        nameServersIn(resolverText(platform.files))
-          .filter(isLoopback)
-          .map((host) => ({ host, port: dnsPort })),
+      upstreams: () => stubResolvers(platform.files).map((host) => ({ host, port: dnsPort })),
     })
     const respond = server.respond.bind(server)
     seat = new FailoverListener(platform, { address, isKeeper: true, identity, respond })

@@ -34,3 +34,13 @@ void t.test(
     t.same(serversOf({ [usual]: 'nameserver 10.9.9.9\n' }, '10.64.0.1'), ['10.9.9.9'])
   },
 )
+
+void t.test(
+  'the stub is preferred to its upstreams, because only it knows the domains of a VPN',
+  async (t) => {
+    t.same(serversOf({ [usual]: stub, [resolved]: 'nameserver 10.1.1.1\n' }, '10.64.0.1'), [
+      '10.64.0.1',
+      '10.1.1.1',
+    ])
+  },
+)

@@ -1,35 +1,41 @@
 /**
- * Which name servers this machine uses, as resolv.conf(5) says it. Where systemd-resolved runs,
- * /etc/resolv.conf names its stub on the loopback, which nothing in another network namespace can reach: then
- * the list that the stub itself asks is meant. Source: systemd-resolved.service(8), kubeadm's choice of the
- * kubelet's resolvConf.
+ * The machine's DNS servers according to resolv.conf(5), as seen from another network namespace, where a
+ * stub resolver on the host's loopback is unreachable. See systemd-resolved.service(8).
  */
 import type { Files } from './files.ts'
 
 const usualPath = '/etc/resolv.conf'
 const resolvedPath = '/run/systemd/resolve/resolv.conf'
+/** MAXNS in resolv.conf(5). */
+const serversMax = 3
 
 /**
- * The text of the file that holds for the whole machine; '' where there is none. Where only the loopback has
- * a name server, `relay` takes its place: an address at which somebody passes questions on to it.
+ * Returns a resolv.conf that works in other network namespaces; '' if the machine has none. A stub resolver
+ * is replaced by `relay`, which forwards to it, followed by systemd-resolved's upstream servers. The relay
+ * comes first because only the stub knows which domains belong to a VPN.
  */
 export function resolverText(files: Files, relay?: string): string {
   const usual = textOf(files, usualPath)
   if (!isLocalOnly(usual)) return usual
-  const real = textOf(files, resolvedPath)
-  if (nameServersIn(real).some((server) => !isLoopback(server))) return real
-  if (relay === undefined) return usual
-  const others = usual.split('\n').filter((line) => !/^\s*nameserver\s/.test(line))
-  return [`nameserver ${relay}`, ...others].join('\n')
+  const upstreams = nameServersIn(textOf(files, resolvedPath)).filter((server) => !isLoopback(server))
+  const servers = [...(relay === undefined ? [] : [relay]), ...upstreams].slice(0, serversMax)
+  if (servers.length === 0) return usual
+  const settings = usual.split('\n').filter((line) => !/^\s*nameserver\s/.test(line))
+  return [...servers.map((server) => `nameserver ${server}`), ...settings].join('\n')
 }
 
-/** Whether all name servers in it are out of reach for other network namespaces. */
-export function isLocalOnly(text: string): boolean {
+/** The machine's DNS servers if all of them are on the loopback; otherwise none. */
+export function stubResolvers(files: Files): readonly string[] {
+  const text = textOf(files, usualPath)
+  return isLocalOnly(text) ? nameServersIn(text) : []
+}
+
+function isLocalOnly(text: string): boolean {
   const servers = nameServersIn(text)
   return servers.length > 0 && servers.every(isLoopback)
 }
 
-/** Addresses in the order in which they are asked. */
+/** Addresses in the order in which they are queried. */
 export function nameServersIn(text: string): readonly string[] {
   return text
     .split('\n')

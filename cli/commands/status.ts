@@ -2,6 +2,7 @@
 import { Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { nameFlag } from '../../cluster/hints.ts'
+import { limitationsOf } from '../../cluster/limitations.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
 import { renderStatus } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -30,11 +31,12 @@ export const status: Subcommand = {
           }
           const current = await control.status()
           control.close()
+          const limitations = limitationsOf(platform.files, found)
           const isJson = flags.json || flags.output === 'json'
           shell.stdout.write(
             isJson
-              ? `${JSON.stringify({ v: 1, ...current }, undefined, 2)}\n`
-              : renderStatus(current, nameFlag(found)),
+              ? `${JSON.stringify({ v: 1, ...current, limitations }, undefined, 2)}\n`
+              : renderStatus(current, nameFlag(found)) + limitations.map((text) => ` ! ${text}\n`).join(''),
           )
           return current.quorum ? exitCodes.ok : exitCodes.noQuorum
         }),

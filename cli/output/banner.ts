@@ -21,6 +21,8 @@ export interface ReadyEvent {
   readonly dashboard: string
   readonly dir: string
   readonly runtime: RuntimeChoice
+  /** What the API accepts but this machine cannot enforce. */
+  readonly limitations: readonly string[]
   readonly members: number
   /** URLs of the etcd that is the store, if one is. */
   readonly etcdServers?: readonly string[]
@@ -37,6 +39,7 @@ export function readyEvent(running: {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly dashboard: string
+  readonly limitations: readonly string[]
   readonly readiness: { readonly missing: readonly string[]; readonly timedOut: boolean }
   readonly readyMs: number
   readonly reasons: Readonly<Record<string, string>>
@@ -51,6 +54,7 @@ export function readyEvent(running: {
     dashboard: running.dashboard,
     dir,
     runtime: cluster.runtime,
+    limitations: running.limitations,
     members: cluster.shape.members,
     ...(cluster.etcd ? { etcdServers: cluster.etcd.servers } : {}),
     apiservers: processesOfKind(cluster, 'apiserver').map((spec) => spec.name),
@@ -87,6 +91,7 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
         : `${event.dir}, kept when you stop`,
     ),
     row('Pods', podsText(event.runtime)),
+    ...event.limitations.map((limitation) => row('Limitation', limitation)),
     ...(event.etcdServers
       ? []
       : [row('Tolerates', `losing ${tolerated(event)} of ${event.members} members`)]),

@@ -42,6 +42,7 @@ void t.test('the banner says plainly when pods are simulated and what is missing
     dir: '/d',
     readiness: { missing: ['m2'], timedOut: false },
     readyMs: 2100,
+    limitations: [],
     reasons: { m2: 'frame 4 is damaged' },
   })
   t.match(event, {

@@ -21,7 +21,7 @@ void t.test('every interface name fits into the kernel’s 15 characters', async
   }
 })
 
-void t.test('whatever is made on the host is removed again', async (t) => {
+void t.test('everything that is created on the host is removed', async (t) => {
   if (network === undefined) throw new Error('no network')
   const made = hostLines(network).flatMap((line) => /^(?:link add|netns add) (\S+)/.exec(line)?.[1] ?? [])
   const removed = removalLines(network).flatMap(

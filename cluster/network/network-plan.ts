@@ -1,20 +1,18 @@
 /**
- * The kernel's side of a cluster with real pods, as text for `ip` and `nft`: a bridge per cluster, and per
- * node a network namespace with one leg on it. A pure function of the plan.
+ * The network of a cluster with real containers, as input for `ip`, `nft` and `iptables`: one bridge per
+ * cluster, and one network namespace per node that is attached to it. Pure.
  *
  *     host ── sk<id>br 10.64.0.1/16 ──┬── n1: eth0 10.64.0.11 ── pods 10.244.1.0/24
  *                                     └── n2: eth0 10.64.0.12 ── pods 10.244.2.0/24
  *
- * Each node has the address of the cluster's DNS on its own loopback, and a name server behind it.
- * Nodes reach one another's pods across the bridge, by routes in their own namespaces; the host reaches
- * them by routes of its own. Rules of Services live in the nodes' namespaces, never in the host's tables;
- * the host gets one table of its own, which masquerades what leaves the cluster.
+ * Each node serves cluster DNS on its own loopback. Nodes and the host have a route to every pod range.
+ * Service and NetworkPolicy rules exist only in the nodes' namespaces.
  */
 import type { ClusterNetwork, NodeNetworkSpec } from '../cluster-file.ts'
 
 const nodePrefixLength = 16
 
-/** The host's end of a node's cable; at most 15 characters. */
+/** The host's end of a node's veth pair; at most 15 characters. */
 export function hostLinkOf(network: ClusterNetwork, node: NodeNetworkSpec): string {
   return `${network.bridge.slice(0, 8)}${node.node}`
 }
@@ -24,7 +22,7 @@ export function hostTableOf(network: ClusterNetwork): string {
   return `skedia_${network.bridge.slice(2, 8)}`
 }
 
-/** Lines for `ip -force -batch -` on the host. Each may find its work done already. */
+/** Lines for `ip -force -batch -` on the host. Each object may exist already. */
 export function hostLines(network: ClusterNetwork): readonly string[] {
   const perNode = network.nodes.flatMap((node) => {
     const link = hostLinkOf(network, node)
@@ -57,18 +55,14 @@ export function nodeLines(network: ClusterNetwork, node: NodeNetworkSpec): reado
     `addr add ${node.address}/${nodePrefixLength} dev eth0`,
     'link set eth0 up',
     `route replace default via ${network.bridgeAddress}`,
-    // Of a load balancer's traffic only the ports of its Service are translated. The rest would go back to
-    // the host.
+    // Only a Service's ports are translated. Other traffic to a load balancer would loop back to the host.
     `rule add iif eth0 to ${network.balancerCidr} unreachable`,
     ...others.map((other) => `route replace ${other.podCidr} via ${other.address}`),
     ...ipv6NodeLines(network, node),
   ]
 }
 
-/**
- * The default route leads nowhere beyond the host: it is there so that the node's own processes reach
- * Services.
- */
+/** The host does not forward IPv6. The default route only lets the node's own processes reach Services. */
 function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly string[] {
   if (network.ipv6 === undefined || node.ipv6 === undefined) return []
   return [
@@ -82,10 +76,7 @@ function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly
   ]
 }
 
-/**
- * Lines for `ip -force -batch -` that take everything away; routes go with their link, cables with their
- * namespace.
- */
+/** Lines for `ip -force -batch -` that remove everything. The kernel deletes routes with their link. */
 export function removalLines(network: ClusterNetwork): readonly string[] {
   return [
     ...network.nodes.flatMap((node) => [
@@ -96,23 +87,48 @@ export function removalLines(network: ClusterNetwork): readonly string[] {
   ]
 }
 
-/** The host's table: replaced as a whole, so that it can be applied again. */
+/** The host's table, which masquerades traffic that leaves the cluster. */
 export function hostRules(network: ClusterNetwork): string {
-  const table = hostTableOf(network)
   const inside = `{ ${network.nodeCidr}, ${network.podCidr} }`
-  return `table ip ${table}
-delete table ip ${table}
-table ip ${table} {
-  chain postrouting {
-    type nat hook postrouting priority srcnat; policy accept;
-    ip saddr ${inside} ip daddr != ${inside} oifname != "${network.bridge}" masquerade
-  }
-}
-`
+  return tableReplacement(
+    hostTableOf(network),
+    `chain postrouting {
+      type nat hook postrouting priority srcnat
+      ip saddr ${inside} ip daddr != ${inside} oifname != "${network.bridge}" masquerade
+    }`,
+  )
 }
 
-/** Takes the host's table away, whether it is there or not. */
-export function hostRulesRemoval(network: ClusterNetwork): string {
-  const table = hostTableOf(network)
+/** Exceptions in the host's firewall, as `iptables --list-rules` prints them. None admits outside clients. */
+export function firewallRules({ bridge }: ClusterNetwork): readonly string[] {
+  return [
+    `INPUT -i ${bridge} -j ACCEPT`,
+    `OUTPUT -o ${bridge} -j ACCEPT`,
+    `FORWARD -i ${bridge} -j ACCEPT`,
+    `FORWARD -o ${bridge} -m conntrack --ctstate RELATED,ESTABLISHED -j ACCEPT`,
+  ]
+}
+
+/**
+ * A node shares the host's resolv.conf but not its loopback. Queries to a stub resolver such as
+ * systemd-resolved's 127.0.0.53 go to the node's DNS server instead, so that the kubelet can find registries.
+ */
+export function nodeRules({ dnsAddress }: ClusterNetwork): string {
+  return tableReplacement(
+    'stub_resolver',
+    `chain output {
+      type nat hook output priority -110
+      ip daddr 127.0.0.0/8 meta l4proto { tcp, udp } th dport 53 dnat to ${dnsAddress}
+    }`,
+  )
+}
+
+/** An nft script that creates a table, or replaces it atomically. */
+export function tableReplacement(table: string, chains: string): string {
+  return `${tableRemoval(table)}table ip ${table} {\n${chains}\n}\n`
+}
+
+/** An nft script that deletes a table if it exists. */
+export function tableRemoval(table: string): string {
   return `table ip ${table}\ndelete table ip ${table}\n`
 }

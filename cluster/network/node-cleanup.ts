@@ -1,8 +1,7 @@
 /**
- * What nodes with real pods leave in the kernel, and how it goes away. Everything is found by names that
- * only this cluster has: control groups below `/skedia/<id>`, mounts below the cluster's directory, network
- * namespaces `sk-<id>-…`, runc's state by the ids in the nodes' records, and the names of containers' logs in
- * /var/log by where they lead. Each function is idempotent.
+ * Stops pods and removes what nodes leave in the kernel. Everything is found by names unique to the cluster:
+ * cgroups under `/skedia/<id>`, mounts under its directory, namespaces `sk-<id>-…`, runc state by recorded
+ * container id, and links in /var/log by their target. Each function is idempotent.
  */
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import { sleep } from '../../platform/clock.ts'
@@ -10,6 +9,7 @@ import { unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../cluster-file.ts'
 import { clusterPaths } from '../cluster-file.ts'
+import { removeHostRules } from './host-rules.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
 type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
@@ -23,7 +23,7 @@ const cgroupMount = '/sys/fs/cgroup'
 const endTimeoutMs = 10_000
 const pollMs = 10
 
-/** Control group above all of a cluster's pods, without the mount point. */
+/** The parent cgroup of a cluster's pods, without the mount point. */
 export function cgroupOf(cluster: ClusterFile): string {
   return `/skedia/${cluster.id}`
 }
@@ -31,10 +31,10 @@ export function cgroupOf(cluster: ClusterFile): string {
 /** Where runc keeps its state: its own default, so that `runc list` shows the cluster's containers. */
 const runtimeRoot = '/run/runc'
 
-/** Where nodes show their containers' logs to collectors. */
+/** Where log collectors find links to container logs. */
 const logDir = '/var/log'
 
-/** Lets every pod end within its grace. Sandboxes stay, for the next start. */
+/** Stops every pod within its grace period and removes the host rules. Sandboxes stay for the next start. */
 export async function stopPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   const inUse = nodeDirectories(platform, target).filter(
@@ -45,6 +45,7 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
     await Promise.all(inUse.map((rootDir) => askContainersToEnd(platform, rootDir)))
   }
   await endPods(platform, target)
+  await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
 }
 
 /** Kills every process of every pod and waits until they are gone. Sandboxes stay, for the next start. */
@@ -57,29 +58,27 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
     if (pids.size === 0) return
     for (const pid of pids) platform.processes.kill(pid, 'SIGKILL')
     if (platform.clock.monotonicMs() > deadlineMs)
-      throw new Error(`pods' processes ${[...pids].join(' ')} do not end`)
+      throw new Error(`pod processes ${[...pids].join(' ')} did not exit after SIGKILL`)
     await sleep(platform.clock, pollMs)
   }
 }
 
-/**
- * Takes away everything of the nodes but their files: shims, mounts, namespaces, rules, routes, control
- * groups.
- */
+/** Removes the nodes' shims, mounts, namespaces, rules, routes and cgroups, but not their files. */
 export async function removeNodes(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await endPods(platform, target)
   await endShims(platform, target)
   await endPods(platform, target) // a shim may have been creating a container
   for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)
-  await removeNetworkOf(platform, target)
+  await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  await removeNodeNetwork(platform, target.cluster.network)
   await removeCgroups(platform, target.cluster)
-  forgetContainers(platform, target)
-  removeLogNames(platform, target)
+  removeRuntimeState(platform, target)
+  removeLogLinks(platform, target)
 }
 
-/** Takes the links to the cluster's logs out of the machine's log directory. */
-function removeLogNames(platform: CleanupPlatform, target: CleanupTarget): void {
+/** Removes the links to the cluster's logs from the machine's log directory. */
+function removeLogLinks(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
   const linksIn = (directory: string) =>
     listOr(platform, directory)
@@ -95,13 +94,10 @@ function removeLogNames(platform: CleanupPlatform, target: CleanupTarget): void 
   for (const path of [...containers, ...pods]) platform.files.remove(path)
 }
 
-/**
- * Removes runc's state of the cluster's containers; their processes have ended and their control groups are
- * gone.
- */
-function forgetContainers(platform: CleanupPlatform, target: CleanupTarget): void {
+/** The containers must have exited. */
+function removeRuntimeState(platform: CleanupPlatform, target: CleanupTarget): void {
   const { nodes } = clusterPaths(target.dir)
-  // Runtimes beside the usual one have `/run/skedia-<handler>`.
+  // Additional runtimes use `/run/skedia-<handler>`.
   const others = listOr(platform, '/run').filter((name) => name.startsWith('skedia-'))
   const roots = [runtimeRoot, ...others.map((name) => `/run/${name}`)]
   for (const node of listOr(platform, nodes)) {
@@ -109,14 +105,6 @@ function forgetContainers(platform: CleanupPlatform, target: CleanupTarget): voi
       if (platform.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
         for (const root of roots) platform.files.remove(`${root}/${id}`)
   }
-}
-
-/** Removes the cluster's bridge, namespaces, routes and table. */
-async function removeNetworkOf(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
-  const { network } = target.cluster
-  if (network === undefined) return
-  const markerPath = `${clusterPaths(target.dir).run}/ip-forward`
-  await removeNodeNetwork(platform, network, markerPath)
 }
 
 function nodeDirectories(platform: CleanupPlatform, target: CleanupTarget): readonly string[] {
@@ -163,7 +151,7 @@ function cgroupRoots(platform: CleanupPlatform): readonly string[] {
     .filter((path) => platform.files.stat(path)?.type === 'directory')
 }
 
-/** The cluster's groups in every hierarchy, with all below them. */
+/** The cluster's cgroups in every hierarchy, with their descendants. */
 function cgroupDirectories(platform: CleanupPlatform, cluster: ClusterFile): readonly string[] {
   const walk = (directory: string): readonly string[] => [
     directory,
@@ -189,7 +177,7 @@ function readOr(platform: CleanupPlatform, path: string): string {
   try {
     return platform.files.readText(path)
   } catch {
-    return '' // it ended meanwhile
+    return '' // the cgroup was removed concurrently
   }
 }
 

@@ -1,10 +1,8 @@
-/** Needs root, ip and nft: makes a cluster's network on the real kernel, uses it, and takes it away. */
-import { existsSync, mkdtempSync, readdirSync, rmSync } from 'node:fs'
-import { tmpdir } from 'node:os'
+/** Needs root, ip and nft: creates a cluster's network, uses it and removes it. */
+import { existsSync, readdirSync } from 'node:fs'
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { planCluster } from '../cluster-plan.ts'
-import { hostTableOf } from './network-plan.ts'
 import { chooseNetworkIndex, ensureNodeNetwork, removeNodeNetwork } from './node-network.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
@@ -14,7 +12,6 @@ async function output(command: string, args: readonly string[]): Promise<string>
 }
 
 void t.test('two nodes reach each other and the host; afterwards nothing is left', async (t) => {
-  const directory = mkdtempSync(`${tmpdir()}/skedia-network-`)
   const id = Array.from(platform.random.bytes(3), (byte) => byte.toString(16).padStart(2, '0')).join('')
   const { network } = planCluster({
     name: 'kernel-test',
@@ -28,15 +25,13 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
     networkIndex: await chooseNetworkIndex(platform, new Set()),
   })
   if (network === undefined) throw new Error('no network was planned')
-  const marker = `${directory}/ip-forward`
   t.teardown(async () => {
-    await removeNodeNetwork(platform, network, marker)
-    rmSync(directory, { recursive: true })
+    await removeNodeNetwork(platform, network)
   })
 
-  await ensureNodeNetwork(platform, network, marker)
-  await ensureNodeNetwork(platform, network, marker)
-  t.pass('it can be made twice')
+  await ensureNodeNetwork(platform, network)
+  await ensureNodeNetwork(platform, network)
+  t.pass('creating it is idempotent')
   const [one, two] = network.nodes
   if (one === undefined || two === undefined) throw new Error('no nodes were planned')
   const routes = await output('ip', ['-n', one.namespace, 'route'])
@@ -46,7 +41,6 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
     await output('ip', ['route']),
     new RegExp(`${one.podCidr} via ${one.address} dev ${network.bridge}`),
   )
-  t.match(await output('nft', ['list', 'tables']), new RegExp(hostTableOf(network)))
 
   const listening = platform.network.listenBytes({
     address: { host: network.bridgeAddress, port: 0 },
@@ -63,13 +57,12 @@ void t.test('two nodes reach each other and the host; afterwards nothing is left
   t.equal(dialled.code, 0, 'a node reaches the host at the bridge')
   await close()
 
-  await removeNodeNetwork(platform, network, marker)
+  await removeNodeNetwork(platform, network)
   t.notOk(existsSync(`/sys/class/net/${network.bridge}`), 'no bridge')
   t.same(
     readdirSync('/run/netns').filter((name) => name.includes(id)),
     [],
     'no namespace',
   )
-  t.notMatch(await output('nft', ['list', 'tables']), new RegExp(hostTableOf(network)), 'no table')
   t.notMatch(await output('ip', ['route']), new RegExp(network.bridge), 'no route')
 })

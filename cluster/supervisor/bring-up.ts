@@ -1,20 +1,18 @@
-/**
- * From a wish to a running cluster. What does not depend on one another runs at the same time: certificates
- * beside the network, and all processes at once.
- */
+/** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
 import { messageOf } from '../../platform/assert.ts'
 import { writeAddons } from '../addons.ts'
 import { caNames } from '../certificate-plan.ts'
-import { type ClusterFile, clusterPaths, type ProcessSpec, writeClusterFile } from '../cluster-file.ts'
+import { type ClusterFile, clusterPaths, writeClusterFile } from '../cluster-file.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { lockDirectory, prepareDirectory } from '../directory.ts'
 import { ensureFirstImages } from '../image-directory.ts'
+import { limitationsOf } from '../limitations.ts'
 import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { rememberCluster } from '../location.ts'
 import { chooseRuntime, requestedRuntimeOf } from '../machine.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
+import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import { removeNodes, stopPods } from '../network/node-cleanup.ts'
-import { ensureNodeNetwork } from '../network/node-network.ts'
 import { clusterIdentity, ensurePki } from '../pki.ts'
 import type { Shell } from '../shell.ts'
 import { resolveCluster, type UpOptions } from '../up-options.ts'
@@ -54,6 +52,7 @@ export interface RunningCluster {
   readonly dashboard: string
   readonly readiness: Readiness
   readonly readyMs: number
+  readonly limitations: readonly string[]
   /** Of what is missing, the reason, where its log has one. */
   readonly reasons: Readonly<Record<string, string>>
   /** Stops processes and pods, in order, and releases the directory; state stays on disk. */
@@ -76,23 +75,24 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   let supervisor: Supervisor | undefined
   let control: ControlPort | undefined
   let front: LoadBalancer | undefined
+  let network: RunningNetwork | undefined
   const stop = async (isGentle: boolean) => {
     if (isGentle) await control?.closeDashboard()
     await front?.close()
     await (isGentle ? supervisor?.stop() : supervisor?.stopNow())
+    await network?.close()
     await control?.close()
     lock.release()
   }
   try {
-    const { cluster, network } = await prepare(options, existing, steps)
+    const cluster = await prepare(options, existing, steps)
+    network = await startClusterNetwork(options, cluster)
+    steps.done('network', networkDetail(cluster))
     front = await standInForFront(options, cluster)
-    supervisor = supervisorOf(options, cluster, front)
+    supervisor = supervisorOf(options, cluster, front, network)
     control = await openControlPort(options, { cluster, dir, supervisor })
     trimLogs(platform.files, clusterPaths(dir).logs)
-    await supervisor.start((spec) => !needsNetwork(spec))
-    await network
-    steps.done('network', networkDetail(cluster))
-    await supervisor.start(needsNetwork)
+    await supervisor.start(() => true)
     const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, 'admin')
     let addons: Promise<readonly string[]> = Promise.resolve([])
@@ -119,6 +119,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       dashboard: control.dashboardLink,
       readiness,
       readyMs: Math.round(platform.clock.monotonicMs() - startMs),
+      limitations: limitationsOf(platform.files, { cluster, dir }),
       reasons: reasonsOf(options, readiness.missing),
       stop: async () => {
         await stop(true)
@@ -136,6 +137,7 @@ function supervisorOf(
   options: BringUpOptions,
   cluster: ClusterFile,
   front: LoadBalancer | undefined,
+  { kubeletEnv }: RunningNetwork,
 ): Supervisor {
   const { platform, shell, dir, onNote } = options
   return new Supervisor({
@@ -146,6 +148,7 @@ function supervisorOf(
     entry: shell.entry,
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
     env: childEnvironment(shell, dir),
+    kubeletEnv,
     frontDescriptor: front?.listener.descriptor,
     onNote,
   })
@@ -164,20 +167,12 @@ async function standInForFront(
   }
 }
 
-/** Apiservers listen on the bridge; kubelets and proxies live in the namespaces. */
-function needsNetwork(spec: ProcessSpec): boolean {
-  return spec.kind === 'apiserver' || spec.kind === 'kubelet' || spec.kind === 'proxy'
-}
-
-/**
- * Everything before the first process: preflight and certificates; the network is still being made when it
- * returns.
- */
+/** Runs the preflight checks, and writes the cluster's configuration and certificates. */
 async function prepare(
   options: BringUpOptions,
   existing: ClusterFile | undefined,
   steps: StepCounter,
-): Promise<{ readonly cluster: ClusterFile; readonly network: Promise<void> }> {
+): Promise<ClusterFile> {
   const { platform, shell, dir, requested } = options
   const paths = clusterPaths(dir)
   const leftovers = await endLeftovers(platform, paths.children)
@@ -198,10 +193,6 @@ async function prepare(
     'preflight',
     existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
   )
-  const network = cluster.network
-    ? ensureNodeNetwork(platform, cluster.network, `${paths.run}/ip-forward`)
-    : Promise.resolve()
-  network.catch(() => {}) // it is awaited by the caller; certificates may fail first
   const pki = await ensurePki({
     files: platform.files,
     dir,
@@ -214,7 +205,7 @@ async function prepare(
     'certificates',
     pki.issued > 0 ? `${caNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
   )
-  return { cluster, network }
+  return cluster
 }
 
 function reasonsOf(options: BringUpOptions, missing: readonly string[]): Readonly<Record<string, string>> {

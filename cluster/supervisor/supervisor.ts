@@ -54,6 +54,8 @@ export interface SupervisorOptions {
   readonly faultToken: string
   /** The environment of the processes. */
   readonly env: Readonly<Record<string, string>>
+  /** Overrides of `env` for kubelets. */
+  readonly kubeletEnv?: Readonly<Record<string, string>>
   /**
    * The socket of the front's address, where this process takes connections as well (`stand-in-front.ts`).
    */
@@ -304,7 +306,7 @@ export class Supervisor {
       kind: spec.kind,
       ...commandLineOf({ cluster, paths, nodePath, entry, sharesFront }, spec),
       descriptors: spec.kind === 'front' && sharesFront ? [frontDescriptor] : [],
-      env: this.#options.env,
+      env: { ...this.#options.env, ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}) },
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
       processes: platform.processes,

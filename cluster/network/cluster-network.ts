@@ -1,0 +1,75 @@
+/** Sets up the network of a cluster with real containers, and maintains it while the cluster runs. */
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import type { Listener } from '../../platform/network.ts'
+import type { Component, Platform } from '../../platform/platform.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import { CliError } from '../cli-error.ts'
+import { type ClusterFile, type ClusterNetwork, clusterPaths } from '../cluster-file.ts'
+import type { Shell } from '../shell.ts'
+import { ensureHostRules, loadBridgeNetfilter } from './host-rules.ts'
+import { ensureNodeNetwork } from './node-network.ts'
+import { proxyEnvironment, relayForNodes } from './registry-proxy.ts'
+
+interface NetworkOptions {
+  readonly platform: Platform
+  readonly shell: Shell
+  readonly dir: string
+  readonly onNote: (note: string) => void
+}
+
+/** `close` stops the maintenance. Rules and interfaces stay for the pods; `node-cleanup.ts` removes them. */
+export interface RunningNetwork extends Component {
+  /** Overrides for the environment of the kubelets. */
+  readonly kubeletEnv: Readonly<Record<string, string>>
+}
+
+/** Starting or reloading a firewall can delete the cluster's rules. */
+const resyncMs = 10_000
+
+/** @throws CliError E_NETWORK_SETUP */
+export async function startClusterNetwork(
+  options: NetworkOptions,
+  cluster: ClusterFile,
+): Promise<RunningNetwork> {
+  const { platform, shell, dir } = options
+  const { network } = cluster
+  if (network === undefined) return { kubeletEnv: {}, close: async () => {} }
+  await loadBridgeNetfilter(platform)
+  await ensureNodeNetwork(platform, network)
+  await ensureHostRules(platform, network, clusterPaths(dir).run)
+
+  const tasks = new TaskGroup((error, name) => options.onNote(`${name}: ${error.message}`))
+  const relays: Listener[] = []
+  const kubeletEnv = await proxyEnvironment(shell.env, network, async (address) => {
+    const relay = await relayForNodes(platform, tasks, network, address)
+    relays.push(relay)
+    return relay.address.port
+  })
+  tasks.run('host rules', (signal) => resyncHostRules(options, network, signal))
+  return {
+    kubeletEnv,
+    close: async () => {
+      await Promise.all([tasks.close(), ...relays.map((relay) => relay.close())])
+    },
+  }
+}
+
+async function resyncHostRules(
+  { platform, dir, onNote }: NetworkOptions,
+  network: ClusterNetwork,
+  signal: AbortSignal,
+): Promise<void> {
+  let hasFailed = false
+  for (;;) {
+    await sleep(platform.clock, resyncMs, signal)
+    try {
+      await ensureHostRules(platform, network, clusterPaths(dir).run)
+      hasFailed = false
+    } catch (error) {
+      const reason = error instanceof CliError ? error.found : messageOf(error)
+      if (!hasFailed) onNote(`cannot restore the host's firewall rules: ${reason}`)
+      hasFailed = true
+    }
+  }
+}

@@ -1,0 +1,108 @@
+/**
+ * What a cluster that runs as root changes in the host's packet filter. docs/installation.md lists it for
+ * users. Every rule matches the cluster's own bridge or addresses.
+ *
+ * A packet must be accepted by every nftables table that it passes, so Skedia's own table cannot override a
+ * drop by Docker, ufw or firewalld. The exceptions have to go into their chains.
+ */
+import type { ClusterNetwork } from '../cluster-file.ts'
+import { firewallRules, hostRules, hostTableOf, tableRemoval } from './network-plan.ts'
+import { type NetworkPlatform, runTool, tryTool } from './network-tools.ts'
+
+const forwardingPath = '/proc/sys/net/ipv4/ip_forward'
+
+/** Exists while br_netfilter is loaded. */
+export const bridgeSysctlDirectory = '/proc/sys/net/bridge'
+
+/**
+ * Adds whatever is missing. `runDir` records whether this cluster enabled IP forwarding.
+ * @throws CliError E_NETWORK_SETUP
+ */
+export async function ensureHostRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  runDir: string,
+): Promise<void> {
+  const { files } = platform
+  if (files.readText(forwardingPath).trim() !== '1') {
+    files.write(`${runDir}/ip-forward`, 'net.ipv4.ip_forward was 0 before this cluster\n')
+    files.write(forwardingPath, '1', { append: true })
+  }
+  const { stdout: tables } = await runTool(platform, ['nft', 'list', 'tables'])
+  if (!tables.includes(hostTableOf(network)))
+    await runTool(platform, ['nft', '-f', '-'], { input: hostRules(network) })
+  for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
+    if (!isPresent) await runTool(platform, [program, '--wait', '--insert', ...rule.split(' ')])
+  if ((await isInFirewalld(platform, network)) === false)
+    await runTool(platform, ['firewall-cmd', '--zone=trusted', `--change-interface=${network.bridge}`])
+}
+
+/** Reverts `ensureHostRules`. Idempotent, and safe while another process does the same. */
+export async function removeHostRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  runDir: string,
+): Promise<void> {
+  await runTool(platform, ['nft', '-f', '-'], { input: tableRemoval(hostTableOf(network)) })
+  for (const { program, rule, isPresent } of await listFirewallRules(platform, network))
+    if (isPresent) await tryTool(platform, [program, '--wait', '--delete', ...rule.split(' ')])
+  if (await isInFirewalld(platform, network))
+    await tryTool(platform, ['firewall-cmd', '--zone=trusted', `--remove-interface=${network.bridge}`])
+
+  const { files } = platform
+  if (!files.exists(`${runDir}/ip-forward`)) return
+  // Docker, libvirt or another cluster may have found forwarding enabled, and depend on it now.
+  const { stdout } = await runTool(platform, ['ip', '-oneline', 'link', 'show', 'type', 'bridge'])
+  const hasOtherBridge = stdout.split('\n').some((line) => line !== '' && !line.includes(network.bridge))
+  if (!hasOtherBridge) files.write(forwardingPath, '0', { append: true })
+  files.remove(`${runDir}/ip-forward`)
+}
+
+/**
+ * NetworkPolicy between pods of one node needs br_netfilter. Loading it also sends the traffic of the host's
+ * own bridges through the host's firewall, which can disconnect virtual machines, so that part is turned off.
+ * A failure is not an error: `limitations.ts` reports the consequence.
+ */
+export async function loadBridgeNetfilter(platform: NetworkPlatform): Promise<void> {
+  const { files } = platform
+  if (files.exists(bridgeSysctlDirectory)) return
+  await tryTool(platform, ['modprobe', 'br_netfilter'])
+  if (!files.exists(bridgeSysctlDirectory)) return
+  for (const name of ['iptables', 'ip6tables', 'arptables'])
+    files.write(`${bridgeSysctlDirectory}/bridge-nf-call-${name}`, '0', { append: true })
+}
+
+interface FirewallRule {
+  readonly program: string
+  readonly rule: string
+  readonly isPresent: boolean
+}
+
+/** The cluster's rules for each iptables backend in use. Docker may use a different one than the default. */
+async function listFirewallRules(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+): Promise<readonly FirewallRule[]> {
+  const rules: FirewallRule[] = []
+  for (const family of network.ipv6 ? ['ip', 'ip6'] : ['ip']) {
+    const legacyTables = `/proc/net/${family}_tables_names`
+    const hasLegacy =
+      platform.files.exists(legacyTables) && platform.files.readText(legacyTables).includes('filter')
+    for (const backend of hasLegacy ? ['nft', 'legacy'] : ['nft']) {
+      const program = `${family}tables-${backend}`
+      const listed = (await tryTool(platform, [program, '--wait', '--list-rules']))?.split('\n')
+      if (listed === undefined) continue
+      for (const rule of firewallRules(network))
+        rules.push({ program, rule, isPresent: listed.includes(`-A ${rule}`) })
+    }
+  }
+  return rules
+}
+
+/** Whether the bridge is in a zone; undefined without firewalld. This is much cheaper than firewall-cmd. */
+async function isInFirewalld(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+): Promise<boolean | undefined> {
+  return (await tryTool(platform, ['nft', 'list', 'table', 'inet', 'firewalld']))?.includes(network.bridge)
+}
