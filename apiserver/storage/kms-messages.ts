@@ -3,12 +3,11 @@
  * Source: k8s.io/kms apis/v2/api.proto; k8s.io/apiserver
  * pkg/storage/value/encrypt/envelope/kmsv2/v2/api.proto.
  */
-import type { Field, MessageTable } from '../../api/meta/protobuf-table.ts'
+import { bytes, type Field, flag, repeated, text } from '../../platform/protobuf/field.ts'
+import type { MessageTable } from '../../platform/protobuf/sparse.ts'
 
-const text = (number: number): Field => ({ number, type: 'string' })
-const bytes = (number: number): Field => ({ number, type: 'bytes' })
 /** A map that only the plugin reads: its entries are passed back as the bytes that they came in. */
-const entries = (number: number): Field => ({ ...bytes(number), isRepeated: true })
+const entries = (number: number): Field<readonly Uint8Array[]> => repeated(bytes(number))
 
 export const kmsService = '/v2.KeyManagementService/'
 
@@ -33,5 +32,5 @@ export const envelopeTable: MessageTable = {
   keyId: text(2),
   ciphertext: bytes(3),
   annotations: entries(4),
-  isSeed: { number: 5, type: 'bool' },
+  isSeed: flag(5),
 }

@@ -3,14 +3,15 @@
  * annotation.
  */
 import { type JsonObject, trusted } from '../../api/meta/json.ts'
-import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { bytes, text } from '../../platform/protobuf/field.ts'
+import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
 import { kmsMethods, kmsService } from './kms-messages.ts'
 
 const annotation = encodeMessage(
-  { key: { number: 1, type: 'string' }, value: { number: 2, type: 'bytes' } },
+  { key: text(1), value: bytes(2) },
   { key: 'salt.kms.example.com', value: Uint8Array.of(0xff, 0) },
 )
 

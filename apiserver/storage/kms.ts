@@ -9,13 +9,13 @@
  * encrypt/aes/aes_extended_nonce.go.
  */
 import type { JsonObject } from '../../api/meta/json.ts'
-import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { internalError } from '../../api/meta/status.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { deriveKey } from '../../platform/ciphers.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { GrpcChannel } from '../../platform/grpc.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
 import { uuid } from '../../platform/random.ts'
 import type { KmsPlugin } from './encryption-configuration.ts'
 import { envelopeTable, kmsMethods, kmsService } from './kms-messages.ts'

@@ -1,7 +1,8 @@
 import t from 'tap'
 import { protobufMediaType } from '../../api/meta/codec.ts'
 import { fieldOf, trusted } from '../../api/meta/json.ts'
-import { decodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
+import { bytes, text } from '../../platform/protobuf/field.ts'
+import { decodeMessage, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { definitionOf } from '../custom-resources/definitions.fixture.ts'
 import { readBody } from '../pipeline/read-body.ts'
@@ -11,8 +12,8 @@ import { parseObject } from '../storage/parse.ts'
 const path = '/api/v1/namespaces/default/configmaps'
 const asClientGo = { headers: { accept: `${protobufMediaType}, application/json` } }
 const watchEvent: MessageTable = {
-  type: { number: 1, type: 'string' },
-  object: { number: 2, type: { message: { raw: { number: 1, type: 'bytes' } } } },
+  type: text(1),
+  object: one(2, { raw: bytes(1) }),
 }
 
 function started(): Promise<ServerWorld> {

@@ -6,7 +6,8 @@
 import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
-import { encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
+import { bytes, text } from '../../platform/protobuf/field.ts'
+import { encodeMessage, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
 import { concatBytes } from '../pipeline/read-body.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
@@ -21,8 +22,8 @@ export interface WatchFraming {
 const encoder = new TextEncoder()
 const lineEnd = encoder.encode('}\n')
 const eventTable: MessageTable = {
-  type: { number: 1, type: 'string' },
-  object: { number: 2, type: { message: { raw: { number: 1, type: 'bytes' } } } },
+  type: text(1),
+  object: one(2, { raw: bytes(1) }),
 }
 
 const json: WatchFraming = {

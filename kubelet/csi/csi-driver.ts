@@ -5,9 +5,9 @@
  */
 import { trusted } from '../../api/meta/json.ts'
 import type { Network } from '../../platform/network.ts'
+import type { Method } from '../rpc/method.ts'
 import { type MethodName, methods } from './messages.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'
-import type { Method } from '../rpc/tables.ts'
 
 /** Where kubelets live everywhere else. */
 export const usualRoot = '/var/lib/kubelet'

@@ -7,6 +7,15 @@ import { attachmentNameOf } from '../../api/storage/csi-volumes.ts'
 import { volumeAttachments } from '../../api/storage/volume-attachment.ts'
 import { toHex } from '../../platform/hex.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
+import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
+import {
+  decodeMessage,
+  encodeMessage,
+  many,
+  map,
+  type MessageTable,
+  one,
+} from '../../platform/protobuf/sparse.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CsiTestDriver, type TestDriverOptions } from '../testing/csi-test-driver.ts'
 import { MemoryApi } from '../testing/memory-api.ts'
@@ -14,7 +23,6 @@ import { podOf } from '../testing/pod-fixtures.ts'
 import { CsiRegistry } from './csi-registry.ts'
 import { type CsiMount, CsiVolumes } from './csi-volumes.ts'
 import { LinuxCsiHost } from './linux-csi-host.ts'
-import { decodeMessage, encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 
 const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
 const { signal } = new AbortController()
@@ -23,13 +31,13 @@ const csi = { driver: name, volumeHandle: 'vol-1', fsType: 'ext4' }
 const attachment = attachmentNameOf(csi, 'n1', (text) => toHex(platform.crypto.digest(text)))
 
 t.test('messages survive the wire; zeros and what is unknown are left out', (t) => {
-  const inner: MessageTable = { size: { number: 1, type: 'int64' }, on: { number: 2, type: 'bool' } }
+  const inner: MessageTable = { size: int(1), on: flag(2) }
   const table: MessageTable = {
-    text: { number: 1, type: 'string' },
-    many: { number: 2, type: 'string', isRepeated: true },
-    labels: { number: 3, type: 'map' },
-    kind: { number: 4, type: { names: { ONE: 1 } } },
-    parts: { number: 20, type: { message: inner }, isRepeated: true },
+    text: text(1),
+    many: repeated(text(2)),
+    labels: map(3),
+    kind: enumField(4, { ONE: 1 }),
+    parts: many(20, inner),
   }
   const message = {
     text: 'ä',
@@ -39,7 +47,7 @@ t.test('messages survive the wire; zeros and what is unknown are left out', (t) 
     parts: [{ size: 5 * 1024 ** 4, on: true }, {}],
   }
   t.same(decodeMessage(table, encodeMessage(table, message)), message)
-  t.same(decodeMessage({ parts: { number: 20, type: { message: {} } } }, encodeMessage(table, message)), {
+  t.same(decodeMessage({ parts: one(20, {}) }, encodeMessage(table, message)), {
     parts: {},
   })
   t.equal(encodeMessage(table, { text: '', many: [], unknown: 1 }).length, 0)

@@ -3,41 +3,40 @@
  * csi.proto; k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in
  * `api/storage/csi-calls.ts`.
  */
-import type { MessageTable } from '../../api/meta/protobuf-table.ts'
-import { field, list, many, map, method, one, text } from '../rpc/tables.ts'
+import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
+import { many, map, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
+import { method } from '../rpc/method.ts'
 
 const nothing: MessageTable = {}
 
 const capability: MessageTable = {
   block: one(1, nothing),
-  mount: one(2, { fsType: text(1), mountFlags: list(2, 'string'), volumeMountGroup: text(3) }),
+  mount: one(2, { fsType: text(1), mountFlags: repeated(text(2)), volumeMountGroup: text(3) }),
   accessMode: one(3, {
-    mode: field(1, {
-      names: {
-        SINGLE_NODE_WRITER: 1,
-        SINGLE_NODE_READER_ONLY: 2,
-        MULTI_NODE_READER_ONLY: 3,
-        MULTI_NODE_SINGLE_WRITER: 4,
-        MULTI_NODE_MULTI_WRITER: 5,
-        SINGLE_NODE_SINGLE_WRITER: 6,
-        SINGLE_NODE_MULTI_WRITER: 7,
-      },
+    mode: enumField(1, {
+      SINGLE_NODE_WRITER: 1,
+      SINGLE_NODE_READER_ONLY: 2,
+      MULTI_NODE_READER_ONLY: 3,
+      MULTI_NODE_SINGLE_WRITER: 4,
+      MULTI_NODE_MULTI_WRITER: 5,
+      SINGLE_NODE_SINGLE_WRITER: 6,
+      SINGLE_NODE_MULTI_WRITER: 7,
     }),
   }),
 }
-const capacityRange: MessageTable = { requiredBytes: field(1, 'int64'), limitBytes: field(2, 'int64') }
+const capacityRange: MessageTable = { requiredBytes: int(1), limitBytes: int(2) }
 const topology: MessageTable = { segments: map(1) }
 const volume: MessageTable = {
-  capacityBytes: field(1, 'int64'),
+  capacityBytes: int(1),
   volumeId: text(2),
   volumeContext: map(3),
   accessibleTopology: many(5, topology),
 }
-const amount: MessageTable = { value: field(1, 'int64') }
+const amount: MessageTable = { value: int(1) }
 
 /** What a driver can do, by the names of its RPCs. */
 const capabilities = (names: Readonly<Record<string, number>>): MessageTable => ({
-  capabilities: many(1, { rpc: one(1, { type: field(1, { names }) }) }),
+  capabilities: many(1, { rpc: one(1, { type: enumField(1, names) }) }),
 })
 
 const registration = 'pluginregistration.Registration'
@@ -49,17 +48,17 @@ export const methods = {
     type: text(1),
     name: text(2),
     endpoint: text(3),
-    supportedVersions: list(4, 'string'),
+    supportedVersions: repeated(text(4)),
   }),
   NotifyRegistrationStatus: method(
     registration,
     'NotifyRegistrationStatus',
-    { pluginRegistered: field(1, 'bool'), error: text(2) },
+    { pluginRegistered: flag(1), error: text(2) },
     nothing,
   ),
   NodeGetInfo: method(node, 'NodeGetInfo', nothing, {
     nodeId: text(1),
-    maxVolumesPerNode: field(2, 'int64'),
+    maxVolumesPerNode: int(2),
     accessibleTopology: one(3, topology),
   }),
   NodeGetCapabilities: method(
@@ -103,7 +102,7 @@ export const methods = {
       stagingTargetPath: text(3),
       targetPath: text(4),
       volumeCapability: one(5, capability),
-      readonly: field(6, 'bool'),
+      readonly: flag(6),
       secrets: map(7),
       volumeContext: map(8),
     },
@@ -126,7 +125,7 @@ export const methods = {
       volumeCapability: one(5, capability),
       secrets: map(6),
     },
-    { capacityBytes: field(1, 'int64') },
+    { capacityBytes: int(1) },
   ),
   ControllerGetCapabilities: method(
     controller,
@@ -155,7 +154,7 @@ export const methods = {
       volumeId: text(1),
       nodeId: text(2),
       volumeCapability: one(3, capability),
-      readonly: field(4, 'bool'),
+      readonly: flag(4),
       secrets: map(5),
       volumeContext: map(6),
     },
@@ -176,13 +175,13 @@ export const methods = {
       secrets: map(3),
       volumeCapability: one(4, capability),
     },
-    { capacityBytes: field(1, 'int64'), nodeExpansionRequired: field(2, 'bool') },
+    { capacityBytes: int(1), nodeExpansionRequired: flag(2) },
   ),
   GetCapacity: method(
     controller,
     'GetCapacity',
     { volumeCapabilities: many(1, capability), parameters: map(2), accessibleTopology: one(3, topology) },
-    { availableCapacity: field(1, 'int64'), maximumVolumeSize: one(2, amount) },
+    { availableCapacity: int(1), maximumVolumeSize: one(2, amount) },
   ),
 } as const
 

@@ -8,9 +8,10 @@ import { qualifiedNameProblems } from '../../api/meta/names.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { grpcCodes, type GrpcServerCall } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
+import { decodeMessage } from '../../platform/protobuf/sparse.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import { isExtendedResource } from '../node/node-object.ts'
-import { listenRpc, readMessage, RpcClient } from '../rpc/socket-rpc.ts'
+import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { deviceMethods, pluginVersion } from './messages.ts'
 
@@ -85,7 +86,7 @@ export class DevicePlugins {
       version,
       endpoint = '',
       resourceName: resource = '',
-    } = readMessage(deviceMethods.register.request, request)
+    } = decodeMessage(deviceMethods.register.request, request)
     if (version !== pluginVersion)
       throw new Error(`the plugin speaks version "${version}", the kubelet ${pluginVersion}`)
     if (!isExtendedResource(resource) || qualifiedNameProblems(resource).length > 0)

@@ -1,10 +1,12 @@
 /** The device plugin interface as tables. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
-import { flag, list, many, map, type MessageOf, method, text, whole } from '../rpc/tables.ts'
+import { flag, int, repeated, text } from '../../platform/protobuf/field.ts'
+import { many, map, type MessageOf } from '../../platform/protobuf/sparse.ts'
+import { method } from '../rpc/method.ts'
 
 export const pluginVersion = 'v1beta1'
 const plugin = `${pluginVersion}.DevicePlugin`
 
-const ids = { ids: list(1, 'string') }
+const ids = { ids: repeated(text(1)) }
 const grant = {
   envs: map(1),
   mounts: many(2, { containerPath: text(1), hostPath: text(2), readOnly: flag(3) }),
@@ -33,7 +35,7 @@ export const deviceMethods = {
   prefer: method(
     plugin,
     'GetPreferredAllocation',
-    { containers: many(1, { available: list(1, 'string'), mustInclude: list(2, 'string'), size: whole(3) }) },
+    { containers: many(1, { available: repeated(text(1)), mustInclude: repeated(text(2)), size: int(3) }) },
     { containers: many(1, ids) },
   ),
   allocate: method(plugin, 'Allocate', { containers: many(1, ids) }, { containers: many(1, grant) }),

@@ -1,11 +1,15 @@
 /**
  * gRPC over Unix sockets, by tables: how a node talks with storage drivers, device plugins and a CRI runtime.
  */
-import { trusted } from '../../api/meta/json.ts'
-import { decodeMessage, encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 import { type GrpcChannel, grpcCodes, GrpcError, type GrpcHandler } from '../../platform/grpc.ts'
 import type { Listener, Network } from '../../platform/network.ts'
-import type { MessageOf, Method } from './tables.ts'
+import {
+  decodeMessage,
+  encodeMessage,
+  type MessageOf,
+  type MessageTable,
+} from '../../platform/protobuf/sparse.ts'
+import type { Method } from './method.ts'
 
 const connectTimeoutMs = 5000
 const callTimeoutMs = 120_000
@@ -37,11 +41,6 @@ export function unlessNotFound(error: unknown): undefined {
   throw error
 }
 
-/** @throws RangeError when the bytes are cut off */
-export function readMessage<T extends MessageTable>(table: T, bytes: Uint8Array): MessageOf<T> {
-  return trusted<MessageOf<T>>(decodeMessage(table, bytes))
-}
-
 export class RpcClient {
   readonly #channel: GrpcChannel
 
@@ -65,7 +64,7 @@ export class RpcClient {
         timeoutMs,
         signal,
       })
-      return readMessage(method.response, answer)
+      return decodeMessage(method.response, answer)
     } catch (error) {
       throw error instanceof GrpcError ? new RpcError(method.name, error) : error
     }
@@ -81,7 +80,7 @@ export class RpcClient {
       stream.onEnd = ({ message }) => resolve(message)
       stream.onMessage = (bytes) => {
         try {
-          onMessage(readMessage(method.response, bytes))
+          onMessage(decodeMessage(method.response, bytes))
         } catch (error) {
           stream.cancel()
           resolve(String(error))

@@ -6,9 +6,9 @@ import { trusted } from '../../api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
 import type { Listener } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { decodeMessage, encodeMessage } from '../../platform/protobuf/sparse.ts'
 import { usualRoot } from '../csi/csi-driver.ts'
 import { type MethodName, methods } from '../csi/messages.ts'
-import { decodeMessage, encodeMessage } from '../../api/meta/protobuf-table.ts'
 import { listenRpc } from '../rpc/socket-rpc.ts'
 
 export interface TestDriverOptions {

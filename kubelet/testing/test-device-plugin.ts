@@ -1,10 +1,15 @@
 /** A device plugin for tests, written against the interface's description. It prefers its last devices. */
-import { encodeMessage, type MessageTable } from '../../api/meta/protobuf-table.ts'
 import type { GrpcServerCall } from '../../platform/grpc.ts'
 import type { Listener, Network } from '../../platform/network.ts'
+import {
+  decodeMessage,
+  encodeMessage,
+  type MessageOf,
+  type MessageTable,
+} from '../../platform/protobuf/sparse.ts'
 import { type DeviceGrant, deviceMethods, pluginVersion } from '../devices/messages.ts'
-import { listenRpc, readMessage, RpcClient } from '../rpc/socket-rpc.ts'
-import type { MessageOf, Method } from '../rpc/tables.ts'
+import { listenRpc, RpcClient } from '../rpc/socket-rpc.ts'
+import type { Method } from '../rpc/method.ts'
 
 export const dongles = 'example.com/dongle'
 
@@ -55,7 +60,7 @@ export class TestDevicePlugin {
     ) => {
       if (call.path === method.path)
         call.onMessage = (bytes) =>
-          call.reply(encodeMessage(method.response, answer(readMessage(method.request, bytes))))
+          call.reply(encodeMessage(method.response, answer(decodeMessage(method.request, bytes))))
     }
     on(deviceMethods.options, () => ({ preStartRequired: true, hasPreferences: true }))
     on(deviceMethods.prefer, ({ containers = [] }) => ({

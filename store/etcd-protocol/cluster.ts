@@ -1,7 +1,7 @@
 /** Service Cluster. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
-import { flag, repeated, text, unsignedId } from './proto-field.ts'
-import { message, nested } from './proto-message.ts'
+import { flag, repeated, text, unsignedId } from '../../platform/protobuf/field.ts'
+import { message, nested } from '../../platform/protobuf/message.ts'
 
 export const Member = message({
   id: unsignedId(1, 'ID'),

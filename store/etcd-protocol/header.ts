@@ -1,6 +1,6 @@
 /** What every reply begins with. Source: etcd `api/etcdserverpb/rpc.proto`. */
-import { int, uint, unsignedId } from './proto-field.ts'
-import { message, nested } from './proto-message.ts'
+import { int, uint, unsignedId } from '../../platform/protobuf/field.ts'
+import { message, nested } from '../../platform/protobuf/message.ts'
 
 export const ResponseHeader = message({
   clusterId: unsignedId(1),

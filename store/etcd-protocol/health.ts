@@ -1,6 +1,6 @@
 /** Service Health. Source: grpc.io `grpc/health/v1/health.proto`. */
-import { choice, enumKind, repeated, text } from './proto-field.ts'
-import { message, nested } from './proto-message.ts'
+import { choice, enumKind, repeated, text } from '../../platform/protobuf/field.ts'
+import { message, nested } from '../../platform/protobuf/message.ts'
 
 export const HealthCheckRequest = message({ service: text(1) })
 export const HealthCheckResponse = message({

@@ -2,8 +2,8 @@
  * Service KV, and the records of `mvccpb`. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`.
  */
 import { header, type ResponseHeader } from './header.ts'
-import { bytes, choice, enumKind, flag, int, repeated, signedId } from './proto-field.ts'
-import { type Message, message, nested, type Read, type Written } from './proto-message.ts'
+import { bytes, choice, enumKind, flag, int, repeated, signedId } from '../../platform/protobuf/field.ts'
+import { type Message, message, nested, type Read, type Written } from '../../platform/protobuf/message.ts'
 
 export const KeyValue = message({
   key: bytes(1),

@@ -11,8 +11,8 @@ import {
   uint,
   uint32,
   unsignedId,
-} from './proto-field.ts'
-import { message, nested } from './proto-message.ts'
+} from '../../platform/protobuf/field.ts'
+import { message, nested } from '../../platform/protobuf/message.ts'
 
 const alarmType = enumKind(['NONE', 'NOSPACE', 'CORRUPT'])
 

@@ -11,7 +11,7 @@ import * as health from './health.ts'
 import * as kv from './kv.ts'
 import * as lease from './lease.ts'
 import * as maintenance from './maintenance.ts'
-import type { Message } from './proto-message.ts'
+import type { Message } from '../../platform/protobuf/message.ts'
 import * as watch from './watch.ts'
 
 /** A message of which only bytes and JSON matter. */

@@ -5,7 +5,7 @@ import * as kv from './kv.ts'
 import { LeaseGrantResponse } from './lease.ts'
 import { StatusResponse } from './maintenance.ts'
 import { etcdMethods } from './methods.ts'
-import { ProtoError } from './proto-reader.ts'
+import { ProtoError } from '../../platform/protobuf/reader.ts'
 import { WatchRequest, WatchResponse } from './watch.ts'
 
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')

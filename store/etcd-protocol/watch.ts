@@ -1,8 +1,17 @@
 /** Service Watch. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
 import { Event } from './kv.ts'
-import { bytes, choice, enumKind, flag, int, repeated, signedId, text } from './proto-field.ts'
-import { message, nested } from './proto-message.ts'
+import {
+  bytes,
+  choice,
+  enumKind,
+  flag,
+  int,
+  repeated,
+  signedId,
+  text,
+} from '../../platform/protobuf/field.ts'
+import { message, nested } from '../../platform/protobuf/message.ts'
 import { Empty } from './header.ts'
 
 export const WatchCreateRequest = message({

@@ -16,9 +16,18 @@
  */
 import type { Permission } from '../auth/actions.ts'
 import type { AuthContents, Role, User } from '../auth/auth-state.ts'
-import { bytes, choice, enumKind, flag, int, repeated, signedId, text } from '../etcd-protocol/proto-field.ts'
-import { message, nested, type Read } from '../etcd-protocol/proto-message.ts'
-import { ProtoError } from '../etcd-protocol/proto-reader.ts'
+import {
+  bytes,
+  choice,
+  enumKind,
+  flag,
+  int,
+  repeated,
+  signedId,
+  text,
+} from '../../platform/protobuf/field.ts'
+import { message, nested, type Read } from '../../platform/protobuf/message.ts'
+import { ProtoError } from '../../platform/protobuf/reader.ts'
 import type { MemberRecord } from '../members/actions.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import type { RecordId } from '../mvcc/record.ts'

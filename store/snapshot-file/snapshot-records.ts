@@ -1,7 +1,7 @@
 /** The records of a snapshot file: etcd's key bucket, one after the other, as this store keeps them. */
 import { KeyValue } from '../etcd-protocol/kv.ts'
-import { noId } from '../etcd-protocol/proto-field.ts'
-import { ProtoError } from '../etcd-protocol/proto-reader.ts'
+import { noId } from '../../platform/protobuf/field.ts'
+import { ProtoError } from '../../platform/protobuf/reader.ts'
 import { toKeyText } from '../mvcc/key.ts'
 import { encodeRecord, type RecordId, sealRecord } from '../mvcc/record.ts'
 import { type BoltReader, SnapshotFileError } from './bolt-reader.ts'

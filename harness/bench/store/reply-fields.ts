@@ -2,7 +2,7 @@
  * Picks single fields out of replies. Decoding a list of 500 keys whole would take the cores from the
  * servers.
  */
-import { ProtoReader } from '../../../store/etcd-protocol/proto-reader.ts'
+import { ProtoReader } from '../../../platform/protobuf/reader.ts'
 
 function fields<T>(message: Uint8Array, wanted: number, read: (reader: ProtoReader) => T): T[] {
   const found: T[] = []

@@ -2,35 +2,37 @@
  * What the kubelet uses of the Container Runtime Interface, as tables. Source: k8s.io/cri-api,
  * runtime/v1/api.proto.
  */
-import { field, flag, list, many, map, type MessageOf, method, one, text, whole } from '../../rpc/tables.ts'
+import { bytes, enumField, flag, int, repeated, text } from '../../../platform/protobuf/field.ts'
+import { many, map, type MessageOf, one } from '../../../platform/protobuf/sparse.ts'
+import { method } from '../../rpc/method.ts'
 
 const runtime = 'runtime.v1.RuntimeService'
 const images = 'runtime.v1.ImageService'
 
 const byId = { id: text(1) }
 const url = { url: text(1) }
-const boxed = { value: whole(1) }
+const boxed = { value: int(1) }
 const imageSpec = { image: text(1) }
-const namespaceMode = { names: { POD: 0, CONTAINER: 1, NODE: 2, TARGET: 3 } }
+const namespaceMode = { POD: 0, CONTAINER: 1, NODE: 2, TARGET: 3 }
 const namespaces = {
-  network: field(1, namespaceMode),
-  pid: field(2, namespaceMode),
-  ipc: field(3, namespaceMode),
+  network: enumField(1, namespaceMode),
+  pid: enumField(2, namespaceMode),
+  ipc: enumField(3, namespaceMode),
   targetId: text(4),
 }
 const profile = {
-  type: field(1, { names: { RuntimeDefault: 0, Unconfined: 1, Localhost: 2 } }),
+  type: enumField(1, { RuntimeDefault: 0, Unconfined: 1, Localhost: 2 }),
   localhostRef: text(2),
 }
 
 const sandboxConfig = {
-  metadata: one(1, { name: text(1), uid: text(2), namespace: text(3), attempt: whole(4) }),
+  metadata: one(1, { name: text(1), uid: text(2), namespace: text(3), attempt: int(4) }),
   hostname: text(2),
   logDirectory: text(3),
   portMappings: many(5, {
-    protocol: field(1, { names: { tcp: 0, udp: 1, sctp: 2 } }),
-    containerPort: whole(2),
-    hostPort: whole(3),
+    protocol: enumField(1, { tcp: 0, udp: 1, sctp: 2 }),
+    containerPort: int(2),
+    hostPort: int(3),
     hostIP: text(4),
   }),
   labels: map(6),
@@ -47,42 +49,42 @@ const sandboxConfig = {
 }
 
 const resources = {
-  cpuPeriodUs: whole(1),
-  cpuQuotaUs: whole(2),
-  cpuShares: whole(3),
-  memoryLimitBytes: whole(4),
-  oomScoreAdj: whole(5),
-  hugePageLimits: many(8, { pageSize: text(1), limit: whole(2) }),
-  memorySwapLimitBytes: whole(10),
+  cpuPeriodUs: int(1),
+  cpuQuotaUs: int(2),
+  cpuShares: int(3),
+  memoryLimitBytes: int(4),
+  oomScoreAdj: int(5),
+  hugePageLimits: many(8, { pageSize: text(1), limit: int(2) }),
+  memorySwapLimitBytes: int(10),
 }
 
 const securityContext = {
-  capabilities: one(1, { add: list(1, 'string'), drop: list(2, 'string') }),
+  capabilities: one(1, { add: repeated(text(1)), drop: repeated(text(2)) }),
   privileged: flag(2),
   namespaces: one(3, namespaces),
   runAsUser: one(5, boxed),
   runAsUsername: text(6),
   readonlyRootfs: flag(7),
-  supplementalGroups: list(8, 'int64'),
+  supplementalGroups: repeated(int(8)),
   noNewPrivs: flag(11),
   runAsGroup: one(12, boxed),
-  maskedPaths: list(13, 'string'),
-  readonlyPaths: list(14, 'string'),
+  maskedPaths: repeated(text(13)),
+  readonlyPaths: repeated(text(14)),
   seccomp: one(15, profile),
   apparmor: one(16, profile),
 }
 
 const containerConfig = {
-  metadata: one(1, { name: text(1), attempt: whole(2) }),
+  metadata: one(1, { name: text(1), attempt: int(2) }),
   image: one(2, imageSpec),
-  command: list(3, 'string'),
+  command: repeated(text(3)),
   workingDir: text(5),
   envs: many(6, { name: text(1), value: text(2) }),
   mounts: many(7, {
     destination: text(1),
     source: text(2),
     isReadOnly: flag(3),
-    propagation: field(5, { names: { private: 0, rslave: 1, rshared: 2 } }),
+    propagation: enumField(5, { private: 0, rslave: 1, rshared: 2 }),
   }),
   devices: many(8, { containerPath: text(1), hostPath: text(2), permissions: text(3) }),
   labels: map(9),
@@ -95,26 +97,26 @@ const containerConfig = {
   cdiDevices: many(17, { name: text(1) }),
 }
 
-const containerState = { names: { created: 0, running: 1, exited: 2, unknown: 3 } }
+const containerState = { created: 0, running: 1, exited: 2, unknown: 3 }
 const containerStatus = {
-  state: field(3, containerState),
-  createdAtNs: whole(4),
-  startedAtNs: whole(5),
-  finishedAtNs: whole(6),
-  exitCode: whole(7),
+  state: enumField(3, containerState),
+  createdAtNs: int(4),
+  startedAtNs: int(5),
+  finishedAtNs: int(6),
+  exitCode: int(7),
   reason: text(10),
   message: text(11),
 }
 const sandboxStatus = {
   isNotReady: flag(3),
-  createdAtNs: whole(4),
+  createdAtNs: int(4),
   network: one(5, { ip: text(1), additionalIps: many(2, { ip: text(1) }) }),
 }
 const image = {
   id: text(1),
-  names: list(2, 'string'),
-  digests: list(3, 'string'),
-  sizeBytes: whole(4),
+  names: repeated(text(2)),
+  digests: repeated(text(3)),
+  sizeBytes: int(4),
   isPinned: flag(8),
 }
 
@@ -159,7 +161,7 @@ export const cri = {
     {
       items: many(1, {
         id: text(1),
-        metadata: one(2, { attempt: whole(4) }),
+        metadata: one(2, { attempt: int(4) }),
         isNotReady: flag(3),
         annotations: map(6),
       }),
@@ -173,7 +175,7 @@ export const cri = {
     byId,
   ),
   start: method(runtime, 'StartContainer', byId, {}),
-  stop: method(runtime, 'StopContainer', { id: text(1), timeoutSeconds: whole(2) }, {}),
+  stop: method(runtime, 'StopContainer', { id: text(1), timeoutSeconds: int(2) }, {}),
   remove: method(runtime, 'RemoveContainer', byId, {}),
   update: method(runtime, 'UpdateContainerResources', { id: text(1), linux: one(2, resources) }, {}),
   reopenLog: method(runtime, 'ReopenContainerLog', byId, {}),
@@ -186,7 +188,7 @@ export const cri = {
       items: many(1, {
         id: text(1),
         imageRef: text(5),
-        state: field(6, containerState),
+        state: enumField(6, containerState),
         annotations: map(9),
       }),
     },
@@ -202,15 +204,15 @@ export const cri = {
   execSync: method(
     runtime,
     'ExecSync',
-    { id: text(1), command: list(2, 'string'), timeoutSeconds: whole(3) },
-    { stdout: field(1, 'bytes'), stderr: field(2, 'bytes'), exitCode: whole(3) },
+    { id: text(1), command: repeated(text(2)), timeoutSeconds: int(3) },
+    { stdout: bytes(1), stderr: bytes(2), exitCode: int(3) },
   ),
   exec: method(
     runtime,
     'Exec',
     {
       id: text(1),
-      command: list(2, 'string'),
+      command: repeated(text(2)),
       tty: flag(3),
       stdin: flag(4),
       stdout: flag(5),
@@ -224,7 +226,7 @@ export const cri = {
     { id: text(1), stdin: flag(2), tty: flag(3), stdout: flag(4), stderr: flag(5) },
     url,
   ),
-  portForward: method(runtime, 'PortForward', { id: text(1), ports: list(2, 'int64') }, url),
+  portForward: method(runtime, 'PortForward', { id: text(1), ports: repeated(int(2)) }, url),
 
   listImages: method(images, 'ListImages', {}, { items: many(1, image) }),
   imageStatus: method(

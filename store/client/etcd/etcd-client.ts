@@ -16,7 +16,7 @@ import {
 } from '../../etcd-protocol/kv.ts'
 import { TxnRequest as TxnRequestMessage, TxnResponse as TxnResponseMessage } from '../../etcd-protocol/kv.ts'
 import { LeaseGrantRequest, LeaseGrantResponse, LeaseIdRequest } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
 import { toKeyText } from '../../mvcc/key.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import {

@@ -16,8 +16,8 @@ import {
 import { type Address, formatAddress, type Network, type TlsIdentity } from '../../../platform/network.ts'
 import { Empty } from '../../etcd-protocol/header.ts'
 import { StatusResponse } from '../../etcd-protocol/maintenance.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
-import type { Read } from '../../etcd-protocol/proto-message.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
+import type { Read } from '../../../platform/protobuf/message.ts'
 
 export type EndpointStatus = Read<typeof StatusResponse>
 

@@ -7,8 +7,8 @@ import {
   type WrittenTxnRequest,
 } from '../../etcd-protocol/kv.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
-import type { Read, Written } from '../../etcd-protocol/proto-message.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
+import type { Read, Written } from '../../../platform/protobuf/message.ts'
 import type {
   Compare,
   KeyValue,

@@ -9,9 +9,9 @@
  * events may be ahead of them (a watch that catches up gets a thousand revisions at a time), so there the
  * last event counts; a batch without events is progress.
  */
-import type { Read } from '../../etcd-protocol/proto-message.ts'
+import type { Read } from '../../../platform/protobuf/message.ts'
 import type { WatchResponse, WatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'
-import type { Written } from '../../etcd-protocol/proto-message.ts'
+import type { Written } from '../../../platform/protobuf/message.ts'
 import {
   StoreError,
   type Watch,

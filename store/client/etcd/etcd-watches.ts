@@ -4,7 +4,7 @@
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import type { GrpcClientStream } from '../../../platform/grpc.ts'
-import type { Written } from '../../etcd-protocol/proto-message.ts'
+import type { Written } from '../../../platform/protobuf/message.ts'
 import { WatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { StoreError, type Watch, type WatchRequest } from '../store-client.ts'
 import type { EtcdCalls } from './etcd-calls.ts'

@@ -3,7 +3,7 @@
  */
 import { defined } from '../../../platform/assert.ts'
 import type { GrpcHandler, GrpcServerCall, GrpcStatus } from '../../../platform/grpc.ts'
-import type { Message } from '../../etcd-protocol/proto-message.ts'
+import type { Message } from '../../../platform/protobuf/message.ts'
 
 /** One call as its client sees it. */
 export class TestCall implements GrpcServerCall {

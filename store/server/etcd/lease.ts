@@ -12,7 +12,7 @@ import {
   LeaseTimeToLiveRequest,
   LeaseTimeToLiveResponse,
 } from '../../etcd-protocol/lease.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
 import { NotLeader } from '../answer.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'

@@ -14,7 +14,7 @@ import {
   MoveLeaderRequest,
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
 import { NotLeader } from '../answer.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { badDowngradeVersion, invalidDowngradeTarget, noInflightDowngrade, notLeader } from './errors.ts'

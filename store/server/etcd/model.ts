@@ -1,8 +1,8 @@
 /** Requests of service KV as the store's model has them. Shapes are checked here; limits by the service. */
 import type { Compare, Operation, RangeSort, TxnRequest } from '../../client/store-client.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
-import type { Read } from '../../etcd-protocol/proto-message.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
+import type { Read } from '../../../platform/protobuf/message.ts'
 import { EtcdRefusal, invalidSortOption, keyNotFound } from './errors.ts'
 
 const never = Number.MAX_SAFE_INTEGER

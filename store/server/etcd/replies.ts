@@ -6,9 +6,9 @@
  * Written from back to front, as `ProtoWriter` wants it: fields with the highest number come first.
  */
 import type { ResponseHeader } from '../../etcd-protocol/header.ts'
-import type { Written } from '../../etcd-protocol/proto-message.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
-import { ProtoWriter } from '../../etcd-protocol/proto-writer.ts'
+import type { Written } from '../../../platform/protobuf/message.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
+import { ProtoWriter } from '../../../platform/protobuf/writer.ts'
 import { isTombstone } from '../../mvcc/record.ts'
 import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'

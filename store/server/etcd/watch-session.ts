@@ -9,8 +9,8 @@
  */
 import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
 import { StoreError } from '../../client/store-client.ts'
-import { noId } from '../../etcd-protocol/proto-field.ts'
-import type { Read, Written } from '../../etcd-protocol/proto-message.ts'
+import { noId } from '../../../platform/protobuf/field.ts'
+import type { Read, Written } from '../../../platform/protobuf/message.ts'
 import { type WatchCreateRequest, WatchRequest, WatchResponse } from '../../etcd-protocol/watch.ts'
 import { toKeyRange } from '../../mvcc/key.ts'
 import type { OutgoingBatch, OutgoingEvent, Watcher, WatchOptions } from '../../watch/watch-hub.ts'

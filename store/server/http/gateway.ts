@@ -8,7 +8,7 @@
 import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../../platform/network.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
-import { ProtoError } from '../../etcd-protocol/proto-reader.ts'
+import { ProtoError } from '../../../platform/protobuf/reader.ts'
 import { type GatewayAnswer, GatewayCall } from './gateway-call.ts'
 import { JsonBodyError, JsonValues } from './json-values.ts'
 

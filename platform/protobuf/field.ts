@@ -5,8 +5,8 @@
  * How values look in TypeScript: revisions and counts are Numbers; ids, which use all 64 bits, are 16
  * lower-case hex digits (`noId` for none), as everywhere in the store; enums are the names of their values.
  */
-import { ProtoError, type ProtoReader } from './proto-reader.ts'
-import type { ProtoWriter } from './proto-writer.ts'
+import { ProtoError, type ProtoReader } from './reader.ts'
+import type { ProtoWriter } from './writer.ts'
 
 /** The id zero: none. */
 export const noId = '0000000000000000'
@@ -32,6 +32,8 @@ export interface Field<Out, In = Out> {
   readonly jsonName: string | undefined
   readonly kind: FieldKind<unknown, never>
   readonly isRepeated: boolean
+  /** Repeated key-value entries on the wire, and an object in TypeScript. Has no JSON form. */
+  readonly isMap?: boolean
   /** Never there: carries the types. */
   readonly types?: (value: In) => Out
 }
@@ -216,3 +218,13 @@ export function choice<Name extends string>(
 
 /** A field of a kind made elsewhere (nested messages). */
 export const fieldOf = field
+
+/** An enum with explicit numbers, which may have gaps. */
+export function enumField<Name extends string>(
+  number: number,
+  values: Readonly<Record<Name, number>>,
+): Field<Name | 'UNKNOWN'> {
+  const names: [Name | 'UNKNOWN', ...Name[]] = ['UNKNOWN']
+  for (const name in values) names[values[name]] = name
+  return choice(number, enumKind(names))
+}

@@ -8,15 +8,17 @@
  *
  * Of a oneof whichever fields are set are written and read; etcd's readers look at one of them.
  */
-import { type Field, type FieldKind, fieldOf } from './proto-field.ts'
-import { ProtoError, ProtoReader } from './proto-reader.ts'
-import { ProtoWriter } from './proto-writer.ts'
+import { type Field, type FieldKind, fieldOf } from './field.ts'
+import { ProtoError, ProtoReader } from './reader.ts'
+import { ProtoWriter } from './writer.ts'
 
-type Fields = Readonly<Record<string, Field<unknown, never>>>
+export type Fields = Readonly<Record<string, Field<unknown, never>>>
 /** What is read: every field is there; a nested message that was not sent is undefined. */
 type OutOf<F> = { readonly [K in keyof F]: F[K] extends Field<infer Out, never> ? Out : never }
 /** What is written: any field may be absent. */
-type InOf<F> = { readonly [K in keyof F]?: F[K] extends Field<unknown, infer In> ? In | undefined : never }
+export type InOf<F> = {
+  readonly [K in keyof F]?: F[K] extends Field<unknown, infer In> ? In | undefined : never
+}
 
 export interface Message<Out, In> {
   /** The bytes are the caller's. */
@@ -45,6 +47,7 @@ interface Column {
   readonly number: number
   readonly kind: FieldKind<unknown, never>
   readonly isRepeated: boolean
+  readonly isMap: boolean
 }
 
 type Row = Record<string, unknown>
@@ -52,8 +55,11 @@ type Row = Record<string, unknown>
 const none: readonly never[] = Object.freeze([])
 
 /** A message of these fields. */
-export function message<const F extends Fields>(fields: F): Message<OutOf<F>, InOf<F>> {
-  return new Table(fields) as unknown as Message<OutOf<F>, InOf<F>> // unsafe: the rows that a table reads and writes have its fields' types
+export function message<const F extends Fields>(
+  fields: F,
+  { fillsZeros = true } = {},
+): Message<OutOf<F>, InOf<F>> {
+  return new Table(fields, fillsZeros) as unknown as Message<OutOf<F>, InOf<F>> // unsafe: the rows that a table reads and writes have its fields' types
 }
 
 /** A field that holds a message; `of` is asked late, so that messages may nest in themselves. */
@@ -81,14 +87,15 @@ class Table implements Message<Row, Row> {
   readonly #zero: Row
   readonly kind: FieldKind<Row | undefined, Row>
 
-  constructor(fields: Fields) {
+  constructor(fields: Fields, fillsZeros: boolean) {
     const columns = Object.entries(fields).map(
-      ([name, { number, jsonName, kind, isRepeated }]): Column => ({
+      ([name, { number, jsonName, kind, isRepeated, isMap = false }]): Column => ({
         name,
         jsonName: jsonName ?? name.replace(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
         number,
         kind,
         isRepeated,
+        isMap,
       }),
     )
     this.#columns = columns.sort((a, b) => a.number - b.number)
@@ -96,7 +103,7 @@ class Table implements Message<Row, Row> {
     for (const column of columns) byNumber[column.number] = column
     this.#byNumber = byNumber
     this.#zero = Object.fromEntries(
-      columns.map(({ name, kind, isRepeated }) => [name, isRepeated ? none : kind.zero]),
+      (fillsZeros ? columns : []).map(({ name, kind, isRepeated }) => [name, isRepeated ? none : kind.zero]),
     )
     this.kind = {
       wireType: 2,
@@ -131,7 +138,7 @@ class Table implements Message<Row, Row> {
       const { kind, number, isRepeated } = column
       const tag = number * 8 + kind.wireType
       if (isRepeated) {
-        const values = value as readonly never[] // unsafe: a repeated field's value is a list
+        const values = (column.isMap ? mapEntries(value) : value) as readonly never[] // unsafe: a repeated field's value is a list
         for (let i = values.length - 1; i >= 0; i -= 1) {
           kind.write(into, values[i] as never) // unsafe: i is within the list
           into.varint(tag)
@@ -162,7 +169,7 @@ class Table implements Message<Row, Row> {
     return row
   }
 
-  #readField(row: Row, { name, kind, isRepeated }: Column, tag: number, reader: ProtoReader): void {
+  #readField(row: Row, { name, kind, isRepeated, isMap }: Column, tag: number, reader: ProtoReader): void {
     const isPacked = isRepeated && kind.isPackable && (tag & 7) === 2
     if (!isPacked && (tag & 7) !== kind.wireType) {
       throw new ProtoError(`proto: wrong wireType = ${tag & 7} for field ${name}`)
@@ -171,7 +178,12 @@ class Table implements Message<Row, Row> {
       row[name] = kind.read(reader)
       return
     }
-    const before = row[name] as readonly unknown[] // unsafe: a repeated field starts as a list
+    if (isMap) {
+      const { key, value } = kind.read(reader) as MapEntry // unsafe: the kind of a map field is its entry message
+      row[name] = Object.fromEntries([...Object.entries(row[name] ?? {}), [key, value]])
+      return
+    }
+    const before = (row[name] ?? none) as readonly unknown[] // unsafe: a repeated field starts as a list
     const values: unknown[] = before === none ? [] : (before as unknown[]) // unsafe: made here, not yet given away
     if (isPacked) for (const packed = reader.nested(); !packed.isAtEnd; ) values.push(kind.read(packed))
     else values.push(kind.read(reader))
@@ -206,6 +218,15 @@ class Table implements Message<Row, Row> {
     }
     return row
   }
+}
+
+interface MapEntry {
+  readonly key: string
+  readonly value: unknown
+}
+
+function mapEntries(map: unknown): readonly MapEntry[] {
+  return Object.entries(map ?? {}).map(([key, value]) => ({ key, value }))
 }
 
 function listFromJson({ kind, jsonName }: Column, json: unknown): readonly unknown[] {
