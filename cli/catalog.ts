@@ -43,6 +43,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/top.ts')).top,
   },
   {
+    name: 'profile',
+    group: 'Look',
+    summary: 'profile a running process with clinic',
+    load: async () => (await import('./commands/profile.ts')).profile,
+  },
+  {
     name: 'logs',
     group: 'Look',
     summary: 'the logs of all processes, or of one',

@@ -41,6 +41,8 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
     'put m4 in the place of a member',
   ],
   ['skedia pause leader', 'freeze the leader with its sockets open'],
+  ['skedia profile leader --tool flame', 'record a flame graph of the store leader under load'],
+  ['skedia profile a1 --tool doctor --no-load --time 1m', 'diagnose an apiserver under your own workload'],
   ['skedia proxy --kubeconfig node.conf --hostname-override node-1', 'the Services of one node'],
   ['skedia replay --operations', 'every operation of the last run that was kept'],
   ['skedia resume m2', 'let m2 go on'],

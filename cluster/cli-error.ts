@@ -46,6 +46,7 @@ export const errorCodes = {
   E_DISK_FULL: exitCodes.cannotCreate,
   E_COMPONENT: exitCodes.failed,
   E_IMAGE: exitCodes.failed,
+  E_PROFILE: exitCodes.failed,
   E_SNAPSHOT: exitCodes.failed,
   E_WRITE_LOST: exitCodes.failed,
   E_MEMBERS_FIXED: exitCodes.usage,

@@ -52,6 +52,7 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
 function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const health = [
     `--healthz-bind-address=${formatAddress({ host: spec.host, port: portOf(spec, 'health') })}`,
+    `--profiling-token-file=${input.paths.run}/fault-token`,
     // Pods reach their node's address; the supervisor comes from the bridge's.
     ...(namespaceOf(input.cluster, spec)
       ? [`--metrics-clients=${input.cluster.network?.bridgeAddress}`]

@@ -8,6 +8,7 @@ import { parseDuration } from '../../platform/duration.ts'
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
   readonly metricsClients?: readonly string[]
+  readonly profilingTokenFile?: string
   readonly logLevel: LogLevel
 }
 
@@ -24,6 +25,7 @@ export function addComponentFlags(command: Command): Command {
       'who may read /metrics and /status there (default: who reaches it)',
       (text: string) => text.split(','),
     )
+    .option('--profiling-token-file <file>', 'enable POST /profile on the health address for this bearer token')
     .addOption(
       new Option('--log-level <level>', 'what is worth a line')
         .choices(['debug', 'info', 'warn', 'error'])

@@ -15,6 +15,7 @@ import { watchParent } from '../../platform/node/parent.ts'
 import { createNodePlatform, installFatalHandlers } from '../../platform/node/platform.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
+import { readFlagFile } from '../../cluster/flag-file.ts'
 
 /** What the component tells the health endpoint, once it runs. */
 export interface RunningComponent extends Component {
@@ -84,7 +85,7 @@ async function openHealth<C extends RunningComponent>(
   platform: Platform,
   component: () => C | undefined,
 ): Promise<Listener | undefined> {
-  const address = run.flags.healthzBindAddress
+  const { healthzBindAddress: address, profilingTokenFile } = run.flags
   if (address === undefined) return undefined
   try {
     return await listenHealth(platform, address, {
@@ -98,6 +99,7 @@ async function openHealth<C extends RunningComponent>(
       detail: () => component()?.detail?.(),
       actions: run.actions?.() ?? new Map(),
       actionToken: run.actionToken,
+      profilingToken: profilingTokenFile && readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),
     })
   } catch (error) {
     throw startError(run.name, error)

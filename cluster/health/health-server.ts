@@ -28,6 +28,8 @@ export interface HealthSource {
   readonly actions: ReadonlyMap<string, HealthAction>
   /** The token that actions ask for; undefined: there are none. */
   readonly actionToken: string | undefined
+  /** Enables `POST /profile` for callers that present this token. */
+  readonly profilingToken?: string | undefined
 }
 
 /** The JSON of `/status`. */
@@ -84,16 +86,22 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
 }
 
 async function act(source: HealthSource, name: string, request: HttpRequest): Promise<HttpResponse> {
-  const action = source.actions.get(name)
-  if (action === undefined || source.actionToken === undefined) return text(404, `there is no action ${name}`)
-  if (request.headers['authorization'] !== `Bearer ${source.actionToken}`)
+  const [action, token] =
+ name === 'profile' ? [(body: unknown) => profile(body, request.signal), source.profilingToken] : [source.actions.get(name), source.actionToken]
+  if (action === undefined || !token) return text(404, `there is no action ${name}`)
+  if (request.headers['authorization'] !== `Bearer ${token}`)
     return text(401, 'the token is missing or wrong')
   try {
     const body = await readText(request.body, actionBytesMax)
-    return text(200, JSON.stringify(action(body === '' ? undefined : JSON.parse(body))) ?? 'ok')
+    return text(200, JSON.stringify(await action(body === '' ? undefined : JSON.parse(body))) ?? 'ok')
   } catch (error) {
     return text(400, messageOf(error))
   }
+}
+
+async function profile(request: unknown, signal: AbortSignal): Promise<unknown> {
+  const { recordProfile } = await import('../../platform/node/profiling/recorder.ts')
+  return recordProfile(request, signal)
 }
 
 function text(status: number, body: string): HttpResponse {

@@ -1,9 +1,8 @@
 /**
- * `npm run profile -- --scenario put`: a cluster of three under a workload that ends by itself, each member
- * under `node --cpu-prof` (or a clinic tool), and what was found as text and as a page: the top functions of
- * leader, follower and client, the garbage collector's share, event-loop delay and fsyncs per request.
+ * `npm run profile`: profiles three store members under a benchmark scenario. A clinic tool reports on the
+ * leader. The default, `node --cpu-prof`, covers every member and the client.
  */
-import { existsSync, mkdirSync, readdirSync, writeFileSync } from 'node:fs'
+import { existsSync, mkdirSync, writeFileSync } from 'node:fs'
 import { Session } from 'node:inspector/promises'
 import { tmpdir } from 'node:os'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
@@ -15,8 +14,10 @@ import type { MemberProcess } from '../store/subject.ts'
 import { type CpuProfile, type ProfileSummary, readNewestProfile, summarize } from './cpu-profile.ts'
 import { describeLongest, isLong, readDelays } from './delays.ts'
 import { flamePage } from './flame-page.ts'
+import { installClinic, writeClinicReport } from '../../../platform/node/profiling/clinic.ts'
+import { clinicTools } from '../../../platform/node/profiling/recorder.ts'
 
-export const profileTools = ['cpu-prof', 'doctor', 'flame', 'heapprofiler', 'bubbleprof'] as const
+export const profileTools = ['cpu-prof', ...clinicTools] as const
 export type ProfileTool = (typeof profileTools)[number]
 
 export const profileScenarios = [
@@ -41,13 +42,15 @@ export interface ProfileOptions {
   readonly top: number
   readonly basePort: number
   readonly bin: string
-  /** Where profiles stay. */
+  /** Output directory. */
   readonly directory: string
 }
 
 /** Runs the workload and prints what was found. */
 export async function profile(options: ProfileOptions): Promise<void> {
   const { directory, tool, scenario, clients, seconds } = options
+  if (tool !== 'cpu-prof') await installClinic(tool, console.error)
+  console.error(`starting three members, then running ${scenario} for ${seconds} s`)
   mkdirSync(directory, { recursive: true })
   process.env['SKEDIA_PROBE_DIR'] = directory
   const cluster = new SkediaCluster({
@@ -55,7 +58,7 @@ export async function profile(options: ProfileOptions): Promise<void> {
     directory: `${tmpdir()}/skedia-profile-${process.pid}`,
     ...(tool === 'cpu-prof'
       ? { nodeFlags: (name) => [probe, '--cpu-prof', `--cpu-prof-dir=${directory}/${name}`] }
-      : { runner: (name) => clinic(tool, `${directory}/${name}`) }),
+      : {}),
   })
   try {
     await cluster.open()
@@ -63,22 +66,16 @@ export async function profile(options: ProfileOptions): Promise<void> {
     if (scenario.includes('list') || scenario.includes('get')) await fill(subject, listedKey, listedKeys)
     const leader = await cluster.leader()
     const fsyncsBefore = await fsyncs(cluster, leader)
-    const { result, client } = await profiledLoad(() => loadSubject(subject, scenario, { clients, seconds }))
+    const [{ result, client }, recording] = await Promise.all([profiledLoad(() => loadSubject(subject, scenario, { clients, seconds })), tool === 'cpu-prof' ? undefined : cluster.profile(leader, tool, seconds * 1000)])
     const fsyncCount = (await fsyncs(cluster, leader)) - fsyncsBefore
     // Members write their profiles as they end.
     await cluster.stop()
     print(options, { result, client, fsyncCount, leader, members: cluster.members })
+    const page = recording ? await writeClinicReport(recording, `${directory}/${leader.name}`) : `${directory}/profile.html`
+    console.log(`\npage: ${pathToFileURL(page).href}`)
   } finally {
     await cluster.close()
   }
-}
-
-/** clinic collects in the foreground and ends with the process that it runs. */
-function clinic(tool: ProfileTool, directory: string): readonly string[] {
-  const path = new URL('../../../../tools/profiling/node_modules/.bin/clinic', import.meta.url).pathname
-  if (!existsSync(path))
-    throw new Error('clinic is not installed: npm install --prefix tools/profiling, then run this again')
-  return [path, tool, '--open=false', `--dest=${directory}`, '--', process.execPath]
 }
 
 async function profiledLoad(load: () => Promise<LoadResult>): Promise<{
@@ -136,13 +133,6 @@ function print(options: ProfileOptions, found: Found): void {
     for (const { title, hottest } of processes) process.stdout.write(`\n${title}: ${hottest}\n`)
     writeFileSync(`${directory}/profile.html`, flamePage(figures, processes))
   }
-  const pages = readdirSync(directory, { recursive: true, encoding: 'utf8' }).filter((name) =>
-    name.endsWith('.html'),
-  )
-  if (pages.length === 0) throw new Error(`clinic ${tool} has left no page in ${directory}`)
-  process.stdout.write(
-    `\n${pages.map((name) => `page: ${pathToFileURL(`${directory}/${name}`).href}\n`).join('')}`,
-  )
 }
 
 function figuresOf(options: ProfileOptions, found: Found): string {
@@ -153,7 +143,7 @@ function figuresOf(options: ProfileOptions, found: Found): string {
   const requests = result.perSecond * seconds
   say(`${scenario}, ${clients} clients: ${Math.round(result.perSecond)} per second while profiled`)
   say(
-    `latency p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms, most ${result.maxMs.toFixed(1)} ms`,
+    `latency p50 ${result.p50Ms.toFixed(2)} ms, p99 ${result.p99Ms.toFixed(2)} ms, max ${result.maxMs.toFixed(1)} ms`,
   )
   say(
     `fsyncs of the leader per request: ${(fsyncCount / Math.max(1, requests)).toFixed(4)} (warm-up counted)`,
@@ -165,7 +155,7 @@ function figuresOf(options: ProfileOptions, found: Found): string {
     const role = name === leader.name ? 'leader' : 'follower'
     const { p50Ms, p99Ms, maxMs, stalls } = readDelays(directory, { name, pid })
     const numbers = [p50Ms, p99Ms, maxMs].map((ms) => ms.toFixed(1))
-    say(`${role} ${name}: event-loop delay p50 ${numbers[0]} ms, p99 ${numbers[1]} ms, most ${numbers[2]} ms`)
+    say(`${role} ${name}: event-loop delay p50 ${numbers[0]} ms, p99 ${numbers[1]} ms, max ${numbers[2]} ms`)
     for (const stall of describeLongest(stalls.filter(isLong), 3)) say(`  stalled for ${stall}`)
   }
   say(`client: event-loop delay p99 ${client.delayP99Ms.toFixed(1)} ms`)

@@ -11,6 +11,8 @@ import { memberFlags } from '../../processes/store-member.ts'
 import { GrpcDriver } from './grpc-driver.ts'
 import { NativeDriver } from './native-driver.ts'
 import type { Cluster, MemberProcess, Subject } from './subject.ts'
+import { fetchProfile } from '../../../cluster/profiling/profile-client.ts'
+import type { ClinicTool, Recording } from '../../../platform/node/profiling/recorder.ts'
 
 export interface SkediaClusterOptions {
   readonly directory: string
@@ -20,8 +22,6 @@ export interface SkediaClusterOptions {
   readonly bin: string
   /** Flags of node for a member, as `--cpu-prof`. */
   readonly nodeFlags?: (name: string) => readonly string[]
-  /** Started in place of node, as `clinic`. */
-  readonly runner?: (name: string) => readonly string[] | undefined
   /** Further flags of each member, and of its environment. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
@@ -76,16 +76,16 @@ export class SkediaCluster implements Cluster {
   }
 
   restart(member: MemberProcess): void {
-    const { bin, directory, nodeFlags, runner, env } = this.#options
+    const { bin, directory, nodeFlags, env } = this.#options
     const { name } = member
     const flags = nodeFlags?.(name)
     // Without a profiler the command is started as a user does: its first line has Node's flags.
-    const before = runner?.(name) ?? (flags ? [process.execPath, ...flags] : [])
+    const before = flags ? [process.execPath, ...flags] : []
     const [path = bin, ...args] = before
     const child = start({
       path,
       args: [...args, ...(before.length > 0 ? [bin] : []), 'store', ...this.#flags(name)],
-      env: { SKEDIA_SUPERVISED: '1', NO_INSIGHT: '1', ...env },
+      env: { SKEDIA_SUPERVISED: '1', ...env },
       name,
       directory,
     })
@@ -115,6 +115,7 @@ export class SkediaCluster implements Cluster {
       '--initial-cluster-token=bench',
       `--healthz-bind-address=127.0.0.1:${self.healthPort}`,
       `--fault-token-file=${directory}/token`,
+      `--profiling-token-file=${directory}/token`,
       '--quota-backend-bytes=17179869184',
       '--log-level=warn',
       ...(isTls ? certificates : []),
@@ -152,6 +153,11 @@ export class SkediaCluster implements Cluster {
   async metrics(member: MemberProcess): Promise<string> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     return (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
+  }
+
+  profile(member: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
+    const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
+    return fetchProfile(this.platform, { healthUrl: `http://127.0.0.1:${port}`, token: faultToken, tool, durationMs })
   }
 
   readonly cut = (member: MemberProcess): Promise<void> => this.#act(member, 'cut')

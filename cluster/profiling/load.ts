@@ -1,0 +1,41 @@
+/** Runs a workload from concurrent clients, each of which starts an operation when its last one has ended. */
+import { messageOf } from '../../platform/assert.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import type { Workload } from './workloads.ts'
+
+export interface Load {
+  readonly counts: { readonly completed: number; readonly failed: number; readonly lastError?: string }
+  /** Waits for the operations in flight, then closes the workload. */
+  stop(): Promise<void>
+}
+
+/** Bounds the revision history that a long run adds to the store. */
+const operationsMax = 1_000_000
+const backoffMs = 100
+
+export function startLoad(clock: Clock, workload: Workload, clients: number): Load {
+  const counts: { completed: number; failed: number; lastError?: string } = { completed: 0, failed: 0 }
+  let started = 0
+  let isStopped = false
+  const runClient = async (): Promise<void> => {
+    while (!isStopped && started < operationsMax) {
+      try {
+        await workload.run(started++)
+        counts.completed += 1
+      } catch (error) {
+        counts.failed += 1
+        counts.lastError = messageOf(error)
+        await sleep(clock, backoffMs)
+      }
+    }
+  }
+  const running = Promise.all(Array.from({ length: clients }, runClient))
+  return {
+    counts,
+    stop: async () => {
+      isStopped = true
+      await running
+      await workload.close()
+    },
+  }
+}

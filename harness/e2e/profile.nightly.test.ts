@@ -1,0 +1,38 @@
+/** Every clinic tool and every built-in load. The acceptance test covers a flame graph of the leader. */
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { E2eCluster } from './cluster.ts'
+
+const cluster = new E2eCluster('profile', 28_700)
+t.before(() => cluster.create('--members=1', '--apiservers=1', '--runtime=fake'))
+t.teardown(() => cluster.purge())
+
+const cases = [
+  ['leader', 'doctor', /"name":"V8.GCScavenger".*"issueCategory"/s],
+  ['a', 'heapprofiler', /apiserver\/registry\/[\w-]+\.ts@/],
+  ['c', 'flame', /controllers\/[\w/-]+\.ts@/],
+  ['s', 'flame', /scheduler\/[\w/-]+\.ts@/],
+] as const
+
+for (const [prefix, tool, expected] of cases) {
+  t.test(`${tool} reports on ${prefix} without restarting it`, { timeout: 600_000 }, async (t) => {
+    const { processes } = await cluster.status()
+    const target = processes.find((row) => row.name.startsWith(prefix) && row.leading !== false)?.name ?? prefix
+    const result = await cluster.skedia('profile', target, `--tool=${tool}`, '--time=4s', '--clients=4', `--out=${t.testdir()}`)
+    t.equal(result.code, 0, result.stderr)
+    t.notMatch(result.stderr, ' ! ')
+    t.ok(expected.test(readFileSync(result.stdout.trim(), 'utf8')))
+    t.same((await cluster.status()).processes.map(({ pid }) => pid), processes.map(({ pid }) => pid))
+  })
+}
+
+t.test('an unknown or stopped target is refused', async (t) => {
+  t.match(await cluster.skedia('profile', 'x9'), { stderr: /E_NO_PROCESS/ })
+  await cluster.mustSkedia('kill', 'n1', '--no-measure')
+  t.match(await cluster.skedia('profile', 'n1'), { stderr: /E_NOT_RUNNING/ })
+})
+
+t.test('npm run profile finishes and prints its report', { timeout: 600_000 }, async (t) => {
+  const args = ['dist/harness/bench/main.js', 'profile', '--tool=flame', '--seconds=2', `--dir=${t.testdir()}`]
+  t.match(await cluster.run(process.execPath, args), { code: 0, stdout: /page: .*clinic-flame.html/ })
+})

@@ -1,0 +1,134 @@
+/**
+ * Turns a recording into a clinic report. Each tool has hundreds of dependencies, so it is installed on first
+ * use. Only clinic's libraries are used: its usage reporting and update check are in its command line.
+ */
+import { execFile } from 'node:child_process'
+import { createWriteStream, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import type { HeapProfiler, Profiler } from 'node:inspector'
+import { createRequire } from 'node:module'
+import { homedir, userInfo } from 'node:os'
+import { basename, delimiter, dirname, resolve } from 'node:path'
+import { pipeline } from 'node:stream/promises'
+import { promisify } from 'node:util'
+import type { ClinicTool, DoctorProfile, Recording } from './recorder.ts'
+import { SourceNames, sourceRoot } from './source-names.ts'
+
+/** The tools of clinic 13. They are pinned because this file writes their data formats. */
+const packages = {
+  flame: { name: '@clinic/flame', version: '13.0.0' },
+  doctor: { name: '@clinic/doctor', version: '11.0.0' },
+  heapprofiler: { name: '@clinic/heap-profiler', version: '5.0.0' },
+} as const
+
+const installTimeoutMs = 600_000
+
+function installDirectoryOf(tool: ClinicTool): string {
+  // sudo may keep HOME, and root must not load code from another user's cache.
+  const cache = process.getuid?.() === 0 ? `${userInfo().homedir}/.cache` : process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`
+  return resolve(cache, 'skedia', `clinic-${tool}-${packages[tool].version}`)
+}
+
+/** Installs the tool unless it is cached. An interrupted install is never used. @throws if npm fails */
+export async function installClinic(
+  tool: ClinicTool,
+  onInstall: (message: string) => void,
+  signal?: AbortSignal,
+): Promise<void> {
+  const directory = installDirectoryOf(tool)
+  if (existsSync(directory)) return
+  const spec = `${packages[tool].name}@${packages[tool].version}`
+  onInstall(`installing ${spec} into ${directory} (first use only)`)
+  mkdirSync(dirname(directory), { recursive: true })
+  const staging = mkdtempSync(`${directory}.partial-`)
+  try {
+    const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--no-update-notifier', '--no-engine-strict']
+    await promisify(execFile)('npm', ['install', '--prefix', staging, '--loglevel=error', ...flags, spec], {
+      env: { ...process.env, PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter) },
+      timeout: installTimeoutMs,
+      signal,
+    })
+    if (!existsSync(directory)) renameSync(staging, directory)
+  } finally {
+    rmSync(staging, { recursive: true, force: true, maxRetries: 5 })
+  }
+}
+
+/** Writes `<stem>.clinic-<tool>.html` and its data, and returns the path of the HTML file. */
+export async function writeClinicReport(recording: Recording, stem: string): Promise<string> {
+  const load = createRequire(`${installDirectoryOf(recording.tool)}/`)
+  const { name, version } = packages[recording.tool]
+  const dataPath = resolve(`${stem}.clinic-${recording.tool}`)
+  const part = (suffix: string): string => `${dataPath}/${basename(dataPath)}-${suffix}`
+  const write = (path: string, value: unknown): void => {
+    mkdirSync(dirname(path), { recursive: true })
+    writeFileSync(path, JSON.stringify(value))
+  }
+  const system = { nodeVersions: process.versions, toolVersion: version }
+  const visualizer = new (load(name))()
+  switch (recording.tool) {
+    case 'flame':
+      write(part('systeminfo'), { ...system, mainDirectory: sourceRoot, pathSeparator: '/' })
+      write(part('samples'), stacksOf(recording.profile))
+      write(part('inlinedfunctions'), {})
+      write(`${stem}.cpuprofile`, recording.profile)
+      visualizer.elapsedTime = Math.round((recording.profile.endTime - recording.profile.startTime) / 1e6)
+      break
+    case 'heapprofiler':
+      write(dataPath, { ...recording.profile, head: withSourceNames(recording.profile.head, new SourceNames()) })
+      break
+    case 'doctor': {
+      write(part('systeminfo'), { ...system, clock: { hrtime: [0, 0], unixtime: 0 } })
+      write(part('traceevent'), { traceEvents: traceEventsOf(recording.profile) })
+      const encoder = new (load(`${name}/format/process-stat-encoder.js`))()
+      await pipeline(recording.profile.samples, encoder, createWriteStream(part('processstat')))
+    }
+  }
+  await promisify(visualizer.visualize).call(visualizer, dataPath, `${dataPath}.html`)
+  return `${dataPath}.html`
+}
+
+interface Frame {
+  readonly name: string
+  readonly type: 'JS' | 'CPP'
+}
+
+/** One stack per sample, outermost frame first. Idle samples are dropped. */
+function stacksOf({ nodes, samples = [] }: Profiler.Profile): readonly (readonly Frame[])[] {
+  const sources = new SourceNames()
+  const callers = new Map<number, readonly Frame[]>()
+  const stacks = new Map<number, readonly Frame[]>()
+  // V8 lists each node before its children.
+  for (const { id, callFrame, children = [] } of nodes) {
+    const { functionName, url, lineNumber, columnNumber } = callFrame
+    if (functionName === '(root)' || functionName === '(idle)') continue
+    const name = functionName || '(anonymous)'
+    const frame: Frame =
+      url === ''
+        ? { name, type: 'CPP' }
+        : { name: `${name} ${sources.fileOf(callFrame)}:${lineNumber + 1}:${columnNumber + 1}`, type: 'JS' }
+    const stack = [...(callers.get(id) ?? []), frame]
+    stacks.set(id, stack)
+    for (const child of children) callers.set(child, stack)
+  }
+  return samples.map((id) => stacks.get(id)).filter((stack) => stack !== undefined)
+}
+
+function withSourceNames(
+  node: HeapProfiler.SamplingHeapProfileNode,
+  sources: SourceNames,
+): HeapProfiler.SamplingHeapProfileNode {
+  const callFrame = { ...node.callFrame, url: sources.fileOf(node.callFrame) }
+  return { ...node, callFrame, children: node.children.map((child) => withSourceNames(child, sources)) }
+}
+
+function traceEventsOf({ pauses }: DoctorProfile): readonly object[] {
+  const events = pauses.map(({ isMinor, startMs, durationMs }) => ({
+    cat: 'v8',
+    name: isMinor ? 'V8.GCScavenger' : 'V8.GCFinalizeMC',
+    ts: Math.round(startMs * 1000),
+    dur: Math.round(durationMs * 1000),
+    args: {},
+  }))
+  // clinic's parser rejects an empty trace.
+  return [...events, { cat: '__metadata', name: 'end', args: {} }]
+}
