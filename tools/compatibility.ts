@@ -1,81 +1,30 @@
-/**
- * Writes `docs/compatibility.md` from what the code serves: kinds, verbs and subresources from the API's
- * catalogue, controllers from theirs, admission and access from the tests that `features.ts` names. A test
- * keeps the page current.
- *
- *     node dist/tools/compatibility.js
- */
-import { readFileSync, writeFileSync } from 'node:fs'
+/** Renders `docs/compatibility.md` from the API catalog, the controller catalog and `features.ts`. */
+import { readFileSync } from 'node:fs'
 import { catalog } from '../api/catalog.ts'
 import { gaps } from '../api/gaps.ts'
 import type { Kind } from '../api/kind.ts'
 import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
-import { access, admissionPlugins, type Feature } from './features.ts'
-
-const page = 'docs/compatibility.md'
-
-/** Controllers that kube-controller-manager 1.33 runs by default. */
-const upstreamControllers = [
-  'bootstrap-signer-controller',
-  'certificatesigningrequest-approving-controller',
-  'certificatesigningrequest-cleaner-controller',
-  'certificatesigningrequest-signing-controller',
-  'clusterrole-aggregation-controller',
-  'cronjob-controller',
-  'daemonset-controller',
-  'deployment-controller',
-  'disruption-controller',
-  'endpoints-controller',
-  'endpointslice-controller',
-  'endpointslice-mirroring-controller',
-  'ephemeral-volume-controller',
-  'garbage-collector-controller',
-  'horizontal-pod-autoscaler-controller',
-  'job-controller',
-  'legacy-serviceaccount-token-cleaner-controller',
-  'namespace-controller',
-  'node-ipam-controller',
-  'node-lifecycle-controller',
-  'persistentvolume-attach-detach-controller',
-  'persistentvolume-binder-controller',
-  'persistentvolume-expander-controller',
-  'persistentvolume-protection-controller',
-  'persistentvolumeclaim-protection-controller',
-  'pod-garbage-collector-controller',
-  'replicaset-controller',
-  'replicationcontroller-controller',
-  'resourcequota-controller',
-  'root-ca-certificate-publisher-controller',
-  'service-cidr-controller',
-  'serviceaccount-controller',
-  'serviceaccount-token-controller',
-  'statefulset-controller',
-  'taint-eviction-controller',
-  'token-cleaner-controller',
-  'ttl-after-finished-controller',
-  'ttl-controller',
-  'validatingadmissionpolicy-status-controller',
-] as const
+import { access, admissionPlugins, controllerTests, type Feature } from './features.ts'
 
 /** What no catalogue tells. */
-const notes = `## Parts that are missing
+const notes = `## Missing features
 
 | | what happens |
 | --- | --- |
 | resource.k8s.io (dynamic resource allocation), VolumeAttributesClass | not served |
-| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`skedia up --feature-gates=MutatingAdmissionPolicy=true\`, the only gate there is |
+| MutatingAdmissionPolicy (admissionregistration.k8s.io/v1alpha1) | off, as upstream; works with \`skedia up --feature-gates=MutatingAdmissionPolicy=true\`, the only feature gate |
 | componentstatuses | deprecated, and always empty; use \`skedia status\` |
 | an Ingress controller | none comes with the cluster, as upstream |
 
 ## Conformance
 
-Of the 311 conformance tests of Kubernetes 1.20, 304 pass on two nodes with runc. The other seven expect what Kubernetes has
-changed since: token Secrets of ServiceAccounts (4), the words of kubectl 1.20 (2), and an Event whose note can be changed.
+Release 0.2.0 passed 416 of the 419 conformance tests of Kubernetes 1.33 on two runc nodes. The failures concerned deleting
+a collection through a conversion webhook, a proxy redirect, and the order of strict decoding errors.
 
-The suite is built from Debian's source package \`kubernetes\` and run in parts, with kubectl 1.33 and
-\`--e2e-verify-service-account=false\`. agnhost and the sample API server come from the same source; the other images are
-stand-ins made of Debian's programs. This is no certification, and 1.33's own suite has not been run.`
+This is a single measurement, not a certification, and the test suite of this repository does not repeat it. The tests were
+those of 1.33.13 as OpenShift carries them. agnhost, pause and the sample API server were built from that source, and the
+other images were substitutes.`
 
 function table(head: readonly string[], rows: readonly (readonly string[])[]): string {
   const line = (cells: readonly string[]) => `| ${cells.join(' | ')} |`
@@ -98,32 +47,40 @@ function featureRow({ name, test, missing }: Feature): readonly string[] {
   if (test === undefined) return [name, 'absent', '']
   const [file, claim] = test
   const works = missing === undefined ? 'works' : `partly: ${missing}`
-  return [name, readFileSync(file, 'utf8').includes(claim) ? works : 'untested', `\`${file}\``]
+  if (!readFileSync(file, 'utf8').includes(claim))
+    throw new Error(`tools/features.ts cites "${claim}" for ${name}, but ${file} has no such test`)
+  return [name, works, `\`${file}\``]
 }
 
-function states(names: readonly string[], present: ReadonlySet<string>): readonly (readonly string[])[] {
-  return names.map((name) => [name, present.has(name) ? 'works' : 'absent'])
+/** A controller counts as working only if its test runs it in a simulated cluster. */
+function controllerRow([name, test]: readonly [string, string]): readonly string[] {
+  if (!controllerCatalog.some((controller) => controller.name === name)) return [name, 'absent', '']
+  const file = `controllers/${test}`
+  // The cleaner shares its test file with two controllers that are run.
+  const isRun =
+    name !== 'certificatesigningrequest-cleaner-controller' && /World\b/.test(readFileSync(file, 'utf8'))
+  return [name, isRun ? 'works' : 'only its logic is tested', `\`${file}\``]
 }
 
 /** The page as it should be. */
 export function compatibilityPage(): string {
   const running = new Set(controllerCatalog.map(({ name }) => name))
-  const more = [...running].filter((name) => !upstreamControllers.some((known) => known === name)).sort()
+  const more = [...running].filter((name) => !(name in controllerTests)).sort()
   return `# Compatibility with Kubernetes
 
-Skedia presents itself as Kubernetes 1.33. \`node dist/tools/compatibility.js\` writes this page from the code's own
-catalogues and tests, and a test fails when it is out of date.
+Skedia presents itself as Kubernetes 1.33. \`npm run generate:docs\` generates the tables of resources, plugins and
+controllers from the code. Each entry that works names its test.
 
 ## Resources
 
 All verbs: create, delete, deletecollection, get, list, patch, update, watch. Custom resources have them too, with
-\`status\` and \`scale\` where their definition says so; an APIService adds those of another server.
+\`status\` and \`scale\` if their definition enables them. An APIService adds the resources of another server.
 
 ${table(['group and version', 'resource', 'namespaced', 'verbs', 'subresources'], catalog.map(resourceRow))}
 
 ## Accepted without effect
 
-A request that uses one of these is answered with a \`Warning\` header.
+A request that uses one of these receives a \`Warning\` header.
 
 ${table(
   ['what', 'what happens instead'],
@@ -134,16 +91,14 @@ ${table(
 
 ${table(['plugin', 'state', 'test'], admissionPlugins.map(featureRow))}
 
-## Callers and permissions
+## Authentication, authorization and audit
 
 ${table(['', 'state', 'test'], access.map(featureRow))}
 
 ## Controllers
 
-${table(['controller', 'state'], states(upstreamControllers, running))}
+${table(['controller', 'state', 'test'], Object.entries(controllerTests).map(controllerRow))}
 
-${more.length === 0 ? '' : `Besides: ${more.join(', ')}.\n\n`}${notes}
+${more.length === 0 ? '' : `Also included: ${more.join(', ')}.\n\n`}${notes}
 `
 }
-
-if (process.argv[1]?.endsWith('/tools/compatibility.js') === true) writeFileSync(page, compatibilityPage())

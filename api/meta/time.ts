@@ -35,27 +35,7 @@ export function formatTime(ms: number): string {
   return `${isoText(ms).slice(0, 19)}Z`
 }
 
-/** Units of Go durations. */
-const unitMs: Readonly<Record<string, number>> = {
-  h: 3_600_000,
-  m: 60_000,
-  s: 1000,
-  ms: 1,
-  us: 1e-3,
-  µs: 1e-3,
-  μs: 1e-3,
-  ns: 1e-6,
-}
-
-/** Milliseconds of a Go duration (`1h30m`, `1.5s`, `-10ms`); undefined where the text is none. */
-export function parseDuration(text: string): number | undefined {
-  const unsigned = text.replace(/^[+-]/, '')
-  if (unsigned === '0') return 0
-  const parts = [...unsigned.matchAll(/(\d+\.?\d*|\.\d+)(h|ms|m|s|us|µs|μs|ns)/g)]
-  if (parts.length === 0 || parts.map(([part]) => part).join('') !== unsigned) return undefined
-  const ms = parts.reduce((sum, [, amount, unit = '']) => sum + Number(amount) * (unitMs[unit] ?? 0), 0)
-  return text.startsWith('-') ? -ms : ms
-}
+export { parseDuration } from '../../platform/duration.ts'
 
 const minuteMs = 60_000
 const hourMs = 3_600_000

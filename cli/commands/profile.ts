@@ -12,7 +12,12 @@ import { demandControl } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatTime } from '../../platform/clock.ts'
 import { installClinic, writeClinicReport } from '../../platform/node/profiling/clinic.ts'
-import { type ClinicTool, clinicTools, durationMsMax, type Recording } from '../../platform/node/profiling/recorder.ts'
+import {
+  type ClinicTool,
+  clinicTools,
+  durationMsMax,
+  type Recording,
+} from '../../platform/node/profiling/recorder.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { parseDurationFlag } from '../components/component-flags.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -46,7 +51,9 @@ export const profile: Subcommand = {
           .choices(clinicTools)
           .default('flame'),
       )
-      .addOption(new Option('--time <duration>', 'how long to record').argParser(parseTime).default(10_000, '10s'))
+      .addOption(
+        new Option('--time <duration>', 'how long to record').argParser(parseTime).default(10_000, '10s'),
+      )
       .option('--clients <count>', 'concurrent clients of the built-in load', wholeNumber(1, 1000), 20)
       .option('--no-load', 'generate no load, to profile your own workload')
       .option('--out <directory>', 'directory for the report', '.clinic')
@@ -79,7 +86,12 @@ async function runProfile(shell: Shell, target: string, flags: ProfileFlags): Pr
   } catch (cause) {
     if (signal.aborted) return exitCodes.interrupted
     if (cause instanceof CliError) throw cause
-    throw new CliError({ code: 'E_PROFILE', message: `cannot profile ${target}`, found: messageOf(cause), cause })
+    throw new CliError({
+      code: 'E_PROFILE',
+      message: `cannot profile ${target}`,
+      found: messageOf(cause),
+      cause,
+    })
   }
 }
 
@@ -97,11 +109,15 @@ async function resolveTarget(
   const isUp =
     status.members.some((row) => row.name === name && row.term !== null) ||
     status.processes.some((row) => row.name === name && row.pid !== null && row.state !== 'paused')
-  if (!isUp) throw new CliError({ ...failure, code: 'E_NOT_RUNNING', found: `${name} is down or not responding` })
+  if (!isUp)
+    throw new CliError({ ...failure, code: 'E_NOT_RUNNING', found: `${name} is down or not responding` })
   return { spec, activeReplica: status.processes.find((row) => row.kind === spec.kind && row.leading)?.name }
 }
 
-async function record({ platform, found, flags, signal, report }: Session, spec: ProcessSpec): Promise<Recording> {
+async function record(
+  { platform, found, flags, signal, report }: Session,
+  spec: ProcessSpec,
+): Promise<Recording> {
   const { clock, files } = platform
   const token = files.readText(`${clusterPaths(found.dir).run}/fault-token`)
   const workload = flags.load ? await openWorkload(platform, found, spec) : undefined

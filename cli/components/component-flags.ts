@@ -25,7 +25,10 @@ export function addComponentFlags(command: Command): Command {
       'who may read /metrics and /status there (default: who reaches it)',
       (text: string) => text.split(','),
     )
-    .option('--profiling-token-file <file>', 'enable POST /profile on the health address for this bearer token')
+    .option(
+      '--profiling-token-file <file>',
+      'enable POST /profile on the health address for this bearer token',
+    )
     .addOption(
       new Option('--log-level <level>', 'what is worth a line')
         .choices(['debug', 'info', 'warn', 'error'])

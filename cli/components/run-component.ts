@@ -99,7 +99,9 @@ async function openHealth<C extends RunningComponent>(
       detail: () => component()?.detail?.(),
       actions: run.actions?.() ?? new Map(),
       actionToken: run.actionToken,
-      profilingToken: profilingTokenFile && readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),
+      profilingToken:
+        profilingTokenFile &&
+        readFlagFile(platform.files, '--profiling-token-file', profilingTokenFile).trim(),
     })
   } catch (error) {
     throw startError(run.name, error)

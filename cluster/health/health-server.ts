@@ -87,7 +87,9 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
 
 async function act(source: HealthSource, name: string, request: HttpRequest): Promise<HttpResponse> {
   const [action, token] =
- name === 'profile' ? [(body: unknown) => profile(body, request.signal), source.profilingToken] : [source.actions.get(name), source.actionToken]
+    name === 'profile'
+      ? [(body: unknown) => profile(body, request.signal), source.profilingToken]
+      : [source.actions.get(name), source.actionToken]
   if (action === undefined || !token) return text(404, `there is no action ${name}`)
   if (request.headers['authorization'] !== `Bearer ${token}`)
     return text(401, 'the token is missing or wrong')

@@ -38,7 +38,11 @@ const keyCount = 1_000
 const valueBytes = 256
 
 /** Returns undefined if there is no built-in load for this kind of process. */
-export async function openWorkload(platform: Platform, found: FoundCluster, spec: ProcessSpec): Promise<Workload | undefined> {
+export async function openWorkload(
+  platform: Platform,
+  found: FoundCluster,
+  spec: ProcessSpec,
+): Promise<Workload | undefined> {
   const id = `skedia-profile-${platform.random.int(1_000_000_000)}`
   if (spec.kind === 'store') return openPuts(platform, found, id)
   const scenario = apiScenarios[spec.kind]
@@ -67,7 +71,9 @@ function openPuts(platform: Platform, found: FoundCluster, id: string): Workload
     },
     close: async () => {
       const deletion = { type: 'delete' as const, key: keyOf(''), rangeEnd: prefixEnd(keyOf('')) }
-      await store.txn({ compare: [], success: [deletion], failure: [] }, { timeoutMs }).finally(() => store.close())
+      await store
+        .txn({ compare: [], success: [deletion], failure: [] }, { timeoutMs })
+        .finally(() => store.close())
     },
   }
 }
@@ -93,7 +99,8 @@ function openApi(platform: Platform, found: FoundCluster, spec: ProcessSpec): Ap
   const waitFor: Api['waitFor'] = async (path, text) => {
     const deadlineMs = platform.clock.monotonicMs() + timeoutMs
     while (!(await call('GET', path)).includes(text)) {
-      if (platform.clock.monotonicMs() > deadlineMs) throw new Error(`timed out waiting for ${text} in ${path}`)
+      if (platform.clock.monotonicMs() > deadlineMs)
+        throw new Error(`timed out waiting for ${text} in ${path}`)
       await sleep(platform.clock, pollMs)
     }
   }
@@ -121,7 +128,10 @@ const apiScenarios: Partial<Record<ProcessKind, ApiScenario>> = {
       const path = `/apis/apps/v1/namespaces/${namespace}/deployments`
       const labels = { app: name }
       const template = { metadata: { labels }, spec: { ...unschedulableSpec, schedulerName: namespace } }
-      await api.call('POST', path, { metadata: { name }, spec: { selector: { matchLabels: labels }, template } })
+      await api.call('POST', path, {
+        metadata: { name },
+        spec: { selector: { matchLabels: labels }, template },
+      })
       await api.waitFor(`${path}/${name}`, '"updatedReplicas":1')
       await api.call('DELETE', `${path}/${name}`)
     },

@@ -17,12 +17,23 @@ const cases = [
 for (const [prefix, tool, expected] of cases) {
   t.test(`${tool} reports on ${prefix} without restarting it`, { timeout: 600_000 }, async (t) => {
     const { processes } = await cluster.status()
-    const target = processes.find((row) => row.name.startsWith(prefix) && row.leading !== false)?.name ?? prefix
-    const result = await cluster.skedia('profile', target, `--tool=${tool}`, '--time=4s', '--clients=4', `--out=${t.testdir()}`)
+    const target =
+      processes.find((row) => row.name.startsWith(prefix) && row.leading !== false)?.name ?? prefix
+    const result = await cluster.skedia(
+      'profile',
+      target,
+      `--tool=${tool}`,
+      '--time=4s',
+      '--clients=4',
+      `--out=${t.testdir()}`,
+    )
     t.equal(result.code, 0, result.stderr)
     t.notMatch(result.stderr, ' ! ')
     t.ok(expected.test(readFileSync(result.stdout.trim(), 'utf8')))
-    t.same((await cluster.status()).processes.map(({ pid }) => pid), processes.map(({ pid }) => pid))
+    t.same(
+      (await cluster.status()).processes.map(({ pid }) => pid),
+      processes.map(({ pid }) => pid),
+    )
   })
 }
 
@@ -33,6 +44,12 @@ t.test('an unknown or stopped target is refused', async (t) => {
 })
 
 t.test('npm run profile finishes and prints its report', { timeout: 600_000 }, async (t) => {
-  const args = ['dist/harness/bench/main.js', 'profile', '--tool=flame', '--seconds=2', `--dir=${t.testdir()}`]
+  const args = [
+    'dist/harness/bench/main.js',
+    'profile',
+    '--tool=flame',
+    '--seconds=2',
+    `--dir=${t.testdir()}`,
+  ]
   t.match(await cluster.run(process.execPath, args), { code: 0, stdout: /page: .*clinic-flame.html/ })
 })

@@ -4,7 +4,10 @@ import { renderTypes } from './types.ts'
 import { readUpstream } from './upstream.ts'
 
 const name = 'io.k8s.api.demo.v1.Widget'
-const properties = { parent: { allOf: [{ $ref: `#/components/schemas/${name}` }] }, size: { type: 'integer' } }
+const properties = {
+  parent: { allOf: [{ $ref: `#/components/schemas/${name}` }] },
+  size: { type: 'integer' },
+}
 const document = JSON.stringify({ components: { schemas: { [name]: { properties, required: ['size'] } } } })
 const proto = `syntax = "proto2"; package k8s.io.api.demo.v1;
   message Widget { optional int32 size = 4; optional Widget parent = 7; }`

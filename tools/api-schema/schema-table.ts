@@ -147,7 +147,9 @@ function typeOf(schema: Schema, names: readonly string[]): string {
   }
   if (schema.type === 'array') return `[${typeOf(schema.items ?? {}, names)}`
   if (schema.type === 'object') {
-    return typeof schema.additionalProperties === 'object' ? `{${typeOf(schema.additionalProperties, names)}` : 'o'
+    return typeof schema.additionalProperties === 'object'
+      ? `{${typeOf(schema.additionalProperties, names)}`
+      : 'o'
   }
   if (schema.type === 'string') return schema.format === 'byte' ? 'y' : 's'
   if (schema.type === 'integer') return schema.format === 'int64' ? 'l' : 'i'
@@ -206,7 +208,12 @@ function inlinesOf(
   return inlines
 }
 
-function render(name: string, schema: Schema, names: readonly string[], messages: Upstream['messages']): Table['definitions'][number] {
+function render(
+  name: string,
+  schema: Schema,
+  names: readonly string[],
+  messages: Upstream['messages'],
+): Table['definitions'][number] {
   const messageName = name.replace(/^io\.k8s\./, 'k8s.io.').replaceAll('-', '_')
   const properties = schema.properties ?? {}
   const message = messages[messageName] ?? {}
@@ -242,5 +249,6 @@ function render(name: string, schema: Schema, names: readonly string[], messages
 export function renderTable(table: Table): string {
   return (
     `/** The table as JSON text, read by api/meta/schema.ts on first use. */\n` +
-    `export const schemaText =\n  ${JSON.stringify(JSON.stringify(table)).replaceAll("'", "\\'").replaceAll('\\"', '"').replace(/^"|"$/g, "'")}\n`)
+    `export const schemaText =\n  ${JSON.stringify(JSON.stringify(table)).replaceAll("'", "\\'").replaceAll('\\"', '"').replace(/^"|"$/g, "'")}\n`
+  )
 }

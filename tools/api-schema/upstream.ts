@@ -42,7 +42,8 @@ export const openApiDirectory = 'api/openapi-spec/v3'
 const modulesDirectory = 'staging/src/k8s.io'
 
 /** Discovery and version responses are built by hand and never decoded. */
-const unusedType = /\.(version\.Info|meta\.v1\.(APIGroup(List)?|APIVersions|GroupVersionForDiscovery|ServerAddressByClientCIDR))$/
+const unusedType =
+  /\.(version\.Info|meta\.v1\.(APIGroup(List)?|APIVersions|GroupVersionForDiscovery|ServerAddressByClientCIDR))$/
 
 export function readUpstream(root: string): Upstream {
   const definitions = readDefinitions(`${root}/${openApiDirectory}`)
@@ -53,7 +54,8 @@ export function readUpstream(root: string): Upstream {
     const properties = Object.fromEntries(fields.sort(([a], [b]) => (a < b ? -1 : 1)))
     definitions[name] = { ...definitions[name], ...schema, properties }
   }
-  for (const [name, message] of Object.entries(retained.messages)) messages[name] = { ...messages[name], ...message }
+  for (const [name, message] of Object.entries(retained.messages))
+    messages[name] = { ...messages[name], ...message }
   return { definitions, messages }
 }
 

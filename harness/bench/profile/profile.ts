@@ -66,12 +66,17 @@ export async function profile(options: ProfileOptions): Promise<void> {
     if (scenario.includes('list') || scenario.includes('get')) await fill(subject, listedKey, listedKeys)
     const leader = await cluster.leader()
     const fsyncsBefore = await fsyncs(cluster, leader)
-    const [{ result, client }, recording] = await Promise.all([profiledLoad(() => loadSubject(subject, scenario, { clients, seconds })), tool === 'cpu-prof' ? undefined : cluster.profile(leader, tool, seconds * 1000)])
+    const [{ result, client }, recording] = await Promise.all([
+      profiledLoad(() => loadSubject(subject, scenario, { clients, seconds })),
+      tool === 'cpu-prof' ? undefined : cluster.profile(leader, tool, seconds * 1000),
+    ])
     const fsyncCount = (await fsyncs(cluster, leader)) - fsyncsBefore
     // Members write their profiles as they end.
     await cluster.stop()
     print(options, { result, client, fsyncCount, leader, members: cluster.members })
-    const page = recording ? await writeClinicReport(recording, `${directory}/${leader.name}`) : `${directory}/profile.html`
+    const page = recording
+      ? await writeClinicReport(recording, `${directory}/${leader.name}`)
+      : `${directory}/profile.html`
     console.log(`\npage: ${pathToFileURL(page).href}`)
   } finally {
     await cluster.close()

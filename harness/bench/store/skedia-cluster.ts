@@ -157,7 +157,12 @@ export class SkediaCluster implements Cluster {
 
   profile(member: MemberProcess, tool: ClinicTool, durationMs: number): Promise<Recording> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
-    return fetchProfile(this.platform, { healthUrl: `http://127.0.0.1:${port}`, token: faultToken, tool, durationMs })
+    return fetchProfile(this.platform, {
+      healthUrl: `http://127.0.0.1:${port}`,
+      token: faultToken,
+      tool,
+      durationMs,
+    })
   }
 
   readonly cut = (member: MemberProcess): Promise<void> => this.#act(member, 'cut')

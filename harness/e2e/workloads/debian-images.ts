@@ -13,6 +13,7 @@ export const imagePrograms = {
   // Debian's redis-server is a link to this program of redis-tools, a package that starts no service.
   redis: { 'redis-server': 'redis-check-rdb', 'redis-cli': 'redis-cli' },
   etcd: { etcd: 'etcd', etcdctl: 'etcdctl' },
+  node: { node: process.execPath },
 } as const
 
 export type ImageName = keyof typeof imagePrograms

@@ -3,7 +3,15 @@
  * use. Only clinic's libraries are used: its usage reporting and update check are in its command line.
  */
 import { execFile } from 'node:child_process'
-import { createWriteStream, existsSync, mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs'
+import {
+  createWriteStream,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs'
 import type { HeapProfiler, Profiler } from 'node:inspector'
 import { createRequire } from 'node:module'
 import { homedir, userInfo } from 'node:os'
@@ -24,7 +32,10 @@ const installTimeoutMs = 600_000
 
 function installDirectoryOf(tool: ClinicTool): string {
   // sudo may keep HOME, and root must not load code from another user's cache.
-  const cache = process.getuid?.() === 0 ? `${userInfo().homedir}/.cache` : process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`
+  const cache =
+    process.getuid?.() === 0
+      ? `${userInfo().homedir}/.cache`
+      : process.env['XDG_CACHE_HOME'] || `${homedir()}/.cache`
   return resolve(cache, 'skedia', `clinic-${tool}-${packages[tool].version}`)
 }
 
@@ -41,7 +52,13 @@ export async function installClinic(
   mkdirSync(dirname(directory), { recursive: true })
   const staging = mkdtempSync(`${directory}.partial-`)
   try {
-    const flags = ['--ignore-scripts', '--no-audit', '--no-fund', '--no-update-notifier', '--no-engine-strict']
+    const flags = [
+      '--ignore-scripts',
+      '--no-audit',
+      '--no-fund',
+      '--no-update-notifier',
+      '--no-engine-strict',
+    ]
     await promisify(execFile)('npm', ['install', '--prefix', staging, '--loglevel=error', ...flags, spec], {
       env: { ...process.env, PATH: [dirname(process.execPath), process.env['PATH']].join(delimiter) },
       timeout: installTimeoutMs,
@@ -74,7 +91,10 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
       visualizer.elapsedTime = Math.round((recording.profile.endTime - recording.profile.startTime) / 1e6)
       break
     case 'heapprofiler':
-      write(dataPath, { ...recording.profile, head: withSourceNames(recording.profile.head, new SourceNames()) })
+      write(dataPath, {
+        ...recording.profile,
+        head: withSourceNames(recording.profile.head, new SourceNames()),
+      })
       break
     case 'doctor': {
       write(part('systeminfo'), { ...system, clock: { hrtime: [0, 0], unixtime: 0 } })

@@ -10,7 +10,10 @@ t.test('a heap profile names the function that allocates', async (t) => {
     return Array.from({ length: 500_000 })
   }, 1)
   t.teardown(() => clearInterval(timer))
-  t.match(JSON.stringify(await recordProfile({ tool: 'heapprofiler', durationMs: 100 }, signal)), 'allocateArrays')
+  t.match(
+    JSON.stringify(await recordProfile({ tool: 'heapprofiler', durationMs: 100 }, signal)),
+    'allocateArrays',
+  )
 })
 
 t.test('one recording runs at a time, and aborting it frees the profiler', async (t) => {
@@ -19,7 +22,9 @@ t.test('one recording runs at a time, and aborting it frees the profiler', async
   await t.rejects(recordProfile({ tool: 'doctor', durationMs: 1 }, signal), /another profile/)
   client.abort()
   await t.rejects(first, { name: 'AbortError' })
-  t.match(await recordProfile({ tool: 'doctor', durationMs: 50 }, signal), { profile: { samples: [{ cpu: Number }] } })
+  t.match(await recordProfile({ tool: 'doctor', durationMs: 50 }, signal), {
+    profile: { samples: [{ cpu: Number }] },
+  })
 })
 
 t.test('invalid requests are rejected', async (t) => {

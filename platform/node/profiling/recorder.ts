@@ -91,7 +91,11 @@ async function sampleProcess(wait: () => Promise<void>): Promise<DoctorProfile> 
   const observer = new PerformanceObserver((list) => {
     for (const entry of list.getEntries()) {
       const isMinor = entry.toJSON().detail.kind === constants.NODE_PERFORMANCE_GC_MINOR
-      profile.pauses.push({ isMinor, startMs: performance.timeOrigin + entry.startTime, durationMs: entry.duration })
+      profile.pauses.push({
+        isMinor,
+        startMs: performance.timeOrigin + entry.startTime,
+        durationMs: entry.duration,
+      })
     }
   })
   observer.observe({ entryTypes: ['gc'] })

@@ -1,0 +1,43 @@
+name: Test
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  schedule:
+    - cron: '17 3 * * *'
+
+permissions:
+  contents: read
+
+jobs:
+  check:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-node@v4
+        with: { node-version: 24, cache: npm }
+      - run: npm run check
+
+  test:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 240
+    steps:
+      - uses: actions/checkout@v4
+        with: { fetch-depth: 0 }
+      - uses: actions/setup-node@v4
+        with: { node-version: 20 }
+      # Root is needed for containers and apt. The copy keeps git and npm from seeing another user's files.
+      - run: sudo cp -r . /opt/skedia
+      - run: sudo env "PATH=$PATH" CI=true npm test
+        working-directory: /opt/skedia
+      - if: github.event_name == 'schedule'
+        run: sudo env "PATH=$PATH" CI=true npm run nightly
+        working-directory: /opt/skedia
+      - if: failure()
+        uses: actions/upload-artifact@v4
+        with:
+          name: logs
+          path: /opt/skedia/.tap/logs
+          include-hidden-files: true

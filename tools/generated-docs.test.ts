@@ -1,0 +1,12 @@
+import { readFileSync } from 'node:fs'
+import t from 'tap'
+import { cliReference } from './cli-reference.ts'
+import { compatibilityPage } from './compatibility.ts'
+
+t.test('docs/compatibility.md is up to date', async (t) => {
+  t.equal(readFileSync('docs/compatibility.md', 'utf8'), compatibilityPage(), 'run: npm run generate:docs')
+})
+
+t.test('docs/cli.md is up to date', async (t) => {
+  t.equal(readFileSync('docs/cli.md', 'utf8'), await cliReference(), 'run: npm run generate:docs')
+})
