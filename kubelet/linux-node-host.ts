@@ -19,7 +19,7 @@ import type { RuntimePrograms } from './runtime/oci/runc.ts'
 import { LinuxStorageHost } from './volumes/linux-storage-host.ts'
 import { LinuxVolumeHost } from './volumes/linux-volume-host.ts'
 
-export interface LinuxNodeHostOptions {
+export interface LinuxNodeHostOptions extends Pick<RegistryOptions, 'environment' | 'hostGateway'> {
   /** The kubelet's state directory. */
   readonly rootDir: string
   readonly podCidr: string
@@ -83,6 +83,8 @@ export async function createLinuxNodeHost(
       architecture: facts.architecture,
       registryMirrors: options.registryMirrors,
       certificateAuthority: options.registryAuthority,
+      environment: options.environment,
+      hostGateway: options.hostGateway,
     }),
     network: createCniNetwork({
       clock,

@@ -293,6 +293,8 @@ export interface Network {
     readonly connectTimeoutMs: number
     /** Requests share one connection where the server speaks HTTP/2. Upgrades never do. */
     readonly prefersHttp2?: boolean
+    /** Chooses the HTTP proxy for a request, if any. Disables HTTP/2. Ignored in simulations. */
+    readonly proxyFor?: (url: URL) => URL | undefined
   }): HttpClient
   /** Plain TCP. `descriptor`: a socket that this process was given and that listens at `address` already. */
   listenBytes(options: {

@@ -50,6 +50,8 @@ interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSet
   readonly cgroupRoot: string
   readonly podManifestPath?: string
   readonly hostProcessesFile?: string
+  readonly cniBinDir?: string
+  readonly hostGateway?: string
   readonly fakeNodes?: number
 }
 
@@ -101,6 +103,8 @@ export const kubelet: Subcommand = {
           ]),
       )
       .option('--pod-max-pids <n>', 'processes that one pod may have', parseCount)
+      .option('--cni-bin-dir <path,…>', 'directories with CNI plugins (default: the usual locations)')
+      .option('--host-gateway <ip>', "the host's address; a registry there may use plain HTTP")
       .option('--runtime-root <path>', 'where runc keeps its state', '/run/runc')
       .option('--cgroup-root <path>', "control group above all of this node's pods", '/skedia/node')
       .option('--pod-manifest-path <path>', 'a folder of static pods, which run without an apiserver')
@@ -156,13 +160,13 @@ function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
     shell,
     name: isMany ? 'fake' : flags.hostnameOverride,
     flags,
-    start: (platform) => (isMany ? startFakes(platform, flags) : startOne(platform, flags)),
+    start: (platform) => (isMany ? startFakes(platform, flags) : startOne(platform, flags, shell)),
   })
 }
 
-async function startOne(platform: Platform, flags: KubeletFlags): Promise<Component> {
+async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<Component> {
   const client = await apiClientFrom(platform, flags, 'skedia-kubelet')
-  const host = await hostOf(platform, flags)
+  const host = await hostOf(platform, flags, shell)
   const running = await startKubelet(
     platform,
     {
@@ -212,7 +216,7 @@ function configOf(flags: KubeletFlags): Omit<KubeletConfig, 'client' | 'serverTl
   }
 }
 
-async function hostOf(platform: Platform, flags: KubeletFlags): Promise<NodeHost> {
+async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<NodeHost> {
   if (flags.containerRuntime === 'fake') return createFakeNodeHost(platform, { podCidr: flags.podCidr })
   const {
     containerRuntimeEndpoint: endpoint,
@@ -229,6 +233,9 @@ async function hostOf(platform: Platform, flags: KubeletFlags): Promise<NodeHost
     mirrors.set(registry, [...(mirrors.get(registry) ?? []), url])
   return createLinuxNodeHost(platform, {
     ...machine,
+    environment: shell.env,
+    hostGateway: flags.hostGateway,
+    cniBinDirs: flags.cniBinDir?.split(','),
     imagesDir: flags.imageDir,
     runtimeRoot: flags.runtimeRoot,
     runtimeHandlers: Object.fromEntries(flags.runtimeHandler ?? []),

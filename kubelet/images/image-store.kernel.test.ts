@@ -22,13 +22,13 @@ const description = (name: string, ...layers: readonly (readonly RootfsEntry[])[
 })
 const hello: RootfsEntry = { type: 'file', path: 'etc/hello', content: 'hello', mode: 0o640 }
 
-function place(t: { testdir(): string }): { directory: string; config: ImageStoreConfig } {
+function setUp(t: { testdir(): string }): { directory: string; config: ImageStoreConfig } {
   const directory = t.testdir()
   return { directory, config: { directory: `${directory}/store`, architecture: 'amd64' } }
 }
 
 t.test('a layout is loaded, found by its name, and its layer unpacked', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [
     description('skedia.local/a:1', [hello, { type: 'symlink', path: 'link', target: 'etc/hello' }]),
   ])
@@ -49,7 +49,7 @@ t.test('a layout is loaded, found by its name, and its layer unpacked', async (t
 })
 
 t.test('directories that an upper layer does not name keep their owner and mode', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   const base: readonly RootfsEntry[] = [
     { type: 'directory', path: 'tmp', mode: 0o1777 },
     { type: 'directory', path: 'home', mode: 0o711 },
@@ -71,7 +71,7 @@ t.test('directories that an upper layer does not name keep their owner and mode'
 })
 
 t.test('the same content gives the same image on every machine, and shares its layer', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   for (const name of ['one', 'two']) {
     await writeLayout(platform, `${directory}/${name}`, [description(`skedia.local/${name}:1`, [hello])])
     await loadImages(platform, config, { path: `${directory}/${name}` })
@@ -83,7 +83,7 @@ t.test('the same content gives the same image on every machine, and shares its l
 })
 
 t.test('a tar of a layout loads, under another name if wanted', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
   await processes.run({
     command: 'tar',
@@ -95,7 +95,7 @@ t.test('a tar of a layout loads, under another name if wanted', async (t) => {
 })
 
 t.test('images of one tar may share a layer', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [
     description('a:1', [hello]),
     description('b:1', [hello]),
@@ -111,7 +111,7 @@ t.test('images of one tar may share a layer', async (t) => {
 })
 
 t.test('a removed image takes the layers that only it had', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   const other: RootfsEntry = { type: 'file', path: 'other', content: 'x', mode: 0o644 }
   await writeLayout(platform, `${directory}/layout`, [
     description('skedia.local/a:1', [hello]),
@@ -126,7 +126,7 @@ t.test('a removed image takes the layers that only it had', async (t) => {
 })
 
 t.test('a damaged layer is refused and nothing of it stays', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
   const blobs = `${directory}/layout/blobs/sha256`
   const layer =
@@ -141,7 +141,7 @@ t.test('a damaged layer is refused and nothing of it stays', async (t) => {
 })
 
 t.test('what is no image is refused with what was found', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   files.write(`${directory}/text`, 'hello')
   await t.rejects(loadImages(platform, config, { path: `${directory}/text` }), /it is not a tar archive/)
   await t.rejects(loadImages(platform, config, { path: `${directory}/none` }), /there is no such file/)
@@ -153,7 +153,7 @@ t.test('what is no image is refused with what was found', async (t) => {
 })
 
 t.test('an archive whose names lead out of it is refused', async (t) => {
-  const { directory, config } = place(t)
+  const { directory, config } = setUp(t)
   files.makeDirectory(`${directory}/evil`)
   files.write(
     `${directory}/evil/manifest.json`,

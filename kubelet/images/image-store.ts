@@ -1,16 +1,17 @@
 /**
- * Images on disk, by content. Several kubelets may share one directory: everything is written under a
- * temporary name and renamed, names are one file each, and nothing is ever changed in place.
+ * A content-addressed image store. Several kubelets can share one directory, because every entry is written
+ * under a temporary name and then renamed, each image name has its own file, and nothing is modified in
+ * place.
  *
  *     images/layers/<16 hex>    an unpacked layer, named by its archive's digest
- *            implied/<16 hex>   directories that the layer's archive does not name, where there are any
- *            images/<64 hex>    what `Image` says, named by the configuration's digest
- *            names/<name>       the configuration's digest of a name
- *            tmp/<pid>-<64 hex> a layer's archive, whole or in part: a pull that failed goes on from there
+ *            implied/<16 hex>   parent directories that have no entry in the layer's archive
+ *            images/<64 hex>    image metadata, named by the config digest
+ *            names/<name>       the config digest that a name refers to
+ *            tmp/<pid>-<64 hex> a layer download, from which a failed pull resumes
  *
- * Invariant: bytes are hashed before they are used; an entry in images/ has all its layers.
+ * Content is verified before it is used, and an entry in images/ always has all of its layers.
  */
-import { messageOf } from '../../platform/assert.ts'
+import { assert, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
@@ -24,7 +25,7 @@ import { parseConfigFile } from './manifest.ts'
 import { formatReference, parseReference } from './reference.ts'
 import type { Registry } from './registry.ts'
 
-/** How long the archives of a failed pull wait for the next try. */
+/** How long the downloads of a failed pull are kept for a retry. */
 const archiveKeptMs = 3_600_000
 
 export interface ImageStoreOptions {
@@ -33,7 +34,6 @@ export interface ImageStoreOptions {
   readonly processes: Processes
   readonly crypto: Crypto
   readonly log: Log
-  /** The store's directory. */
   readonly directory: string
   readonly registry: Registry
 }
@@ -42,7 +42,7 @@ interface StoredImage {
   readonly version: 1
   readonly id: string
   readonly sizeBytes: number
-  /** Older releases kept no volumes. */
+  /** Earlier releases did not store `volumes`. */
   readonly config: Omit<Image['config'], 'volumes'> & Partial<Pick<Image['config'], 'volumes'>>
   readonly layers: readonly string[]
 }
@@ -51,11 +51,11 @@ export class ImageStore implements ImageService {
   readonly #options: ImageStoreOptions
   readonly #files: Files
   readonly #pulls = new Map<string, Promise<Image>>()
-  /** Archives that a pull writes at the moment. */
+  /** The paths of downloads in progress. */
   readonly #archives = new Set<string>()
   #sequence = 0
 
-  /** Makes the directories and clears what a killed process left. */
+  /** Creates the directories and cleans up after crashed processes. */
   constructor(options: ImageStoreOptions) {
     this.#options = options
     this.#files = options.files
@@ -98,7 +98,7 @@ export class ImageStore implements ImageService {
     return true
   }
 
-  /** Whether a container of any node of this machine has the layer below its root. */
+  /** Whether any container on this machine, of any node, has the layer mounted. */
   #isMounted(layer: string): boolean {
     const mounts = '/proc/self/mountinfo'
     const name = layer.slice(layer.lastIndexOf('/') + 1)
@@ -107,7 +107,7 @@ export class ImageStore implements ImageService {
     )
   }
 
-  /** A path for something unfinished, on the same file system. */
+  /** An unused temporary path on the store's filesystem. */
   temporaryPath(): string {
     const path = () => `${this.#options.directory}/tmp/${this.#options.processes.pid}-${this.#sequence}`
     do this.#sequence += 1
@@ -116,8 +116,8 @@ export class ImageStore implements ImageService {
   }
 
   /**
-   * Takes an image in: checks and unpacks its layers, then gives it its names.
-   * @throws ImageError when a digest does not fit
+   * Verifies and unpacks an image's layers, then tags it.
+   * @throws ImageError on a digest mismatch
    */
   async add(options: {
     readonly config: Uint8Array
@@ -131,7 +131,7 @@ export class ImageStore implements ImageService {
     if (diffIds.length !== options.layers.length) {
       throw new ImageError(
         'ErrImagePull',
-        `image ${options.names.join(', ')} has ${options.layers.length} layers but its configuration names ${diffIds.length}: it is damaged, fetch it again`,
+        `image ${options.names.join(', ')} is corrupt: it has ${options.layers.length} layers, but its config lists ${diffIds.length}`,
       )
     }
     const layers: string[] = []
@@ -155,12 +155,12 @@ export class ImageStore implements ImageService {
     if (image === undefined)
       throw new ImageError(
         'ErrImagePull',
-        `image ${id} vanished while it was added: is another process clearing ${this.#options.directory}?`,
+        `image ${id} was deleted while it was being added: is another process cleaning ${this.#options.directory}?`,
       )
     return image
   }
 
-  /** Of a process that was killed only the layers' archives are of use: they are taken over. */
+  /** Adopts the layer downloads of dead processes and deletes their other temporary files. */
   #clearTemporaries(): void {
     const { directory, processes } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
@@ -173,7 +173,7 @@ export class ImageStore implements ImageService {
     }
   }
 
-  /** Archives of pulls that nobody has tried again for long. */
+  /** Deletes expired downloads. */
   #clearArchives(): void {
     const { directory, processes, clock } = this.#options
     for (const name of this.#files.list(`${directory}/tmp`)) {
@@ -184,7 +184,7 @@ export class ImageStore implements ImageService {
     }
   }
 
-  /** Gives one pull its files for archives; another pull of the same layer at the same time gets others. */
+  /** Reserves download paths for one pull. Concurrent pulls of the same layer get different paths. */
   #openArchives(): { pathOf(digest: string): string; close(): void } {
     const paths = new Map<string, string>()
     const base = `${this.#options.directory}/tmp/${this.#options.processes.pid}`
@@ -212,15 +212,21 @@ export class ImageStore implements ImageService {
     this.#clearArchives()
     const archives = this.#openArchives()
     try {
+      const local = await this.find(name)
+      const prefix = `${reference.registry}/${reference.repository}@`
       const fetched = await this.#options.registry.fetch(reference, {
         ...options,
+        localDigests: local?.digests
+          .filter((one) => one.startsWith(prefix))
+          .map((one) => one.slice(prefix.length)),
         hasLayer: (digest) => this.#files.exists(this.#layerPath(digest)),
         archivePath: archives.pathOf,
       })
-      const names = new Set([
-        formatReference(reference),
-        `${reference.registry}/${reference.repository}@${fetched.manifestDigest}`,
-      ])
+      if (fetched === undefined) {
+        assert(local !== undefined, `${name} is up to date, but there is no local copy`)
+        return local
+      }
+      const names = new Set([formatReference(reference), `${prefix}${fetched.manifestDigest}`])
       return await this.add({
         config: fetched.config,
         layers: fetched.layers,
@@ -239,7 +245,7 @@ export class ImageStore implements ImageService {
     }
   }
 
-  /** Gives the directory of an unpacked layer, unpacking it when it is not there. */
+  /** Returns the layer's directory, unpacking the layer if necessary. */
   async #unpack(layer: LayerArchive, signal: AbortSignal | undefined): Promise<string> {
     const target = this.#layerPath(layer.digest)
     if (this.#files.exists(target)) return target
@@ -257,7 +263,7 @@ export class ImageStore implements ImageService {
     return target
   }
 
-  /** One more layer, where directories would not look as the image means them. */
+  /** Creates the layer that restores the attributes of implied directories, if the image needs one. */
   #correct(id: string, layers: readonly string[]): string | undefined {
     const wanted = corrections(
       this.#files,
@@ -295,7 +301,7 @@ export class ImageStore implements ImageService {
     if (found !== layer.digest) {
       throw new ImageError(
         'ErrImagePull',
-        `layer ${layer.digest} has the digest ${found}: it was damaged on its way or at its source, fetch it again`,
+        `layer ${layer.digest} has the digest ${found}: it is damaged; pull or load the image again`,
       )
     }
   }

@@ -1,8 +1,8 @@
 /**
- * Directories that a layer has files in without naming them. They keep the owner and mode that they have in
- * the layers below, but a layer is unpacked alone and shared by images with other layers below it, so it
- * cannot carry them. An image whose layers disagree gets one more layer on top: only directories, each as it
- * should be seen.
+ * An implied directory is a parent directory that has no entry of its own in a layer's archive. It must keep
+ * the owner and mode from the lower layers. But each layer is unpacked once and shared between images with
+ * different lower layers, so an affected image gets an extra top layer that contains only the corrected
+ * directories.
  *
  *     lower    tmp/            1777 root
  *     upper    tmp/added       (tmp/ is not in the archive: unpacked as 0755)
@@ -12,7 +12,7 @@
  */
 import type { Files, FileStat } from '../../platform/files.ts'
 
-/** The directories that an archive implies, from the names in it (`a/`, `./a/b`), sorted. Pure. */
+/** Returns the sorted implied directories for an archive's entry names (`a/`, `./a/b`). */
 export function impliedBy(names: readonly string[]): readonly string[] {
   const listed = new Set<string>()
   const parents = new Set<string>()
@@ -37,8 +37,7 @@ export interface UnpackedLayer {
 type Attributes = Pick<FileStat, 'uid' | 'gid' | 'mode'>
 
 /**
- * The directories that look wrong when the layers lie above each other, with what they should be; parents
- * first.
+ * Returns the directories whose attributes would be wrong in the overlay, with the right ones, parents first.
  */
 export function corrections(
   files: Pick<Files, 'stat'>,
@@ -49,7 +48,7 @@ export function corrections(
     const seen = attributesOf(files, layers, path, false)
     const meant = attributesOf(files, layers, path, true)
     if (seen === undefined || meant === undefined || isSame(seen, meant)) continue
-    // The layer on top hides its directories' parents too, so they stand in it as they are.
+    // The top layer also shadows the directory's parents, so it must repeat their attributes.
     for (const parent of withParents(path)) {
       const own = attributesOf(files, layers, parent, true) ?? attributesOf(files, layers, parent, false)
       if (own !== undefined) wrong.set(parent, own)
@@ -58,7 +57,10 @@ export function corrections(
   return new Map([...wrong].sort(([a], [b]) => (a < b ? -1 : 1)))
 }
 
-/** Of the highest layer that has the directory, or that names it; nothing below a deletion counts. */
+/**
+ * The attributes from the topmost layer that contains the directory or, with `isNamed`, has an entry for it.
+ * The search stops at a whiteout.
+ */
 function attributesOf(
   files: Pick<Files, 'stat'>,
   layers: readonly UnpackedLayer[],
@@ -74,7 +76,7 @@ function attributesOf(
   return undefined
 }
 
-/** Makes a layer of nothing but these directories. */
+/** Creates a layer that contains only these directories. */
 export function writeDirectories(
   files: Pick<Files, 'makeDirectory' | 'chown' | 'chmod'>,
   directory: string,

@@ -1,4 +1,4 @@
-/** Images for the cli: opening a node's store, loading archives, making the first images. */
+/** The image API for the CLI: open a store, load archives and build the sample images. */
 import type { Platform } from '../../platform/platform.ts'
 import { loadArchive, type LoadOptions } from './archive.ts'
 import { writeLayout } from './image-build.ts'
@@ -12,17 +12,17 @@ export { webImageNames } from './web-image.ts'
 
 export type ImagePlatform = Pick<Platform, 'clock' | 'crypto' | 'files' | 'log' | 'network' | 'processes'>
 
-export interface ImageStoreConfig {
+export interface ImageStoreConfig extends Pick<RegistryOptions, 'environment' | 'hostGateway'> {
   /** May be shared by the nodes of a machine. */
   readonly directory: string
   /** `amd64`, `arm64` */
   readonly architecture: string
   readonly registryMirrors?: RegistryOptions['mirrors'] | undefined
-  /** PEM; trusted beside the machine's. */
+  /** PEM CA certificates to trust in addition to the system's. */
   readonly certificateAuthority?: string | undefined
 }
 
-/** Opens (and makes) an image store. */
+/** Opens an image store, creating it if necessary. */
 export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig): ImageStore {
   const { clock, crypto, files, log, network, processes } = platform
   const registry = createRegistry({
@@ -33,6 +33,8 @@ export function openImageStore(platform: ImagePlatform, config: ImageStoreConfig
     architecture: config.architecture,
     mirrors: config.registryMirrors ?? {},
     certificateAuthority: config.certificateAuthority,
+    environment: config.environment,
+    hostGateway: config.hostGateway,
   })
   return new ImageStore({ clock, files, processes, crypto, log, directory: config.directory, registry })
 }
@@ -50,8 +52,8 @@ export async function loadImages(
 }
 
 /**
- * Makes `skedia.local/web:1` and `:2` in the store from a static busybox. Quick when they are there.
- * @throws FilesError when there is no busybox at `busyboxPath` (default /bin/busybox)
+ * Builds `skedia.local/web:1` and `:2` from a static busybox, unless they are already in the store.
+ * @throws FilesError if there is no busybox at `busyboxPath` (default /bin/busybox)
  */
 export async function buildWebImages(
   platform: ImagePlatform,

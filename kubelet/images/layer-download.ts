@@ -1,6 +1,6 @@
 /**
- * Saves one layer's archive to a file. A transfer that is cut goes on where it ended, also at a later pull;
- * it may take as long as it likes while bytes arrive.
+ * Downloads a layer to a file. An interrupted download resumes, even in a later pull. There is no overall
+ * timeout, only a timeout for lack of progress.
  */
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import type { Files } from '../../platform/files.ts'
@@ -11,27 +11,27 @@ import { joined } from './layers.ts'
 export interface LayerDownload {
   readonly clock: Clock
   readonly files: Files
-  /** May hold the beginning, or all of it. */
+  /** May already contain a partial or complete download. */
   readonly path: string
-  /** As the manifest has it; 0: not known. */
+  /** From the manifest; 0 if unknown. */
   readonly sizeBytes: number
-  /** Asks for the bytes from a position on. The answer's status is 200 (all) or 206 (from there). */
+  /** Requests the blob from an offset. The response is 206, or 200 with the entire blob. */
   readonly get: (position: number, signal: AbortSignal) => Promise<HttpClientResponse>
   readonly signal: AbortSignal
 }
 
 /** containerd's `image_pull_progress_timeout`. */
-const silenceMaxMs = 300_000
+const progressTimeoutMs = 300_000
 const appendBytes = 1024 * 1024
-/** Cuts in a row without one new byte. */
-const vainTriesMax = 5
+/** The limit for consecutive attempts that make no progress. */
+const stalledAttemptsMax = 5
 const retryMs = 1000
 
-/** @throws ImageError when the registry refuses; NetworkError, DeadlineExceeded when it stays silent */
+/** @throws ImageError on an HTTP error; NetworkError; DeadlineExceeded if the download stalls */
 export async function downloadLayer(download: LayerDownload): Promise<void> {
   const { clock, files, path, sizeBytes, signal } = download
   const saved = () => files.stat(path)?.sizeBytes ?? 0
-  for (let vainTries = 0; ; ) {
+  for (let stalledAttempts = 0; ; ) {
     const before = saved()
     if (sizeBytes > 0 && before === sizeBytes) return
     if (sizeBytes > 0 && before > sizeBytes) files.remove(path)
@@ -44,20 +44,20 @@ export async function downloadLayer(download: LayerDownload): Promise<void> {
       failure = error
     }
     if (saved() >= sizeBytes) continue
-    vainTries = saved() > before ? 0 : vainTries + 1
-    if (vainTries >= vainTriesMax)
-      throw failure ?? new Error(`the registry sends ${saved()} bytes of a layer of ${sizeBytes}`)
-    await sleep(clock, retryMs * (vainTries + 1), signal)
+    stalledAttempts = saved() > before ? 0 : stalledAttempts + 1
+    if (stalledAttempts >= stalledAttemptsMax)
+      throw failure ?? new Error(`the registry sent only ${saved()} of a layer's ${sizeBytes} bytes`)
+    await sleep(clock, retryMs * (stalledAttempts + 1), signal)
   }
 }
 
-/** One request, until its end or until nothing has come for too long. */
+/** Runs one request until it completes or stalls. */
 async function transfer(download: LayerDownload, position: number): Promise<void> {
   const { clock, files, path } = download
-  const silence = new AbortController()
-  const silent = () =>
-    silence.abort(new DeadlineExceeded('waiting for the next bytes of a layer', silenceMaxMs))
-  let timer = clock.setTimer(silenceMaxMs, silent)
+  const stall = new AbortController()
+  const onStall = () =>
+    stall.abort(new DeadlineExceeded('waiting for the next bytes of a layer', progressTimeoutMs))
+  let timer = clock.setTimer(progressTimeoutMs, onStall)
   const receive = async (signal: AbortSignal): Promise<void> => {
     const response = await download.get(position, signal)
     if (position > 0 && response.status !== 206) files.remove(path)
@@ -71,7 +71,7 @@ async function transfer(download: LayerDownload, position: number): Promise<void
     try {
       for (let chunk = await response.body.read(); chunk !== undefined; chunk = await response.body.read()) {
         timer.cancel()
-        timer = clock.setTimer(silenceMaxMs, silent)
+        timer = clock.setTimer(progressTimeoutMs, onStall)
         pending.push(chunk)
         pendingBytes += chunk.length
         if (pendingBytes >= appendBytes) flush()
@@ -81,7 +81,7 @@ async function transfer(download: LayerDownload, position: number): Promise<void
     }
   }
   try {
-    await withAnySignal([download.signal, silence.signal], receive)
+    await withAnySignal([download.signal, stall.signal], receive)
   } finally {
     timer.cancel()
   }

@@ -1,7 +1,7 @@
 /**
- * Unpacked layers. GNU tar does the unpacking (hard links, owners, capabilities, every compression);
- * deletions are then turned from the archive's `.wh.` files into what overlayfs understands: a 0/0
- * character device, and an attribute on directories whose lower content is hidden.
+ * Unpacks layers with GNU tar, which handles hard links, ownership, file capabilities and compression. OCI
+ * whiteouts (`.wh.` files) are then converted to overlayfs's form: a 0/0 character device for a deleted file,
+ * and an xattr for an opaque directory.
  *
  * Source: OCI image-spec layer.md "Whiteouts"; kernel Documentation/filesystems/overlayfs.rst.
  */
@@ -12,10 +12,7 @@ import { impliedBy } from './implied-directories.ts'
 
 const unpackTimeoutMs = 600_000
 
-/**
- * Unpacks `archive` into `directory`, which must be empty. Gives the directories that it implies without
- * naming them.
- */
+/** Unpacks `archive` into the empty `directory`, and returns the archive's implied directories. */
 export async function unpackLayer(
   platform: { readonly processes: Processes; readonly files: Files },
   options: {
@@ -26,31 +23,76 @@ export async function unpackLayer(
 ): Promise<readonly string[]> {
   const { archive, directory, signal } = options
   const names = `${directory}.names`
-  await platform.processes.run({
-    command: 'tar',
-    args: [
-      '--extract',
-      '--file',
-      archive,
-      '--directory',
-      directory,
-      '--numeric-owner',
-      '--same-owner',
-      '--same-permissions',
-      '--delay-directory-restore',
-      '--xattrs',
-      '--xattrs-include=security.capability',
-      '--verbose',
-      '--quoting-style=literal',
-      `--index-file=${names}`,
-    ],
-    timeoutMs: unpackTimeoutMs,
-    signal,
-  })
+  const extract = (path: string): Promise<unknown> =>
+    platform.processes.run({
+      command: 'tar',
+      args: [
+        '--extract',
+        '--file',
+        path,
+        '--directory',
+        directory,
+        '--numeric-owner',
+        '--same-owner',
+        '--same-permissions',
+        '--delay-directory-restore',
+        '--xattrs',
+        '--xattrs-include=security.capability',
+        '--verbose',
+        '--quoting-style=literal',
+        `--index-file=${names}`,
+      ],
+      timeoutMs: unpackTimeoutMs,
+      signal,
+    })
+  try {
+    await extract(archive)
+  } catch (error) {
+    if (signal?.aborted) throw error
+    // Some image builders omit the padding after the last file. Go's tar reader accepts that; GNU tar does not.
+    const padded = `${directory}.tar`
+    try {
+      await writePadded(platform, { archive, padded, signal })
+      platform.files.remove(directory)
+      platform.files.makeDirectory(directory)
+      await extract(padded)
+    } finally {
+      platform.files.remove(padded)
+    }
+  }
   const implied = impliedBy(platform.files.readText(names).split('\n'))
   platform.files.remove(names)
   await convertWhiteouts(platform, directory)
   return implied
+}
+
+const zstdMagic = [0x28, 0xb5, 0x2f, 0xfd] as const
+
+/** Decompresses an archive and pads it to a whole tar block. */
+async function writePadded(
+  { files, processes }: { readonly processes: Processes; readonly files: Files },
+  options: { readonly archive: string; readonly padded: string; readonly signal: AbortSignal | undefined },
+): Promise<void> {
+  const { archive, padded, signal } = options
+  const head = files.readBytes(archive, { position: 0, length: zstdMagic.length })
+  // With --force, gzip passes uncompressed input through.
+  const program = zstdMagic.every((byte, index) => head[index] === byte) ? 'zstd' : 'gzip'
+  const args = [
+    '-c',
+    '"$0" --decompress --force <"$1" >"$2" && truncate -s %512 "$2"',
+    program,
+    archive,
+    padded,
+  ]
+  const { code, stderr } = await processes.run({
+    command: 'sh',
+    args,
+    timeoutMs: unpackTimeoutMs,
+    allowFailure: true,
+    signal,
+  })
+  if (code === 127) throw new Error(`a layer is compressed with ${program}: install ${program} on the node`)
+  if (code !== 0) throw new Error(`failed to decompress a layer: ${stderr.trim()}`)
 }
 
 const prefix = '.wh.'
@@ -111,7 +153,7 @@ async function convertWhiteouts(
   })
 }
 
-/** One array of all bytes. */
+/** Concatenates byte arrays. */
 export function joined(chunks: readonly Uint8Array[]): Uint8Array {
   const bytes = new Uint8Array(chunks.reduce((sum, chunk) => sum + chunk.length, 0))
   let at = 0

@@ -1,6 +1,6 @@
 /**
- * Image names. Pure. `nginx` is `docker.io/library/nginx:latest`, as everywhere.
- * Source: distribution/reference (grammar and normalisation).
+ * Parses and normalizes image references: `nginx` means `docker.io/library/nginx:latest`. Pure.
+ * Source: distribution/reference.
  */
 import { ImageError } from './image-service.ts'
 

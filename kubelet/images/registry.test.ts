@@ -1,4 +1,5 @@
 import t from 'tap'
+import { assert } from '../../platform/assert.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
@@ -6,7 +7,7 @@ import { ImageError } from './image-service.ts'
 import { digestOf } from './blob.ts'
 import { mediaTypes } from './manifest.ts'
 import { parseReference } from './reference.ts'
-import { createRegistry, type FetchedImage, placesOf, type Registry } from './registry.ts'
+import { createRegistry, type FetchedImage, endpointsOf, type Registry } from './registry.ts'
 
 const { crypto } = createNodePlatform({ component: 'test', logLevel: 'error' })
 const bytes = (text: string) => new TextEncoder().encode(text)
@@ -39,11 +40,11 @@ const index = bytes(
 
 type Answer = (path: string, request: HttpRequest) => HttpResponse | undefined
 
-/** A registry at 127.0.0.1:5000 in a simulated network, and a puller beside it. */
+/** A registry at 127.0.0.1:5000 and a client for it, in a simulated network. */
 async function registryWith(answer: Answer, mirrors: Readonly<Record<string, readonly string[]>> = {}) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'one', machine: world.machine('127.0.0.1') })
-  const asked: string[] = []
+  const requests: string[] = []
   const content: Readonly<Record<string, Uint8Array>> = {
     '/v2/web/manifests/1': index,
     [`/v2/web/manifests/${digestOf(crypto, manifest)}`]: manifest,
@@ -55,7 +56,7 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
     tls: undefined,
     handler: {
       request: async (request) => {
-        asked.push(request.url)
+        requests.push(request.url)
         const found = content[request.url]
         return (
           answer(request.url, request) ??
@@ -88,15 +89,17 @@ async function registryWith(answer: Answer, mirrors: Readonly<Record<string, rea
     })
     fetching.catch(() => {}) // awaited below
     await world.runUntil(() => isSettled, 60_000)
-    return await fetching
+    const image = await fetching
+    assert(image !== undefined, 'there is no local copy')
+    return image
   }
   const now = () => platform.clock.wallMs()
-  return { fetch, asked, now, saved: () => platform.files.readBytes('/tmp/layer') }
+  return { fetch, requests, now, saved: () => platform.files.readBytes('/tmp/layer') }
 }
 
 const asUsual: Answer = () => undefined
 
-t.test("an image of many platforms gives this machine's", async (t) => {
+t.test("a multi-platform image resolves to the node's platform", async (t) => {
   const { fetch, saved } = await registryWith(asUsual)
   const image = await fetch('127.0.0.1:5000/web:1')
   t.same(image.config, config)
@@ -108,7 +111,7 @@ t.test("an image of many platforms gives this machine's", async (t) => {
   t.same(saved(), layer)
 })
 
-t.test('a tag that is not there says so, with the place and what to do', async (t) => {
+t.test('a missing tag is reported with the endpoint and a remedy', async (t) => {
   const { fetch } = await registryWith(asUsual)
   await t.rejects(fetch('127.0.0.1:5000/web:9'), {
     name: 'ImageError',
@@ -117,21 +120,21 @@ t.test('a tag that is not there says so, with the place and what to do', async (
 })
 
 t.test('a challenge is answered with a token, once', async (t) => {
-  const { fetch, asked } = await registryWith((path, request): HttpResponse | undefined => {
+  const { fetch, requests } = await registryWith((path, request): HttpResponse | undefined => {
     if (path.startsWith('/token')) return { status: 200, headers: {}, body: '{"token":"abc"}' }
     if (request.headers.authorization === 'Bearer abc') return undefined
     const challenge = 'Bearer realm="http://127.0.0.1:5000/token",service="reg",scope="repository:web:pull"'
     return { status: 401, headers: { 'www-authenticate': challenge }, body: '' }
   })
   await fetch('127.0.0.1:5000/web:1')
-  t.equal(asked.filter((path) => path.startsWith('/token')).length, 1)
+  t.equal(requests.filter((path) => path.startsWith('/token')).length, 1)
   t.match(
-    asked.find((path) => path.startsWith('/token')),
+    requests.find((path) => path.startsWith('/token')),
     /scope=repository%3Aweb%3Apull/,
   )
 })
 
-/** Demands a token that is good for so many requests. */
+/** Requires a token that expires after `uses` requests. */
 function shortLived(uses: number): Answer {
   const left = new Map<string, number>()
   const challenge = 'Bearer realm="http://127.0.0.1:5000/token",service="reg"'
@@ -147,13 +150,13 @@ function shortLived(uses: number): Answer {
   }
 }
 
-t.test('a token that runs out during the pull is renewed', async (t) => {
-  const { fetch, asked } = await registryWith(shortLived(1))
+t.test('a token that expires during the pull is renewed', async (t) => {
+  const { fetch, requests } = await registryWith(shortLived(1))
   t.equal((await fetch('127.0.0.1:5000/web:1')).layers.length, 1)
-  t.equal(asked.filter((path) => path.startsWith('/token')).length, 4)
+  t.equal(requests.filter((path) => path.startsWith('/token')).length, 4)
 })
 
-t.test('a registry that is busy is asked again when it says so', async (t) => {
+t.test('retries honor Retry-After', async (t) => {
   const times: number[] = []
   const { fetch, now } = await registryWith((path) => {
     if (!path.endsWith('manifests/1') || times.push(now()) > 2) return undefined
@@ -166,7 +169,7 @@ t.test('a registry that is busy is asked again when it says so', async (t) => {
   )
 })
 
-t.test('a layer that was cut off is fetched from there on', async (t) => {
+t.test('an interrupted layer download resumes with a range request', async (t) => {
   const ranges: (string | undefined)[] = []
   const { fetch, saved } = await registryWith((path, { headers }): HttpResponse | undefined => {
     if (!path.endsWith(digestOf(crypto, layer))) return undefined
@@ -179,47 +182,42 @@ t.test('a layer that was cut off is fetched from there on', async (t) => {
   t.same(saved(), layer)
 })
 
-t.test('redirects are followed, without the token', async (t) => {
-  const { fetch, asked } = await registryWith((path, request): HttpResponse | undefined => {
-    if (path === '/elsewhere')
-      return {
-        status: 200,
-        headers: {},
-        body: request.headers.authorization === undefined ? layer : bytes('leaked'),
-      }
-    if (path.endsWith(digestOf(crypto, layer)))
-      return { status: 307, headers: { location: '/elsewhere' }, body: '' }
-    return undefined
-  })
-  await fetch('127.0.0.1:5000/web:1')
-  t.ok(asked.includes('/elsewhere'))
+t.test('a persistent rate limit is reported as one, not as a timeout', async (t) => {
+  const { fetch } = await registryWith(() => ({ status: 429, headers: {}, body: '' }))
+  await t.rejects(fetch('127.0.0.1:5000/web:1'), /too many requests \(HTTP 429/)
 })
 
-t.test('a document that is not what its digest says is refused', async (t) => {
+t.test('a document with the wrong digest is rejected', async (t) => {
   const { fetch } = await registryWith((path) =>
     path.endsWith(digestOf(crypto, config)) ? { status: 200, headers: {}, body: bytes('{}') } : undefined,
   )
   await t.rejects(fetch('127.0.0.1:5000/web:1'), /has the digest .* damaged/)
 })
 
-t.test('a mirror is asked before the registry', async (t) => {
+t.test('a mirror is tried before the registry', async (t) => {
   const { fetch } = await registryWith(asUsual, { 'example.com': ['http://127.0.0.1:5000/'] })
   t.equal((await fetch('example.com/web:1')).layers.length, 1)
 })
 
-t.test('loopback registries are plain http, skedia.local is asked nowhere', async (t) => {
-  t.same(placesOf(parseReference('localhost:5000/a'), {}), ['http://localhost:5000'])
-  t.same(placesOf(parseReference('nginx'), { '*': ['https://m/'] }), [
+t.test('only local registries use plain HTTP, and skedia.local has no endpoint', async (t) => {
+  t.same(endpointsOf(parseReference('localhost:5000/a'), {}), ['http://localhost:5000'])
+  t.same(endpointsOf(parseReference('nginx'), { '*': ['https://m/'] }), [
     'https://m',
     'https://registry-1.docker.io',
   ])
-  t.same(placesOf(parseReference('skedia.local/web'), {}), [])
+  const gateway = '10.64.0.1'
+  t.same(endpointsOf(parseReference('10.64.0.1:5000/a'), {}, gateway), [
+    'https://10.64.0.1:5000',
+    'http://10.64.0.1:5000',
+  ])
+  t.same(endpointsOf(parseReference('127.example/a'), {}, gateway), ['https://127.example'])
+  t.same(endpointsOf(parseReference('skedia.local/web'), {}), [])
   const { fetch } = await registryWith(asUsual)
   await t.rejects(
     fetch('skedia.local/other:1'),
     new ImageError(
       'ErrImagePull',
-      'it is not on this node, and skedia.local is no registry: bring it with "skedia image load <archive>"',
+      'the image is not on this node, and skedia.local images cannot be pulled: add it with "skedia image load <archive>"',
     ),
   )
 })

@@ -1,8 +1,8 @@
 /**
- * The pulling half of the OCI distribution protocol: manifests, lists of them, blobs, mirrors, tokens.
+ * A pull client for the OCI distribution protocol.
  *
- * A registry is asked over https, a loopback one over http. Mirrors of a registry are tried first, in
- * order; the error of the last one asked is told, with every place that was tried.
+ * Mirrors are tried in order, then the registry itself; the error lists every endpoint's failure. Registries
+ * use HTTPS, except on loopback and, as a fallback, at the host gateway.
  * Source: OCI distribution-spec "Pull"; Docker token authentication.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -16,6 +16,7 @@ import { digestOf, type LayerArchive } from './blob.ts'
 import { downloadLayer } from './layer-download.ts'
 import { joined } from './layers.ts'
 import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './manifest.ts'
+import { type Environment, isLoopback, proxyFor } from './proxy-rules.ts'
 import type { ImageReference } from './reference.ts'
 
 export interface RegistryOptions {
@@ -23,12 +24,16 @@ export interface RegistryOptions {
   readonly crypto: Crypto
   readonly files: Files
   readonly network: Network
-  /** `amd64`, as images name it. */
+  /** The OCI name, such as `amd64`. */
   readonly architecture: string
-  /** Registry → places to ask instead, `https://mirror.example[:port]`; `*` stands for every registry. */
+  /** Mirror URLs by registry. `*` matches every registry. */
   readonly mirrors: Readonly<Record<string, readonly string[]>>
-  /** PEM of authorities that are trusted beside the machine's. */
+  /** PEM CA certificates to trust in addition to the system's. */
   readonly certificateAuthority: string | undefined
+  /** The source of the proxy variables, SSL_CERT_FILE and NODE_EXTRA_CA_CERTS. */
+  readonly environment?: Environment | undefined
+  /** The host's address as seen from the node. Like loopback, it is never proxied and may use plain HTTP. */
+  readonly hostGateway?: string | undefined
 }
 
 export interface FetchedImage {
@@ -40,17 +45,19 @@ export interface FetchedImage {
 export interface FetchOptions {
   readonly credentials?: RegistryCredentials | undefined
   readonly signal: AbortSignal
+  /** The manifest digests of the local copy of the image. */
+  readonly localDigests?: readonly string[] | undefined
   readonly hasLayer: (digest: string) => boolean
-  /** Where a layer's archive is kept until it is unpacked; what is there already is not fetched again. */
+  /** The download path of a layer. Bytes that are already there are not fetched again. */
   readonly archivePath: (digest: string) => string
 }
 
 export interface Registry {
-  /** @throws ImageError, NetworkError */
-  fetch(reference: ImageReference, options: FetchOptions): Promise<FetchedImage>
+  /** Returns undefined if the local copy is up to date. @throws ImageError */
+  fetch(reference: ImageReference, options: FetchOptions): Promise<FetchedImage | undefined>
 }
 
-/** Names of images that only ever come by `skedia image load` or at set-up. */
+/** The pseudo-registry of images that are built in or added by `skedia image load`. */
 export const localRegistry = 'skedia.local'
 const documentBytesMax = 4 * 1024 * 1024
 const requestTimeoutMs = 30_000
@@ -60,21 +67,46 @@ const busyTriesMax = 6
 const busyWaitMs = 1000
 const busyWaitMaxMs = 60_000
 
-const machineAuthorities = '/etc/ssl/certs/ca-certificates.crt'
+/** Keeps retries within `requestTimeoutMs`, so that the error is the registry's and not a timeout. */
+const documentRetryBudgetMs = 20_000
+const manifestTypes = [
+  mediaTypes.ociManifest,
+  mediaTypes.ociIndex,
+  mediaTypes.dockerManifest,
+  mediaTypes.dockerList,
+].join(', ')
 
-/** A puller. Opens no connection before `fetch`. */
+/** Debian, Fedora (two generations), openSUSE and Alpine. */
+const systemCaBundles = [
+  '/etc/ssl/certs/ca-certificates.crt',
+  '/etc/pki/ca-trust/extracted/pem/tls-ca-bundle.pem',
+  '/etc/pki/tls/certs/ca-bundle.crt',
+  '/etc/ssl/ca-bundle.pem',
+  '/etc/ssl/cert.pem',
+] as const
+
+interface RegistryRequest {
+  readonly method?: 'GET' | 'HEAD'
+  readonly accept: string
+  /** The start of a byte range. */
+  readonly position?: number
+  readonly retryBudgetMs?: number
+  readonly signal: AbortSignal
+}
+
+/** Connections are opened only by `fetch`. */
 export function createRegistry(options: RegistryOptions): Registry {
   return {
     fetch: async (reference, fetchOptions) => {
-      const places = placesOf(reference, options.mirrors)
+      const endpoints = endpointsOf(reference, options.mirrors, options.hostGateway)
       const failures: string[] = []
-      for (const place of places) {
-        const session = new Session(options, place, reference, fetchOptions)
+      for (const endpoint of endpoints) {
+        const session = new Session(options, endpoint, reference, fetchOptions)
         try {
           return await session.fetch()
         } catch (error) {
           if (fetchOptions.signal.aborted) throw error
-          failures.push(`${place}: ${messageOf(error)}`)
+          failures.push(`${endpoint}: ${messageOf(error)}`)
           if (error instanceof ImageError && error.reason !== 'ErrImagePull') throw error
         } finally {
           session.close()
@@ -87,54 +119,73 @@ export function createRegistry(options: RegistryOptions): Registry {
 
 function failureText(reference: ImageReference, failures: readonly string[]): string {
   if (reference.registry === localRegistry && failures.length === 0) {
-    return `it is not on this node, and ${localRegistry} is no registry: bring it with "skedia image load <archive>"`
+    return `the image is not on this node, and ${localRegistry} images cannot be pulled: add it with "skedia image load <archive>"`
   }
-  return `${failures.join('; ')}; check the name, bring it with "skedia image load <archive>" or "skedia image import <name>", or name a mirror`
+  return `${failures.join('; ')}; check the name, add the image with "skedia image load <archive>" or "skedia image import <name>", or set --registry-mirror`
 }
 
-/** Base addresses to ask, the registry itself last. */
-export function placesOf(reference: ImageReference, mirrors: RegistryOptions['mirrors']): readonly string[] {
+/** The base URLs to try: mirrors first, then the registry. */
+export function endpointsOf(
+  reference: ImageReference,
+  mirrors: RegistryOptions['mirrors'],
+  hostGateway?: string,
+): readonly string[] {
   const { registry } = reference
-  const asked = [...(mirrors[registry] ?? []), ...(mirrors['*'] ?? [])]
-  const tried = asked.map((place) => place.replace(/\/$/, ''))
+  const configured = [...(mirrors[registry] ?? []), ...(mirrors['*'] ?? [])]
+  const tried = configured.map((endpoint) => endpoint.replace(/\/$/, ''))
   if (registry === localRegistry) return tried
   if (registry === 'docker.io') return [...tried, 'https://registry-1.docker.io']
-  return [...tried, `${isLoopback(registry) ? 'http' : 'https'}://${registry}`]
+  const hostname = registry.replace(/:\d+$/, '')
+  if (hostname === hostGateway) return [...tried, `https://${registry}`, `http://${registry}`]
+  return [...tried, `${isLoopback(hostname) ? 'http' : 'https'}://${registry}`]
 }
 
-function isLoopback(registry: string): boolean {
-  const host = registry.replace(/:\d+$/, '')
-  return host === 'localhost' || host.endsWith('.localhost') || host.startsWith('127.') || host === '[::1]'
+function createClient(options: RegistryOptions): HttpClient {
+  const { files, network, environment = {}, hostGateway } = options
+  const exists = (path: string | undefined): path is string => path !== undefined && files.exists(path)
+  const paths = [
+    systemCaBundles.find(exists),
+    environment['SSL_CERT_FILE'],
+    environment['NODE_EXTRA_CA_CERTS'],
+  ]
+  const bundles = [
+    options.certificateAuthority ?? '',
+    ...paths.filter(exists).map((path) => files.readText(path)),
+  ]
+  const certificateAuthority = bundles.join('\n').trim()
+  return network.httpClient({
+    tls: certificateAuthority === '' ? undefined : { certificateAuthority },
+    connectTimeoutMs: 10_000,
+    proxyFor: (url) => (url.hostname === hostGateway ? undefined : proxyFor(environment, url)),
+  })
 }
 
-/** One image from one place. */
+/** Pulls one image from one endpoint. */
 class Session {
   readonly #options: RegistryOptions
-  readonly #place: string
+  readonly #endpoint: string
   readonly #reference: ImageReference
   readonly #fetch: FetchOptions
   readonly #client: HttpClient
-  #authorization: string | undefined
+  /** Authorization headers by origin. */
+  readonly #authorizations = new Map<string, string>()
 
-  constructor(options: RegistryOptions, place: string, reference: ImageReference, fetch: FetchOptions) {
+  constructor(options: RegistryOptions, endpoint: string, reference: ImageReference, fetch: FetchOptions) {
     this.#options = options
-    this.#place = place
+    this.#endpoint = endpoint
     this.#reference = reference
     this.#fetch = fetch
-    const usual = options.files.exists(machineAuthorities)
-      ? options.files.readText(machineAuthorities)
-      : undefined
-    const authorities = [options.certificateAuthority, usual].filter((text) => text !== undefined)
-    const tls = authorities.length === 0 ? undefined : { certificateAuthority: authorities.join('\n') }
-    this.#client = options.network.httpClient({ tls, connectTimeoutMs: 10_000 })
+    this.#client = createClient(options)
   }
 
   close(): void {
     this.#client.close()
   }
 
-  async fetch(): Promise<FetchedImage> {
-    let { bytes, digest } = await this.#manifest(this.#reference.digest ?? this.#reference.tag ?? 'latest')
+  async fetch(): Promise<FetchedImage | undefined> {
+    const tagOrDigest = this.#reference.digest ?? this.#reference.tag ?? 'latest'
+    if (await this.#isUpToDate(tagOrDigest)) return undefined
+    const { bytes, digest } = await this.#manifest(tagOrDigest)
     let manifest = parseManifest(bytes)
     if (manifest.kind === 'index') {
       const { architecture } = this.#options
@@ -148,10 +199,7 @@ class Session {
           `no match for platform linux/${architecture} in manifest: it has ${found}`,
         )
       }
-      const listDigest = digest
-      ;({ bytes } = await this.#manifest(entry.digest))
-      digest = listDigest
-      manifest = parseManifest(bytes)
+      manifest = parseManifest((await this.#manifest(entry.digest)).bytes)
     }
     if (manifest.kind === 'index')
       throw new ImageError('ErrImagePull', 'an image index inside an image index is not supported')
@@ -159,43 +207,57 @@ class Session {
     return { manifestDigest: digest, config, layers: await this.#layers(manifest.layers) }
   }
 
+  /** Uses HEAD, which does not count against Docker Hub's pull limit. */
+  async #isUpToDate(tagOrDigest: string): Promise<boolean> {
+    const { localDigests = [] } = this.#fetch
+    if (localDigests.length === 0) return false
+    const path = `manifests/${tagOrDigest}`
+    try {
+      return await this.#withDeadline(`HEAD ${path}`, async (signal) => {
+        const response = await this.#request(path, {
+          method: 'HEAD',
+          accept: manifestTypes,
+          retryBudgetMs: 0,
+          signal,
+        })
+        response.body.cancel()
+        return localDigests.includes(response.headers['docker-content-digest'] ?? '')
+      })
+    } catch (error) {
+      // Some registries reject HEAD, and only the GET that follows has an error message in its body.
+      if (error instanceof ImageError) return false
+      throw error
+    }
+  }
+
+  #withDeadline<T>(attempted: string, work: (signal: AbortSignal) => Promise<T>): Promise<T> {
+    const { clock } = this.#options
+    return withDeadline({ clock, timeoutMs: requestTimeoutMs, attempted, parent: this.#fetch.signal }, work)
+  }
+
   async #manifest(tagOrDigest: string): Promise<{ bytes: Uint8Array; digest: string }> {
-    const accept = [
-      mediaTypes.ociManifest,
-      mediaTypes.ociIndex,
-      mediaTypes.dockerManifest,
-      mediaTypes.dockerList,
-    ].join(', ')
     const expected = tagOrDigest.startsWith('sha256:') ? tagOrDigest : undefined
-    const bytes = await this.#document(`manifests/${tagOrDigest}`, expected, accept)
+    const bytes = await this.#document(`manifests/${tagOrDigest}`, expected, manifestTypes)
     return { bytes, digest: digestOf(this.#options.crypto, bytes) }
   }
 
-  /** A small document, checked against its digest where one is expected. */
+  /** Fetches a manifest or config, and verifies it if its digest is known. */
   async #document(path: string, expected: string | undefined, accept = '*/*'): Promise<Uint8Array> {
-    return await withDeadline(
-      {
-        clock: this.#options.clock,
-        timeoutMs: requestTimeoutMs,
-        attempted: `GET ${path} of ${this.#place}`,
-        parent: this.#fetch.signal,
-      },
-      async (signal) => {
-        const response = await this.#get(path, accept, signal)
-        const bytes = await readAll(response, documentBytesMax)
-        const found = digestOf(this.#options.crypto, bytes)
-        if (expected !== undefined && found !== expected) {
-          throw new ImageError(
-            'ErrImagePull',
-            `${path} has the digest ${found}: the registry or what lies between has damaged it`,
-          )
-        }
-        return bytes
-      },
-    )
+    return await this.#withDeadline(`GET ${path}`, async (signal) => {
+      const response = await this.#request(path, { accept, retryBudgetMs: documentRetryBudgetMs, signal })
+      const bytes = await readAll(response, documentBytesMax)
+      const found = digestOf(this.#options.crypto, bytes)
+      if (expected !== undefined && found !== expected) {
+        throw new ImageError(
+          'ErrImagePull',
+          `${path} has the digest ${found}: it was damaged in the registry or in transit`,
+        )
+      }
+      return bytes
+    })
   }
 
-  /** A few at a time, each digest once. */
+  /** Downloads each missing layer once, with limited concurrency. */
   async #layers(wanted: readonly Descriptor[]): Promise<readonly LayerArchive[]> {
     const missing = [...new Map(wanted.map((layer) => [layer.digest, layer])).values()].filter(
       (layer) => !this.#fetch.hasLayer(layer.digest),
@@ -220,31 +282,34 @@ class Session {
       path: this.#fetch.archivePath(digest),
       sizeBytes: size,
       signal: this.#fetch.signal,
-      get: (position, signal) => this.#get(`blobs/${digest}`, '*/*', signal, position),
+      get: (position, signal) => this.#request(`blobs/${digest}`, { accept: '*/*', position, signal }),
     })
   }
 
   /**
-   * Follows redirects (without the token: it is the registry's alone), answers a challenge, also when a token
-   * has run out on the way, and waits where the registry is busy. The answer's status is 200 or, for the
-   * bytes from `position` on, 206.
+   * Follows redirects, answers authentication challenges and retries transient errors. A token is sent only
+   * to the origin that requested it. The response is 200, or 206 for a range.
    */
-  async #get(path: string, accept: string, signal: AbortSignal, position = 0): Promise<HttpClientResponse> {
-    const mirrored = this.#place.endsWith('/v2') ? this.#place : `${this.#place}/v2`
+  async #request(path: string, request: RegistryRequest): Promise<HttpClientResponse> {
+    const { method = 'GET', accept, position = 0, retryBudgetMs = Number.POSITIVE_INFINITY, signal } = request
+    const { clock } = this.#options
+    const retryUntilMs = clock.monotonicMs() + retryBudgetMs
+    const mirrored = this.#endpoint.endsWith('/v2') ? this.#endpoint : `${this.#endpoint}/v2`
     const start = `${mirrored}/${this.#reference.repository}/${path}`
     let url = start
-    let hasNewToken = false
+    const challenged = new Set<string>()
     let redirects = 0
     for (let busyTries = 0; ; ) {
-      const isOwn = url === start
+      const { origin } = new URL(url)
+      const authorization = this.#authorizations.get(origin)
       const response = await this.#client.request({
-        method: 'GET',
+        method,
         url,
         headers: {
           accept,
           'user-agent': 'skedia',
           ...(position > 0 ? { range: `bytes=${position}-` } : {}),
-          ...(isOwn && this.#authorization !== undefined ? { authorization: this.#authorization } : {}),
+          ...(authorization === undefined ? {} : { authorization }),
         },
         signal,
       })
@@ -252,34 +317,48 @@ class Session {
       if (status === 200 || (status === 206 && position > 0)) return response
       const body = new TextDecoder().decode(await readAll(response, 65_536))
       const challenge = headers['www-authenticate']
+      const waitMs = this.#waitMs(headers['retry-after'], busyTries)
+      const canRetry = busyTries < busyTriesMax && clock.monotonicMs() + waitMs < retryUntilMs
       if (status >= 300 && status < 400 && headers.location !== undefined && redirects < redirectsMax) {
         redirects += 1
         url = new URL(headers.location, url).toString()
-      } else if (status === 401 && challenge !== undefined && isOwn && !hasNewToken) {
-        hasNewToken = true
-        this.#authorization = await this.#authorize(challenge, signal)
-      } else if (isPassing(status) && busyTries < busyTriesMax) {
-        await sleep(this.#options.clock, this.#waitMs(headers['retry-after'], busyTries), signal)
+      } else if (status === 401 && challenge !== undefined && !challenged.has(origin)) {
+        challenged.add(origin)
+        // The pod's credentials are for this registry, not for a host that it redirects to.
+        const credentials = origin === new URL(start).origin ? this.#fetch.credentials : undefined
+        this.#authorizations.set(origin, await this.#authorize(challenge, credentials, signal))
+      } else if (isTransient(status) && canRetry) {
+        await sleep(clock, waitMs, signal)
+        redirects = 0
         busyTries += 1
         url = start
       } else throw new ImageError('ErrImagePull', statusText(status, path, body))
     }
   }
 
-  /** What the registry asks for, in seconds or as a date, else longer each time. */
+  /** Uses Retry-After (seconds or a date) if present, and exponential backoff otherwise. */
   #waitMs(header: string | undefined, tries: number): number {
     const nowMs = this.#options.clock.wallMs()
     const seconds = Number(header || Number.NaN)
-    const askedMs = Number.isNaN(seconds) ? Date.parse(header ?? '') - nowMs : seconds * 1000
-    return Math.min(busyWaitMaxMs, Number.isNaN(askedMs) ? busyWaitMs * 2 ** tries : Math.max(0, askedMs))
+    const retryAfterMs = Number.isNaN(seconds) ? Date.parse(header ?? '') - nowMs : seconds * 1000
+    return Math.min(
+      busyWaitMaxMs,
+      Number.isNaN(retryAfterMs) ? busyWaitMs * 2 ** tries : Math.max(0, retryAfterMs),
+    )
   }
 
-  async #authorize(challenge: string, signal: AbortSignal): Promise<string> {
-    const { credentials } = this.#fetch
+  async #authorize(
+    challenge: string,
+    credentials: RegistryCredentials | undefined,
+    signal: AbortSignal,
+  ): Promise<string> {
     const basic = credentials && `Basic ${btoa(`${credentials.username}:${credentials.password}`)}`
     if (/^basic/i.test(challenge)) {
       if (basic === undefined)
-        throw new ImageError('ErrImagePull', 'the registry asks for a login: name one in imagePullSecrets')
+        throw new ImageError(
+          'ErrImagePull',
+          'the registry requires authentication: add credentials to imagePullSecrets',
+        )
       return basic
     }
     const parameters = new Map(
@@ -287,7 +366,10 @@ class Session {
     )
     const realm = parameters.get('realm')
     if (realm === undefined)
-      throw new ImageError('ErrImagePull', `the registry's challenge names no realm: ${challenge}`)
+      throw new ImageError(
+        'ErrImagePull',
+        `the registry's authentication challenge has no realm: ${challenge}`,
+      )
     const url = new URL(realm)
     url.searchParams.set('service', parameters.get('service') ?? '')
     url.searchParams.set('scope', parameters.get('scope') ?? `repository:${this.#reference.repository}:pull`)
@@ -302,15 +384,14 @@ class Session {
     if (response.status !== 200 || token === undefined) {
       throw new ImageError(
         'ErrImagePull',
-        `the token service ${realm} answered ${response.status}: pull access denied, repository does not exist or may require authorization`,
+        `the token service ${realm} returned ${response.status}: pull access denied, repository does not exist or may require authorization`,
       )
     }
     return `Bearer ${token}`
   }
 }
 
-/** Whether asking again later may help. */
-function isPassing(status: number): boolean {
+function isTransient(status: number): boolean {
   return status === 408 || status === 429 || status === 502 || status === 503 || status === 504
 }
 
@@ -330,7 +411,7 @@ async function readAll(response: HttpClientResponse, sizeMax: number): Promise<U
     sizeBytes += chunk.length
     if (sizeBytes > sizeMax) {
       response.body.cancel()
-      throw new ImageError('ErrImagePull', `a document of the registry is larger than ${sizeMax} bytes`)
+      throw new ImageError('ErrImagePull', `the registry's response exceeds ${sizeMax} bytes`)
     }
     chunks.push(chunk)
   }

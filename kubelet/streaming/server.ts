@@ -16,6 +16,7 @@ import type {
   PeerIdentity,
 } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
+import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'
 import type { ContainerRecord } from '../runtime/oci-runtime.ts'
 import { answerDriverCall } from '../volumes/driver-calls.ts'
@@ -160,8 +161,12 @@ class KubeletServer {
         ports: portsOf(query) ?? [],
       })
     const host = sandbox.ip || this.#context.config.address
-    const dial = (port: number, timeoutMs: number) =>
-      network.dial({ host, port, timeoutMs, signal, inside: sandbox })
+    const dial = async (port: number, timeoutMs: number): Promise<PodConnection> => {
+      // The session outlives the pod, whose IP is then unreachable or belongs to another pod.
+      const isRunning = (await runtime.list(sandbox.podUid)).some(({ state }) => state === 'running')
+      if (!isRunning || worker.sandbox?.id !== sandbox.id) throw new Error(`pod "${name}" is not running`)
+      return await network.dial({ host, port, timeoutMs, signal, inside: sandbox })
+    }
     return upgradePortForward(request, query, { dial, tasks: this.#tasks })
   }
 

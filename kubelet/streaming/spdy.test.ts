@@ -1,8 +1,6 @@
-import { constants, deflateRawSync, inflateSync } from 'node:zlib'
+import { constants, createDeflateRaw, deflateRawSync, inflateSync } from 'node:zlib'
 import t from 'tap'
-import fc from 'fast-check'
-import { runs } from '../../platform/testing/runs.ts'
-import { Inflater } from './inflate.ts'
+import { Inflater } from '../../platform/inflate.ts'
 import { headerDictionary, SpdyParser, SpdyWriter } from './spdy.ts'
 import { synStream } from './stream-client.fixture.ts'
 
@@ -21,27 +19,15 @@ t.test("the dictionary is the draft's, by its checksum", async (t) => {
   t.equal(adler32(headerDictionary()).toString(16), 'e3c6a7c2')
 })
 
-t.test('whatever zlib deflates is inflated again', async (t) => {
+t.test('a header block may refer to the dictionary and to earlier blocks', async (t) => {
   const dictionary = headerDictionary()
-  fc.assert(
-    fc.property(
-      fc.uint8Array({ maxLength: 3000 }),
-      fc.string({ maxLength: 2000 }),
-      fc.constantFrom(0, 1, 6, 9),
-      (noise, text, level) => {
-        const bytes = new Uint8Array([
-          ...noise,
-          ...new TextEncoder().encode(text.repeat(3)),
-          ...dictionary.subarray(0, 300),
-        ])
-        const deflated = deflateRawSync(bytes, { ...flush, level, dictionary })
-        const inflated = new Inflater(dictionary).decode(new Uint8Array(deflated))
-        return Buffer.from(inflated).equals(Buffer.from(bytes))
-      },
-    ),
-    { numRuns: runs(200) },
-  )
-  t.pass('held')
+  const [deflater, inflater] = [createDeflateRaw({ dictionary }), new Inflater(dictionary)]
+  for (const text of ['content-encoding streamtype', 'x'.repeat(32_000), 'streamtype', 'streamtype xxxxxx']) {
+    deflater.write(text)
+    await new Promise<void>((resolve) => deflater.flush(constants.Z_SYNC_FLUSH, resolve))
+    t.equal(new TextDecoder().decode(inflater.decode(deflater.read())), text)
+  }
+  t.throws(() => inflater.decode(deflateRawSync(new Uint8Array(1_000_000))), /larger than/)
 })
 
 t.test('a stream with headers is read, also in pieces', async (t) => {

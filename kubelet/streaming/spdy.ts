@@ -3,7 +3,7 @@
  * control (spdystream, on the other side, has none either), no priorities, no push.
  * Source: SPDY protocol draft 3.1; zlib (RFC 1950) with the draft's dictionary for header blocks.
  */
-import { Inflater } from './inflate.ts'
+import { Inflater } from '../../platform/inflate.ts'
 
 const names = [
   'options',

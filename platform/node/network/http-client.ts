@@ -6,8 +6,10 @@ import {
   request as plainRequest,
 } from 'node:http'
 import { Agent as TlsAgent, request as tlsRequest } from 'node:https'
-import type { Socket } from 'node:net'
+import { isIP, type Socket } from 'node:net'
 import { createSecureContext, type SecureContext } from 'node:tls'
+import { HttpsProxyAgent } from 'hpagent'
+import { messageOf } from '../../assert.ts'
 import {
   type HttpClient,
   type HttpClientResponse,
@@ -26,6 +28,9 @@ interface Pool {
   readonly connectTimeoutMs: number
   readonly plain: PlainAgent
   readonly secure: TlsAgent
+  readonly proxyFor: ((url: URL) => URL | undefined) | undefined
+  /** Returns the agent that tunnels through a proxy with CONNECT. */
+  readonly tunnel: (proxy: URL) => TlsAgent
 }
 
 interface Call {
@@ -60,23 +65,46 @@ function watchConnect(request: ClientRequest, timeoutMs: number, onConnected: ()
   })
 }
 
+function openRequest(pool: Pool, call: Call, url: URL, proxy: URL | undefined): ClientRequest {
+  const { method, body } = call
+  const headers = {
+    ...call.headers,
+    ...(body === undefined ? {} : { 'content-length': String(Buffer.byteLength(body)) }),
+  }
+  if (url.protocol === 'https:')
+    return tlsRequest(url, { method, headers, agent: proxy ? pool.tunnel(proxy) : pool.secure })
+  if (proxy === undefined) return plainRequest(url, { method, headers, agent: pool.plain })
+  // Proxies often allow CONNECT only to port 443, so plain HTTP uses an absolute URL (RFC 9112, 3.2.2).
+  const login = Buffer.from(decodeURIComponent(`${proxy.username}:${proxy.password}`)).toString('base64')
+  const isSecure = proxy.protocol === 'https:'
+  return (isSecure ? tlsRequest : plainRequest)(proxy.origin, {
+    method,
+    path: url.href,
+    servername: isIP(proxy.hostname) ? '' : proxy.hostname,
+    headers: {
+      ...headers,
+      host: url.host,
+      ...(proxy.username && { 'proxy-authorization': `Basic ${login}` }),
+    },
+    agent: isSecure ? pool.secure : pool.plain,
+  })
+}
+
+/** When every address of a host fails, Node reports an AggregateError with an empty message. */
+function causeOf(error: Error): string {
+  return error instanceof AggregateError ? error.errors.map(messageOf).join(', ') : error.message
+}
+
 function send(pool: Pool, call: Call): Promise<Answer> {
   const url = new URL(call.url)
-  const isSecure = url.protocol === 'https:'
+  const proxy = pool.proxyFor?.(url)
   return new Promise((resolve, reject) => {
     if (call.signal?.aborted) {
       reject(call.signal.reason as Error)
       return
     }
     let isConnected = false
-    const request = (isSecure ? tlsRequest : plainRequest)(url, {
-      method: call.method,
-      agent: isSecure ? pool.secure : pool.plain,
-      headers: {
-        ...call.headers,
-        ...(call.body === undefined ? {} : { 'content-length': String(Buffer.byteLength(call.body)) }),
-      },
-    })
+    const request = openRequest(pool, call, url, proxy)
     watchConnect(request, pool.connectTimeoutMs, () => {
       isConnected = true
     })
@@ -89,7 +117,7 @@ function send(pool: Pool, call: Call): Promise<Answer> {
         reject(
           new NetworkError({
             code: codeOf(error),
-            message: `${call.method} ${url.origin}: ${error.message}`,
+            message: `${call.method} ${url.origin}${proxy ? ` via proxy ${proxy.origin}` : ''}: ${causeOf(error)}`,
             maybeDelivered: isConnected,
             cause: error,
           }),
@@ -134,8 +162,23 @@ export function createHttpClient(options: Parameters<Network['httpClient']>[0]):
     ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),
     rejectUnauthorized: tls?.isUnverified !== true,
   }
-  const http2 = options.prefersHttp2 ? new Http2Pool(trust, options.connectTimeoutMs) : undefined
+  const http2 =
+    options.prefersHttp2 && !options.proxyFor ? new Http2Pool(trust, options.connectTimeoutMs) : undefined
+  const tunnels = new Map<string, TlsAgent>()
   const pool: Pool = {
+    proxyFor: options.proxyFor,
+    tunnel: (proxy) => {
+      const settings = {
+        ...trust,
+        proxy,
+        proxyRequestOptions: trust,
+        keepAlive: true,
+        timeout: options.connectTimeoutMs,
+      }
+      const agent = tunnels.get(proxy.href) ?? new HttpsProxyAgent(settings)
+      tunnels.set(proxy.href, agent)
+      return agent
+    },
     connectTimeoutMs: options.connectTimeoutMs,
     plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true }),
     secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust }),
@@ -166,6 +209,7 @@ export function createHttpClient(options: Parameters<Network['httpClient']>[0]):
       http2?.close()
       pool.plain.destroy()
       pool.secure.destroy()
+      for (const agent of tunnels.values()) agent.destroy()
     },
   }
 }

@@ -1,0 +1,134 @@
+/** Pulls over real sockets. The `.test` names are never resolved: the proxy serves them. Needs root to unpack. */
+import { once } from 'node:events'
+import { createServer, type RequestListener } from 'node:http'
+import { createServer as createTlsServer } from 'node:https'
+import { gzipSync } from 'node:zlib'
+import t from 'tap'
+import { pack } from 'tar-stream'
+import { assert } from '../../platform/assert.ts'
+import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
+import { createNodePlatform } from '../../platform/node/platform.ts'
+import { digestOf } from './blob.ts'
+import { type ImageStoreConfig, openImageStore } from './index.ts'
+import { packed } from './layers.ts'
+import { mediaTypes } from './manifest.ts'
+
+const platform = createNodePlatform({ component: 'test', logLevel: 'error' })
+const blobs = new Map<string, Uint8Array>()
+function addBlob(
+  mediaType: string,
+  content: Uint8Array,
+): { mediaType: string; digest: string; size: number } {
+  const digest = digestOf(platform.crypto, content)
+  blobs.set(digest, content)
+  return { mediaType, digest, size: content.length }
+}
+
+/** Publishes an image whose layer lacks the final tar padding, and returns its digest. */
+async function publish(content: string): Promise<string> {
+  const archive = pack()
+  archive.entry({ name: 'file' }, content)
+  archive.finalize()
+  const layer = addBlob(
+    mediaTypes.ociLayer,
+    gzipSync((await packed(archive)).subarray(0, 512 + content.length)),
+  )
+  const config = addBlob(
+    mediaTypes.ociConfig,
+    Buffer.from(JSON.stringify({ rootfs: { diff_ids: [layer.digest] } })),
+  )
+  return addBlob(
+    mediaTypes.ociManifest,
+    Buffer.from(JSON.stringify({ schemaVersion: 2, config, layers: [layer] })),
+  ).digest
+}
+
+let latest = await publish('one')
+const requests: string[] = []
+const serve: RequestListener = ({ method, url = '', headers: { host, authorization } }, response) => {
+  const { pathname } = new URL(url, 'http://base')
+  const digest = /sha256:.*/.exec(pathname)?.[0] ?? latest
+  requests.push(`${method} ${host}${pathname} ${authorization}`)
+  if (host === 'vanity.test') response.writeHead(307, { location: `https://registry.test${pathname}` }).end()
+  else if (pathname === '/token') response.end('{"token":"abc"}')
+  else if (host === 'registry.test' && authorization !== 'Bearer abc')
+    response.writeHead(401, { 'www-authenticate': 'Bearer realm="https://registry.test/token"' }).end()
+  else if (host === 'registry.test' && pathname.includes('/blobs/'))
+    response.writeHead(307, { location: `http://cdn.test/${digest}` }).end()
+  else response.writeHead(200, { 'docker-content-digest': digest }).end(blobs.get(digest))
+}
+
+const ca = await createCa({ commonName: 'corporate' })
+const { certificate, privateKey } = await issueCertificate(ca, {
+  commonName: 'registry',
+  dnsNames: ['registry.test', 'vanity.test'],
+  usages: ['server'],
+  days: 1,
+})
+const registry = createTlsServer({ cert: certificate, key: privateKey }, serve)
+const login = `Basic ${btoa('user:p@ss')}`
+const proxy = createServer((request, response) => {
+  if (request.headers['proxy-authorization'] === login) serve(request, response)
+  else response.writeHead(407).end()
+})
+proxy.on('connect', (request, socket) => {
+  if (request.headers['proxy-authorization'] !== login) socket.end('HTTP/1.1 407 Unauthorized\r\n\r\n')
+  else socket.write('HTTP/1.1 200 OK\r\n\r\n', () => registry.emit('connection', socket))
+})
+await once(proxy.listen(0, '127.0.0.1'), 'listening')
+t.teardown(() => void proxy.close())
+t.beforeEach(() => void requests.splice(0))
+const address = proxy.address()
+assert(typeof address === 'object' && address !== null, 'the proxy has no address')
+const proxyHost = `127.0.0.1:${address.port}`
+
+/** Returns a function that pulls an image and reads its file. */
+function puller(
+  directory: string,
+  overrides: ImageStoreConfig['environment'] = {},
+): (name: string) => Promise<string> {
+  platform.files.write(`${directory}/ca.pem`, ca.certificate)
+  const url = `http://user:p%40ss@${proxyHost}`
+  const environment = {
+    HTTPS_PROXY: url,
+    HTTP_PROXY: url,
+    NODE_EXTRA_CA_CERTS: `${directory}/ca.pem`,
+    ...overrides,
+  }
+  const store = openImageStore(platform, { directory, architecture: 'amd64', environment })
+  const options = { credentials: { username: 'u', password: 'p' }, signal: new AbortController().signal }
+  return async (name) => platform.files.readText(`${(await store.pull(name, options)).layers[0]}/file`)
+}
+
+t.test('a pull goes through the proxy and answers a challenge after a redirect', async (t) => {
+  t.equal(await puller(t.testdir())('vanity.test/app'), 'one')
+  t.ok(requests.includes('GET registry.test/token undefined'), 'credentials do not follow the redirect')
+  t.match(
+    requests.filter((line) => line.includes('cdn.test')),
+    [/ undefined$/, / undefined$/],
+    'nor does the token',
+  )
+})
+
+t.test('an unchanged tag costs only a HEAD request, and a moved tag is pulled again', async (t) => {
+  const pull = puller(t.testdir())
+  await pull('registry.test/app')
+  requests.length = 0
+  t.equal(await pull('registry.test/app'), 'one')
+  t.same(
+    requests.filter((line) => line.startsWith('GET registry.test/v2')),
+    [],
+  )
+  latest = await publish('two')
+  t.equal(await pull('registry.test/app'), 'two')
+})
+
+t.test('errors name the proxy and the cause', async (t) => {
+  const directory = t.testdir()
+  await t.rejects(
+    puller(directory, { HTTPS_PROXY: proxyHost })('registry.test/app'),
+    /via proxy http:\/\/127.*407/,
+  )
+  await t.rejects(puller(directory, { NODE_EXTRA_CA_CERTS: undefined })('registry.test/app'), /certificate/)
+  await t.rejects(puller(directory)('other.test/app'), /altnames/)
+})
