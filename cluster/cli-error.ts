@@ -3,6 +3,7 @@
  * and a stable code with its place in `docs/errors.md`. The table below is the whole list; a test checks
  * that the document has a section for each code.
  */
+import { messageOf } from '../platform/assert.ts'
 
 /**
  * Exit codes, documented and stable. `failed` also says "a violation was found", `unknown` that a checker
@@ -51,6 +52,7 @@ export const errorCodes = {
   E_WRITE_LOST: exitCodes.failed,
   E_MEMBERS_FIXED: exitCodes.usage,
   E_MEMBER_REMOVED: exitCodes.failed,
+  E_OPERATION: exitCodes.failed,
 } as const
 
 /** The name of an error in `docs/errors.md`. */
@@ -113,4 +115,9 @@ export function errorObject(error: CliError): Record<string, unknown> {
     exitCode: error.exitCode,
     docs: `docs/errors.md#${error.code.toLowerCase()}`,
   }
+}
+
+/** The message of any error on one line, including what a CliError found. */
+export function describeError(error: unknown): string {
+  return error instanceof CliError && error.found ? `${error.message}: ${error.found}` : messageOf(error)
 }

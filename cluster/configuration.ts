@@ -20,7 +20,7 @@ export function contextNameOf({ name }: ClusterFile): string {
 /** Writes what is missing or changed. The certificates must be there. */
 export function writeConfiguration(
   files: Files,
-  options: { readonly dir: string; readonly cluster: ClusterFile; readonly faultToken: string },
+  options: { readonly dir: string; readonly cluster: ClusterFile },
 ): void {
   const { dir, cluster } = options
   const paths = clusterPaths(dir)
@@ -49,7 +49,6 @@ export function writeConfiguration(
     if (node !== undefined) files.makeDirectory(`${paths.manifests}/${node}`, { mode: 0o700 })
   writeIfChanged(files, paths.kubeconfig, adminKubeconfig(files, dir, cluster))
   writeIfChanged(files, paths.cloudConfig, `${JSON.stringify(cloudConfigOf(cluster))}\n`)
-  files.write(`${paths.run}/fault-token`, options.faultToken, { mode: 0o600 })
 }
 
 /**

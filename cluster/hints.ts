@@ -3,7 +3,7 @@ import type { Fix } from './cli-error.ts'
 
 /** The verbs that take `--name` and `--dir` to choose a cluster. */
 const clusterVerbs = new Set(
-  'check cut dashboard down export heal image kill kubeconfig logs pause resume start status top up why'.split(
+  'backup check cut dashboard down export heal image kill kubeconfig logs machine member node pause recover resume start status token top up upgrade why'.split(
     ' ',
   ),
 )
@@ -23,10 +23,15 @@ export function forSameCluster(fixes: readonly Fix[], args: readonly string[]): 
   const flags = words.flatMap((word, at) =>
     /^--(name|dir)$/.test(word) ? [word, quoted(words[at + 1] ?? '')] : [],
   )
+  return withClusterFlag(fixes, ['', ...flags].join(' '))
+}
+
+/** Appends `flag` to each `skedia` command that selects no cluster yet. */
+export function withClusterFlag(fixes: readonly Fix[], flag: string): readonly Fix[] {
   return fixes.map((fix) => {
     const verb = /skedia(?:\.js)? (\w+)[^&|]*$/.exec(fix.command)?.[1] ?? ''
     if (!clusterVerbs.has(verb) || / --(name|dir|all|help)\b/.test(fix.command)) return fix
-    return { ...fix, command: [fix.command, ...flags].join(' ') }
+    return { ...fix, command: fix.command + flag }
   })
 }
 

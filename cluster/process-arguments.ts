@@ -2,15 +2,15 @@
  * The command line of each process: a pure function of the cluster. What the supervisor starts is what a
  * person could type on three machines; the flags are those of the upstream twins.
  */
-import { type Address, formatAddress } from '../platform/network.ts'
+import { formatAddress } from '../platform/network.ts'
 import {
   type ClusterFile,
   type ClusterPaths,
   type EtcdEngine,
   type NodeNetworkSpec,
-  type ProcessSpec,
   portOf,
   processesOfKind,
+  type ProcessSpec,
 } from './cluster-file.ts'
 import { etcdFlags } from './etcd-engine.ts'
 import { showingNodeOf } from './host-processes.ts'
@@ -29,12 +29,7 @@ export interface ArgumentsInput {
   readonly paths: ClusterPaths
   readonly nodePath: string
   readonly entry: string
-  /** The front is given the socket of its address. */
-  readonly sharesFront?: boolean
 }
-
-/** The first descriptor behind standard input, output and error. */
-const firstInherited = 3
 
 /** Kubernetes' default. */
 const podsPerNode = 110
@@ -80,7 +75,7 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
     case 'proxy':
       return [...proxyFlags(input, spec), ...health]
     case 'front':
-      return [...frontFlags(input, spec), ...health]
+      return [...frontFlags(input), ...health]
   }
 }
 
@@ -233,26 +228,16 @@ function dnsFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readon
   ]
 }
 
-/** Where the front finds the apiservers. */
-export function loadBalancerBackends(cluster: ClusterFile): readonly Address[] {
-  return processesOfKind(cluster, 'apiserver').map((one) => ({ host: one.host, port: portOf(one, 'secure') }))
-}
-
 /** A value per IP family, as upstream's flags take them. */
 function both(ipv4: string, ipv6: string | undefined): string {
   return ipv6 === undefined ? ipv4 : `${ipv4},${ipv6}`
 }
 
-function frontFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
-  const { cluster, paths } = input
+/** f1 connects the host to the nodes: NodePorts on loopback, and the relay to the host's DNS servers. */
+function frontFlags(input: ArgumentsInput): readonly string[] {
+  const { cluster } = input
   const [proxy] = processesOfKind(cluster, 'proxy')
   return [
-    `--listen-address=${spec.host}:${portOf(spec, 'secure')}`,
-    ...(input.sharesFront ? [`--listen-descriptor=${firstInherited}`] : []),
-    `--backends=${loadBalancerBackends(cluster).map(formatAddress).join(',')}`,
-    `--ca-file=${paths.pki}/ca.crt`,
-    `--cert-file=${paths.pki}/front.crt`,
-    `--key-file=${paths.pki}/front.key`,
     ...(cluster.network ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
     // What a proxy may see is what node ports need.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),

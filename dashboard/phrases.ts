@@ -30,8 +30,10 @@ export function shortNameOf(name: string, index: number): string {
   return name.includes(':') ? `#${index + 1}` : name
 }
 
-export function quorumPhrase({ leader, toleratesLosing }: Frame): Phrase {
+export function quorumPhrase({ leader, toleratesLosing, problems }: Frame): Phrase {
   if (leader === null) return { tone: 'bad', text: 'No leader: writes wait' }
+  const error = problems?.find(({ severity }) => severity === 'error')
+  if (error) return { tone: 'bad', text: error.message }
   if (toleratesLosing === 0) return { tone: 'warn', text: `${leader} leads · no member to spare` }
   return { tone: 'good', text: `${leader} leads · can lose ${counted(toleratesLosing, 'member')}` }
 }

@@ -26,6 +26,13 @@ export interface Frame {
   /** The member that a majority follows; null without a quorum. */
   readonly leader: string | null
   readonly toleratesLosing: number
+  /** As in `skedia status`, errors first. */
+  readonly problems?: readonly {
+    readonly code: string
+    readonly severity: 'error' | 'warning'
+    readonly message: string
+    readonly fixes: readonly { readonly command: string }[]
+  }[]
   readonly members: readonly Member[]
   /** What the members have sent since the frame before. */
   readonly messages: readonly Messages[]

@@ -19,7 +19,7 @@ import { type AccessFlags, type AccessOptions, addAccessFlags, parsed, readAcces
 import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admission-flags.ts'
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
-import { liveIdentity } from './live-identity.ts'
+import { liveIdentity } from '../../cluster/live-identity.ts'
 import { defaultApiserverName } from './replica-names.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'

@@ -1,10 +1,15 @@
 /**
- * `skedia front`: one stable TCP address before several apiservers. With `--kubeconfig` it also serves the
- * node ports of Services on the loopback.
+ * `skedia front`: a TCP load balancer for several apiservers (`--listen-address`), a forwarder of NodePorts
+ * (`--kubeconfig`) and a DNS relay (`--dns-relay`). Each part is optional.
  */
 
+import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
-import { type LoadBalancer, startLoadBalancer } from '../../cluster/load-balancer/load-balancer.ts'
+import {
+  type LoadBalancer,
+  type LoadBalancerConfig,
+  startLoadBalancer,
+} from '../../cluster/load-balancer/load-balancer.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
@@ -19,12 +24,12 @@ import { runComponent } from './run-component.ts'
 const readyPollMs = 100
 
 interface FrontFlags extends ComponentFlags {
-  readonly listenAddress: Address
+  readonly listenAddress?: Address
   readonly listenDescriptor?: number
-  readonly backends: readonly Address[]
-  readonly caFile: string
-  readonly certFile: string
-  readonly keyFile: string
+  readonly backends?: readonly Address[]
+  readonly caFile?: string
+  readonly certFile?: string
+  readonly keyFile?: string
   readonly kubeconfig?: string
   readonly master?: readonly string[]
   readonly dnsRelay?: string
@@ -34,40 +39,29 @@ interface FrontFlags extends ComponentFlags {
 export const front: Subcommand = {
   define: (command, choose) => {
     command
-      .requiredOption('--listen-address <ip:port>', 'where clients connect', parseAddress)
+      .option('--listen-address <ip:port>', 'where clients connect', parseAddress)
       .option(
         '--listen-descriptor <n>',
         'a socket that the parent process has opened there, and takes connections of, too',
         (text: string) => Number(text),
       )
-      .requiredOption('--backends <ip:port,…>', 'the apiservers', (text: string) =>
-        text.split(',').map(parseAddress),
-      )
-      .requiredOption('--ca-file <file>', 'whom to trust when asking /readyz')
-      .requiredOption('--cert-file <file>', 'the client certificate for /readyz')
-      .requiredOption('--key-file <file>', 'its key')
+      .option('--backends <ip:port,…>', 'the apiservers', (text: string) => text.split(',').map(parseAddress))
+      .option('--ca-file <file>', 'whom to trust when asking /readyz')
+      .option('--cert-file <file>', 'the client certificate for /readyz')
+      .option('--key-file <file>', 'its key')
       .option('--dns-relay <ip>', 'pass questions on to name servers that only the loopback has')
       .option('--kubeconfig <file>', 'who may follow Services, to serve their node ports on the loopback')
       .option('--master <url,…>', 'the apiservers to follow them at', (text: string) => text.split(','))
     addComponentFlags(command).action(() =>
       choose((shell) => {
         const flags = command.opts<FrontFlags>()
-        const files = createNodeFiles()
+        const config = loadBalancerConfigOf(flags)
         return runComponent({
           shell,
           name: 'front',
           flags,
           start: async (platform) => {
-            const running = await startLoadBalancer(platform, {
-              listen: flags.listenAddress,
-              descriptor: flags.listenDescriptor,
-              backends: flags.backends,
-              tls: {
-                certificateAuthority: readFlagFile(files, '--ca-file', flags.caFile),
-                certificate: readFlagFile(files, '--cert-file', flags.certFile),
-                privateKey: readFlagFile(files, '--key-file', flags.keyFile),
-              },
-            })
+            const running = config && (await startLoadBalancer(platform, config))
             const closing = new AbortController()
             const errands = untilReady(platform, running, closing.signal)
               .then(() => runErrands(platform, flags))
@@ -81,10 +75,10 @@ export const front: Subcommand = {
               close: async () => {
                 closing.abort(new Error('the front closes'))
                 await (await errands)?.close()
-                await running.close()
+                await running?.close()
               },
-              isReady: () => running.isReady(),
-              detail: () => running.describe(),
+              isReady: () => running?.isReady() ?? true,
+              detail: () => running?.describe(),
             }
           },
         })
@@ -93,8 +87,33 @@ export const front: Subcommand = {
   },
 }
 
-async function untilReady(platform: Platform, running: LoadBalancer, signal: AbortSignal): Promise<void> {
-  while (!running.isReady()) await sleep(platform.clock, readyPollMs, signal)
+/** Undefined if the flags ask only for the other parts. @throws CliError */
+function loadBalancerConfigOf(flags: FrontFlags): LoadBalancerConfig | undefined {
+  const { listenAddress: listen, backends, caFile, certFile, keyFile } = flags
+  if (!listen && !backends && (flags.kubeconfig ?? flags.dnsRelay ?? flags.healthzBindAddress))
+    return undefined
+  if (!listen || !backends || !caFile || !certFile || !keyFile)
+    throw new CliError({
+      code: 'E_USAGE',
+      message:
+        'skedia front: a load balancer requires --listen-address, --backends, --ca-file, --cert-file and --key-file',
+      fixes: [{ command: 'skedia front --help' }],
+    })
+  const files = createNodeFiles()
+  const tls = {
+    certificateAuthority: readFlagFile(files, '--ca-file', caFile),
+    certificate: readFlagFile(files, '--cert-file', certFile),
+    privateKey: readFlagFile(files, '--key-file', keyFile),
+  }
+  return { listen, descriptor: flags.listenDescriptor, backends, tls }
+}
+
+async function untilReady(
+  platform: Platform,
+  running: LoadBalancer | undefined,
+  signal: AbortSignal,
+): Promise<void> {
+  while (running?.isReady() === false) await sleep(platform.clock, readyPollMs, signal)
 }
 
 /** Loaded and started once an apiserver is ready: the front itself is what everybody else waits for. */

@@ -6,6 +6,7 @@
 
 import { CliError, type ErrorCode, exitCodes } from '../../cluster/cli-error.ts'
 import { type HealthAction, listenHealth } from '../../cluster/health/health-server.ts'
+import type { Problem } from '../../cluster/problem.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DiskError } from '../../platform/disk.ts'
@@ -25,6 +26,8 @@ export interface RunningComponent extends Component {
   readonly ended?: Promise<Error>
   /** More for `/status`. */
   detail?(): unknown
+  /** Shown by `skedia status` and the dashboard. */
+  problems?(): readonly Problem[]
 }
 
 export interface ComponentRun<C extends RunningComponent> {
@@ -97,6 +100,7 @@ async function openHealth<C extends RunningComponent>(
       },
       isLeading: () => component()?.isLeading?.(),
       detail: () => component()?.detail?.(),
+      problems: () => component()?.problems?.(),
       actions: run.actions?.() ?? new Map(),
       actionToken: run.actionToken,
       profilingToken:

@@ -7,6 +7,9 @@ import {
 } from '../../cluster/cluster-file.ts'
 import { endpointOf } from '../../cluster/configuration.ts'
 import { clusterFlag, quoted } from '../../cluster/hints.ts'
+import type { Problem } from '../../cluster/problem.ts'
+import type { ClusterStatus } from '../../cluster/supervisor/cluster-status.ts'
+import { renderProblems } from './status-text.ts'
 import { type OutputForm, paint } from './steps.ts'
 
 /** The last object of `skedia up --json`, and all that the banner is made of. */
@@ -24,6 +27,9 @@ export interface ReadyEvent {
   /** What the API accepts but this machine cannot enforce. */
   readonly limitations: readonly string[]
   readonly members: number
+  /** How many members can fail now without stopping writes. */
+  readonly toleratesLosing: number
+  readonly problems: readonly Problem[]
   /** URLs of the etcd that is the store, if one is. */
   readonly etcdServers?: readonly string[]
   readonly apiservers: readonly string[]
@@ -40,6 +46,7 @@ export function readyEvent(running: {
   readonly dir: string
   readonly dashboard: string
   readonly limitations: readonly string[]
+  readonly status: Pick<ClusterStatus, 'toleratesLosing' | 'problems'>
   readonly readiness: { readonly missing: readonly string[]; readonly timedOut: boolean }
   readonly readyMs: number
   readonly reasons: Readonly<Record<string, string>>
@@ -56,6 +63,8 @@ export function readyEvent(running: {
     runtime: cluster.runtime,
     limitations: running.limitations,
     members: cluster.shape.members,
+    toleratesLosing: running.status.toleratesLosing,
+    problems: running.status.problems,
     ...(cluster.etcd ? { etcdServers: cluster.etcd.servers } : {}),
     apiservers: processesOfKind(cluster, 'apiserver').map((spec) => spec.name),
     missing: readiness.missing,
@@ -94,24 +103,18 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
     ...event.limitations.map((limitation) => row('Limitation', limitation)),
     ...(event.etcdServers
       ? []
-      : [row('Tolerates', `losing ${tolerated(event)} of ${event.members} members`)]),
+      : [row('Tolerates', `losing ${event.toleratesLosing} of ${event.members} members`)]),
     ...missing,
     row(
       event.type === 'ready' ? 'Ready in' : 'Not ready in',
       strong(`${(event.readyMs / 1000).toFixed(1)} s`),
     ),
-    '',
+    event.problems.length > 0 ? `\n${renderProblems(event.problems)}` : '',
     `   ${strong(`export KUBECONFIG=${quoted(event.kubeconfig)}`)}`,
     `   kubectl get nodes · skedia status${flag} · skedia kill ${event.etcdServers ? 'a1' : 'leader'}${flag} · skedia down${flag}`,
     '',
   ]
   return `${lines.join('\n')}\n`
-}
-
-/** A member that is missing is one that may not be lost any more. */
-function tolerated(event: ReadyEvent): number {
-  const missing = event.missing.filter((name) => /^m\d+$/.test(name)).length
-  return Math.max(0, Math.floor((event.members - 1) / 2) - missing)
 }
 
 function row(label: string, text: string): string {

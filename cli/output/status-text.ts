@@ -3,6 +3,7 @@
  * many.
  */
 import { actorsOf, type Impairment } from '../../cluster/faults/impairment.ts'
+import type { Problem } from '../../cluster/problem.ts'
 import type { ClusterStatus, MemberRow, ProcessRow } from '../../cluster/supervisor/cluster-status.ts'
 import { formatAge, renderTable } from './table.ts'
 
@@ -26,12 +27,20 @@ function headline(status: ClusterStatus): string {
     status.runtime.kind === 'fake'
       ? `\n   pods are SIMULATED by the fake runtime (${status.runtime.reason ?? 'asked for'})`
       : ''
-  if (!status.quorum) {
-    return ` ✗ no quorum: ${up} of ${total} members up. Reads that allow staleness still answer; writes wait.${pods}\n`
-  }
   const term = status.members.find((row) => row.name === status.leader)?.term
   const more = status.toleratesLosing === 1 ? '1 more member' : `${status.toleratesLosing} more members`
-  return ` ✓ ${status.name}: ${status.leader} leads term ${term} · ${up} of ${total} members up · can lose ${more}${pods}\n`
+  const leadership = status.quorum ? `${status.leader} leads term ${term}` : 'no quorum'
+  const mark = status.problems.length > 0 ? ' ' : status.quorum ? '✓' : '✗'
+  return `${renderProblems(status.problems)} ${mark} ${status.name}: ${leadership} · ${up} of ${total} members up · can lose ${more}${pods}\n`
+}
+
+export function renderProblems(problems: readonly Problem[]): string {
+  return problems
+    .flatMap(({ severity, message, fixes }) => [
+      ` ${severity === 'error' ? '✗' : '!'} ${message}\n`,
+      ...fixes.map(({ command, why }) => `   fix     ${command}${why ? `   ${why}` : ''}\n`),
+    ])
+    .join('')
 }
 
 function membersTable(members: readonly MemberRow[]): string {
@@ -85,29 +94,10 @@ function impairmentText(impairment: Impairment): string {
 }
 
 function footer(status: ClusterStatus, nameFlag: string): string {
-  const mend = [
-    ...status.members.flatMap((row) => restoreMember(row, nameFlag)),
-    ...status.processes.flatMap((row) => restoreProcess(row, nameFlag)),
-    ...status.impairments.map((one) => `skedia heal ${actorsOf(one)[0]}${nameFlag}`),
-  ]
-  return [...new Set(mend)]
+  const commands = status.impairments.map((one) => `skedia heal ${actorsOf(one)[0]}${nameFlag}`)
+  return [...new Set(commands)]
     .map((line, index) => `   ${index === 0 ? 'fix    ' : '       '} ${line}\n`)
     .join('')
-}
-
-function restoreMember(row: MemberRow, nameFlag: string): readonly string[] {
-  if (row.cut) return [`skedia heal ${row.name}${nameFlag}`]
-  return row.role === 'down'
-    ? [`skedia start ${row.name}${nameFlag}`]
-    : row.role === 'paused'
-      ? [`skedia resume ${row.name}${nameFlag}`]
-      : []
-}
-
-function restoreProcess(row: ProcessRow, nameFlag: string): readonly string[] {
-  if (row.state === 'down') return [`skedia start ${row.name}${nameFlag}`]
-  if (row.state === 'paused') return [`skedia resume ${row.name}${nameFlag}`]
-  return row.state.startsWith('restarting') ? [`skedia logs ${row.name}${nameFlag}`] : []
 }
 
 function cell(value: number | null): string {

@@ -40,6 +40,7 @@ void t.test('the banner says plainly when pods are simulated and what is missing
     dashboard: 'http://127.0.0.1:4000/#token=abc',
     cluster,
     dir: '/d',
+    status: { toleratesLosing: 0, problems: [] },
     readiness: { missing: ['m2'], timedOut: false },
     readyMs: 2100,
     limitations: [],

@@ -7,6 +7,7 @@
 import { messageOf } from '../../platform/assert.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { Address, HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
+import type { Problem } from '../problem.ts'
 import { readText } from './http-text.ts'
 
 /** Takes the request's JSON, if it has a body, and may give JSON to answer with. It throws to refuse. */
@@ -24,6 +25,7 @@ export interface HealthSource {
   isLeading(): boolean | undefined
   /** More fields for `/status`. */
   detail(): unknown
+  problems?(): readonly Problem[] | undefined
   /** `POST /<action>`; the map's keys are the actions' names. */
   readonly actions: ReadonlyMap<string, HealthAction>
   /** The token that actions ask for; undefined: there are none. */
@@ -38,6 +40,7 @@ export interface HealthStatus {
   readonly ready: boolean
   readonly leading?: boolean | undefined
   readonly detail?: unknown
+  readonly problems?: readonly Problem[] | undefined
 }
 
 /** Serves until the listener is closed. @throws NetworkError EADDRINUSE */
@@ -77,6 +80,7 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
         ready: source.isReady(),
         leading: source.isLeading(),
         detail: source.detail(),
+        problems: source.problems?.(),
       }
       return { status: 200, headers: { 'content-type': 'application/json' }, body: JSON.stringify(status) }
     }

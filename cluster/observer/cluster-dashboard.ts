@@ -56,7 +56,7 @@ export function clusterDashboard(
       else isTrafficOn = command.action === 'traffic-on'
     },
     logOf: (name) => {
-      const path = `${clusterPaths(dir).logs}/${processNamed(cluster, name).name}.log`
+      const path = `${clusterPaths(dir).logs}/${processNamed(supervisor.cluster, name).name}.log`
       return lastLines(platform.files, path, logLinesMax).map(renderLogLine).join('\n')
     },
   }

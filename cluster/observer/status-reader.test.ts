@@ -1,5 +1,5 @@
 import t from 'tap'
-import type { Observation } from '../supervisor/cluster-status.ts'
+import type { Observation } from '../supervisor/observation.ts'
 import { StatusReader } from './status-reader.ts'
 
 /**

@@ -3,17 +3,16 @@ import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboar
 import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import { actorsOf, type Impairment } from '../faults/impairment.ts'
-import {
-  type ClusterStatus,
-  type MemberRow,
-  memberStatusOf,
-  type Observation,
-} from '../supervisor/cluster-status.ts'
+import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
+import { memberStatusOf, type Observation } from '../supervisor/observation.ts'
 
 /** What the store verb puts into its `/status`. */
 type MemberDetail = MemberStatus & { readonly activity?: RaftActivity }
 
-type Seen = Pick<Frame, 'leader' | 'toleratesLosing' | 'members' | 'messages' | 'processes' | 'faults'>
+type Seen = Pick<
+  Frame,
+  'leader' | 'toleratesLosing' | 'problems' | 'members' | 'messages' | 'processes' | 'faults'
+>
 
 const messageKinds: Readonly<Record<string, MessageKind>> = {
   append: 'entries',
@@ -60,6 +59,7 @@ export class StatusReader {
     return {
       leader: status.quorum ? status.leader : null,
       toleratesLosing: status.toleratesLosing,
+      problems: status.problems,
       members: status.members.map((row) => this.#memberOf(row)),
       messages,
       processes: status.processes.map(({ name, kind, pid, state }) => ({ name, kind, pid, state })),

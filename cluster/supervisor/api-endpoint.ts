@@ -1,31 +1,35 @@
 /**
- * kubectl's address outlives `f1`. The supervisor opens the address, serves it as a front does, and gives
- * `f1` the same socket: each connection is taken by one of the two. When `f1` is killed or paused, nobody is
- * refused.
+ * The cluster's only load balancer. It runs in the supervisor, so kubectl's address stays open while any
+ * supervised process is killed, paused or restarted.
  */
+import { NetworkError } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { type ClusterFile, portOf, processNamed } from '../cluster-file.ts'
+import { portOf, processesOfKind, processNamed } from '../cluster-file.ts'
+import { portBlockSize } from '../cluster-plan.ts'
 import { type LoadBalancer, startLoadBalancer } from '../load-balancer/load-balancer.ts'
-import { clusterIdentity } from '../pki.ts'
-import { loadBalancerBackends } from '../process-arguments.ts'
+import type { FoundCluster } from '../location.ts'
+import { renewingIdentity } from '../pki.ts'
+import { holderOf, portInUse } from '../ports.ts'
 
-/** `f1` asks the apiservers more often; here it is enough to know who is there. */
-const checkMs = 1_000
-
-/** @throws NetworkError when the address is taken; Error where sockets cannot be shared */
-export async function startStandIn(
+/** @throws CliError E_PORT_IN_USE */
+export async function openApiEndpoint(
   platform: Platform,
-  cluster: ClusterFile,
-  dir: string,
+  { cluster, dir }: FoundCluster,
 ): Promise<LoadBalancer> {
   const spec = processNamed(cluster, 'f1')
-  const front = await startLoadBalancer(platform, {
-    listen: { host: spec.host, port: portOf(spec, 'secure') },
-    backends: loadBalancerBackends(cluster),
-    tls: clusterIdentity(platform.files, dir, 'front'),
-    checkMs,
-  })
-  if (front.listener.descriptor !== undefined) return front
-  await front.close()
-  throw new Error('this system does not share sockets between processes')
+  const port = portOf(spec, 'secure')
+  try {
+    return await startLoadBalancer(platform, {
+      listen: { host: spec.host, port },
+      backends: processesOfKind(cluster, 'apiserver').map((one) => ({
+        host: one.host,
+        port: portOf(one, 'secure'),
+      })),
+      tls: renewingIdentity(platform, dir, 'front'),
+    })
+  } catch (error) {
+    if (!(error instanceof NetworkError && error.code === 'EADDRINUSE')) throw error
+    const holder = await holderOf(platform.processes, port)
+    throw portInUse({ name: spec.name, port, holder }, port + portBlockSize)
+  }
 }

@@ -1,27 +1,29 @@
 /** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
 import { messageOf } from '../../platform/assert.ts'
 import { writeAddons } from '../addons.ts'
-import { caNames } from '../certificate-plan.ts'
+import { planCertificates } from '../certificate-plan.ts'
+import { CertificateStore } from '../certificate-store.ts'
 import { type ClusterFile, clusterPaths, writeClusterFile } from '../cluster-file.ts'
 import { writeConfiguration } from '../configuration.ts'
 import { lockDirectory, prepareDirectory } from '../directory.ts'
 import { ensureFirstImages } from '../image-directory.ts'
 import { limitationsOf } from '../limitations.ts'
-import type { LoadBalancer } from '../load-balancer/load-balancer.ts'
 import { rememberCluster } from '../location.ts'
 import { chooseRuntime, requestedRuntimeOf } from '../machine.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
-import { removeNodes, stopPods } from '../network/node-cleanup.ts'
-import { clusterIdentity, ensurePki } from '../pki.ts'
+import { removeNodes } from '../network/node-cleanup.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
+import { clusterIdentity } from '../pki.ts'
 import type { Shell } from '../shell.ts'
 import { resolveCluster, type UpOptions } from '../up-options.ts'
 import { upgradeNotice } from '../upgrade-notice.ts'
-import { startStandIn } from './api-endpoint.ts'
-import { type ControlPort, type ControlPortOptions, newToken, openControlPort } from './control-port.ts'
+import type { ClusterStatus } from './cluster-status.ts'
+import { type ControlPortOptions, newToken } from './control-port.ts'
 import { endLeftovers } from './leftovers.ts'
 import { lastError, trimLogs } from './log-files.ts'
 import { apiStage, awaitReady, type Readiness } from './readiness.ts'
+import { openServices, type Services } from './services.ts'
 import { Supervisor } from './supervisor.ts'
 
 /** A finished step. */
@@ -44,21 +46,17 @@ export interface BringUpOptions extends ControlPortOptions {
   readonly signal: AbortSignal
 }
 
-export interface RunningCluster {
+export interface RunningCluster extends Services {
   readonly cluster: ClusterFile
   readonly dir: string
   readonly supervisor: Supervisor
-  /** The link to the page, with its token. */
-  readonly dashboard: string
   readonly readiness: Readiness
+  /** At the end of startup. */
+  readonly status: ClusterStatus
   readonly readyMs: number
   readonly limitations: readonly string[]
   /** Of what is missing, the reason, where its log has one. */
   readonly reasons: Readonly<Record<string, string>>
-  /** Stops processes and pods, in order, and releases the directory; state stays on disk. */
-  stop(): Promise<void>
-  /** Kills everything at once. */
-  stopNow(): Promise<void>
 }
 
 /** An etcd takes one where members take two. */
@@ -72,25 +70,19 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
   const usesEtcd = (options.requested.etcd ?? existing?.etcd) !== undefined
   const steps = new StepCounter(options, usesEtcd ? stepsWithMembers - 1 : stepsWithMembers)
   const lock = lockDirectory(platform, { dir, name: existing?.name ?? options.requested.name })
-  let supervisor: Supervisor | undefined
-  let control: ControlPort | undefined
-  let front: LoadBalancer | undefined
+  let services: Services | undefined
   let network: RunningNetwork | undefined
-  const stop = async (isGentle: boolean) => {
-    if (isGentle) await control?.closeDashboard()
-    await front?.close()
-    await (isGentle ? supervisor?.stop() : supervisor?.stopNow())
+  const release = async () => {
     await network?.close()
-    await control?.close()
     lock.release()
   }
   try {
     const cluster = await prepare(options, existing, steps)
     network = await startClusterNetwork(options, cluster)
     steps.done('network', networkDetail(cluster))
-    front = await standInForFront(options, cluster)
-    supervisor = supervisorOf(options, cluster, front, network)
-    control = await openControlPort(options, { cluster, dir, supervisor })
+    const managed = new ManagedCluster(options, supervisorOf(options, cluster, network))
+    const { supervisor } = managed
+    services = await openServices(options, managed, release)
     trimLogs(platform.files, clusterPaths(dir).logs)
     await supervisor.start(() => true)
     const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
@@ -113,22 +105,18 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)
     if (news !== undefined) options.onNote(news)
     return {
+      ...services,
       cluster,
       dir,
       supervisor,
-      dashboard: control.dashboardLink,
       readiness,
+      status: await supervisor.status(),
       readyMs: Math.round(platform.clock.monotonicMs() - startMs),
       limitations: limitationsOf(platform.files, { cluster, dir }),
       reasons: reasonsOf(options, readiness.missing),
-      stop: async () => {
-        await stop(true)
-        await stopPods(platform, { cluster, dir })
-      },
-      stopNow: () => stop(false),
     }
   } catch (error) {
-    await stop(false)
+    await (services ? services.stopNow() : release())
     throw error
   }
 }
@@ -136,7 +124,6 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
 function supervisorOf(
   options: BringUpOptions,
   cluster: ClusterFile,
-  front: LoadBalancer | undefined,
   { kubeletEnv }: RunningNetwork,
 ): Supervisor {
   const { platform, shell, dir, onNote } = options
@@ -149,22 +136,8 @@ function supervisorOf(
     faultToken: platform.files.readText(`${clusterPaths(dir).run}/fault-token`),
     env: childEnvironment(shell, dir),
     kubeletEnv,
-    frontDescriptor: front?.listener.descriptor,
     onNote,
   })
-}
-
-/** Without it the address is there as long as f1 is. */
-async function standInForFront(
-  { platform, dir, onNote }: BringUpOptions,
-  cluster: ClusterFile,
-): Promise<LoadBalancer | undefined> {
-  try {
-    return await startStandIn(platform, cluster, dir)
-  } catch (error) {
-    onNote(`nobody stands in for f1: ${messageOf(error)}`)
-    return undefined
-  }
 }
 
 /** Runs the preflight checks, and writes the cluster's configuration and certificates. */
@@ -193,17 +166,12 @@ async function prepare(
     'preflight',
     existing ? `cluster ${cluster.name}, made ${cluster.createdAt}` : `new cluster ${cluster.name}`,
   )
-  const pki = await ensurePki({
-    files: platform.files,
-    dir,
-    cluster,
-    nowMs: platform.clock.wallMs(),
-    loadMaker: () => import('../../platform/node/certificates.ts'),
-  })
-  writeConfiguration(platform.files, { dir, cluster, faultToken: newToken(platform) })
+  const issued = await new CertificateStore(platform.files, dir).ensure(cluster, platform.clock.wallMs())
+  writeConfiguration(platform.files, { dir, cluster })
+  platform.files.write(`${paths.run}/fault-token`, newToken(platform), { mode: 0o600 })
   steps.done(
     'certificates',
-    pki.issued > 0 ? `${caNames.length} authorities, ${pki.issued} issued` : `${pki.kept} kept`,
+    issued.length > 0 ? `${issued.length} issued` : `${planCertificates(cluster).length} kept`,
   )
   return cluster
 }

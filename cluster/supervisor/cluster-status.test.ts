@@ -3,7 +3,8 @@ import { renderStatus } from '../../cli/output/status-text.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import { planCluster } from '../cluster-plan.ts'
 import type { EtcdEndpointView } from '../etcd-engine.ts'
-import { clusterStatus, type Observation } from './cluster-status.ts'
+import { clusterStatus } from './cluster-status.ts'
+import type { Observation } from './observation.ts'
 
 const cluster = planCluster({
   name: 'skedia',
@@ -96,7 +97,7 @@ void t.test('two of three: a quorum that tolerates no more', async (t) => {
   ])
   t.equal(status.quorum, true)
   t.equal(status.toleratesLosing, 0)
-  t.match(renderStatus(status, ' --name x'), /skedia start m1 --name x/)
+  t.match(renderStatus(status, ' --name x'), /skedia start m1 --dir \/d/)
 })
 
 void t.test('one of three: no quorum, and the text says what to type', async (t) => {
@@ -182,7 +183,7 @@ void t.test(
     const text = renderStatus(two, '')
     t.match(text, /10\.0\.0\.1:2379 leads term 3/)
     t.match(text, /10\.0\.0\.3:2379 +unreachable/)
-    t.notMatch(text, /fix/)
+    t.notMatch(text, /fix +skedia/)
     const one = etcdStatus([
       { endpoint: '10.0.0.1:2379', status: status('e1', 'leader') },
       { endpoint: '10.0.0.2:2379', error: 'connect ECONNREFUSED' },
@@ -191,3 +192,19 @@ void t.test(
     t.equal(one.quorum, false)
   },
 )
+
+const leading = member('m1', { role: 'leader', leaderId: 'm1' })
+const following = member('m2', { role: 'follower', leaderId: 'm1' })
+
+void t.test('a member that its peers refuse is reported and does not count', async (t) => {
+  const lastError = 'member m3 came back with another data directory'
+  const status = statusOf([leading, following, { ...member('m3', { role: 'follower' }), lastError }])
+  t.match(status, { toleratesLosing: 0, problems: [{ code: 'member-refused' }] })
+  t.notMatch(renderStatus(status, ''), '✓')
+})
+
+void t.test('a missing scheduler leader is the headline', async (t) => {
+  const down = member('s1', {})
+  const status = statusOf([leading, { ...down, view: { ...down.view, kind: 'scheduler' } }])
+  t.match(renderStatus(status, ''), /^ ✗ no scheduler is the leader.*\n +fix +skedia start s1/)
+})

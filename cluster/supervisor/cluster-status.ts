@@ -6,7 +6,10 @@ import type { MemberStatus } from '../../store/client/index.ts'
 import type { ClusterFile } from '../cluster-file.ts'
 import type { EtcdEndpointView } from '../etcd-engine.ts'
 import type { ActiveImpairment } from '../faults/impairment.ts'
-import type { HealthStatus } from '../health/health-server.ts'
+import { nameFlag, withClusterFlag } from '../hints.ts'
+import type { Problem } from '../problem.ts'
+import { memberStatusOf, type Observation } from './observation.ts'
+import { findProblems } from './status-problems.ts'
 import type { ProcessView } from './supervised-process.ts'
 
 export interface MemberRow {
@@ -57,14 +60,8 @@ export interface ClusterStatus {
   readonly leader: string | null
   /** Single links that are cut or delayed, slow disks and wrong clocks. */
   readonly impairments: readonly ActiveImpairment[]
-}
-
-/** What is known of one process. */
-export interface Observation {
-  readonly view: ProcessView
-  /** Undefined when it did not answer. */
-  readonly health: HealthStatus | undefined
-  readonly isCut: boolean
+  /** Errors first. */
+  readonly problems: readonly Problem[]
 }
 
 /** Puts the observations together. */
@@ -77,6 +74,8 @@ export function clusterStatus(input: {
   /** Of the etcd that is the store, if one is. */
   readonly etcd?: readonly EtcdEndpointView[] | undefined
   readonly impairments?: readonly ActiveImpairment[]
+  /** Found by other means than the observations. */
+  readonly problems?: readonly Problem[]
   readonly nowMs: number
 }): ClusterStatus {
   const { cluster, observations, etcd } = input
@@ -91,9 +90,15 @@ export function clusterStatus(input: {
       .filter((one) => one.view.kind !== 'store')
       .map((one) => processRow(one, input.nowMs)),
   }
-  return etcd
-    ? { ...base, store: 'etcd', ...etcdHealth(etcd) }
-    : { ...base, store: 'skedia', ...ownHealth(input) }
+  const store = etcd ? etcdHealth(etcd) : ownHealth(input)
+  const flag = nameFlag(input)
+  const problems = [
+    ...(input.problems ?? []),
+    ...findProblems({ ...store, observations, isEtcd: etcd !== undefined, impairments: base.impairments }),
+  ]
+    .map((problem) => ({ ...problem, fixes: withClusterFlag(problem.fixes, flag) }))
+    .sort((one, other) => one.severity.localeCompare(other.severity))
+  return { ...base, store: etcd ? 'etcd' : 'skedia', ...store, problems }
 }
 
 type StoreHealth = Pick<ClusterStatus, 'members' | 'quorum' | 'toleratesLosing' | 'leader'>
@@ -106,8 +111,9 @@ function ownHealth(input: {
   const members = observations.filter((one) => one.view.kind === 'store')
   const leader = leaderAmong(members)
   const leaderStatus = leader && memberStatusOf(leader)
-  const following = members.filter((one) => follows(one, leaderStatus)).length
-  const majority = Math.floor(members.length / 2) + 1
+  const voters = members.filter((one) => !memberStatusOf(one)?.isLearner)
+  const following = voters.filter((one) => follows(one, leaderStatus)).length
+  const majority = Math.floor(voters.length / 2) + 1
   const hasQuorum = leader !== undefined && following >= majority
   return {
     members: members.map((one) => memberRow(one, leaderStatus, input.nowMs)),
@@ -169,28 +175,12 @@ function follows(one: Observation, leader: MemberStatus | undefined): boolean {
   return status !== undefined && leader !== undefined && !one.isCut && status.leaderId === leader.id
 }
 
-/** The member's own status, when it answered. The store verb puts it into `/status` as `detail`. */
-export function memberStatusOf(one: Observation): MemberStatus | undefined {
-  const detail = one.health?.detail
-  return isMemberStatus(detail) ? detail : undefined
-}
-
-function isMemberStatus(value: unknown): value is MemberStatus {
-  return (
-    typeof value === 'object' &&
-    value !== null &&
-    'role' in value &&
-    'commitIndex' in value &&
-    'term' in value
-  )
-}
-
 function memberRow(one: Observation, leader: MemberStatus | undefined, nowMs: number): MemberRow {
   const status = memberStatusOf(one)
   return {
     name: one.view.name,
     pid: one.view.pid ?? null,
-    role: status?.role ?? silentRole(one.view),
+    role: status?.isLearner ? 'learner' : (status?.role ?? silentRole(one.view)),
     term: status?.term ?? null,
     commitIndex: status?.commitIndex ?? null,
     appliedIndex: status?.appliedIndex ?? null,

@@ -43,7 +43,11 @@ export function connectControl(platform: ControlPlatform, found: FoundCluster): 
   const client = platform.network.httpClient({ connectTimeoutMs: 2_000 })
   return {
     supervisorPid: control.pid,
-    status: () => call<ClusterStatus>(platform, client, control, 'GET', 'status'),
+    status: async () => {
+      // A supervisor of release 0.2.0 or older reports no problems.
+      const status = await call<Omit<ClusterStatus, 'problems'>>(platform, client, control, 'GET', 'status')
+      return { problems: [], ...status }
+    },
     act: (action, target) => call<Acted>(platform, client, control, 'POST', 'act', { action, target }),
     impair: (impairment) => call<ActiveImpairment>(platform, client, control, 'POST', 'impair', impairment),
     mend: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),

@@ -13,12 +13,13 @@ import type { ClusterFile, ProcessKind } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
 import { etcdReadyText } from '../etcd-engine.ts'
 import { fetchText } from '../health/http-text.ts'
-import { memberStatusOf, type Observation } from './cluster-status.ts'
+import { memberStatusOf, type Observation } from './observation.ts'
 import type { Supervisor } from './supervisor.ts'
 
 /** Ends in a row after which a process is no longer waited for. */
 export const failuresMax = 6
 /** Polling competes with the starting processes for CPU time. */
+const followTimeoutMs = 5_000
 const pollMs = 120
 /** After it the API can be written to. */
 export const apiStage = 'apiservers, front'
@@ -75,9 +76,27 @@ export async function awaitReady(options: ReadinessOptions): Promise<Readiness> 
         await sleep(platform.clock, pollMs, options.signal)
       }
     }
-    return { missing: givenUp(await supervisor.observe()), timedOut: false }
+    const missing = [...(await detachedMembers(options)), ...givenUp(await supervisor.observe())]
+    return { missing: [...new Set(missing)], timedOut: false }
   } finally {
     api.close()
+  }
+}
+
+/** Members that run but do not follow the leader, for example because their peers refuse them. */
+async function detachedMembers({
+  platform: { clock },
+  supervisor,
+  signal,
+}: ReadinessOptions): Promise<readonly string[]> {
+  const deadlineMs = clock.monotonicMs() + followTimeoutMs
+  for (;;) {
+    const detached = (await supervisor.observe(['store'])).filter(
+      (one) => !isGivenUp(one) && memberStatusOf(one)?.leaderId === undefined,
+    )
+    if (detached.length === 0 || clock.monotonicMs() > deadlineMs)
+      return detached.map(({ view }) => view.name)
+    await sleep(clock, pollMs, signal)
   }
 }
 
@@ -201,7 +220,7 @@ function field(value: unknown, name: string): unknown {
 }
 
 function isGivenUp(one: Observation): boolean {
-  return one.health === undefined && one.view.failuresInRow >= failuresMax
+  return !one.health?.ready && one.view.failuresInRow >= failuresMax
 }
 
 function givenUp(all: readonly Observation[]): readonly string[] {

@@ -9,8 +9,7 @@ function supervised() {
   const process = new SupervisedProcess({
     name: 'm1',
     kind: 'store',
-    command: 'node',
-    args: ['store'],
+    commandLine: () => ({ command: 'node', args: ['store'] }),
     env: {},
     logFile: '/logs/m1.log',
     clock,

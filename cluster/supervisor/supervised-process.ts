@@ -12,7 +12,8 @@
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
-import type { ChildProcess, ProcessExit, Processes } from '../../platform/processes.ts'
+import type { ChildProcess, Processes, ProcessExit } from '../../platform/processes.ts'
+import type { CommandLine } from '../process-arguments.ts'
 
 export type Phase = 'stopped' | 'running' | 'waiting' | 'down'
 
@@ -40,11 +41,9 @@ export interface ProcessView {
 export interface SupervisedOptions {
   readonly name: string
   readonly kind: string
-  readonly command: string
-  readonly args: readonly string[]
+  /** Evaluated at each start, because the cluster may have changed. */
+  readonly commandLine: () => CommandLine
   readonly env: Readonly<Record<string, string>>
-  /** What it shares with this process: see `SpawnOptions`. */
-  readonly descriptors?: readonly number[]
   readonly logFile: string
   readonly clock: Clock
   readonly processes: Processes
@@ -126,9 +125,9 @@ export class SupervisedProcess {
   }
 
   async #spawn(): Promise<void> {
-    const { clock, processes, command, args, env, descriptors = [], logFile } = this.#options
+    const { clock, processes, commandLine, env, logFile } = this.#options
     try {
-      const child = await processes.spawn({ command, args, env, descriptors, output: { file: logFile } })
+      const child = await processes.spawn({ ...commandLine(), env, output: { file: logFile } })
       this.#child = child
       this.#startedMs = clock.monotonicMs()
       void child.exited.then((exit) => this.#onExit(child, exit))
@@ -171,7 +170,7 @@ export class SupervisedProcess {
   async #end(phase: 'down' | 'stopped', signal: string): Promise<void> {
     this.#timer?.cancel()
     this.#phase = phase
-    if (phase === 'down') this.#failuresInRow = 0
+    this.#failuresInRow = 0
     await this.#starting
     const child = this.#child
     child?.kill(signal)

@@ -9,11 +9,11 @@ import { CliError } from '../cli-error.ts'
 import {
   type ClusterFile,
   clusterPaths,
-  type ProcessKind,
-  type ProcessSpec,
   portOf,
   processesOfKind,
+  type ProcessKind,
   processNamed,
+  type ProcessSpec,
 } from '../cluster-file.ts'
 import { endpointOf } from '../configuration.ts'
 import { type EtcdEndpointView, openEtcdEngine } from '../etcd-engine.ts'
@@ -22,9 +22,12 @@ import { ImpairmentBoard } from '../faults/impairment-board.ts'
 import { actOn, askHealth, healthTimeoutMs, healthUrl } from '../health/health-client.ts'
 import { clusterFlag } from '../hints.ts'
 import { hostProcessesOf } from '../host-processes.ts'
-import { commandLineOf } from '../process-arguments.ts'
-import { type ClusterStatus, clusterStatus, type Observation } from './cluster-status.ts'
-import { type RememberedChild, rememberChildren } from './leftovers.ts'
+import type { Problem } from '../problem.ts'
+import { type CommandLine, commandLineOf } from '../process-arguments.ts'
+import { clusterStatus, type ClusterStatus } from './cluster-status.ts'
+import { rememberChildren, type RememberedChild } from './leftovers.ts'
+import { lastError } from './log-files.ts'
+import { memberStatusOf, type Observation } from './observation.ts'
 import { type ProcessView, SupervisedProcess } from './supervised-process.ts'
 
 /** What can be done to a process. */
@@ -56,10 +59,6 @@ export interface SupervisorOptions {
   readonly env: Readonly<Record<string, string>>
   /** Overrides of `env` for kubelets. */
   readonly kubeletEnv?: Readonly<Record<string, string>>
-  /**
-   * The socket of the front's address, where this process takes connections as well (`stand-in-front.ts`).
-   */
-  readonly frontDescriptor?: number | undefined
   /** Hears what a person in front of the supervisor should know: a process that ended unasked. */
   readonly onNote: (note: string) => void
 }
@@ -80,31 +79,78 @@ export class Supervisor {
   /** Cut and slow links, slow disks and wrong clocks of the store's members. */
   readonly impairments: ImpairmentBoard
   readonly #options: SupervisorOptions
-  readonly #processes: ReadonlyMap<string, SupervisedProcess>
+  readonly #processes = new Map<string, SupervisedProcess>()
+  readonly #problemSources: (() => readonly Problem[])[] = []
   readonly #cut = new Set<string>()
   readonly #health: HttpClient
   /** A client of the etcd that is the store, if one is. */
   readonly #etcd: StoreClient | undefined
+  #cluster: ClusterFile
   #isRemembering = false
   #remembered: readonly RememberedChild[] = []
   #lastStoreFaultMs: number | undefined
 
   constructor(options: SupervisorOptions) {
     this.#options = options
+    this.#cluster = options.cluster
     this.#health = options.platform.network.httpClient({ connectTimeoutMs: healthTimeoutMs })
     const { etcd } = options.cluster
     this.#etcd = etcd && openEtcdEngine(options.platform, etcd)
-    const specs = options.cluster.processes
-    this.#processes = new Map(specs.map((spec) => [spec.name, this.#supervise(spec)]))
-    const peers = processesOfKind(options.cluster, 'store').map((spec) => [
-      spec.name,
-      formatAddress({ host: spec.host, port: portOf(spec, 'peer') }),
-    ])
+    for (const spec of options.cluster.processes) this.#processes.set(spec.name, this.#supervise(spec))
+    const members = () => processesOfKind(this.#cluster, 'store')
     this.impairments = new ImpairmentBoard({
       clock: options.platform.clock,
-      peers: Object.fromEntries(peers),
-      tell: (member, request) => this.#askFaultPort(processNamed(options.cluster, member), 'impair', request),
+      get peers() {
+        return Object.fromEntries(
+          members().map((spec) => [
+            spec.name,
+            formatAddress({ host: spec.host, port: portOf(spec, 'peer') }),
+          ]),
+        )
+      },
+      tell: async (member, request) => {
+        const spec = members().find(({ name }) => name === member)
+        return spec ? this.#askFaultPort(spec, 'impair', request) : '{}'
+      },
     })
+  }
+
+  /** The current definition of the cluster. */
+  get cluster(): ClusterFile {
+    return this.#cluster
+  }
+
+  /**
+   * Stops the processes that `cluster` no longer has, and registers new ones without starting them. Running
+   * processes get their new flags at their next start.
+   */
+  async reconfigure(cluster: ClusterFile): Promise<void> {
+    const removed = [...this.#processes.keys()].filter(
+      (name) => !cluster.processes.some((spec) => spec.name === name),
+    )
+    await Promise.all(removed.map((name) => this.stopProcess(name)))
+    this.#cluster = cluster
+    for (const name of removed) this.#processes.delete(name)
+    for (const spec of cluster.processes)
+      if (!this.#processes.has(spec.name)) this.#processes.set(spec.name, this.#supervise(spec))
+    this.#remember()
+  }
+
+  /** Stops one process gracefully: a leader hands over first. */
+  async stopProcess(name: string): Promise<void> {
+    this.#cut.delete(name)
+    await this.#process(name).stop(stopGraceMs)
+  }
+
+  commandLineOf(name: string): CommandLine {
+    const { dir, nodePath, entry } = this.#options
+    const cluster = this.#cluster
+    return commandLineOf({ cluster, paths: clusterPaths(dir), nodePath, entry }, processNamed(cluster, name))
+  }
+
+  /** `source` is called for every status, so it must be cheap. */
+  addProblemSource(source: () => readonly Problem[]): void {
+    this.#problemSources.push(source)
   }
 
   /**
@@ -112,7 +158,7 @@ export class Supervisor {
    * there.
    */
   async start(isMeant: (spec: ProcessSpec) => boolean): Promise<void> {
-    const meant = this.#options.cluster.processes.filter(isMeant)
+    const meant = this.#cluster.processes.filter(isMeant)
     await Promise.all(meant.map((spec) => this.#process(spec.name).start()))
   }
 
@@ -122,9 +168,7 @@ export class Supervisor {
 
   /** Asks every process, or those of some kinds; takes at most `healthTimeoutMs`. */
   async observe(kinds?: readonly ProcessKind[]): Promise<readonly Observation[]> {
-    const asked = this.#options.cluster.processes.filter(
-      (spec) => kinds === undefined || kinds.includes(spec.kind),
-    )
+    const asked = this.#cluster.processes.filter((spec) => kinds === undefined || kinds.includes(spec.kind))
     return Promise.all(asked.map((spec) => this.#observe(spec)))
   }
 
@@ -140,9 +184,11 @@ export class Supervisor {
 
   /** From `observations` of every process, where the caller has just made them. */
   async status(observations?: readonly Observation[]): Promise<ClusterStatus> {
-    const { cluster, dir, platform } = this.#options
+    const { dir, platform } = this.#options
+    const cluster = this.#cluster
     return clusterStatus({
       cluster,
+      problems: this.#problemSources.flatMap((source) => source()),
       dir,
       endpoint: endpointOf(cluster),
       kubeconfig: clusterPaths(dir).kubeconfig,
@@ -157,7 +203,7 @@ export class Supervisor {
   async act(action: Action, target: string): Promise<Acted> {
     const status = target === 'leader' || /^m\d/.test(target) ? await this.status() : undefined
     const name = target === 'leader' ? this.#leaderOf(status, action) : target
-    const spec = processNamed(this.#options.cluster, name)
+    const spec = processNamed(this.#cluster, name)
     const member = status?.members.find((row) => row.name === name)
     const process = this.#process(name)
     const acted: Acted = {
@@ -199,12 +245,18 @@ export class Supervisor {
   }
 
   async #observe(spec: ProcessSpec): Promise<Observation> {
-    const view = this.#process(spec.name).view()
+    const { platform, dir } = this.#options
+    const process = this.#process(spec.name)
+    const view = process.view()
     const health =
-      view.phase === 'running' && !view.isPaused
-        ? await askHealth(this.#options.platform, this.#health, spec)
-        : undefined
-    return { view: this.#process(spec.name).view(), health, isCut: this.#cut.has(spec.name) }
+      view.phase === 'running' && !view.isPaused ? await askHealth(platform, this.#health, spec) : undefined
+    const observation = { view: process.view(), health, isCut: this.#cut.has(spec.name) }
+    const isWorking = spec.kind === 'store' ? memberStatusOf(observation)?.leaderId : health?.ready
+    if (isWorking) return observation
+    return {
+      ...observation,
+      lastError: lastError(platform.files, `${clusterPaths(dir).logs}/${spec.name}.log`),
+    }
   }
 
   async #apply(action: Action, spec: ProcessSpec, process: SupervisedProcess): Promise<void> {
@@ -298,14 +350,12 @@ export class Supervisor {
   }
 
   #supervise(spec: ProcessSpec): SupervisedProcess {
-    const { platform, cluster, dir, nodePath, entry, frontDescriptor } = this.#options
+    const { platform, dir } = this.#options
     const paths = clusterPaths(dir)
-    const sharesFront = frontDescriptor !== undefined
     return new SupervisedProcess({
       name: spec.name,
       kind: spec.kind,
-      ...commandLineOf({ cluster, paths, nodePath, entry, sharesFront }, spec),
-      descriptors: spec.kind === 'front' && sharesFront ? [frontDescriptor] : [],
+      commandLine: () => this.commandLineOf(spec.name),
       env: { ...this.#options.env, ...(spec.kind === 'kubelet' ? this.#options.kubeletEnv : {}) },
       logFile: `${paths.logs}/${spec.name}.log`,
       clock: platform.clock,
@@ -318,7 +368,7 @@ export class Supervisor {
   /** A process that ends over and over is news the first few times only. */
   #tell(name: string, reason: string, restartMs: number): void {
     if (this.#process(name).view().failuresInRow > notesInRowMax) return
-    const flag = clusterFlag({ name: this.#options.cluster.name, dir: this.#options.dir })
+    const flag = clusterFlag({ name: this.#cluster.name, dir: this.#options.dir })
     this.#options.onNote(
       `${name} ended (${reason}), started again in ${restartMs} ms · skedia logs ${name}${flag}`,
     )
@@ -335,7 +385,11 @@ export class Supervisor {
         const { children } = clusterPaths(this.#options.dir)
         this.#remembered = rememberChildren(this.#options.platform, children, running, this.#remembered)
         const { clock, files } = this.#options.platform
-        const shown = hostProcessesOf(this.#options, this.views(), clock.wallMs() - clock.monotonicMs())
+        const shown = hostProcessesOf(
+          { ...this.#options, cluster: this.#cluster },
+          this.views(),
+          clock.wallMs() - clock.monotonicMs(),
+        )
         files.write(clusterPaths(this.#options.dir).hostProcesses, JSON.stringify(shown), { mode: 0o600 })
       } catch (error) {
         // A full disk must not end a running cluster; the next change tries again.

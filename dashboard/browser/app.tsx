@@ -13,6 +13,7 @@ import { LogTails } from './log-tails.tsx'
 import { Objects } from './objects.tsx'
 import { Card } from './parts.tsx'
 import { type Playback, recentFrames, usePlayback } from './playback.ts'
+import { Problems } from './problems.tsx'
 import { Ring } from './ring.tsx'
 import { Story } from './story.tsx'
 import { Timeline } from './timeline.tsx'
@@ -81,6 +82,7 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
   return (
     <>
       <TopBar hello={hello} frame={frame} playback={playback} send={send} show={setGuide} />
+      <Problems frame={frame} />
       <main class={playback.isLive ? '' : 'frozen'}>
         <Card id="store" title="Store" hint={hint}>
           <Ring

@@ -190,8 +190,7 @@ class OwnMembers implements Subject {
     const supervised: SupervisedProcess = new SupervisedProcess({
       name,
       kind: 'store',
-      command,
-      args,
+      commandLine: () => ({ command, args }),
       env: { PATH, SKEDIA_DIST, SKEDIA_SUPERVISED: '1' },
       logFile: this.logFileOf(name),
       clock,

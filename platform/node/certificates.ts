@@ -3,8 +3,9 @@
  * ECDSA P-256, by @peculiar/x509 (RFC 5280). Not on any request path: this module is asynchronous.
  */
 import 'reflect-metadata'
-import { generateKeyPairSync, randomBytes, webcrypto } from 'node:crypto'
+import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from 'node:crypto'
 import {
+  AuthorityKeyIdentifierExtension,
   BasicConstraintsExtension,
   ExtendedKeyUsage,
   ExtendedKeyUsageExtension,
@@ -12,6 +13,7 @@ import {
   KeyUsageFlags,
   KeyUsagesExtension,
   SubjectAlternativeNameExtension,
+  SubjectKeyIdentifierExtension,
   X509Certificate,
   X509CertificateGenerator,
 } from '@peculiar/x509'
@@ -38,11 +40,6 @@ function toPem(label: string, der: ArrayBuffer): string {
   return `-----BEGIN ${label}-----\n${lines.join('\n')}\n-----END ${label}-----\n`
 }
 
-function fromPem(pem: string): Uint8Array<ArrayBuffer> {
-  const bytes = Buffer.from(pem.replace(/-----[^-]+-----|\s/g, ''), 'base64')
-  return new Uint8Array(bytes)
-}
-
 function escapeName(value: string): string {
   return value.replace(/([,+"\\<>;=#])/g, '\\$1')
 }
@@ -64,14 +61,26 @@ async function generateKeys(): Promise<{ keys: CryptoKeyPairLike; privateKey: st
   return { keys, privateKey }
 }
 
+async function importKeys(privateKey: string): Promise<{ keys: CryptoKeyPairLike; privateKey: string }> {
+  const pkcs8 = createPrivateKey(privateKey).export({ type: 'pkcs8', format: 'der' })
+  const spki = createPublicKey(privateKey).export({ type: 'spki', format: 'der' })
+  const keys = {
+    privateKey: await webcrypto.subtle.importKey('pkcs8', new Uint8Array(pkcs8), algorithm, false, ['sign']),
+    publicKey: await webcrypto.subtle.importKey('spki', new Uint8Array(spki), algorithm, true, ['verify']),
+  }
+  return { keys, privateKey }
+}
+
 type CryptoKeyPairLike = webcrypto.CryptoKeyPair
 
 /** A self-signed authority that may sign leaves only. */
 export async function createCa(options: {
   readonly commonName: string
   readonly days?: number
+  /** Reissues a CA: with the same name and key, the old and new certificates are interchangeable. */
+  readonly privateKey?: string
 }): Promise<CertificateAuthority> {
-  const { keys, privateKey } = await generateKeys()
+  const { keys, privateKey } = await (options.privateKey ? importKeys(options.privateKey) : generateKeys())
   const certificate = await X509CertificateGenerator.create({
     serialNumber: serial(),
     subject: `CN=${escapeName(options.commonName)}`,
@@ -82,6 +91,7 @@ export async function createCa(options: {
     signingKey: keys.privateKey,
     extensions: [
       new BasicConstraintsExtension(true, 0, true),
+      await SubjectKeyIdentifierExtension.create(keys.publicKey),
       new KeyUsagesExtension(
         KeyUsageFlags.keyCertSign | KeyUsageFlags.cRLSign | KeyUsageFlags.digitalSignature,
         true,
@@ -107,13 +117,9 @@ export async function issueCertificate(
   },
 ): Promise<IssuedCertificate> {
   const { keys, privateKey } = await generateKeys()
-  const signingKey = await webcrypto.subtle.importKey(
-    'pkcs8',
-    fromPem(authority.privateKey),
-    algorithm,
-    false,
-    ['sign'],
-  )
+  const { privateKey: signingKey } = (await importKeys(authority.privateKey)).keys
+  const issuer = new X509Certificate(authority.certificate)
+  const issuerKeyId = issuer.getExtension(SubjectKeyIdentifierExtension)?.keyId
   const names = [
     ...(options.dnsNames ?? []).map((value) => ({ type: 'dns' as const, value })),
     ...(options.ipAddresses ?? []).map((value) => ({ type: 'ip' as const, value })),
@@ -125,13 +131,17 @@ export async function issueCertificate(
     new BasicConstraintsExtension(false, undefined, true),
     new KeyUsagesExtension(KeyUsageFlags.digitalSignature, true),
     new ExtendedKeyUsageExtension(usages),
+    await SubjectKeyIdentifierExtension.create(keys.publicKey),
+    issuerKeyId
+      ? new AuthorityKeyIdentifierExtension(issuerKeyId)
+      : await AuthorityKeyIdentifierExtension.create(issuer.publicKey),
     ...(names.length > 0 ? [new SubjectAlternativeNameExtension(names)] : []),
   ]
   const organizations = (options.organizations ?? []).map((name) => `O=${escapeName(name)}`)
   const certificate = await X509CertificateGenerator.create({
     serialNumber: serial(),
     subject: [...organizations, `CN=${escapeName(options.commonName)}`].join(', '),
-    issuer: new X509Certificate(authority.certificate).subject,
+    issuer: issuer.subject,
     ...validity(options.days ?? 365),
     signingAlgorithm: algorithm,
     publicKey: keys.publicKey,
@@ -163,6 +173,7 @@ export async function createSelfSigned(options: {
     signingKey: keys.privateKey,
     extensions: [
       new BasicConstraintsExtension(true, undefined, true),
+      await SubjectKeyIdentifierExtension.create(keys.publicKey),
       new KeyUsagesExtension(KeyUsageFlags.digitalSignature | KeyUsageFlags.keyCertSign, true),
       new ExtendedKeyUsageExtension([ExtendedKeyUsage.serverAuth, ExtendedKeyUsage.clientAuth]),
       ...(names.length > 0 ? [new SubjectAlternativeNameExtension(names)] : []),

@@ -3,7 +3,7 @@
  * proof.
  */
 import type { Files } from '../../../platform/files.ts'
-import type { IdentityFiles } from '../live-identity.ts'
+import type { IdentityFiles } from '../../../cluster/live-identity.ts'
 
 const dayMs = 86_400_000
 const validDays = 365

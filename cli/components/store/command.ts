@@ -23,7 +23,7 @@ import {
   startStoreMember,
 } from '../../../store/index.ts'
 import type { Subcommand } from '../../subcommand.ts'
-import { liveIdentity } from '../live-identity.ts'
+import { liveIdentity } from '../../../cluster/live-identity.ts'
 import { runComponent } from '../run-component.ts'
 import { ensureSelfSigned } from './auto-tls.ts'
 import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'

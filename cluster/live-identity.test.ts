@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import t from 'tap'
-import { FakeClock } from '../../cluster/testing/fakes.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
-import { createNodeLog } from '../../platform/node/log.ts'
+import { FakeClock } from './testing/fakes.ts'
+import { createNodeFiles } from '../platform/node/files.ts'
+import { createNodeLog } from '../platform/node/log.ts'
 import { liveIdentity } from './live-identity.ts'
 
 function start(revocations: string | Buffer) {

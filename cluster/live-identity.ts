@@ -1,10 +1,10 @@
 /** Identities that follow their files: certificates, keys and authorities are renewed without a restart. */
-import { messageOf } from '../../platform/assert.ts'
-import type { Clock } from '../../platform/clock.ts'
-import type { Files } from '../../platform/files.ts'
-import type { Log } from '../../platform/log.ts'
-import type { TlsIdentity, TlsRules } from '../../platform/network.ts'
-import { parseRevocations, type Revocations } from '../../platform/revocation-list.ts'
+import { messageOf } from '../platform/assert.ts'
+import type { Clock } from '../platform/clock.ts'
+import type { Files } from '../platform/files.ts'
+import type { Log } from '../platform/log.ts'
+import type { TlsIdentity, TlsRules } from '../platform/network.ts'
+import { parseRevocations, type Revocations } from '../platform/revocation-list.ts'
 
 /** How long what was read counts as fresh. */
 const freshMs = 1000

@@ -1,0 +1,12 @@
+/** A condition that `skedia up`, `skedia status` and the dashboard report, with the commands that fix it. */
+import type { Fix } from './cli-error.ts'
+
+export interface Problem {
+  /** Stable and kebab-case. Listed in docs/operations.md. */
+  readonly code: string
+  /** `error`: some requests or workloads fail now. `warning`: redundancy or a feature is reduced. */
+  readonly severity: 'error' | 'warning'
+  readonly message: string
+  /** Without `--name` or `--dir`; `clusterStatus` adds them. */
+  readonly fixes: readonly Fix[]
+}

@@ -1,0 +1,160 @@
+/** Derives the problems of a cluster from the state of its processes. Pure. */
+import type { Fix } from '../cli-error.ts'
+import type { ActiveImpairment } from '../faults/impairment.ts'
+import type { Problem } from '../problem.ts'
+import { memberStatusOf, type Observation } from './observation.ts'
+
+interface Evidence {
+  readonly observations: readonly Observation[]
+  readonly members: readonly { readonly name: string; readonly role: string; readonly healthy: boolean }[]
+  readonly quorum: boolean
+  readonly isEtcd: boolean
+  readonly impairments: readonly ActiveImpairment[]
+}
+
+/** etcd warns at the same difference. */
+const clockSkewMaxMs = 1_000
+
+export function findProblems(evidence: Evidence): readonly Problem[] {
+  const { observations } = evidence
+  return [
+    ...quorumProblems(evidence),
+    ...observations.flatMap(alarmProblems),
+    // Without a quorum, missing leaders and unready processes are only consequences.
+    ...(evidence.quorum ? controlPlaneProblems(observations) : []),
+    ...observations.flatMap((one) => one.health?.problems ?? []),
+    ...evidence.members.flatMap((row) => memberProblem(row, evidence) ?? []),
+    ...observations.flatMap((one) => processProblem(one, evidence.quorum) ?? []),
+    ...evidence.impairments.flatMap((one) =>
+      one.kind === 'clock-jump'
+        ? clockSkewProblems(one.member, one.offsetMs, { command: `skedia heal ${one.member}` })
+        : [],
+    ),
+  ]
+}
+
+export function clockSkewProblems(name: string, offsetMs: number, fix: Fix): readonly Problem[] {
+  if (Math.abs(offsetMs) < clockSkewMaxMs) return []
+  const offset = `${Math.round(Math.abs(offsetMs) / 1000)} s ${offsetMs > 0 ? 'ahead' : 'behind'}`
+  return [
+    { code: 'clock-skew', severity: 'warning', message: `the clock of ${name} is ${offset}`, fixes: [fix] },
+  ]
+}
+
+function quorumProblems({ quorum, members, isEtcd }: Evidence): readonly Problem[] {
+  if (quorum) return []
+  const up = members.filter(({ role }) => /leader|follower|candidate/.test(role)).length
+  return [
+    {
+      code: 'no-quorum',
+      severity: 'error',
+      message: `no quorum: ${up} of ${members.length} members up, so writes are blocked`,
+      fixes: isEtcd ? [{ command: 'etcdctl endpoint status --cluster' }] : [],
+    },
+  ]
+}
+
+function alarmProblems(one: Observation): readonly Problem[] {
+  const status = memberStatusOf(one)
+  const { name } = one.view
+  if (status?.alarms?.includes(`corrupt ${status.id}`))
+    return [
+      {
+        code: 'member-corrupt',
+        severity: 'error',
+        message: `the data of ${name} differs from that of the other members`,
+        fixes: [replaceFix(name)],
+      },
+    ]
+  if (!status?.alarms?.includes(`nospace ${status.id}`)) return []
+  return [
+    {
+      code: 'store-full',
+      severity: 'error',
+      message: `${name} is out of disk space or over its quota, so writes are refused`,
+      fixes: [{ command: 'kubectl delete …', why: 'or free disk space; the alarm clears automatically' }],
+    },
+  ]
+}
+
+function controlPlaneProblems(observations: readonly Observation[]): readonly Problem[] {
+  const roles = [
+    ['apiserver', 'no-apiserver', 'no apiserver is ready'],
+    [
+      'controller-manager',
+      'no-controller-leader',
+      'no controller-manager is the leader, so nothing is reconciled',
+    ],
+    ['scheduler', 'no-scheduler-leader', 'no scheduler is the leader, so new pods stay Pending'],
+  ] as const
+  return roles.flatMap(([kind, code, message]) => {
+    const replicas = observations.filter(({ view }) => view.kind === kind)
+    const [first] = replicas
+    const isServed = replicas.some(({ health }) => (kind === 'apiserver' ? health?.ready : health?.leading))
+    return first && !isServed ? { code, severity: 'error', message, fixes: [stateOf(first).fix] } : []
+  })
+}
+
+function memberProblem(
+  row: Evidence['members'][number],
+  { observations, quorum }: Evidence,
+): Problem | undefined {
+  if (row.healthy) return undefined
+  const { name } = row
+  const warning = (code: string, text: string, fix: Fix): Problem => ({
+    code,
+    severity: 'warning',
+    message: `${name} ${text}`,
+    fixes: [fix],
+  })
+  const one = observations.find(({ view }) => view.name === name)
+  if (one === undefined)
+    return warning('member-unavailable', `is unhealthy (${row.role})`, {
+      command: 'etcdctl endpoint status --cluster',
+    })
+  const { text, fix } = stateOf(one)
+  const cause = isHeldDown(one) ? '' : (one.lastError ?? '')
+  if (/another data directory|cannot join|join an existing|was removed/.test(cause))
+    return warning(
+      'member-refused',
+      'is refused by the cluster: its data is missing, or it was removed',
+      replaceFix(name),
+    )
+  if (!one.health?.ready && /damaged|corrupt|checksum|identity/i.test(cause))
+    return warning('member-corrupt', `cannot start: ${cause}`, replaceFix(name))
+  if (!one.health?.ready || one.isCut) return warning('member-unavailable', text, fix)
+  return quorum ? warning('member-unavailable', 'is not following the leader', fix) : undefined
+}
+
+function replaceFix(name: string): Fix {
+  return { command: `skedia logs ${name}` }
+}
+
+function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {
+  if (one.view.kind === 'store' || one.health?.ready || (one.health && !hasQuorum)) return undefined
+  const { text, fix } = stateOf(one)
+  return {
+    code: 'process-unavailable',
+    severity: 'warning',
+    message: `${one.view.name} ${text}`,
+    fixes: [fix],
+  }
+}
+
+/** Whether the user stopped, paused or partitioned it. Errors in its log are then out of date. */
+function isHeldDown({ view, isCut }: Observation): boolean {
+  return isCut || view.isPaused || view.phase === 'down' || view.phase === 'stopped'
+}
+
+function stateOf(one: Observation): { readonly text: string; readonly fix: Fix } {
+  const { view } = one
+  const state = (text: string, command: string) => ({
+    text,
+    fix: { command: `skedia ${command} ${view.name}` },
+  })
+  if (one.isCut) return state('is partitioned', 'heal')
+  if (view.isPaused) return state('is paused', 'resume')
+  if (isHeldDown(one)) return state('is down', 'start')
+  if (view.phase === 'waiting') return state(`is restarting: ${one.lastError ?? view.lastExit}`, 'logs')
+  return state(one.health ? 'is not ready' : 'is not responding', 'logs')
+}
