@@ -176,7 +176,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
           `--pod-cidr=${both(network.podCidr, network.ipv6?.podCidr)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
         ]
-      : []),
+      : [`--pod-cidr=10.244.${Number(spec.node.slice(1)) - 1}.0/24`]),
     ...dnsFlags(input, spec),
     ...nodeSettingsFlags(cluster.nodeSettings),
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,

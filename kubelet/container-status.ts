@@ -47,7 +47,7 @@ export function containerStatusOf(
     image: record?.image ?? container.image ?? '',
     imageID: record?.imageRef ?? record?.imageId ?? '',
     restartCount: record?.attempt ?? 0,
-    ready: kind !== 'ephemeral' && (isInitDone || (findings?.isReady ?? false)),
+    ready: kind !== 'ephemeral' && (isInitDone || (findings?.isReady === true && !record?.isUnready)),
     ...(kind === 'ephemeral' ? {} : { started: findings?.isStarted ?? false }),
     state,
     lastState: last,

@@ -217,7 +217,11 @@ function containersReadyOf({ pod, observed, phase }: WithPhase): PodCondition {
   const counted = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)]
   const unready = counted.filter((container) => {
     const record = latestRecord(observed, container.name)
-    return !(record?.state === 'running' && (observed.work.get(container.name)?.findings?.isReady ?? false))
+    return !(
+      record?.state === 'running' &&
+      !record.isUnready &&
+      (observed.work.get(container.name)?.findings?.isReady ?? false)
+    )
   })
   if (unready.length === 0) return { type, status: 'True' }
   return {

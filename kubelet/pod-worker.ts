@@ -201,6 +201,7 @@ export class PodWorker {
   async #pass(): Promise<void> {
     const { clock } = this.#context.platform
     const uid = this.#pod.metadata.uid ?? ''
+    this.#context.host.runtime.observePod?.(this.#pod)
     const containers = await this.#context.host.runtime.list(uid)
     if (this.#sandbox?.isReady && this.#context.host.network.hasEnded?.(this.#sandbox.id))
       this.#sandbox = { ...this.#sandbox, isReady: false }

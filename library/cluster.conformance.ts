@@ -33,6 +33,24 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   await cluster.waitFor('the pod to run', async () => (await pods.get('web')).status?.phase === 'Running')
   t.equal((await claims.get('data')).status?.phase, 'Bound', 'a claim of the default class is provisioned')
 
+  for (const nodeName of ['n1', 'n2']) {
+    const metadata = { name: nodeName, annotations: { 'simulation.skedia.dev/log': 'scripted' } }
+    await cluster.apply({
+      apiVersion: 'v1',
+      kind: 'Pod',
+      metadata,
+      spec: { nodeName, containers: spec.containers },
+    })
+    await cluster.waitFor(
+      'the pod to run',
+      async () => (await pods.get(nodeName)).status?.phase === 'Running',
+    )
+  }
+  t.equal(new Set((await pods.list()).items.map(({ status }) => status?.podIP)).size, 3, 'pod IPs are unique')
+  const log = await client.raw({ method: 'GET', path: '/api/v1/namespaces/default/pods/n2/log?tailLines=1' })
+  t.equal(new TextDecoder().decode(await log.body.read()), 'scripted\n')
+  log.body.cancel()
+
   const watch = await maps.watch({ fieldSelector: 'metadata.name=after' })
   await maps.create(configMap('before'))
   const killed = await faults.kill('leader')

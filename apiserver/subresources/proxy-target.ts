@@ -13,6 +13,7 @@ import type { KubeObject } from '../../api/kind.ts'
 import type { EndpointSlice, Pod, Service } from '../../api/types.ts'
 import { formatAddress, type HttpClient } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
+import { isSimulatedAddress } from '../simulated-pods.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import type { ResourceExchange } from '../verbs/resource-exchange.ts'
 import { findSubject, kubeletAddress } from './kubelet-connection.ts'
@@ -71,10 +72,15 @@ async function podUrl(parts: Parts, request: ResourceExchange, place: TargetName
   const pod = trusted<Pod>(await findNamed(parts, request, place.name))
   const host = pod.status?.podIP ?? ''
   if (host === '') throw badRequest(`pod ${place.name} does not have a IP assigned yet`)
+  if (await isSimulatedAddress(parts, { host, nodeName: pod.spec?.nodeName })) refuseSimulated(place.name)
   demandProxyable(host)
   const first = pod.spec?.containers.flatMap((container) => container.ports ?? [])[0]?.containerPort
   const port = place.port === '' ? (first ?? httpPort) : portNumber(place.port)
   return `${place.scheme}://${formatAddress({ host, port })}`
+}
+
+function refuseSimulated(pod: string): never {
+  throw serviceUnavailable(`cannot proxy to pod ${JSON.stringify(pod)}: it is simulated and runs no process`)
 }
 
 function portNumber(text: string): number {
@@ -103,9 +109,12 @@ async function serviceUrl(parts: Parts, request: ResourceExchange, place: Target
     .filter((slice) => slice.metadata?.labels?.['kubernetes.io/service-name'] === place.name)
     .flatMap((slice) => backendsOf(slice, wanted.name ?? ''))
   const start = choices.length === 0 ? 0 : parts.registry.random.int(choices.length)
+  let simulatedPod: string | undefined
   for (const choice of [...choices.slice(start), ...choices.slice(0, start)]) {
-    if (await isPodAddress(parts, namespace, choice)) return `${place.scheme}://${formatAddress(choice)}`
+    if (await isSimulatedAddress(parts, choice)) simulatedPod = choice.pod
+    else if (await isPodAddress(parts, namespace, choice)) return `${place.scheme}://${formatAddress(choice)}`
   }
+  if (simulatedPod) refuseSimulated(simulatedPod)
   throw serviceUnavailable(`no endpoints available for service ${JSON.stringify(place.name)}`)
 }
 
@@ -114,6 +123,7 @@ interface Backend {
   readonly port: number
   /** '' for an endpoint that is no pod. */
   readonly pod: string
+  readonly nodeName: string | undefined
 }
 
 function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] {
@@ -121,9 +131,9 @@ function backendsOf(slice: EndpointSlice, portName: string): readonly Backend[] 
   if (port === undefined) return []
   return (slice.endpoints ?? [])
     .filter((endpoint) => endpoint.conditions?.ready !== false)
-    .flatMap(({ addresses, targetRef }) => {
+    .flatMap(({ addresses, targetRef, nodeName }) => {
       const pod = targetRef?.kind === 'Pod' ? (targetRef.name ?? '') : ''
-      return addresses.map((host) => ({ host, port, pod }))
+      return addresses.map((host) => ({ host, port, pod, nodeName }))
     })
 }
 

@@ -1,9 +1,9 @@
 /**
- * Where a Service's pods answer: the apiserver lives outside of the pods' network rules and dials an endpoint
- * itself, never the Service's address.
+ * Resolves the Service of a webhook or APIService to an endpoint. The apiserver runs outside the pod network,
+ * so it cannot use the cluster IP.
  *
- * An endpoint is data that somebody wrote. One that names the apiserver's own machine, or what is next to it
- * on the wire, is refused: through it a Service could reach what no pod is.
+ * Endpoints are user input. Loopback and link-local addresses are refused, and so are simulated pods. In
+ * place of simulated pods, a Service can name a port on the apiserver's machine.
  * Source: k8s.io/apiserver pkg/util/proxy/proxy.go (ResolveEndpoint).
  */
 import { endpointSlices } from '../../api/discovery/endpoint-slice.ts'
@@ -15,12 +15,14 @@ import type { EndpointSlice, Service } from '../../api/types.ts'
 import type { Address } from '../../platform/network.ts'
 import type { Random } from '../../platform/random.ts'
 import { findObject, listObjectsOf, type Lookup } from '../admission/lookup.ts'
+import { isSimulatedAddress, simulatedNodes } from '../simulated-pods.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 
 const serviceKind = anyKind(services)
 const sliceKind = anyKind(endpointSlices)
+const localPortAnnotation = 'simulation.skedia.dev/local-port'
 
-/** A Service that nobody answers for. The message is upstream's. */
+/** The Service has no usable endpoint. */
 export class ServiceUnreachable extends Error {
   constructor(message: string) {
     super(message)
@@ -39,14 +41,16 @@ export function readyAddresses(
   slices: readonly EndpointSlice[],
   name: string,
   portName: string,
-): readonly Address[] {
+): readonly (Address & { readonly nodeName?: string })[] {
   return slices
     .filter((slice) => slice.metadata?.labels?.[serviceNameLabel] === name)
     .flatMap((slice) => {
       const port = (slice.ports ?? []).find((candidate) => (candidate.name ?? '') === portName)?.port
       const ready = (slice.endpoints ?? []).filter(({ conditions }) => conditions?.ready !== false)
       if (port === undefined) return []
-      return ready.flatMap(({ addresses }) => addresses.map((host) => ({ host, port })))
+      return ready.flatMap(({ addresses, nodeName }) =>
+        addresses.map((host) => ({ host, port, ...(nodeName ? { nodeName } : {}) })),
+      )
     })
 }
 
@@ -77,13 +81,31 @@ export function serviceResolver(lookup: Lookup, random: Random): ResolveService 
   return async ({ namespace, name, port }) => {
     const found = await findObject(lookup, serviceKind, namespace, name)
     if (found === undefined) throw new ServiceUnreachable(`service ${JSON.stringify(name)} not found`)
-    const { spec } = trusted<Service>(found)
+    const { metadata, spec } = trusted<Service>(found)
     const wanted = (spec?.ports ?? []).find((candidate) => candidate.port === port)
     if (wanted === undefined) {
       throw new ServiceUnreachable(`no service port ${port} found for service ${JSON.stringify(name)}`)
     }
     const slices = await listObjectsOf(lookup, sliceKind, namespace)
     const addresses = readyAddresses(trusted<readonly EndpointSlice[]>(slices), name, wanted.name ?? '')
-    return chooseAddress(addresses, name, random)
+    const real: Address[] = []
+    for (const address of addresses) if (!(await isSimulatedAddress(lookup, address))) real.push(address)
+    if (real.length > 0) return chooseAddress(real, name, random)
+    const localPort = metadata.annotations?.[localPortAnnotation]
+    if (localPort !== undefined && (await simulatedNodes(lookup)).length > 0) return localAddress(localPort)
+    if (addresses.length === 0) return chooseAddress([], name, random)
+    throw new ServiceUnreachable(
+      `service ${JSON.stringify(name)} is backed by simulated pods, which run no process. ` +
+        'Run the server on this machine and redirect the service to it: ' +
+        `kubectl annotate service ${name} -n ${namespace} ${localPortAnnotation}=PORT`,
+    )
   }
+}
+
+function localAddress(text: string): Address {
+  const port = Number(text)
+  if (/^\d+$/.test(text) && port >= 1 && port <= 65_535) return { host: '127.0.0.1', port }
+  throw new ServiceUnreachable(
+    `invalid annotation ${localPortAnnotation}: expected 1 to 65535, found ${JSON.stringify(text)}`,
+  )
 }

@@ -9,6 +9,7 @@
  *
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
+import type { Pod } from '../../api/types.ts'
 import type { EnvVariable } from '../environment.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 
@@ -170,6 +171,8 @@ export interface ContainerRecord extends ContainerOwner {
   readonly isExitUnknown?: boolean
   /** Its first process could not be started; `terminationMessage` says why. */
   readonly hasNotStarted?: boolean
+  /** A simulated container that is scripted not to be ready, whatever its probes report. */
+  readonly isUnready?: boolean
 }
 
 export const execOutputMax = 10 * 1024
@@ -251,6 +254,8 @@ export interface RuntimeInfo {
 
 interface ContainerRuntime {
   info(): Promise<RuntimeInfo>
+  /** Receives the current pod before each sync. The fake runtime reads its script from the annotations. */
+  observePod?(pod: Pod): void
   /**
    * Makes the container's root file system and all that its first process will see. Gives what the node
    * cannot do as it was asked, in sentences for events. @throws RuntimeError; nothing is left then

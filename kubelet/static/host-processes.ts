@@ -125,7 +125,16 @@ export class HostProcesses implements LogReader {
       hostIPs: [{ ip: config.address }],
       conditions,
       containerStatuses: [
-        { name: component, image, imageID: '', restartCount: restarts, ready: isReady, state },
+        // Log tools such as stern skip containers that have no ID.
+        {
+          name: component,
+          containerID: `process://${entry.name}-${restarts}`,
+          image,
+          imageID: '',
+          restartCount: restarts,
+          ready: isReady,
+          state,
+        },
       ],
     }
   }

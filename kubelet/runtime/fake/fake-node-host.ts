@@ -1,38 +1,37 @@
 /**
- * A whole machine in memory, for `--fake-nodes`, for machines without root or runc, and for the
- * simulation. Nothing runs on it, and it says so. It outlives the kubelets that use it.
+ * An in-memory `NodeHost`, for `--fake-nodes`, for machines that cannot run containers, and for the
+ * simulation. It runs no processes, and it outlives the kubelets that use it.
  */
 import type { Pod } from '../../../api/types.ts'
 import type { Clock } from '../../../platform/clock.ts'
 import { NetworkError } from '../../../platform/network.ts'
 import { type Image, ImageError, type ImageService } from '../../images/image-service.ts'
 import { formatReference, parseReference } from '../../images/reference.ts'
-import type { PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'
+import type { PodConnection, PodNetwork, Sandbox, SandboxRequest } from '../../network/pod-network.ts'
 import type { MachineFacts, MachineUsage, NodeHost, PodCheckpoints } from '../../node-host.ts'
 import type { StorageHost } from '../../volumes/storage-host.ts'
 import type { VolumeHost } from '../../volumes/volume-host.ts'
 import { FakeRuntime } from './fake-runtime.ts'
 
 export interface FakeNodeHostOptions {
-  /** Pods get its addresses from .2 on. */
+  /** Pod addresses are allocated from this range, starting at .2. */
   readonly podCidr: string
   readonly facts?: Partial<MachineFacts> | undefined
-  /** What differs from a machine with much left, asked each time. */
+  /** Overrides the usage of an idle machine. Called for every reading. */
   readonly usage?: (() => Partial<MachineUsage>) | undefined
-  /** How long making a container takes; default 20 ms. */
+  /** How long creating a container takes; default 20 ms. */
   readonly createMs?: number | undefined
-  /** From SIGTERM to the container's end; default 50 ms. */
+  /** How long a container takes to exit after SIGTERM; default 50 ms. */
   readonly terminateMs?: number | undefined
 }
 
 export interface FakeNodeHost extends NodeHost {
-  /** The machine loses power: every container and sandbox is gone; what was on disk is not. */
+  /** Simulates a power failure: containers and sandboxes are lost, data on disk is kept. */
   crash(): void
 }
 
 const gibibyte = 1024 ** 3
 
-/** Makes the machine. */
 export function createFakeNodeHost(
   platform: { readonly clock: Clock },
   options: FakeNodeHostOptions,
@@ -113,7 +112,8 @@ class FakeImages implements ImageService {
         entrypoint: ['/simulated'],
         command: [],
         environment: [],
-        user: '',
+        // Not root, so that pods with runAsNonRoot and no runAsUser start.
+        user: '65532',
         workingDirectory: '/',
         stopSignal: undefined,
         volumes: [],
@@ -134,7 +134,7 @@ class FakeImages implements ImageService {
   }
 }
 
-/** 64 hexadecimal digits that depend on the text. */
+/** A non-cryptographic hash in the format of a SHA-256 digest. */
 function hexOf(text: string): string {
   let hash = 0x811c9dc5
   let digits = ''
@@ -190,8 +190,11 @@ class FakeNetwork implements PodNetwork {
 
   async checkHealth(): Promise<void> {}
 
-  async dial(target: { readonly host: string; readonly port: number }): Promise<never> {
-    const message = `cannot connect to ${target.host}:${target.port}: the pod is simulated, nothing listens`
+  /** TCP probes succeed like all other probes. Port forwarding, which sets `inside`, is refused. */
+  async dial(target: Parameters<PodNetwork['dial']>[0]): Promise<PodConnection> {
+    if (target.inside === undefined)
+      return { read: async () => undefined, write: async () => {}, end: () => {}, cancel: () => {} }
+    const message = `cannot connect to ${target.host}:${target.port}: the pod is simulated and runs no process`
     throw new NetworkError({ code: 'ECONNREFUSED', message, maybeDelivered: false })
   }
 
@@ -207,7 +210,7 @@ class FakeNetwork implements PodNetwork {
       this.#next = this.#next >= 254 ? 2 : this.#next + 1
       if (!used.has(ip)) return ip
     }
-    throw new Error(`no free address in ${this.#prefix}.0/24: 253 pods have one`)
+    throw new Error(`no free address in ${this.#prefix}.0/24: all 253 are in use`)
   }
 }
 

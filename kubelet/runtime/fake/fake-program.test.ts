@@ -1,7 +1,7 @@
 import t from 'tap'
 import { fakeProgram } from './fake-program.ts'
 
-t.test('known commands end as they would', async (t) => {
+t.test('known commands exit like the real ones', async (t) => {
   t.same(fakeProgram(['true']), { lines: [], endsAfterMs: 0, exitCode: 0 })
   t.same(fakeProgram(['/bin/false']), { lines: [], endsAfterMs: 0, exitCode: 1 })
   t.same(fakeProgram(['sleep', '1.5']), { lines: [], endsAfterMs: 1500, exitCode: 0 })

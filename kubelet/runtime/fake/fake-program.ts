@@ -1,16 +1,23 @@
 /**
- * What a simulated container does, read off its command. Pure. Known: `exit N`, `true`, `false`,
- * `sleep N`, `echo …`, joined by `;` or `&&`, alone or as `sh -c`. Everything else runs until it is killed.
+ * Interprets the command of a simulated container. It understands `exit N`, `true`, `false`, `sleep N` and
+ * `echo`, joined by `;` or `&&`, directly or through `sh -c`. Interpretation stops at any other command.
  */
 export interface FakeProgram {
-  /** Lines that it says at its start. */
+  /** Logged when the container starts. */
   readonly lines: readonly string[]
-  /** Ends by itself after this long. Undefined: never. */
+  /** Undefined if it runs until it is killed. */
   readonly endsAfterMs: number | undefined
   readonly exitCode: number
 }
 
-export function fakeProgram(words: readonly string[]): FakeProgram {
+/** Long enough for watchers to see the container running. */
+const unknownTaskMs = 500
+
+/** An unknown command succeeds in a task (an init container or a Job), and runs forever elsewhere. */
+export function fakeProgram(
+  words: readonly string[],
+  { isTask = false }: { readonly isTask?: boolean } = {},
+): FakeProgram {
   const isShell = /(^|\/)(ba|da|a)?sh$/.test(words[0] ?? '')
   const script = isShell && words[1] === '-c' ? (words[2] ?? '') : words.join(' ')
   const lines: string[] = []
@@ -27,6 +34,8 @@ export function fakeProgram(words: readonly string[]): FakeProgram {
     else if (name === 'false') exitCode = 1
     else if (name === 'sleep' && /^\d+(\.\d+)?$/.test(rest[0] ?? '')) elapsedMs += Number(rest[0]) * 1000
     else if (name === 'exit') return { lines, endsAfterMs: elapsedMs, exitCode: Number(rest[0] ?? exitCode) }
+    else if (isTask && !(name === 'sleep' && /^(inf|\d)/.test(rest[0] ?? '')))
+      return { lines, endsAfterMs: elapsedMs + unknownTaskMs, exitCode: 0 }
     else return { lines, endsAfterMs: undefined, exitCode: 0 }
   }
   return script === ''

@@ -1,7 +1,10 @@
 /**
- * The OCI verbs in memory. It keeps the promises of `OciRuntime` (one container per id, exits announced,
- * exit codes remembered) so that adoption, back-off and clean-up are real above it. It outlives kubelets.
+ * An in-memory `OciRuntime`. It honours the interface's contract (unique ids, exit notifications, persistent
+ * exit codes) and outlives kubelets, so adoption, backoff and cleanup run unchanged on top of it.
  */
+import { deepEqual } from '../../../api/meta/json.ts'
+import type { Pod } from '../../../api/types.ts'
+import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, formatMicroTime, sleep, type Timer } from '../../../platform/clock.ts'
 import {
   type ContainerRecord,
@@ -14,32 +17,37 @@ import {
   RuntimeError,
   type RuntimeInfo,
 } from '../oci-runtime.ts'
-import { type FakeProgram, fakeProgram } from './fake-program.ts'
+import { fakeProgram } from './fake-program.ts'
+import { type ContainerScript, containerScript } from './pod-script.ts'
 
 interface FakeContainer {
   readonly spec: ContainerSpec
-  readonly program: FakeProgram
+  program: ContainerScript
   record: ContainerRecord
   log: Uint8Array
   timer: Timer | undefined
+  readyTimer?: Timer
+  isTerminating?: boolean
 }
 
 export interface FakeRuntimeOptions {
   readonly clock: Clock
   /** How long `create` takes. */
   readonly createMs: number
-  /** From SIGTERM to the end. */
+  /** How long a container takes to exit after SIGTERM. */
   readonly terminateMs: number
 }
 
+/** Node fires longer timers immediately. */
+const timerMsMax = 2 ** 31 - 1
 const exitCodes: Readonly<Record<string, number>> = { SIGKILL: 137, SIGINT: 130, SIGQUIT: 131 }
 
 export class FakeRuntime implements OciRuntime {
   readonly #options: FakeRuntimeOptions
   readonly #containers = new Map<string, FakeContainer>()
   readonly #listeners = new Set<(podUid: string | undefined) => void>()
+  readonly #pods = new Map<string, Pod>()
 
-  /** An empty node. */
   constructor(options: FakeRuntimeOptions) {
     this.#options = options
   }
@@ -48,10 +56,29 @@ export class FakeRuntime implements OciRuntime {
     return { name: 'fake', version: 'simulated://1.0.0', handlers: [''], isReal: false }
   }
 
+  /** Changed annotations also apply to containers that are already running. */
+  observePod(pod: Pod): void {
+    const { uid = '', annotations } = pod.metadata
+    const previous = this.#pods.get(uid)
+    this.#pods.set(uid, pod)
+    if (previous === undefined || deepEqual(previous.metadata.annotations, annotations)) return
+    for (const container of this.#containers.values()) {
+      const { record, program, isTerminating } = container
+      if (record.podUid !== uid || record.state === 'exited' || isTerminating) continue
+      try {
+        container.program = containerScript(pod, container.spec)
+        if (record.state === 'running') this.#runScript(container, program.lines)
+      } catch (error) {
+        this.#log(container, `simulated: ${messageOf(error)}`)
+      }
+      this.#notify(container)
+    }
+  }
+
   async create(spec: ContainerSpec): Promise<readonly string[]> {
     if (this.#containers.has(spec.id))
-      throw new RuntimeError('E_RUNTIME_CREATE', `container ${spec.id} exists already`)
-    const program = fakeProgram(spec.arguments)
+      throw new RuntimeError('E_RUNTIME_CREATE', `container ${spec.id} already exists`)
+    const program = containerScript(this.#pods.get(spec.owner.podUid), spec)
     const record: ContainerRecord = {
       ...spec.owner,
       id: spec.id,
@@ -68,10 +95,8 @@ export class FakeRuntime implements OciRuntime {
     if (container.record.state !== 'created')
       throw new RuntimeError('E_RUNTIME_START', `container ${id} is ${container.record.state}`)
     container.record = { ...container.record, state: 'running', startedAtMs: this.#options.clock.wallMs() }
-    this.#say(container, `simulated: no process runs for ${container.spec.arguments.join(' ')}`)
-    for (const line of container.program.lines) this.#say(container, line)
-    const { endsAfterMs, exitCode } = container.program
-    if (endsAfterMs !== undefined) this.#endAfter(container, endsAfterMs, exitCode)
+    this.#log(container, `simulated: no process runs for ${container.spec.arguments.join(' ')}`)
+    this.#runScript(container, [])
     return container.record
   }
 
@@ -92,6 +117,7 @@ export class FakeRuntime implements OciRuntime {
   async kill(id: string, signal: string): Promise<boolean> {
     const container = this.#containers.get(id)
     if (container === undefined || container.record.state === 'exited') return false
+    container.isTerminating = true
     if (signal === 'SIGKILL') this.#end(container, 137)
     else if (container.program.endsAfterMs === undefined)
       this.#endAfter(container, this.#options.terminateMs, exitCodes[signal] ?? 0)
@@ -101,6 +127,7 @@ export class FakeRuntime implements OciRuntime {
 
   async remove(id: string): Promise<void> {
     this.#containers.get(id)?.timer?.cancel()
+    this.#containers.get(id)?.readyTimer?.cancel()
     this.#containers.delete(id)
   }
 
@@ -108,7 +135,9 @@ export class FakeRuntime implements OciRuntime {
 
   async closePidNamespace(): Promise<void> {}
 
-  async releasePod(): Promise<void> {}
+  async releasePod(podUid: string): Promise<void> {
+    this.#pods.delete(podUid)
+  }
 
   async exec(id: string, command: readonly string[]): Promise<ExecResult> {
     if (this.#container(id).record.state !== 'running')
@@ -169,7 +198,7 @@ export class FakeRuntime implements OciRuntime {
     this.#listeners.clear()
   }
 
-  /** The machine loses power: every container is gone, its records stay. */
+  /** Simulates a power failure: all containers exit, and their records remain. */
   crashAll(): void {
     for (const container of this.#containers.values()) {
       if (container.record.state !== 'exited') this.#end(container, 137, true)
@@ -182,13 +211,32 @@ export class FakeRuntime implements OciRuntime {
     return container
   }
 
+  #runScript(container: FakeContainer, loggedLines: readonly string[]): void {
+    const { clock } = this.#options
+    const { lines, endsAfterMs, exitCode, readyAfterMs } = container.program
+    const ageMs = Math.max(0, clock.wallMs() - (container.record.startedAtMs ?? 0))
+    if (!deepEqual(lines, loggedLines)) for (const line of lines) this.#log(container, line)
+    container.timer?.cancel()
+    container.readyTimer?.cancel()
+    if (endsAfterMs !== undefined) this.#endAfter(container, Math.max(0, endsAfterMs - ageMs), exitCode)
+    container.record = { ...container.record, isUnready: readyAfterMs === undefined || readyAfterMs > ageMs }
+    if (readyAfterMs === undefined || readyAfterMs <= ageMs) return
+    container.readyTimer = clock.setTimer(Math.min(readyAfterMs - ageMs, timerMsMax), () => {
+      container.record = { ...container.record, isUnready: false }
+      this.#notify(container)
+    })
+  }
+
   #endAfter(container: FakeContainer, delayMs: number, exitCode: number): void {
     container.timer?.cancel()
-    container.timer = this.#options.clock.setTimer(delayMs, () => this.#end(container, exitCode))
+    container.timer = this.#options.clock.setTimer(Math.min(delayMs, timerMsMax), () =>
+      this.#end(container, exitCode),
+    )
   }
 
   #end(container: FakeContainer, exitCode: number, isExitUnknown = false): void {
     container.timer?.cancel()
+    container.readyTimer?.cancel()
     const nowMs = this.#options.clock.wallMs()
     container.record = {
       ...container.record,
@@ -199,10 +247,14 @@ export class FakeRuntime implements OciRuntime {
       isExitUnknown,
       wasOomKilled: false,
     }
+    this.#notify(container)
+  }
+
+  #notify(container: FakeContainer): void {
     for (const listener of [...this.#listeners]) listener(container.record.podUid)
   }
 
-  #say(container: FakeContainer, line: string): void {
+  #log(container: FakeContainer, line: string): void {
     const stamp = formatMicroTime(this.#options.clock.wallMs()).replace('Z', '000Z')
     const bytes = new TextEncoder().encode(`${stamp} stdout F ${line}\n`)
     const log = new Uint8Array(container.log.length + bytes.length)

@@ -1,0 +1,30 @@
+/**
+ * Recognizes the addresses of simulated pods. The apiserver must not dial them: no process listens there, and
+ * on the user's network the address may belong to an unrelated machine.
+ */
+import { nodes } from '../api/core/node.ts'
+import { isInBlock, parseIpAddress, parseIpBlock } from '../api/meta/ip-address.ts'
+import { trusted } from '../api/meta/json.ts'
+import type { Node } from '../api/types.ts'
+import { findObject, type Lookup, listObjectsOf } from './admission/lookup.ts'
+
+/** A hand-written endpoint may name no node; then the nodes' pod CIDRs decide. */
+export async function isSimulatedAddress(
+  lookup: Lookup,
+  { host, nodeName }: { readonly host: string; readonly nodeName?: string | undefined },
+): Promise<boolean> {
+  const node = nodeName ? await findObject(lookup, nodes, '', nodeName) : undefined
+  if (node !== undefined) return isSimulated(trusted<Node>(node))
+  const address = parseIpAddress(host)
+  return (await simulatedNodes(lookup))
+    .flatMap(({ spec }) => parseIpBlock(spec?.podCIDR ?? '') ?? [])
+    .some((block) => address !== undefined && isInBlock(block, address))
+}
+
+export async function simulatedNodes(lookup: Lookup): Promise<readonly Node[]> {
+  return trusted<readonly Node[]>(await listObjectsOf(lookup, nodes, undefined)).filter(isSimulated)
+}
+
+function isSimulated({ status }: Node): boolean {
+  return status?.nodeInfo?.containerRuntimeVersion?.startsWith('simulated://') ?? false
+}

@@ -1,0 +1,70 @@
+/**
+ * Decides how a pod's simulated container behaves, from its command and the pod's `simulation.skedia.dev/*`
+ * annotations. See docs/simulated-pods.md.
+ */
+import { parseDuration } from '../../../api/meta/time.ts'
+import type { Pod } from '../../../api/types.ts'
+import { allContainersOf } from '../../pod-model.ts'
+import { type ContainerOwner, type ContainerSpec, RuntimeError } from '../oci-runtime.ts'
+import { type FakeProgram, fakeProgram } from './fake-program.ts'
+
+const prefix = 'simulation.skedia.dev/'
+const settings = ['exit-code', 'exit-after', 'ready-after', 'log'] as const
+type Setting = (typeof settings)[number]
+
+/** Times count from the start of the container. */
+export interface ContainerScript extends FakeProgram {
+  /** Undefined if it never becomes ready. */
+  readonly readyAfterMs: number | undefined
+}
+
+/** @throws RuntimeError if an annotation is invalid */
+export function containerScript(pod: Pod | undefined, spec: ContainerSpec): ContainerScript {
+  if (pod === undefined) return { ...fakeProgram(spec.arguments), readyAfterMs: 0 }
+  const program = fakeProgram(spec.arguments, { isTask: isTask(pod, spec.owner) })
+  const given = settingsOf(pod, spec.owner)
+  const delayMs = (setting: Setting, defaultMs: number | undefined): number | undefined => {
+    const text = given.get(setting)
+    if (text === undefined) return defaultMs
+    if (text === 'never') return undefined
+    const ms = parseDuration(text) ?? -1
+    return ms >= 0 ? ms : refuse(setting, `expected a duration such as 5s, or never, found "${text}"`)
+  }
+  const code = given.get('exit-code')
+  if (code !== undefined && !(/^\d+$/.test(code) && Number(code) <= 255))
+    refuse('exit-code', `expected 0 to 255, found "${code}"`)
+  return {
+    lines: given.get('log')?.replace(/\n$/, '').split('\n') ?? program.lines,
+    exitCode: code === undefined ? program.exitCode : Number(code),
+    endsAfterMs: delayMs('exit-after', program.endsAfterMs ?? (code === undefined ? undefined : 0)),
+    readyAfterMs: delayMs('ready-after', 0),
+  }
+}
+
+/** Whether something waits for the container to finish. */
+function isTask({ metadata, spec }: Pod, { kind, containerName }: ContainerOwner): boolean {
+  if (kind === 'init')
+    return spec?.initContainers?.find(({ name }) => name === containerName)?.restartPolicy !== 'Always'
+  const isJob = metadata.ownerReferences?.some((owner) => owner.kind === 'Job') ?? false
+  return kind === 'main' && (isJob || metadata.annotations?.['helm.sh/hook'] !== undefined)
+}
+
+/** `SETTING.CONTAINER` takes precedence over `SETTING`, which applies to all of `spec.containers`. */
+function settingsOf(pod: Pod, { kind, containerName }: ContainerOwner): ReadonlyMap<Setting, string> {
+  const given = new Map<Setting, string>()
+  for (const [annotation, value] of Object.entries(pod.metadata.annotations ?? {})) {
+    if (!annotation.startsWith(prefix)) continue
+    const key = annotation.slice(prefix.length)
+    const [name, target] = key.split('.')
+    const setting = settings.find((one) => one === name) ?? refuse(key, `expected ${settings.join(', ')}`)
+    if (target !== undefined && !allContainersOf(pod).some((container) => container.name === target))
+      refuse(key, `the pod has no container "${target}"`)
+    const isDefault = target === undefined && kind === 'main' && !given.has(setting)
+    if (isDefault || target === containerName) given.set(setting, value)
+  }
+  return given
+}
+
+function refuse(key: string, problem: string): never {
+  throw new RuntimeError('E_RUNTIME_CREATE', `invalid annotation ${prefix}${key}: ${problem}`)
+}
