@@ -26,6 +26,7 @@ export {
 } from './api-client.ts'
 export { createApiClient } from './create-client.ts'
 export { Backoff, type BackoffOptions } from './backoff.ts'
+export { type AccessAttributes, DelegatedAuth } from './delegated-auth.ts'
 export {
   createEventRecorder,
   type EventRecorder,

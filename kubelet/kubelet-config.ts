@@ -37,6 +37,4 @@ export interface KubeletConfig {
   readonly podPidsLimit?: number | undefined
   /** Skedia's version, as nodeInfo shows it; default v1.33.0. */
   readonly version?: string | undefined
-  /** Who may call the kubelet's server: certificate organizations or common names. */
-  readonly serverClients?: readonly string[] | undefined
 }

@@ -1,20 +1,13 @@
 /**
- * The kubelet's own https server: logs, exec, attach, port-forward for the apiserver, and its health.
- *
- * Only clients with a certificate of the cluster's authority get in, and of those only the apiserver's
- * (`system:masters`) and whom `serverClients` names; `/healthz` is for everyone.
+ * The kubelet's HTTPS server: logs, exec, attach, port-forward, metrics and health. Every request is
+ * authenticated and authorized through the apiserver, except for the apiserver's own.
  */
 import { pods } from '../../api/core/pod.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { storagePath } from '../../api/storage/csi-calls.ts'
+import { DelegatedAuth } from '../../client/index.ts'
 import { parseTime } from '../../platform/clock.ts'
-import type {
-  HttpRequest,
-  HttpResponse,
-  HttpUpgrade,
-  Listener,
-  PeerIdentity,
-} from '../../platform/network.ts'
+import type { HttpRequest, HttpResponse, HttpUpgrade, Listener } from '../../platform/network.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { PodConnection } from '../network/pod-network.ts'
 import type { PodManager } from '../pod-manager.ts'
@@ -26,6 +19,7 @@ import type { Stats } from '../stats/stats.ts'
 import type { WorkerContext } from '../worker-context.ts'
 import { LogSource } from './logs.ts'
 import { isAsked, wantedStreams } from './command-streams.ts'
+import { permissionsFor } from './permissions.ts'
 import { portsOf } from './port-channels.ts'
 import { relayStream } from './relay.ts'
 import { serveAttach, serveExec } from './remote-command.ts'
@@ -50,7 +44,6 @@ interface Asked {
 
 type Found = { readonly record: ContainerRecord } | { readonly refusal: HttpResponse }
 
-const masters = 'system:masters'
 /** The API server towards kubelets: a name that has no rights at the API. */
 const apiServer = 'kube-apiserver-kubelet-client'
 
@@ -78,20 +71,21 @@ class KubeletServer {
   readonly #manager: PodManager
   readonly #tasks: TaskGroup
   readonly #stats: Stats
+  readonly #auth: DelegatedAuth
   readonly #hostProcesses: HostProcesses | undefined
 
   constructor(options: ServerOptions) {
     this.#context = options.context
     this.#manager = options.manager
     this.#tasks = options.tasks
+    this.#auth = new DelegatedAuth(options.context.platform, options.context.client)
     this.#stats = options.stats
     this.#hostProcesses = options.hostProcesses
   }
 
   async handle(request: HttpRequest): Promise<HttpResponse> {
     const url = new URL(request.url, 'https://kubelet')
-    if (url.pathname === '/healthz') return text(200, 'ok')
-    const refusal = this.#refuse(request.peer)
+    const refusal = await this.#authorize(request, url)
     if (refusal !== undefined) return refusal
     const [, verb, ...rest] = url.pathname.split('/')
     switch (verb) {
@@ -99,6 +93,8 @@ class KubeletServer {
         return await this.#logs(rest.map(decodeURIComponent), url.searchParams, request.signal)
       case storagePath:
         return await answerDriverCall(request, (call, signal) => this.#context.storage.call(call, signal))
+      case 'healthz':
+        return text(200, 'ok')
       case 'pods':
         return this.#pods()
       case 'metrics':
@@ -115,9 +111,9 @@ class KubeletServer {
   }
 
   async upgrade(request: HttpRequest): Promise<HttpResponse | HttpUpgrade> {
-    const refusal = this.#refuse(request.peer)
-    if (refusal !== undefined) return refusal
     const url = new URL(request.url, 'https://kubelet')
+    const refusal = await this.#authorize(request, url)
+    if (refusal !== undefined) return refusal
     const [, verb, ...rest] = url.pathname.split('/')
     const path = rest.map(decodeURIComponent)
     const found = await this.#upgrade(verb, { path, query: url.searchParams, request })
@@ -253,12 +249,12 @@ class KubeletServer {
     )
   }
 
-  #refuse(peer: PeerIdentity | undefined): HttpResponse | undefined {
-    if (peer === undefined) return text(401, 'Unauthorized: present a client certificate of the cluster')
-    const allowed = [masters, apiServer, ...(this.#context.config.serverClients ?? [])]
-    if (allowed.includes(peer.commonName) || peer.organizations.some((group) => allowed.includes(group)))
-      return undefined
-    return text(403, `Forbidden (user=${peer.commonName}): only ${allowed.join(', ')} may call this kubelet`)
+  async #authorize(request: HttpRequest, url: URL): Promise<HttpResponse | undefined> {
+    if (request.peer?.commonName === apiServer) return undefined
+    return await this.#auth.check(
+      request,
+      permissionsFor(this.#context.config.nodeName, request.method, url.pathname),
+    )
   }
 
   #pods(): HttpResponse {
