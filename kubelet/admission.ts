@@ -1,6 +1,6 @@
 /**
- * Whether this node takes a pod that the scheduler gave it. Pure: the last check before anything is made.
- * Source: kubelet `lifecycle/predicate.go`; reasons as users see them (OutOfcpu, NodeAffinity, NodePorts).
+ * Kubelet admission: the final check that a scheduled pod can run on this node. Pure.
+ * Source: kubelet `lifecycle/predicate.go`, including its reasons (OutOfcpu, NodeAffinity, NodePorts).
  */
 import { matchesRequiredNodeAffinity } from '../api/core/node-affinity.ts'
 import { podRequests, qosClass } from '../api/core/pod-resources.ts'
@@ -28,16 +28,16 @@ export interface Rejection {
 export interface AdmissionInput {
   readonly pod: Pod
   readonly nodeName: string
-  /** The node's object as last seen; undefined before it is registered. */
+  /** The cached Node; undefined before registration. */
   readonly node: Node | undefined
   readonly allocatable: Readonly<Record<string, string | number>>
   readonly hasAppArmor: boolean
   readonly pressures: ReadonlySet<Pressure>
-  /** Pods that hold resources here already. */
+  /** The pods that have already been admitted and have not finished. */
   readonly others: readonly Pod[]
 }
 
-/** Undefined: admitted. */
+/** Returns undefined if the pod is admitted. */
 export function admitPod(input: AdmissionInput): Rejection | undefined {
   const { pod, nodeName, node, others } = input
   if (pod.spec?.nodeName !== nodeName) {
@@ -50,7 +50,7 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
   if (os !== 'linux')
     return {
       reason: 'PodOSNotSupported',
-      message: `Pod was rejected: it asks for ${os}, and this node runs linux`,
+      message: `Pod was rejected: it requires ${os}, but this node runs linux`,
     }
   if (node !== undefined && !matchesRequiredNodeAffinity(pod, node)) {
     return {
@@ -62,7 +62,9 @@ export function admitPod(input: AdmissionInput): Rejection | undefined {
   return pressureProblem(input) ?? appArmorProblem(input) ?? resourceLack(input) ?? takenPort(pod, others)
 }
 
-/** A node that ends pods for want of something takes no more that would need it. */
+/**
+ * Under memory pressure, BestEffort pods are rejected. Under any other pressure, all non-critical pods are.
+ */
 function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefined {
   const { tolerations = [] } = pod.spec ?? {}
   if (pressures.size === 0 || isCriticalPod(pod)) return undefined
@@ -74,7 +76,7 @@ function pressureProblem({ pod, pressures }: AdmissionInput): Rejection | undefi
   return { reason: 'Evicted', message: `The node had condition: [${conditions}]. ` }
 }
 
-/** Who asks for a profile relies on it. */
+/** A pod that requests a profile must not run unconfined. */
 function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | undefined {
   const { spec } = pod
   const asked = [spec, ...(spec?.initContainers ?? []), ...(spec?.containers ?? [])].some((one) => {
@@ -88,13 +90,13 @@ function appArmorProblem({ pod, hasAppArmor }: AdmissionInput): Rejection | unde
   }
 }
 
-/** What the node has too little of for the pod. */
+/** Rejects the pod if its requests do not fit. */
 export function resourceLack({ pod, others, allocatable, node }: AdmissionInput): Rejection | undefined {
   const podsMax = Number(allocatable.pods ?? 110)
   if (others.length + 1 > podsMax) return lack('pods', 1, others.length, podsMax)
   for (const [name, wanted] of podRequests(pod)) {
     const available = allocatable[name] ?? node?.status?.allocatable?.[name]
-    // Of an extended resource that the node knows nothing of the scheduler may know more.
+    // An extended resource that the node does not advertise may be managed by a scheduler extender.
     if (wanted.nano === 0n || (available === undefined && isExtendedResource(name))) continue
     const total = available === undefined ? zeroQuantity : parseQuantity(available)
     const used = others.reduce(
@@ -115,7 +117,7 @@ function lack(name: string, requested: number, used: number, capacity: number): 
 
 interface HostPort {
   readonly key: string
-  /** Empty stands for all of the node's. */
+  /** Empty means all addresses. */
   readonly ip: string
 }
 

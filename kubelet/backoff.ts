@@ -1,27 +1,27 @@
 /**
- * How long to wait before trying again what failed: 10 s, doubled up to 300 s, forgotten after ten quiet
- * minutes. The first failure is tried again at once. Pure; times are wall clock milliseconds.
+ * Exponential backoff: 10 s, doubling up to 300 s, and reset after ten minutes without a failure. The first
+ * retry is immediate. Pure; times are Unix milliseconds.
  *
  * Source: client-go `util/flowcontrol/backoff.go`, kubelet's `MaxContainerBackOff`.
  */
 
 export interface Backoff {
-  /** The wait that the last failure earned. */
+  /** The current delay. */
   readonly delayMs: number
-  /** When it was earned. */
+  /** When the delay was last updated. */
   readonly sinceMs: number
 }
 
 export interface BackoffLimits {
   readonly initialMs: number
   readonly maxMs: number
-  /** A failure this long after the last one starts anew. */
+  /** The delay resets after this long without a failure. */
   readonly forgetAfterMs: number
 }
 
 export const crashBackoffLimits: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 600_000 }
 
-/** The entry after another try at `nowMs`. */
+/** Returns the backoff after another attempt at `nowMs`. */
 export function nextBackoff(
   previous: Backoff | undefined,
   nowMs: number,
@@ -33,10 +33,7 @@ export function nextBackoff(
   return { delayMs: Math.min(previous.delayMs * 2, limits.maxMs), sinceMs: nowMs }
 }
 
-/**
- * What a container's crashes must have earned it, for a kubelet that did not see them: as if they came in a
- * row.
- */
+/** Reconstructs the backoff after a kubelet restart, assuming that all restarts were consecutive crashes. */
 export function backoffAfterRestarts(
   restarts: number,
   sinceMs: number,
@@ -46,7 +43,7 @@ export function backoffAfterRestarts(
   return { delayMs: Math.min(limits.initialMs * 2 ** Math.min(restarts - 1, 30), limits.maxMs), sinceMs }
 }
 
-/** When the next try is allowed, given that the last one failed at `failedAtMs`. */
+/** The earliest time for a retry after a failure at `failedAtMs`. */
 export function retryAtMs(
   backoff: Backoff | undefined,
   failedAtMs: number,

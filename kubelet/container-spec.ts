@@ -1,5 +1,5 @@
 /**
- * From a pod's container and an image to what the runtime needs. Pure.
+ * Builds the runtime's ContainerSpec from a pod, a container and its image. Pure.
  * Source: kubelet `kuberuntime_container.go` generateContainerConfig, `cm/helpers_linux.go`, `qos/policy.go`.
  */
 import { qosClass } from '../api/core/pod-resources.ts'
@@ -36,7 +36,7 @@ export interface ContainerSpecInput {
   readonly environment: readonly EnvVariable[]
   readonly mounts: readonly ContainerMount[]
   readonly blockDevices: readonly ContainerDevice[]
-  /** What device plugins add. The pod's own variables and mounts win over theirs. */
+  /** Device plugin allocations. The pod's own variables and mounts take precedence. */
   readonly grants: readonly DeviceGrant[]
   readonly hugePages: readonly HugePagePool[]
   readonly hostname: string
@@ -134,7 +134,7 @@ function withGrants({
   }
 }
 
-/** runAsNonRoot: only a number can be known not to be root. @throws ContainerConfigError */
+/** Enforces runAsNonRoot, which can only be verified for a numeric user. @throws ContainerConfigError */
 function refuseRoot(user: string, isOfPod: boolean): void {
   const [name = ''] = user.split(':')
   if (name === '' || Number(name) === 0) {
@@ -151,7 +151,7 @@ function refuseRoot(user: string, isOfPod: boolean): void {
   }
 }
 
-/** The image's name by its digest, in the repository that the pod names where there are several. */
+/** The image's repo digest, preferring the repository that the pod refers to. */
 function digestNameOf(image: Image, name: string): string {
   const { registry, repository } = parseReference(name)
   const own = image.digests.find((digest) => digest.startsWith(`${registry}/${repository}@`))
@@ -164,11 +164,11 @@ function argumentsOf(
   environment: readonly EnvVariable[],
 ): readonly string[] {
   const values = new Map(environment.map(({ name, value }) => [name, value]))
-  // Only the pod's own words have variables in them; the image's are for its shell.
+  // $(VAR) is expanded only in the pod's command and args, not in the image's.
   const expanded = (words: readonly string[] | undefined) =>
     words?.length ? words.map((text) => expand(text, values)) : undefined
   const command = expanded(container.command)
-  // A command of the pod's own leaves the image's arguments out too.
+  // Overriding the command also drops the image's CMD.
   const rest = expanded(container.args) ?? (command === undefined ? image.config.command : [])
   const result = [...(command ?? image.config.entrypoint), ...rest]
   if (result.length === 0)
@@ -205,7 +205,7 @@ function whole(text: string | number | undefined): number | undefined {
   return text === undefined ? undefined : toWhole(parseQuantity(text))
 }
 
-/** Requests and limits, as the runtime keeps them beside the container. */
+/** The requests and limits that are stored in the container's record. */
 export function resourceTextsOf({ resources }: Container): ResourceTexts {
   const { limits, requests } = resources ?? {}
   return { ...(limits === undefined ? {} : { limits }), ...(requests === undefined ? {} : { requests }) }
@@ -229,7 +229,7 @@ export function containerResources(
   }
 }
 
-/** −997 for guaranteed, 1000 for best-effort, 2 to 999 between, less the more memory was asked for. */
+/** −997 for Guaranteed and 1000 for BestEffort. Burstable gets 2 to 999, lower for larger memory requests. */
 export function oomScoreAdjOf(pod: Pod, requestBytes: number, nodeMemoryBytes: number): number {
   if ((pod.spec?.priority ?? 0) >= 2_000_000_000) return -997
   const qos = qosClass(pod)

@@ -1,7 +1,4 @@
-/**
- * Starting one container: everything between "its image is here" and "it runs", with the events that people
- * read.
- */
+/** Creates and starts a container whose image has been pulled, and records the events. */
 import { toHex } from '../platform/hex.ts'
 import type { Container, ObjectReference, Pod } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -23,30 +20,27 @@ export interface StartRequest {
   readonly attempt: number
   readonly sandbox: Sandbox
   readonly volumes: PodVolumes
-  /** Resolves when the pod's volumes are there. @throws */
+  /** Resolves when the pod's volumes are ready, and rejects if their setup fails. */
   readonly volumesReady: () => Promise<void>
   readonly reference: ObjectReference
   readonly signal: AbortSignal
-  /** Aborts when the pod must end: its postStart hook is then waited for no longer. */
+  /** Cancels the postStart hook when the pod terminates. */
   readonly hookSignal: AbortSignal
 }
 
 export type StartResult =
-  /** It runs, or it has ended as one that could not be started. */
+  /** The container is running, or has exited with StartError. */
   | { readonly hookFailure: string | undefined }
-  /** There is no such container yet. */
+  /** The container could not be created. */
   | { readonly waiting: Waiting; readonly isQuick: boolean }
 
-/** The same container and attempt always have the same id, so no second one can be made by mistake. */
+/** The id is deterministic, so the same attempt can never be created twice. */
 export function containerIdOf(context: WorkerContext, podUid: string, name: string, attempt: number): string {
   const bytes = context.platform.crypto.digest(`${podUid}/${name}/${attempt}`)
   return toHex(bytes)
 }
 
-/**
- * Creates, starts, runs the postStart hook; what prevents the container's creation becomes the reason that it
- * waits.
- */
+/** Also runs the postStart hook. A failure to create the container is returned as its waiting reason. */
 export async function startContainer(context: WorkerContext, request: StartRequest): Promise<StartResult> {
   const { container, reference, signal } = request
   const { events, host } = context
@@ -84,7 +78,7 @@ export async function startContainer(context: WorkerContext, request: StartReque
   return { hookFailure: await runPostStart(context, request, id) }
 }
 
-/** What it refers to is wrong, missing, or cannot be asked for now: tried again soon. */
+/** A referenced object is invalid, missing or temporarily unavailable. These errors use the short backoff. */
 function isConfigError(error: unknown): boolean {
   return error instanceof NetworkError || error instanceof ContainerConfigError
 }
@@ -100,7 +94,7 @@ function failed(
   return { waiting: { reason, message }, isQuick: reason === 'CreateContainerConfigError' }
 }
 
-/** The pod itself, where an event is not about one container. */
+/** Turns a reference to a container into a reference to its pod. */
 export function podReference(reference: ObjectReference): ObjectReference {
   return { ...reference, fieldPath: undefined }
 }
@@ -110,7 +104,9 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   const { config, host } = context
   const image = await host.images.find(container.image ?? '')
   if (image === undefined)
-    throw new ContainerConfigError(`image "${container.image}" is gone from this node since it was pulled`)
+    throw new ContainerConfigError(
+      `image "${container.image}" was removed from this node after it was pulled`,
+    )
   const objects = await volumes.fetchObjects('environment', signal)
   const podIP = sandbox.ip === '' ? config.address : sandbox.ip
   const facts = context.facts(sandbox)
@@ -140,9 +136,7 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   })
 }
 
-/**
- * The processes that a container sees beside its own: the pod's, or those of the container that it debugs.
- */
+/** Selects the PID namespace to join: the pod's, or that of an ephemeral container's target. */
 async function pidSharingOf(
   context: WorkerContext,
   request: StartRequest,
@@ -156,7 +150,7 @@ async function pidSharingOf(
   const records = await runtime.list(podUid)
   const found = records.find(({ containerName, state }) => containerName === target && state === 'running')
   if (found === undefined)
-    throw new ContainerConfigError(`unable to find target container ${target}: it does not run`)
+    throw new ContainerConfigError(`unable to find target container ${target}: it is not running`)
   return { containerId: found.id }
 }
 
@@ -215,7 +209,9 @@ async function systemMounts(
   return mounts
 }
 
-/** Has no time limit of its own. Gives the failure after which the container must be killed. */
+/**
+ * Runs the hook without a timeout. Returns its failure message, in which case the container must be killed.
+ */
 async function runPostStart(
   context: WorkerContext,
   request: StartRequest,

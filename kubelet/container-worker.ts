@@ -1,6 +1,6 @@
 /**
- * One container's part of a pod's worker: the one operation that is under way for it, the probes of its
- * running record, and what its earlier tries have earned it. `pod-plan` reads it and decides what comes next.
+ * The per-container state of a pod worker: the operation in flight, the probes of the running container, and
+ * the backoffs. `pod-plan.ts` reads this state to decide the next action.
  */
 import type { Container, Pod, PodStatus } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -23,22 +23,22 @@ import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** For what is likely to be there in a moment: a ConfigMap, a volume, an address. */
+/** For failures that usually resolve quickly, such as a missing ConfigMap, volume or IP address. */
 export const quickBackoff: BackoffLimits = { initialMs: 500, maxMs: 60_000, forgetAfterMs: 600_000 }
 const slowBackoff: BackoffLimits = { initialMs: 10_000, maxMs: 300_000, forgetAfterMs: 1_200_000 }
 
-/** What a container's worker asks its pod's worker for. */
+/** The container worker's view of its pod worker. */
 export interface PodSide {
   readonly context: WorkerContext
   readonly tasks: TaskGroup
   readonly volumes: PodVolumes
-  /** As they are at the moment. */
+  /** These three return current values. */
   readonly pod: () => Pod
   readonly sandbox: () => Sandbox | undefined
   readonly status: () => PodStatus | undefined
-  /** Resolves when the pod's volumes are there. @throws */
+  /** Resolves when the pod's volumes are ready, and rejects if their setup fails. */
   readonly loadVolumes: () => Promise<void>
-  /** Something has changed: the pod is looked at again. */
+  /** Requests another sync of the pod. */
   readonly notify: () => void
 }
 
@@ -47,15 +47,14 @@ export class ContainerWorker implements ContainerWork {
   #operation: ContainerOperation | undefined
   #probes: { readonly containerId: string; readonly running: ContainerProbes } | undefined
   #grace: Grace | undefined
-  /** Ends the wait for a postStart hook. */
+  /** Cancels a running postStart hook. */
   #hook: AbortController | undefined
-  /** Why the container that runs must be killed: its postStart hook has failed. */
+  /** Set if the postStart hook failed, in which case the container must be killed. */
   #hookFailure: string | undefined
   #imageReadyFor: number | undefined
   #crashBackoff: Backoff | undefined
   #failure: Failure | undefined
 
-  /** Nothing is under way. */
   constructor(side: PodSide) {
     this.#side = side
   }
@@ -81,14 +80,16 @@ export class ContainerWorker implements ContainerWork {
     return this.#failure
   }
 
-  /** A record that an earlier kubelet left: its restarts count as crashes in a row. */
+  /** Restores the crash backoff from a container that an earlier kubelet created. */
   takeUp({ attempt, createdAtMs }: ContainerRecord): void {
     const earned = backoffAfterRestarts(attempt, createdAtMs)
     if (earned !== undefined && earned.delayMs > (this.#crashBackoff?.delayMs ?? 0))
       this.#crashBackoff = earned
   }
 
-  /** Probes the record that runs. A container counts as started only after its postStart hook. */
+  /**
+   * Updates backoffs and probes for the current spec and container. Probes start after the postStart hook.
+   */
   tend(container: Container | undefined, running: ContainerRecord | undefined): void {
     if (running === undefined) this.#hookFailure = undefined
     if (running?.id === this.#probes?.containerId) return
@@ -98,7 +99,7 @@ export class ContainerWorker implements ContainerWork {
     this.#probes = { containerId: running.id, running: this.#openProbes(container, running) }
   }
 
-  /** Does what the plan asks for, unless something is under way already. */
+  /** Starts an action, unless another one is in flight. */
   begin(action: Extract<PodAction, { kind: `${string}-image` | `${string}-container` }>): void {
     switch (action.kind) {
       case 'pull-image':
@@ -114,21 +115,18 @@ export class ContainerWorker implements ContainerWork {
     }
   }
 
-  /**
-   * The pod ends: nothing holds the container's end back, and where it is under way, it may have to come
-   * sooner.
-   */
+  /** The pod is terminating: cancels the postStart hook and shortens any running grace period. */
   endBy(deadlineMs: number): void {
     this.#hook?.abort()
     this.#grace?.shorten(deadlineMs)
   }
 
-  /** Something happened: whoever waits for the container's end looks again. */
+  /** Makes a pending kill check again whether the container has exited. */
   wake(): void {
     this.#grace?.wake()
   }
 
-  /** No more probes. */
+  /** Stops the probes. */
   stop(): void {
     this.#probes?.running.stop()
   }
@@ -140,8 +138,7 @@ export class ContainerWorker implements ContainerWork {
       try {
         await work(signal)
       } catch (error) {
-        // The plan asks for the same again at once, and a runtime that is down would be called without a
-        // pause.
+        // The plan repeats the action immediately, which would be a hot loop while the runtime is down.
         await sleep(this.#side.context.platform.clock, quickBackoff.initialMs, signal)
         throw error
       } finally {
@@ -194,7 +191,7 @@ export class ContainerWorker implements ContainerWork {
     const group = podGroup(pod, config.podPidsLimit)
     const setGroup = () => runtime.setGroup(group.path, group.resources)
     try {
-      // A group is never narrower than what is in it: it grows before its containers and shrinks after them.
+      // The pod's cgroup must grow before its containers do, and shrink after them.
       await setGroup().catch(() => undefined)
       const resources = containerResources(pod, container, nodeMemoryBytes)
       await runtime.update(record.id, resources, resourceTextsOf(container))

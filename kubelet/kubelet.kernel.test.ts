@@ -117,7 +117,7 @@ t.test('the mirror pod of a host process has its log, and no exec', async (t) =>
   await node.until('the mirror', isShown)
   const log = await node.stream('/containerLogs/kube-system/store-m1/store?sinceTime=2026-01-02T00:00:00Z')
   t.same(log.match(/old|new/g), ['new'])
-  t.match(await node.stream('/exec/kube-system/store-m1/store?command=ls'), 'shows a process of the machine')
+  t.match(await node.stream('/exec/kube-system/store-m1/store?command=ls'), 'mirrors a host process')
   files.remove(node.machine.hostProcessesFile)
   await node.until('the mirror to go', async () => !(await isShown()))
 })

@@ -1,10 +1,9 @@
 /**
- * All pods of the node: which worker there is, which pods come in, what belongs to nobody.
+ * Admits pods, owns their workers, and cleans up orphans.
  *
- * At the start it takes up what an earlier kubelet left: every pod of which something runs, from its
- * checkpoint, so containers are watched before any apiserver answers. Only once the API has
- * been heard are pods ended that it does not know, and containers started: the pod may long be elsewhere
- * (kubernetes#59848). A pod is started only from a consistent list or a watch.
+ * At startup it adopts the pods in the checkpoints, so running containers are supervised even while the
+ * apiserver is unreachable. Until the first consistent list arrives, it neither starts containers nor kills
+ * unknown pods, because a checkpointed pod may have been replaced on another node (kubernetes#59848).
  */
 import { isPodTerminal } from '../api/core/pod-conditions.ts'
 import { qosClass } from '../api/core/pod-resources.ts'
@@ -29,32 +28,30 @@ export interface PodManagerOptions {
   readonly status: StatusManager
   readonly tasks: TaskGroup
   readonly node: () => Node | undefined
-  /** The node's object as the API has it now. Tries until it answers. */
+  /** Reads the Node from the apiserver, retrying until it succeeds. */
   readonly fetchNode: (signal: AbortSignal) => Promise<Node>
   readonly allocatable: Readonly<Record<string, string | number>>
-  /** What the node has too little of. */
   readonly pressures: () => ReadonlySet<Pressure>
 }
 
 interface Entry {
   readonly worker: PodWorker
-  /** The API has it no more: when it has ended, its traces go too. */
+  /** The pod was deleted, so its state is removed once it has terminated. */
   isGone: boolean
-  /** The pod as the API has it, while it waits for resources that others hold. */
+  /** The desired pod while its resize is deferred. */
   deferred: Pod | undefined
 }
 
 export class PodManager {
   readonly #options: PodManagerOptions
   readonly #entries = new Map<string, Entry>()
-  /** The status that a refused pod was given, by uid; told again only when somebody has lost it. */
+  /** The status of each rejected pod by uid, kept so that it can be reported again. */
   readonly #rejected = new Map<string, PodStatus>()
-  /** Pods for which the node is being looked at again. */
+  /** Pods whose admission is waiting for a fresh copy of the Node. */
   readonly #asking = new Set<string>()
-  /** Pods whose last traces are being removed. */
+  /** Pods whose final cleanup is in progress. */
   readonly #disposing = new Set<string>()
 
-  /** Takes nothing up before `adopt`. */
   constructor(options: PodManagerOptions) {
     this.#options = options
   }
@@ -68,7 +65,7 @@ export class PodManager {
     return this.#entries.get(uid)?.worker
   }
 
-  /** Whether anything of that pod is left. */
+  /** Whether the pod has a worker or is still being cleaned up. */
   has(uid: string): boolean {
     return this.#entries.has(uid) || this.#disposing.has(uid)
   }
@@ -80,7 +77,7 @@ export class PodManager {
     return undefined
   }
 
-  /** Takes up what runs already; clears what belongs to no known pod. Before the first `add`. */
+  /** Adopts checkpointed pods and removes orphaned resources. Must be called before `set`. */
   async adopt(): Promise<void> {
     const { host, platform, storage } = this.#options.context
     const [records, sandboxes, checkpoints] = await Promise.all([
@@ -97,17 +94,19 @@ export class PodManager {
     }
     for (const uid of await host.volumes.listPods()) {
       if (known.has(uid)) continue
-      // A storage driver that is needed for it may not be there yet: then the next start clears it.
+      // The CSI driver may not have registered yet. The next kubelet start retries.
       await storage.removePod(uid).catch((error: unknown) => {
-        platform.log.warn('volumes of a former pod stay', { podUid: uid, error: messageOf(error) })
+        platform.log.warn('failed to clean up the volumes of an orphaned pod', {
+          podUid: uid,
+          error: messageOf(error),
+        })
       })
     }
     for (const pod of checkpoints) this.#start(pod, await this.#newest(sandboxes, pod))
-    if (checkpoints.length > 0)
-      platform.log.info('took up pods of an earlier kubelet', { pods: checkpoints.length })
+    if (checkpoints.length > 0) platform.log.info('adopted existing pods', { pods: checkpoints.length })
   }
 
-  /** The API, or a manifest, has this pod for this node. */
+  /** Adds or updates a pod from the apiserver or a static manifest. */
   set(pod: Pod): void {
     const uid = pod.metadata.uid ?? ''
     const entry = this.#entries.get(uid)
@@ -128,7 +127,7 @@ export class PodManager {
     this.#accept(pod)
   }
 
-  /** What the pod may use changes only when the node has it. */
+  /** A resize is applied only if it fits on the node. */
   #update(entry: Entry, wanted: Pod): void {
     const { worker } = entry
     const { pod, pending, isResized } = judgeResize(wanted, worker.pod, () =>
@@ -140,7 +139,7 @@ export class PodManager {
     if (isResized) this.#weighClasses()
   }
 
-  /** Pods that wait for more may get it, now that another has gone. */
+  /** Retries deferred resizes after a pod has released its resources. */
   #retryResizes(): void {
     for (const entry of [...this.#entries.values()])
       if (entry.deferred !== undefined && !entry.worker.isFinished) this.#update(entry, entry.deferred)
@@ -150,10 +149,10 @@ export class PodManager {
     const { context } = this.#options
     if (!isPodTerminal(pod)) this.#checkpoint(pod)
     this.#start(pod, undefined)
-    context.platform.log.debug('pod came in', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
+    context.platform.log.debug('pod admitted', { pod: pod.metadata.name, namespace: pod.metadata.namespace })
   }
 
-  /** The API, or the manifest, has this pod no more. */
+  /** Handles the removal of a pod from the apiserver or the manifest directory. */
   delete(pod: Pod): void {
     const uid = pod.metadata.uid ?? ''
     this.#options.status.forget(uid)
@@ -163,24 +162,27 @@ export class PodManager {
     if (entry === undefined) return
     entry.isGone = true
     if (entry.worker.isFinished) this.#dispose(uid, entry)
-    // Deleted by force: nobody waits for it any more, but its processes get their grace all the same.
+    // Even a force-deleted pod's containers are stopped gracefully.
     else
       entry.worker.terminate({ graceSeconds: pod.metadata.deletionGracePeriodSeconds ?? graceSecondsOf(pod) })
   }
 
-  /** The first list is here: end every pod that it does not have, let the others start containers. */
+  /**
+   * Called after the first list. Terminates the pods that are not in it, and lets the others start
+   * containers.
+   */
   synced(known: ReadonlySet<string>): void {
     this.notify(undefined)
     for (const [uid, { worker }] of [...this.#entries])
       if (!known.has(uid) && !isStaticPod(worker.pod)) this.delete(worker.pod)
   }
 
-  /** Something changed on the machine. Undefined: nobody knows what. */
+  /** Requests a sync of one pod, or of all pods. */
   notify(podUid: string | undefined): void {
     for (const [uid, { worker }] of this.#entries) if (podUid === undefined || podUid === uid) worker.notify()
   }
 
-  /** Workers stop; containers go on. */
+  /** Stops the workers. Containers keep running. */
   async close(): Promise<void> {
     await Promise.all(Array.from(this.#entries.values(), ({ worker }) => worker.close()))
   }
@@ -203,19 +205,19 @@ export class PodManager {
     this.#weighClasses()
   }
 
-  /** The pods of a class together get CPU by what those that run have asked for. */
+  /** Sets the CPU weight of each QoS cgroup from the requests of its active pods. */
   #weighClasses(): void {
     const { allocatable, context, tasks } = this.#options
     const running = Array.from(this.#entries.values(), ({ worker }) => worker)
       .filter((worker) => !worker.isFinished)
       .map(({ pod }) => pod)
     const groups = classGroups(running, toMilli(parseQuantity(allocatable.cpu ?? 0)))
-    tasks.run('weigh the classes of pods', async () => {
+    tasks.run('update QoS cgroups', async () => {
       for (const { path, resources } of groups) await context.host.runtime.setGroup(path, resources)
     })
   }
 
-  /** Of several sandboxes (a crash between two) the newest counts, the others go. */
+  /** A crash can leave a pod with several sandboxes. Keeps the newest and removes the others. */
   async #newest(sandboxes: readonly Sandbox[], pod: Pod): Promise<Sandbox | undefined> {
     const own = sandboxes
       .filter((sandbox) => sandbox.podUid === pod.metadata.uid)
@@ -227,8 +229,8 @@ export class PodManager {
   #admit(pod: Pod): boolean {
     const rejection = this.#rejectionOf(pod, this.#options.node())
     if (rejection === undefined) return true
-    // The node's labels may have changed since this kubelet last saw them, and its scheduler be ahead of us:
-    // a pod refused on old labels is replaced by another and refused again, without end.
+    // The scheduler may have seen newer node labels than this kubelet. Rejecting on stale labels would make
+    // the pod's controller recreate it in a loop.
     if (rejection.reason === 'NodeAffinity') this.#admitByFreshNode(pod)
     else this.#reject(pod, rejection)
     return false
@@ -238,7 +240,7 @@ export class PodManager {
     return admitPod({ pod, ...this.#admissionInput(node, pod.metadata.uid) })
   }
 
-  /** The node and what holds its resources, but for one pod. */
+  /** The admission input, excluding the pod with this uid from the other pods. */
   #admissionInput(node: Node | undefined, uid: string | undefined): Omit<AdmissionInput, 'pod'> {
     const { context, allocatable } = this.#options
     const others = Array.from(this.#entries.values(), ({ worker }) => worker)
@@ -259,7 +261,7 @@ export class PodManager {
     const uid = pod.metadata.uid ?? ''
     if (this.#asking.has(uid)) return
     this.#asking.add(uid)
-    tasks.run('look at the node again', async (signal) => {
+    tasks.run('refresh the node for admission', async (signal) => {
       try {
         const rejection = this.#rejectionOf(pod, await fetchNode(signal))
         if (!this.#asking.has(uid) || this.#entries.has(uid)) return
@@ -285,7 +287,7 @@ export class PodManager {
     tasks.run('checkpoint a pod', () => context.host.checkpoints.save(pod))
   }
 
-  /** Takes away the last traces of a pod: records, logs, cgroups, checkpoint. */
+  /** Removes a pod's containers, logs, cgroups, volumes and checkpoint. */
   #dispose(uid: string, entry: Entry): void {
     const { tasks, context } = this.#options
     if (this.#entries.get(uid) !== entry) return
@@ -300,7 +302,7 @@ export class PodManager {
         await context.storage.removePod(uid)
         await host.checkpoints.remove(uid)
       } catch (error) {
-        platform.log.error('a pod left something behind; the next start clears it', {
+        platform.log.error('pod cleanup failed; it is retried at the next kubelet start', {
           pod: entry.worker.pod.metadata.name,
           error: messageOf(error),
         })

@@ -1,6 +1,6 @@
 /**
- * What a pod's worker knows, as plain data: the input of `pod-plan` and `pod-status`. One container name
- * has at most one record that lives and one that has ended before it.
+ * A pod worker's observed state as plain data: the input of `pod-plan.ts` and `pod-status.ts`. Each container
+ * name has at most one live record, and keeps the previous, exited one.
  */
 import type { Container, EphemeralContainer, Pod } from '../api/types.ts'
 import type { Backoff } from './backoff.ts'
@@ -8,23 +8,21 @@ import type { Sandbox } from './network/pod-network.ts'
 import type { ContainerKind, ContainerRecord } from './runtime/oci-runtime.ts'
 import { isStaticPod } from './static/local-pod.ts'
 
-/** What is under way for a pod's sandbox. */
 export type SandboxOperation = 'creating' | 'removing'
 
-/** What is under way for one container. */
 export type ContainerOperation = 'pulling' | 'starting' | 'resizing' | 'killing' | 'removing'
 
-/** Why a container waits, as its status shows it. */
+/** The `waiting` state of a container status. */
 export interface Waiting {
   readonly reason: string
   readonly message: string
 }
 
-/** What the probes of one running container have found. */
+/** The probe results of a running container. */
 export interface ProbeFindings {
   readonly isStarted: boolean
   readonly isReady: boolean
-  /** A startup or liveness probe has failed often enough, or the postStart hook has: kill it. */
+  /** Set if the container must be killed after a failed startup probe, liveness probe or postStart hook. */
   readonly failure?: {
     readonly probe: 'startup' | 'liveness' | 'postStart'
     readonly message: string
@@ -32,32 +30,32 @@ export interface ProbeFindings {
   }
 }
 
-/** Why the pod must end. */
+/** A request to terminate the pod. */
 export interface Termination {
-  /** Seconds given, from `startedAtMs`. */
+  /** Counted from `startedAtMs`. */
   readonly graceSeconds: number
   readonly startedAtMs: number
-  /** Set when the kubelet ends it by itself: the pod becomes Failed with this. */
+  /** Set if the kubelet initiated the termination. The pod becomes Failed with this reason. */
   readonly failure?: { readonly reason: string; readonly message: string }
 }
 
-/** The last try failed; the next one waits for its back-off. */
+/** A failed attempt, which is retried after the backoff. */
 export interface Failure {
   readonly atMs: number
   readonly backoff: Backoff
   readonly waiting: Waiting
 }
 
-/** What is known of one container beside its records. */
+/** A container's in-memory state. */
 export interface ContainerWork {
-  /** One at a time: the plan asks for nothing while something is under way. */
+  /** The operation in flight. The plan starts no other until it completes. */
   readonly operation?: ContainerOperation | undefined
-  /** Of its running record; undefined while there is none. */
+  /** Undefined unless the container is running. */
   readonly findings?: ProbeFindings | undefined
-  /** The attempt for which its image is here. */
+  /** The attempt for which the image has been pulled. */
   readonly imageReadyFor?: number | undefined
   readonly crashBackoff?: Backoff | undefined
-  /** Of the last pull or start, until one succeeds. */
+  /** The last pull, start or resize failure. Cleared on success. */
   readonly failure?: Failure | undefined
 }
 
@@ -67,7 +65,7 @@ export interface PodObservation {
     readonly operation?: SandboxOperation | undefined
     readonly failure?: Failure | undefined
   }
-  /** All records of the pod, ended ones too. */
+  /** Includes exited containers. */
   readonly containers: readonly ContainerRecord[]
   /** By container name. */
   readonly work: ReadonlyMap<string, ContainerWork>
@@ -82,12 +80,12 @@ export interface PodView {
 
 const criticalPriority = 2_000_000_000
 
-/** The node's own pods: they are admitted under pressure and never evicted for it. */
+/** Critical pods are admitted under node pressure and are never evicted because of it. */
 export function isCriticalPod(pod: Pod): boolean {
   return isStaticPod(pod) || (pod.spec?.priority ?? 0) >= criticalPriority
 }
 
-/** A sidecar is an init container that goes on running (KEP-753). */
+/** A sidecar is a restartable init container (KEP-753). */
 export function isSidecar(container: Container): boolean {
   return container.restartPolicy === 'Always'
 }
@@ -106,8 +104,8 @@ export function latestRecord(
 }
 
 /**
- * The newest record that the status tells of. One that is being made, or whose postStart hook still runs, is
- * not told of yet: until then the one before it counts.
+ * The record to report in the status. While a container is being created or its postStart hook is running,
+ * this is still the previous record.
  */
 export function shownRecord(observed: PodObservation, name: string): ContainerRecord | undefined {
   const isStarting = observed.work.get(name)?.operation === 'starting'
@@ -117,7 +115,7 @@ export function shownRecord(observed: PodObservation, name: string): ContainerRe
   return latestRecord({ containers }, name)
 }
 
-/** The newest record below the present sandbox: what counts for init containers. */
+/** The newest record, if it belongs to the current sandbox. Init containers run once per sandbox. */
 export function presentRecord(observed: PodObservation, name: string): ContainerRecord | undefined {
   const record = latestRecord(observed, name)
   return record !== undefined && record.sandboxId === observed.sandbox?.id ? record : undefined
@@ -127,7 +125,7 @@ export function isAlive(record: ContainerRecord | undefined): boolean {
   return record !== undefined && record.state !== 'exited'
 }
 
-/** Whether a container that ended with `exitCode` runs again, by the pod's restartPolicy. */
+/** Applies the pod's restartPolicy to an exited container. */
 export function shouldRestart(
   pod: Pod,
   container: Container,
@@ -143,12 +141,12 @@ export function shouldRestart(
   return true
 }
 
-/** Whether an operation of any kind is under way for that container. */
+/** Whether the container has an operation in flight. */
 export function isBusy(observed: PodObservation, name: string): boolean {
   return observed.work.get(name)?.operation !== undefined
 }
 
-/** Whether nothing at all is under way for the pod. */
+/** Whether the pod has no operation in flight. */
 export function isIdle(observed: PodObservation): boolean {
   if (observed.sandboxWork.operation !== undefined) return false
   return ![...observed.work.values()].some(({ operation }) => operation !== undefined)
@@ -162,7 +160,6 @@ export function mainContainersOf(pod: Pod): readonly Container[] {
   return pod.spec?.containers ?? []
 }
 
-/** Those that were added while the pod ran. */
 export function ephemeralContainersOf(pod: Pod): readonly EphemeralContainer[] {
   return pod.spec?.ephemeralContainers ?? []
 }

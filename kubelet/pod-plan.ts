@@ -1,13 +1,13 @@
 /**
- * What to do next for one pod. A function of what is wanted and what is seen: it starts nothing that is
- * already under way, and called again after each of its actions it comes to rest.
+ * Computes the next actions for a pod from its spec and observed state. Pure. It never repeats an action that
+ * is in flight, and applying its actions repeatedly converges.
  *
- * Order of a pod's life: sandbox → init containers one by one (a sidecar counts as done once started) →
- * main containers, each when the postStart hook of the one before has ended; at the end main containers
- * first, then sidecars from last to first, then the sandbox. restartPolicy decides about ended containers,
- * back-offs about when.
+ * Startup order: the sandbox, then init containers one at a time (a sidecar only has to start), then app
+ * containers, each after the previous one's postStart hook. Shutdown order: app containers, sidecars in
+ * reverse, then the sandbox. restartPolicy decides whether an exited container restarts, and the backoff
+ * decides when.
  *
- * Ephemeral containers run once, whatever the others do.
+ * Ephemeral containers run once, independently of the others.
  *
  * Source: kubelet `kuberuntime_manager.go` computePodActions; KEP-753 (sidecars), KEP-277 (ephemeral
  * containers).
@@ -45,28 +45,27 @@ export type PodAction =
       readonly type: ContainerKind
       readonly attempt: number
     }
-  /** Its resources have changed and can be given while it runs. */
+  /** An in-place resize. */
   | { readonly kind: 'resize-container'; readonly container: Container; readonly record: ContainerRecord }
   | {
       readonly kind: 'kill-container'
       readonly record: ContainerRecord
       readonly container: Container | undefined
-      /** Wall clock; SIGKILL at this moment. */
+      /** When to send SIGKILL, in Unix milliseconds. */
       readonly deadlineMs: number
       readonly reason: string
     }
-  /** An ended record that nothing needs any more. */
+  /** Garbage collection of an exited container. */
   | { readonly kind: 'remove-container'; readonly record: ContainerRecord }
 
 export interface PodPlan {
   readonly actions: readonly PodAction[]
-  /** Ask again at this wall clock time, when nothing has happened before. */
+  /** When to plan again if nothing else triggers a sync, in Unix milliseconds. */
   readonly wakeAtMs: number | undefined
-  /** Every container has ended for good, the sandbox is gone. */
+  /** All containers have terminated permanently, and the sandbox has been removed. */
   readonly isFinished: boolean
 }
 
-/** The next actions for a pod. */
 export function planPod(view: PodView): PodPlan {
   const planning = new Planning(view)
   const { termination } = view.observed
@@ -78,7 +77,7 @@ export function planPod(view: PodView): PodPlan {
   return planning.result()
 }
 
-/** Whether nothing of the pod will ever run again: the phase is then Succeeded or Failed. */
+/** Whether no container will run again, which makes the phase Succeeded or Failed. */
 export function isPodDone(pod: Pod, observed: PodObservation): boolean {
   if ((pod.spec?.restartPolicy ?? 'Always') === 'Always') return false
   const hasFailedInit = initContainersOf(pod).some((container) => {
@@ -97,7 +96,6 @@ export function isPodDone(pod: Pod, observed: PodObservation): boolean {
   })
 }
 
-/** The grace that the pod's author gave. */
 export function graceSecondsOf(pod: Pod): number {
   return pod.spec?.terminationGracePeriodSeconds ?? 30
 }
@@ -131,7 +129,7 @@ class Planning {
       this.#leaveSandbox()
       return
     }
-    // First, for they are also meant for pods whose init containers fail.
+    // Ephemeral containers come first, so that a pod with a failing init container can be debugged.
     for (const container of ephemeralContainersOf(this.#pod)) this.#runContainer(container, 'ephemeral')
     if (this.#runInitContainers()) this.#runMainContainers()
   }
@@ -159,7 +157,7 @@ class Planning {
     else this.#isFinished = true
   }
 
-  /** Keeps, of each name, the newest record and the one before it; the oldest goes first. */
+  /** Keeps the two newest records of each container, and removes the others oldest first. */
   removeOldRecords(): void {
     const byName = new Map<string, ContainerRecord[]>()
     for (const record of this.#observed.containers) {
@@ -182,7 +180,7 @@ class Planning {
     this.#actions.push({ kind: 'create-sandbox' })
   }
 
-  /** The namespaces are gone: end what claims to live, then make new ones. */
+  /** The sandbox is dead. Kills the remaining containers, then removes it so that a new one is created. */
   #leaveSandbox(): void {
     const living = this.#observed.containers.filter(isAlive)
     for (const record of living) this.#kill(record, this.#nowMs, 'SandboxChanged')
@@ -212,8 +210,8 @@ class Planning {
   }
 
   /**
-   * Images are fetched side by side, but one container starts after the other: a postStart hook holds back
-   * those that follow. One that waits for its back-off holds back nobody.
+   * Images are pulled concurrently, but containers start in order, so a postStart hook delays the later ones.
+   * A container in backoff does not delay the others.
    */
   #runMainContainers(): void {
     let isHeldBack = false
@@ -243,7 +241,7 @@ class Planning {
       return
     }
     if (record.state === 'created') {
-      // Its starter is gone (the kubelet was killed between the two): it can only be thrown away.
+      // The kubelet crashed between create and start. The container is discarded and created again.
       this.#kill(record, this.#nowMs, 'NeverStarted')
       return
     }

@@ -1,4 +1,4 @@
-/** What a pod's containers share, from its spec. Pure. */
+/** Derives the sandbox configuration from a pod spec. Pure. */
 import type { Pod } from '../api/types.ts'
 import { podGroupPath } from './control-groups.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
@@ -6,7 +6,7 @@ import type { SandboxRequest } from './network/pod-network.ts'
 import { allContainersOf } from './pod-model.ts'
 import { hostnameOf, kernelNameOf } from './volumes/pod-files.ts'
 
-/** @throws Error when the pod's full name is too long for a hostname */
+/** @throws Error if the pod's FQDN is too long for a hostname */
 export function sandboxRequestOf(
   pod: Pod,
   { nodeName, clusterDomain = 'cluster.local' }: KubeletConfig,
@@ -30,7 +30,7 @@ export function sandboxRequestOf(
   }
 }
 
-/** Without root, containers may listen on any port and ping: in a network of their own that harms nobody. */
+/** Lets non-root containers bind low ports and ping, which is safe in their own network namespace. */
 const networkSysctls = {
   'net.ipv4.ip_unprivileged_port_start': '0',
   'net.ipv4.ping_group_range': '0 2147483647',

@@ -1,7 +1,6 @@
 /**
- * Ends pods so that the node and the others go on: those that write more to its disk than they may, and, one
- * at a time, those that stand in the way when memory, disk or process ids run out. Before a pod goes for want
- * of disk, unused images do.
+ * Evicts pods that exceed their ephemeral storage limits and, one at a time, pods on a node that is under
+ * memory, disk or PID pressure. Under disk pressure, unused images are deleted first.
  * Source: kubelet `eviction/eviction_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -22,9 +21,9 @@ import {
 } from './thresholds.ts'
 
 const periodMs = 10_000
-/** A node that was too full is shown as such for this long, so that it does not flicker. */
+/** A pressure condition stays set for this long, so that it does not flap. */
 const transitionMs = 300_000
-/** An evicted pod hears its signal and is given little more. */
+/** A hard eviction ignores the pod's own grace period. */
 const graceSeconds = 1
 
 export class EvictionManager {
@@ -33,21 +32,21 @@ export class EvictionManager {
   readonly #thresholds: readonly Threshold[]
   readonly #seenAtMs = new Map<Pressure, number>()
 
-  /** @throws Error when the configured thresholds are not understood */
+  /** @throws Error if the thresholds are invalid */
   constructor(context: WorkerContext, manager: PodManager) {
     this.#context = context
     this.#manager = manager
     this.#thresholds = parseThresholds(context.config.evictionHard ?? thresholdsDefault)
   }
 
-  /** What the node has, or lately had, too little of. */
+  /** The node's pressure conditions, including those in their transition period. */
   pressures(): ReadonlySet<Pressure> {
     const nowMs = this.#context.platform.clock.monotonicMs()
     const recent = [...this.#seenAtMs].filter(([, atMs]) => nowMs - atMs < transitionMs)
     return new Set(recent.map(([pressure]) => pressure))
   }
 
-  /** Looks every ten seconds until the signal aborts. */
+  /** Synchronizes every ten seconds until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context.platform
     for (;;) {
@@ -55,13 +54,12 @@ export class EvictionManager {
         await this.look()
       } catch (error) {
         if (signal.aborted) return
-        log.warn('what pods use could not be measured; it is tried again', { error: messageOf(error) })
+        log.warn('eviction check failed; retrying', { error: messageOf(error) })
       }
       await sleep(clock, periodMs, signal)
     }
   }
 
-  /** One look. */
   async look(): Promise<void> {
     const { host, nodeMemoryBytes, platform } = this.#context
     const shortages = shortagesOf(this.#thresholds, await host.usage(), nodeMemoryBytes)

@@ -9,7 +9,7 @@ import { parseThresholds, shortagesOf, thresholdsDefault } from './thresholds.ts
 
 const mebibyte = 1024 ** 2
 
-t.test('thresholds are amounts or shares, and what is none is refused', async (t) => {
+t.test('a threshold is a quantity or a percentage, and an unknown signal is rejected', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const usual = await createFakeNodeHost({ clock }, { podCidr: '10.244.0.0/24' }).usage()
@@ -25,7 +25,7 @@ t.test('thresholds are amounts or shares, and what is none is refused', async (t
 const volumes = [{ name: 'v', emptyDir: { sizeLimit: '1Mi' } }]
 const limited = (limit: string) => containerOf('c', { resources: { limits: { 'ephemeral-storage': limit } } })
 
-t.test('who writes more than its volumes, its containers or all together may is told which', async (t) => {
+t.test('an eviction names the exceeded limit: emptyDir, container or pod', async (t) => {
   const excess = (spec: Partial<PodSpec>, volume: number, container: number) =>
     storageExcess(podOf(spec), {
       volumes: new Map([['v', volume * mebibyte]]),
@@ -39,7 +39,7 @@ t.test('who writes more than its volumes, its containers or all together may is 
   t.notOk(hasStorageLimit(podOf({ volumes: [{ name: 'v', emptyDir: {} }] })))
 })
 
-t.test('pods above their request go first, then the least important, then the greediest', async (t) => {
+t.test('pods are ranked by exceeding their request, then by priority, then by usage', async (t) => {
   const pod = (name: string, memory: string, priority: number) =>
     podOf({ priority, containers: [containerOf('c', { resources: { requests: { memory } } })] }, name)
   const shortage = { pressure: 'Memory', signal: 'memory.available', threshold: '100Mi', left: 1024 } as const

@@ -1,5 +1,5 @@
 /**
- * The Node object as this kubelet wants it. Pure.
+ * Builds the Node object and its status. Pure.
  * Source: kubelet `nodestatus/setters.go`; well-known labels.
  */
 import { setCondition } from '../../api/meta/conditions.ts'
@@ -21,7 +21,7 @@ import { hugePageCapacity, isHugePageResource } from '../huge-pages.ts'
 
 export type ResourceMap = Readonly<Record<string, string>>
 
-/** The resources of device plugins: all devices, and the healthy ones. */
+/** Device plugin resources. `capacity` counts all devices and `allocatable` the healthy ones. */
 export interface DeviceCounts {
   readonly capacity: ResourceMap
   readonly allocatable: ResourceMap
@@ -30,7 +30,6 @@ export interface DeviceCounts {
 export const versionDefault = 'v1.33.0'
 const imagesShownMax = 50
 
-/** What the node has in all. */
 export function capacityOf(config: KubeletConfig, facts: MachineFacts): ResourceMap {
   return {
     cpu: formatQuantity(parseQuantity(`${facts.cpuMillis}m`)),
@@ -42,7 +41,7 @@ export function capacityOf(config: KubeletConfig, facts: MachineFacts): Resource
   }
 }
 
-/** Capacity less what is held back. Huge pages are no memory that others could have. */
+/** Capacity minus reservations. Huge pages are also subtracted from memory. */
 export function allocatableOf(config: KubeletConfig, capacity: ResourceMap): ResourceMap {
   const hugePages = Object.entries(capacity).flatMap(([name, text]) =>
     isHugePageResource(name) ? [text] : [],
@@ -62,12 +61,12 @@ export function allocatableOf(config: KubeletConfig, capacity: ResourceMap): Res
   )
 }
 
-/** `example.com/dongle`: what Kubernetes itself knows nothing of. */
+/** A resource outside the kubernetes.io domain, such as `example.com/dongle`. */
 export function isExtendedResource(name: string): boolean {
   return name.includes('/') && !name.split('/')[0]?.endsWith('kubernetes.io')
 }
 
-/** Extended resources that somebody has written into the node's capacity: all of them may be asked for. */
+/** Extended resources that were patched into the Node's capacity. They are fully allocatable. */
 function extendedOf(node: Node): ResourceMap {
   const capacity = Object.entries(node.status?.capacity ?? {})
   return Object.fromEntries(
@@ -75,7 +74,7 @@ function extendedOf(node: Node): ResourceMap {
   )
 }
 
-/** Labels that the node carries, the machine's and the configured ones. */
+/** The well-known labels plus `--node-labels`. */
 export function nodeLabelsOf(config: KubeletConfig, facts: MachineFacts): ResourceMap {
   return {
     'beta.kubernetes.io/arch': facts.architecture,
@@ -90,7 +89,6 @@ export function nodeLabelsOf(config: KubeletConfig, facts: MachineFacts): Resour
 export interface NodeObservation {
   readonly config: KubeletConfig
   readonly facts: MachineFacts
-  /** What the node has too little of. */
   readonly pressures: ReadonlySet<Pressure>
   readonly runtime: RuntimeInfo
   readonly images: readonly ImageSummary[]
@@ -99,7 +97,7 @@ export interface NodeObservation {
   readonly problem: string | undefined
   /** The port of the kubelet's server, 0 without one. */
   readonly port: number
-  /** As Kubernetes names them. */
+  /** Unique volume names, as in `status.volumesInUse`. */
   readonly volumesInUse?: readonly string[] | undefined
   readonly nowMs: number
 }
@@ -125,7 +123,7 @@ export function newNode(observation: NodeObservation): Node {
   return withNodeStatus(bare, observation)
 }
 
-/** The node with its present status; every heartbeat time is `nowMs`. */
+/** Returns the Node with an updated status and heartbeat times. */
 export function withNodeStatus(node: Node, observation: NodeObservation): Node {
   const { config, facts, runtime, devices } = observation
   const capacity = { ...extendedOf(node), ...capacityOf(config, facts), ...devices?.capacity }
@@ -191,7 +189,7 @@ function nodeConditions(
           ? 'KubeletHasNoDiskPressure'
           : 'KubeletHasSufficientMemory',
     message: isLow
-      ? `kubelet has too little ${what.toLowerCase()} left`
+      ? `kubelet has ${what === 'Disk' ? 'disk pressure' : `insufficient ${what} available`}`
       : `kubelet has ${what === 'Disk' ? 'no disk pressure' : `sufficient ${what} available`}`,
   })
   const next: readonly NodeCondition[] = [
@@ -209,7 +207,7 @@ function nodeConditions(
   return conditions
 }
 
-/** The status without its heartbeat times: equal ones mean nothing worth telling before the next report. */
+/** The status without heartbeat times, for deciding whether an update is needed. */
 export function comparableStatus(node: Node): unknown {
   const conditions = node.status?.conditions?.map((condition) => ({
     ...condition,

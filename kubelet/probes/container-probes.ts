@@ -1,8 +1,9 @@
 /**
- * The probes of one running container: startup first, then liveness and readiness, each at its own pace.
+ * Runs the probes of a container: the startup probe first, then liveness and readiness, each with its own
+ * period.
  *
- * A result counts once it has come `successThreshold` or `failureThreshold` times in a row. Nothing here
- * kills: a failed startup or liveness probe becomes a finding on which `pod-plan` acts.
+ * The state changes after `successThreshold` or `failureThreshold` consecutive results. This class only
+ * reports failures; `pod-plan.ts` decides to kill the container.
  * Source: kubelet `prober/worker.go`.
  */
 import type { Container, Probe } from '../../api/types.ts'
@@ -20,13 +21,11 @@ export interface ContainerProbesOptions {
   readonly containerId: string
   readonly podIP: string
   readonly startedAtMs: number
-  /**
-   * What was known before: a container adopted after a kubelet's restart stays ready until found otherwise.
-   */
+  /** The last reported state, so that an adopted container stays ready across a kubelet restart. */
   readonly wasReady: boolean
   readonly wasStarted: boolean
   readonly onChange: () => void
-  /** A probe failed once; for the event. */
+  /** Called for every failed attempt, to record an event. */
   readonly onFailure: (probe: ProbeName, message: string) => void
   readonly signal: AbortSignal
 }
@@ -64,7 +63,7 @@ export class ContainerProbes {
     }
   }
 
-  /** No more probes, no more callbacks. */
+  /** Stops probing. No callback is invoked afterwards. */
   stop(): void {
     this.#isStopped = true
     for (const tally of this.#tallies.values()) tally.timer?.cancel()

@@ -1,6 +1,7 @@
 /**
- * One try of one probe. Success is exit 0 of a command, 200 to 399 by HTTP, an open connection by TCP, and
- * SERVING by gRPC. Source: kubelet `prober/prober.go`.
+ * Runs a probe once. Success is exit code 0, an HTTP status of 200–399, an accepted TCP connection, or gRPC's
+ * SERVING.
+ * Source: kubelet `prober/prober.go`.
  */
 import type { Container, Probe } from '../../api/types.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -10,7 +11,7 @@ import { resolvePort } from './probe-target.ts'
 
 export interface ProbeResult {
   readonly isSuccess: boolean
-  /** What was seen; for the event of a failure. */
+  /** The output or error, for the Unhealthy event. */
   readonly message: string
 }
 
@@ -22,7 +23,7 @@ export interface ProbeTarget {
   readonly signal: AbortSignal
 }
 
-/** Never throws: what cannot be asked has failed. */
+/** Never throws: an error counts as a failed probe. */
 export async function runProbe(target: ProbeTarget, probe: Probe): Promise<ProbeResult> {
   try {
     return await attempt(target, probe)
@@ -69,5 +70,5 @@ async function attempt(target: ProbeTarget, probe: Probe): Promise<ProbeResult> 
     })
     return { isSuccess: true, message: '' }
   }
-  return { isSuccess: false, message: 'the probe names no exec, httpGet, tcpSocket or grpc' }
+  return { isSuccess: false, message: 'the probe has no exec, httpGet, tcpSocket or grpc handler' }
 }

@@ -1,4 +1,4 @@
-/** What pods can rely on with every real runtime. The tests build on each other's pods. */
+/** Tests that every real runtime must pass. Later tests use the pods of earlier ones. */
 import t from 'tap'
 import { configMaps } from '../../api/core/config-map.ts'
 import { nodes } from '../../api/core/node.ts'
@@ -16,7 +16,7 @@ export function testRuntime(node: RealNode): void {
 }
 
 function starting(node: RealNode): void {
-  void t.test("the web image answers at its pod's address with its pod's name", async (t) => {
+  void t.test("the web image serves its pod's name at the pod IP", async (t) => {
     // Without the probe a pod is ready once its process runs, which may be before the server listens.
     const readinessProbe = { httpGet: { port: 8080 }, periodSeconds: 1 }
     await node.create('web', { containers: [containerOf('web', { readinessProbe })] })
@@ -34,13 +34,13 @@ function starting(node: RealNode): void {
     )
   })
 
-  void t.test('a command that does not exist ends its pod, and says why', async (t) => {
+  void t.test('a missing executable fails the pod with StartError', async (t) => {
     await node.create('typo', { containers: [containerOf('c', { command: ['/no-such-program'] })] })
     const message = /no-such-program.*no such file/
     t.match(await node.endOf('typo'), { exitCode: 128, reason: 'StartError', message })
   })
 
-  void t.test('exec gives output and exit code, or says that the container does not run', async (t) => {
+  void t.test('exec returns output and exit code, and is rejected for an exited container', async (t) => {
     const query = new URLSearchParams(
       ['sh', '-c', 'echo "$# $HOSTNAME"; exit 4', 'sh', ''].map((word): [string, string] => [
         'command',
@@ -50,11 +50,11 @@ function starting(node: RealNode): void {
     const exec = (path: string) => node.stream(`/exec/default/${path}?stdout=true&${query.toString()}`)
     t.match(await exec('web/web'), /1 web\n.*"ExitCode","message":"4"/s)
     t.match(await exec('typo/c'), 'container "c" in pod "typo" is not running: it ended with exit code 128')
-    t.ok((await node.host.runtime.usage(await node.idOf('web', 'web')))?.memoryBytes, 'and its use is known')
+    t.ok((await node.host.runtime.usage(await node.idOf('web', 'web')))?.memoryBytes, 'usage is reported')
   })
 
   void t.test(
-    "a privileged pod with limits runs whatever the node's root lacks, and has its devices",
+    'a privileged pod with limits runs and has the host devices, even if the kubelet lacks capabilities',
     async (t) => {
       const resources = { limits: { cpu: '1', memory: '64Mi' } }
       const look = script('test -c /dev/kmsg && echo $(ls /dev | wc -l)')
@@ -69,7 +69,7 @@ function starting(node: RealNode): void {
 }
 
 function ending(node: RealNode): void {
-  void t.test('an exit that happened while no kubelet ran is known to the next one', async (t) => {
+  void t.test('an exit while the kubelet is down is reported after its restart', async (t) => {
     const { files } = node.platform
     const path = `${node.dir}/late`
     const wait = script(
@@ -88,11 +88,11 @@ function ending(node: RealNode): void {
     t.match(
       await node.host.runtime.list('uid-web'),
       [{ attempt: 0, state: 'running' }],
-      'others went on meanwhile',
+      'other containers kept running',
     )
   })
 
-  void t.test('SIGTERM is given its grace, and SIGKILL comes when it is over', async (t) => {
+  void t.test('SIGKILL follows SIGTERM only after the grace period', async (t) => {
     const { clock } = node.platform
     for (const [name, trap] of Object.entries({ polite: 'exit 0', deaf: '' })) {
       await node.create(name, {
@@ -101,15 +101,15 @@ function ending(node: RealNode): void {
       await node.untilPod(name, 'to run', isPodReady)
       await node.until('the trap', async () => (await node.logOf(name)).includes('trapped'))
     }
-    await t.resolves(node.deletePod('polite', 3600), 'the polite one does not use its grace up')
+    await t.resolves(node.deletePod('polite', 3600), 'a container that handles SIGTERM is deleted early')
     const begunMs = clock.monotonicMs()
     await node.deletePod('deaf', 1)
-    t.ok(clock.monotonicMs() - begunMs >= 1000, 'the deaf one has all of it')
+    t.ok(clock.monotonicMs() - begunMs >= 1000, 'a container that ignores SIGTERM gets the full grace period')
   })
 }
 
 function surroundings(node: RealNode): void {
-  void t.test('volumes, environment, users and a read-only root are as the pod says', async (t) => {
+  void t.test('volumes, environment, user and read-only root follow the pod spec', async (t) => {
     await node.api.resource(configMaps, 'default').create({
       apiVersion: 'v1',
       kind: 'ConfigMap',
@@ -181,7 +181,7 @@ function sharing(node: RealNode): void {
 
 function devices(node: RealNode): void {
   void t.test("a container has its plugin's device, its block volume and its huge pages", async (t) => {
-    // Major 60 is kept for local use: there is no driver behind these files.
+    // Major 60 is reserved for local use, so these devices have no driver.
     const [char, block] = [`${node.dir}/char`, `${node.dir}/block`]
     await node.shell(`mknod ${char} c 60 1; mknod ${block} b 60 2`)
     const devices = [{ hostPath: char, containerPath: '/dev/dongle', permissions: 'r' }]
@@ -235,11 +235,11 @@ function devices(node: RealNode): void {
   })
 }
 
-/** The last test. `directories`: the runtime's own, below the node's. */
+/** Must run last. `directories` are the runtime's subdirectories of the kubelet's root. */
 export function testCleanUp(node: RealNode, directories: readonly string[]): void {
   const { files } = node.platform
   const { rootDir, cgroupRoot, bridge } = node.machine
-  void t.test('when all pods are deleted nothing of them is left', async (t) => {
+  void t.test('deleting all pods leaves nothing behind', async (t) => {
     await Promise.all((await node.pods.list()).items.map((pod) => node.deletePod(pod.metadata.name ?? '', 1)))
     await node.until(
       'the last checkpoint to go',

@@ -28,18 +28,18 @@ const node = {
   disk: { availableBytes: 10, capacityBytes: 30 },
 }
 
-void t.test('a rate is told since the reading before, and readings close together share one', async (t) => {
+void t.test('a rate covers the time since the previous sample, but never less than a second', async (t) => {
   const rates = new CpuRates()
   const note = (ms: number, spentMs: number) =>
     rates.note('c', { atMs: ms, cpuNanoseconds: spentMs * 1_000_000 })
   t.equal(note(0, 0), undefined)
-  t.equal(note(10_000, 2500), 250_000_000, 'a quarter of a processor')
-  t.equal(note(10_100, 2600), 257_425_743, 'since the first reading, not within a tenth of a second')
+  t.equal(note(10_000, 2500), 250_000_000, 'a quarter of a core')
+  t.equal(note(10_100, 2600), 257_425_743, 'measured from the first sample, not over 100 ms')
   rates.keep(new Set())
   t.equal(note(20_000, 2600), undefined, 'a container that is gone is forgotten')
 })
 
-void t.test('the summary has each container and their sum', async (t) => {
+void t.test('the summary reports each container and the pod total', async (t) => {
   t.match(summaryOf(node, pods), {
     node: { nodeName: 'n1', memory: { availableBytes: 7000, workingSetBytes: 2000 }, fs: { usedBytes: 20 } },
     pods: [
@@ -53,7 +53,7 @@ void t.test('the summary has each container and their sum', async (t) => {
   })
 })
 
-void t.test('the texts are families with a sample per container, pod and node', async (t) => {
+void t.test('metrics have a sample per container, pod and node', async (t) => {
   const text = resourceMetrics(node, pods)
   t.match(text, 'container_cpu_usage_seconds_total{container="a",namespace="default",pod="web"} 2.5\n')
   t.match(text, 'pod_memory_working_set_bytes{namespace="default",pod="web"} 4000\n')

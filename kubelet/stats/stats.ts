@@ -18,7 +18,7 @@ import {
 } from './summary.ts'
 
 const readingMs = 10_000
-/** Readings closer together than this say more about the clock than about the container. */
+/** A rate over a shorter interval is mostly noise. */
 const rateSpanMsMin = 1_000
 
 interface Reading {
@@ -26,11 +26,11 @@ interface Reading {
   readonly cpuNanoseconds: number
 }
 
-/** Processor time by moment, as far back as a rate needs. */
+/** Computes CPU usage rates from cumulative samples. */
 export class CpuRates {
   readonly #readings = new Map<string, readonly [before: Reading | undefined, last: Reading]>()
 
-  /** Takes a reading and gives the rate since the one before, in billionths of a processor. */
+  /** Records a sample and returns the rate since the previous one, in nanocores. */
   note(id: string, reading: Reading): number | undefined {
     const [before, last] = this.#readings.get(id) ?? []
     const isTooEarly = last !== undefined && reading.atMs - last.atMs < rateSpanMsMin
@@ -41,7 +41,7 @@ export class CpuRates {
     return Math.round((spent * 1000) / (reading.atMs - since.atMs))
   }
 
-  /** Forgets all others. */
+  /** Drops the samples of all other ids. */
   keep(ids: ReadonlySet<string>): void {
     for (const id of this.#readings.keys()) if (!ids.has(id)) this.#readings.delete(id)
   }
@@ -59,7 +59,7 @@ export class Stats {
     this.#startedAtMs = context.platform.clock.wallMs()
   }
 
-  /** Reads until the signal aborts. */
+  /** Samples until the signal aborts. */
   async run(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#context.platform
     while (!signal.aborted) {
@@ -67,8 +67,8 @@ export class Stats {
         await this.#pods()
         await this.#node()
       } catch (error) {
-        // A container may go while it is read; the next reading finds the others.
-        log.info('usage was not read', { error: messageOf(error) })
+        // A container can exit while it is being sampled. The next round recovers.
+        log.info('failed to collect resource usage', { error: messageOf(error) })
       }
       await sleep(clock, readingMs, signal)
     }

@@ -7,14 +7,14 @@
 import { formatTime } from '../../api/meta/time.ts'
 import type { Pod } from '../../api/types.ts'
 
-/** What one container, or the node, has used by a moment. */
+/** A usage sample of a container or the node. */
 export interface Usage {
   readonly atMs: number
   readonly cpuNanoseconds: number
-  /** Processors in use since the reading before, in billionths; undefined for the first reading. */
+  /** The rate since the previous sample; undefined for the first one. */
   readonly cpuNanoCores: number | undefined
   readonly memoryBytes: number
-  /** Without what the kernel can give back at once. */
+  /** Memory usage minus the inactive page cache. */
   readonly workingSetBytes: number
 }
 
@@ -51,7 +51,7 @@ function memoryOf({ atMs, memoryBytes, workingSetBytes }: Usage): object {
   return { time: formatTime(atMs), usageBytes: memoryBytes, workingSetBytes }
 }
 
-/** Everything that a pod's containers use together. */
+/** Sums the usage of a pod's containers. */
 export function totalOf(containers: readonly ContainerUsage[]): Usage | undefined {
   const [first, ...more] = containers.map(({ usage }) => usage)
   if (first === undefined) return undefined

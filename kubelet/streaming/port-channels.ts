@@ -1,8 +1,8 @@
 /**
- * Port-forward in the older WebSocket form, which the clients in JavaScript and Python speak:
- * `?ports=80&ports=443`, and for the n-th of them channel 2n with its data and 2n + 1 with errors. Each
- * channel begins with the port as two bytes, low one first. One connection to a port, which lives as long as
- * the WebSocket.
+ * The legacy WebSocket port-forward protocol, which the JavaScript and Python clients use. For the n-th port
+ * in `?ports=80&ports=443`, channel 2n carries data and channel 2n + 1 carries errors. Each channel starts
+ * with the port as a little-endian uint16. There is one connection per port, for the lifetime of the
+ * WebSocket.
  * Source: kubelet `portforward/websocket.go`.
  */
 import type { PodConnection } from '../network/pod-network.ts'
@@ -11,13 +11,13 @@ import { forwardingProblem, type PortForwardOptions } from './port-forward.ts'
 import type { WebSocket } from '../../platform/web-socket.ts'
 
 const textProtocol = 'v4.base64.channel.k8s.io'
-/** Best first; a client that names none speaks the binary one. */
+/** In order of preference. A client that offers no subprotocol uses the binary one. */
 export const portChannelProtocols = ['v4.channel.k8s.io', textProtocol, ''] as const
 
 const dialTimeoutMs = 10_000
 const portsMax = 100
 
-/** The ports of a query; undefined when there is none or one is no port. */
+/** Returns undefined if the query has no ports or an invalid one. */
 export function portsOf(query: URLSearchParams): readonly number[] | undefined {
   const ports = query
     .getAll('ports')
@@ -27,7 +27,7 @@ export function portsOf(query: URLSearchParams): readonly number[] | undefined {
   return areValid && ports.length > 0 && ports.length <= portsMax ? ports : undefined
 }
 
-/** Serves one client until it goes. */
+/** Serves a client until it disconnects. */
 export async function servePortChannels(
   socket: WebSocket,
   options: PortForwardOptions & { readonly ports: readonly number[]; readonly protocol: string },
@@ -66,11 +66,11 @@ export async function servePortChannels(
   }
 }
 
-/** From the pod to the client, until either is done. */
+/** Copies from the pod to the client until either side closes. */
 async function pump(pod: PodConnection, send: (bytes: Uint8Array) => Promise<void>): Promise<void> {
   try {
     for (let bytes = await pod.read(); bytes !== undefined; bytes = await pod.read()) await send(bytes)
   } catch {
-    // A connection that is cut has ended, which this form of the protocol can't tell.
+    // This protocol has no way to signal that a connection was closed.
   }
 }

@@ -1,8 +1,8 @@
 /**
- * `kubectl port-forward` over SPDY, alone or inside of a WebSocket: two streams per connection that a user's
- * program makes: `error`, on which this side says what went wrong, and `data`, which is joined to the pod's
- * port.
- * Source: KEP-4006 (tunnelled port-forward); kubelet `portforward/httpstream.go`.
+ * `kubectl port-forward` over SPDY, directly or tunneled through a WebSocket. Each forwarded connection has
+ * two streams: `data`, which is connected to the pod's port, and `error`, on which the kubelet reports
+ * failures.
+ * Source: KEP-4006; kubelet `portforward/httpstream.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
@@ -23,20 +23,20 @@ export interface PortForwardOptions {
   readonly tasks: TaskGroup
 }
 
-/** What a client hears when a connection ended badly. */
+/** The message for the error stream. */
 export function forwardingProblem(port: number, error: unknown): string {
   return `error forwarding port ${port} to the pod: ${messageOf(error)}`
 }
 
-/** Serves one client until it goes. */
+/** Serves a client until it disconnects. */
 export async function servePortForward(session: SpdySession, options: PortForwardOptions): Promise<void> {
   await new Tunnel(session, options).run()
 }
 
 interface Forwarded {
-  /** Set once the pod's port has answered. */
+  /** Set once the connection to the pod is established. */
   pod: PodConnection | undefined
-  /** What came before that, and writes in order. */
+  /** Settles when the dial completes. Writes wait for it. */
   writing: Promise<void>
   isClosed: boolean
 }
@@ -87,12 +87,12 @@ class Tunnel {
       (pod) => {
         forwarded.pod = pod
       },
-      () => {}, // told on the error stream below
+      () => {}, // reported on the error stream by #pump
     )
     this.#options.tasks.run('port-forward', () => this.#pump({ streamId, errorStream, port, opening }))
   }
 
-  /** From the pod to the client, until the pod is done. */
+  /** Copies from the pod to the client until the pod closes the connection. */
   async #pump(stream: {
     streamId: number
     errorStream: number
@@ -113,7 +113,7 @@ class Tunnel {
     await this.#session.end(errorStream, new TextEncoder().encode(problem)).catch(() => undefined)
   }
 
-  /** From the client to the pod, in order. The tunnel waits, so a slow pod holds the client back. */
+  /** Forwards client data in order. The tunnel waits for each write, which applies backpressure. */
   async #forward(streamId: number, act: (pod: PodConnection) => Promise<void>): Promise<void> {
     const forwarded = this.#forwarded.get(streamId)
     if (forwarded === undefined) return

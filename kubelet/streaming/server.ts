@@ -34,9 +34,9 @@ export interface ServerOptions {
   readonly hostProcesses: HostProcesses | undefined
 }
 
-/** A request that leaves HTTP. */
+/** A connection upgrade request. */
 interface Asked {
-  /** Namespace, pod and container, where the verb has them. */
+  /** Namespace, pod and, except for port-forward, container. */
   readonly path: readonly string[]
   readonly query: URLSearchParams
   readonly request: HttpRequest
@@ -44,10 +44,10 @@ interface Asked {
 
 type Found = { readonly record: ContainerRecord } | { readonly refusal: HttpResponse }
 
-/** The API server towards kubelets: a name that has no rights at the API. */
+/** The common name of the apiserver's client certificate. It has no RBAC bindings. */
 const apiServer = 'kube-apiserver-kubelet-client'
 
-/** Listens. @throws NetworkError when the port is taken */
+/** @throws NetworkError if the port is in use */
 export async function startServer(options: ServerOptions): Promise<Listener> {
   const { context, port } = options
   const { config, platform } = context
@@ -117,7 +117,7 @@ class KubeletServer {
     const [, verb, ...rest] = url.pathname.split('/')
     const path = rest.map(decodeURIComponent)
     const found = await this.#upgrade(verb, { path, query: url.searchParams, request })
-    if (found === undefined) return text(404, `nothing to upgrade at ${url.pathname}`)
+    if (found === undefined) return text(404, `${url.pathname} does not support connection upgrades`)
     return 'message' in found ? text(found.status, found.message) : found
   }
 
@@ -245,7 +245,7 @@ class KubeletServer {
       return text(404, `pod "${pod.namespace}/${pod.name}" not found on this node`)
     return text(
       400,
-      `pod "${pod.name}" shows a process of the machine: it has one log for all its runs, and no container`,
+      `pod "${pod.name}" mirrors a host process: it has no container, and a single log for all restarts`,
     )
   }
 
@@ -302,7 +302,7 @@ class KubeletServer {
     return seconds === undefined ? undefined : this.#context.platform.clock.wallMs() - seconds * 1000
   }
 
-  /** The container that is meant: its newest record, or the one before it. */
+  /** Finds a container's latest record, or the previous one. */
   async #container(namespace: string, name: string, container: string, isPrevious: boolean): Promise<Found> {
     const worker = this.#manager.find(namespace, name)
     if (worker === undefined) return { refusal: this.#noContainers({ namespace, name }) }

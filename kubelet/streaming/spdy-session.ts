@@ -1,18 +1,18 @@
 /**
- * The server's side of a SPDY/3.1 session: streams that the client opens, data both ways. It carries exec,
- * attach and port-forward for clients without WebSocket, and port-forward inside of one.
+ * The server side of a SPDY/3.1 session. It carries exec, attach and port-forward for clients that do not use
+ * WebSocket, and port-forward tunneled through a WebSocket.
  */
 import type { ByteConnection } from '../../platform/network.ts'
 import { type SpdyFrame, SpdyParser, SpdyWriter } from './spdy.ts'
 
-/** A pipe for frames: an upgraded connection, or the messages of a WebSocket. */
+/** An upgraded connection or a WebSocket. */
 export interface SpdyTransport {
   read(): Promise<Uint8Array | undefined>
   write(bytes: Uint8Array): Promise<void>
   close(): Promise<void>
 }
 
-/** What a client does. A reset stream is an end of its data. */
+/** An event from the client. A stream reset is reported as `ended`. */
 export type SpdyEvent =
   | {
       readonly kind: 'opened'
@@ -24,7 +24,6 @@ export type SpdyEvent =
 
 const empty = new Uint8Array()
 
-/** The frames of an upgraded connection. */
 export function connectionTransport(connection: ByteConnection): SpdyTransport {
   return {
     read: () => connection.read(),
@@ -44,8 +43,8 @@ export class SpdySession {
   }
 
   /**
-   * The next event; undefined when the client is gone. Streams are accepted and pings answered here. One read
-   * at a time.
+   * Returns the next event, or undefined when the client disconnects. Also accepts streams and answers pings.
+   * Only one read may be pending.
    */
   async read(): Promise<SpdyEvent | undefined> {
     for (;;) {
@@ -61,7 +60,7 @@ export class SpdySession {
     await this.#transport.write(this.#writer.data(streamId, bytes, false))
   }
 
-  /** Sends what is given, if anything, and says that no more will come. */
+  /** Sends any final bytes and half-closes the stream. */
   async end(streamId: number, bytes: Uint8Array = empty): Promise<void> {
     await this.#transport.write(this.#writer.data(streamId, bytes, true))
   }

@@ -1,4 +1,4 @@
-/** exec, port-forward and logs, as each kind of client speaks them. */
+/** Tests exec, port-forward and logs over each streaming protocol. */
 import t from 'tap'
 import type { HttpRequest, HttpUpgrade } from '../../platform/network.ts'
 import { createNodeClock } from '../../platform/node/clock.ts'
@@ -28,7 +28,7 @@ function requestWith(headers: Readonly<Record<string, string>>): HttpRequest {
   }
 }
 
-/** A process that says "out" and "err", hears its input to the end, repeats it and exits with `code`. */
+/** A process that prints "out" and "err", echoes its input after EOF, and exits with `code`. */
 function session(code: number): ExecSession {
   let heard = ''
   let finish = () => {}
@@ -106,7 +106,7 @@ void t.test('exec over SPDY: input, output and exit code, each on its stream', a
   t.match(JSON.parse(heard[1] ?? ''), { reason: 'NonZeroExitCode', details: { causes: [{ message: '3' }] } })
 })
 
-void t.test('the first SPDY protocol tells a failure in words and a success by silence', async (t) => {
+void t.test('the v1 SPDY protocol reports a failure as text and sends nothing on success', async (t) => {
   for (const [code, words] of [
     [0, ''],
     [2, 'command terminated with non-zero exit code: exit status 2'],
@@ -117,7 +117,7 @@ void t.test('the first SPDY protocol tells a failure in words and a success by s
       synStream(3, { streamtype: 'stdout' }, false),
     ])
     const serving = upgrade.serve(connection)
-    // Without stdin the process of this test waits for its client to go.
+    // Without stdin, the test process runs until the client disconnects.
     connection.end()
     await serving
     t.equal(bySpdyStream(connection)[1] ?? '', words)
@@ -125,7 +125,7 @@ void t.test('the first SPDY protocol tells a failure in words and a success by s
 })
 
 void t.test(
-  'exec over WebSocket: a Status since v4, nothing after a success before it, text for base64',
+  'exec over WebSocket supports the binary and base64 subprotocols; v1 sends no status on success',
   async (t) => {
     const run = async (protocol: string, input: Uint8Array) => {
       const headers = {
@@ -146,19 +146,19 @@ void t.test(
     )
     t.ok(
       (await run('', masked(2, bytes('\0hi')))).includes('\u0001hi'),
-      'the same for a client that names none',
+      'a client that offers no subprotocol gets v1',
     )
     const text = await run('v4.base64.channel.k8s.io', masked(1, bytes(`0${btoa('hi')}`)))
     t.ok(text.includes(`1${btoa('hi')}`))
   },
 )
 
-void t.test('a protocol that nobody speaks is refused, and says which are served', async (t) => {
+void t.test('an unknown subprotocol is rejected with the list of supported ones', async (t) => {
   const answer = exec({ 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v9' }, 'stdout=true')
   t.match(answer, { status: 400, message: /offered v9, served v5.channel.k8s.io/ })
 })
 
-/** A pod's port that answers each write with itself in capitals, and ends with its client. */
+/** A connection that echoes its input in upper case until the client closes it. */
 function shoutingPort(): PodConnection {
   const answers: Uint8Array[] = []
   let wake = () => {}
@@ -197,30 +197,27 @@ function forward(headers: Readonly<Record<string, string>>, query: string): Http
   return upgradePortForward(requestWith(headers), new URLSearchParams(query), { dial, tasks })
 }
 
-void t.test(
-  'port-forward over SPDY alone joins a data stream to the port, and tells what went wrong',
-  async (t) => {
-    const upgrade = taken(forward({ 'x-stream-protocol-version': 'portforward.k8s.io' }, ''))
-    const writer = new SpdyWriter()
-    const connection = new ScriptedConnection([
-      synStream(1, { streamtype: 'error', port: '80', requestid: '0' }),
-      synStream(3, { streamtype: 'data', port: '80', requestid: '0' }, false),
-      writer.data(3, bytes('hello'), true),
-      synStream(5, { streamtype: 'error', port: '81', requestid: '1' }, false),
-      synStream(7, { streamtype: 'data', port: '81', requestid: '1' }, false),
-    ])
-    const serving = upgrade.serve(connection)
-    while (bySpdyStream(connection)[5] === undefined || bySpdyStream(connection)[1] === undefined)
-      await new Promise((resolve) => setImmediate(resolve))
-    connection.end()
-    await serving
-    t.equal(bySpdyStream(connection)[3], 'HELLO')
-    t.match(bySpdyStream(connection)[5], /error forwarding port 81 to the pod: connection refused/)
-  },
-)
+void t.test('port-forward over SPDY forwards data and reports dial errors', async (t) => {
+  const upgrade = taken(forward({ 'x-stream-protocol-version': 'portforward.k8s.io' }, ''))
+  const writer = new SpdyWriter()
+  const connection = new ScriptedConnection([
+    synStream(1, { streamtype: 'error', port: '80', requestid: '0' }),
+    synStream(3, { streamtype: 'data', port: '80', requestid: '0' }, false),
+    writer.data(3, bytes('hello'), true),
+    synStream(5, { streamtype: 'error', port: '81', requestid: '1' }, false),
+    synStream(7, { streamtype: 'data', port: '81', requestid: '1' }, false),
+  ])
+  const serving = upgrade.serve(connection)
+  while (bySpdyStream(connection)[5] === undefined || bySpdyStream(connection)[1] === undefined)
+    await new Promise((resolve) => setImmediate(resolve))
+  connection.end()
+  await serving
+  t.equal(bySpdyStream(connection)[3], 'HELLO')
+  t.match(bySpdyStream(connection)[5], /error forwarding port 81 to the pod: connection refused/)
+})
 
 void t.test(
-  'port-forward in the older WebSocket form: two channels a port, each greets with the port',
+  'legacy WebSocket port-forward has two channels per port, each starting with the port number',
   async (t) => {
     const headers = { 'sec-websocket-key': 'x', 'sec-websocket-protocol': 'v4.channel.k8s.io' }
     t.match(forward(headers, 'ports=none'), { status: 400, message: /ports=80&ports=443/ })

@@ -1,6 +1,6 @@
 /**
- * The requests that leave HTTP: exec, attach, port-forward and logs, each over the protocol that its client
- * asks for, SPDY/3.1 or WebSocket. This file agrees on the protocol; who serves it lies beside it.
+ * Negotiates the protocol, SPDY/3.1 or WebSocket, for exec, attach, port-forward and logs. The protocols are
+ * implemented in the other files of this directory.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { ByteSource, HttpRequest, HttpUpgrade } from '../../platform/network.ts'
@@ -34,16 +34,16 @@ function spdyAccepted(protocol: string): Readonly<Record<string, string>> {
   return { connection: 'Upgrade', upgrade: 'SPDY/3.1', 'x-stream-protocol-version': protocol }
 }
 
-/** Takes a client for exec or attach; `serve` runs once its streams are open. */
+/** Upgrades an exec or attach request. `serve` runs once the client's streams are open. */
 export function upgradeCommand(
   request: HttpRequest,
   options: {
     readonly query: URLSearchParams
     readonly clock: Clock
-    /** Ends waiting for the client when the kubelet stops. */
+    /** Aborts when the kubelet stops. */
     readonly signal: AbortSignal
     readonly serve: (streams: CommandStreams) => Promise<void>
-    /** The client never opened its streams: what waits for them can go. */
+    /** Releases resources if the client never opens its streams. */
     readonly abandon: () => void
   },
 ): HttpUpgrade | Refusal {
@@ -87,7 +87,7 @@ export function upgradeCommand(
   }
 }
 
-/** Takes a client for port-forward, in each of the three forms. */
+/** Upgrades a port-forward request to SPDY, SPDY over WebSocket, or the legacy WebSocket protocol. */
 export function upgradePortForward(
   request: HttpRequest,
   query: URLSearchParams,
@@ -120,7 +120,7 @@ export function upgradePortForward(
   if (ports === undefined)
     return {
       status: 400,
-      message: 'query parameter "ports" is required: the ports to forward, ports=80&ports=443',
+      message: 'query parameter "ports" is required, for example ports=80&ports=443',
     }
   return {
     status: 101,
@@ -129,7 +129,7 @@ export function upgradePortForward(
   }
 }
 
-/** Takes a client that reads a log over WebSocket. */
+/** Upgrades a log request to WebSocket. */
 export function upgradeLog(request: HttpRequest, log: ByteSource): HttpUpgrade | Refusal {
   const key = request.headers['sec-websocket-key']
   if (key === undefined)
@@ -142,7 +142,7 @@ export function upgradeLog(request: HttpRequest, log: ByteSource): HttpUpgrade |
     headers: acceptHeaders(key, protocol),
     serve: async (connection) => {
       const socket = new WebSocket(connection)
-      // Nothing is expected from the client but its end.
+      // The client sends no data, so the read only detects a disconnect.
       const gone = socket.read().then(
         () => log.cancel(),
         () => log.cancel(),

@@ -1,4 +1,4 @@
-/** A kubelet with real containers and an API in memory, for the tests on the kernel. Needs root. */
+/** A kubelet with real containers and an in-memory API, for kernel tests. Needs root. */
 import { mkdtempSync } from 'node:fs'
 import { pods } from '../../api/core/pod.ts'
 import { isPodTerminal } from '../../api/core/pod-conditions.ts'
@@ -21,7 +21,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
   readonly platform = createNodePlatform({ component: 'test', logLevel: 'error' })
   readonly api = new MemoryApi(this.platform.clock)
   readonly pods = this.api.resource(pods, 'default')
-  /** Short, because sockets lie below it. */
+  /** Kept short because of the length limit of Unix socket paths. */
   readonly dir = mkdtempSync('/tmp/skedia-node-')
   readonly machine = {
     nodeName: 'n1',
@@ -56,20 +56,20 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       days: 1,
     })
     const tls = { ...issued, certificateAuthority: authority.certificate }
-    // A volume of huge pages can be mounted although the machine has set none aside.
+    // A hugetlbfs volume can be mounted even if no huge pages are reserved.
     const config = { ...this.machine, address: '127.0.0.1', port: 0, capacity: { 'hugepages-2Mi': '4Mi' } }
     const kubelet = await startKubelet(this.platform, { ...config, client: this.api, serverTls: tls }, host)
     this.#running = { host, kubelet, tls }
   }
 
-  /** The containers go on. */
+  /** Stops the kubelet. Containers keep running. */
   async stop(): Promise<void> {
     await this.#running?.kubelet.close()
     await this.#running?.host.runtime.close()
     this.#running = undefined
   }
 
-  /** Takes away bridge, control groups and directory, after `stop`. */
+  /** Removes the bridge, cgroups and directory. Call `stop` first. */
   async remove(): Promise<void> {
     const { bridge, cgroupRoot } = this.machine
     this.api.close()
@@ -93,7 +93,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       status?.reason,
       status?.containerStatuses?.map(({ state }) => state),
     ])
-    throw new Error(`waited in vain for ${what}: ${JSON.stringify(statuses)}`)
+    throw new Error(`timed out waiting for ${what}: ${JSON.stringify(statuses)}`)
   }
 
   untilPod(name: string, what: string, holds: (pod: Pod) => boolean): Promise<Pod> {
@@ -107,7 +107,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     await this.pods.create(podOf({ restartPolicy: 'Never', terminationGracePeriodSeconds: 2, ...spec }, name))
   }
 
-  /** How the first container of a pod that runs to its end has ended. */
+  /** Waits for the pod to finish and returns its first container's terminated state. */
   async endOf(name: string): Promise<ContainerStateTerminated | undefined> {
     return (await this.untilPod(name, 'to end', isPodTerminal)).status?.containerStatuses?.[0]?.state
       ?.terminated
@@ -121,7 +121,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
     )
   }
 
-  /** The records as they are in the file. */
+  /** The raw CRI-format log. */
   async logOf(pod: string, container = 'c'): Promise<string> {
     return new TextDecoder().decode(this.host.runtime.readLog(await this.idOf(pod, container), 0, 100_000))
   }
@@ -133,7 +133,7 @@ export class RealNode<Host extends NodeHost = NodeHost> {
       .map((line) => line.split(' ').slice(3).join(' '))
   }
 
-  /** All that the kubelet's server sends to a WebSocket client at `path`, frames and all, or its refusal. */
+  /** Opens a WebSocket to the kubelet and returns the raw frames, or the body of an error response. */
   async stream(path: string): Promise<string> {
     const client = this.platform.network.httpClient({ tls: this.#running?.tls, connectTimeoutMs: waitMsMax })
     const headers = {

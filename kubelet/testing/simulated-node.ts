@@ -21,7 +21,7 @@ export class SimulatedNode {
   readonly world = new SimWorld(1n)
   readonly api: MemoryApi
   readonly host: FakeNodeHost
-  /** What the machine has less of than usual. */
+  /** Overrides the machine's resource usage. */
   usage: Partial<MachineUsage> = {}
   kubelet: Kubelet | undefined
   #process: SimProcess

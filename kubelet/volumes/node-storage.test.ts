@@ -114,7 +114,7 @@ t.test('what the node cannot mount is refused with the reason', async (t) => {
   await refused({ local: { path: '/tmp' }, volumeMode: 'Block' }, /not a blockdevice but directory/)
   const matchExpressions = [{ key: 'kubernetes.io/hostname', operator: 'In', values: ['n2'] }]
   const nodeAffinity = { required: { nodeSelectorTerms: [{ matchExpressions }] } }
-  await refused({ local: { path: '/tmp' }, nodeAffinity }, /its nodeAffinity names other nodes/)
+  await refused({ local: { path: '/tmp' }, nodeAffinity }, /its nodeAffinity does not match/)
 })
 
 t.test('a local volume is given to the fsGroup, with what is in it', async (t) => {

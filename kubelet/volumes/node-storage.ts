@@ -1,7 +1,7 @@
 /**
- * Claims on this node: from the claim that a pod names to a host path, and the storage drivers that are
- * called through the kubelet. What cannot be mounted here is refused with the reason; nothing is mounted for
- * a claim that is not bound to its volume from both sides.
+ * Resolves a pod's PVCs and inline CSI volumes to host paths, and forwards calls to the node's storage
+ * drivers. A PVC is mounted only if it and its PersistentVolume refer to each other. Unsupported volumes fail
+ * with a reason.
  *
  * Source: kubelet `volumemanager/populator`, `volume/local`, `volume/hostpath`.
  */
@@ -41,7 +41,7 @@ export interface NodeStorageOptions {
   readonly volumes: VolumeHost
   readonly clock: Clock
   readonly crypto: Pick<Crypto, 'digest'>
-  /** Absent where no driver can register. */
+  /** Undefined if the host does not support CSI. */
   readonly csi: CsiVolumes | undefined
 }
 
@@ -61,12 +61,12 @@ export class NodeStorage {
     return csi === undefined ? unknownDriver(call.driver) : await csi.call(call, signal)
   }
 
-  /** True for volumes that are mounted here, and not made of files. */
+  /** True for PVCs, generic ephemeral volumes and inline CSI volumes. */
   isResponsibleFor({ persistentVolumeClaim, ephemeral, csi }: Volume): boolean {
     return (persistentVolumeClaim ?? ephemeral ?? csi) !== undefined
   }
 
-  /** A pod's host path on this machine: kubelets have /var/lib/kubelet, and drivers look for it there. */
+  /** Maps a hostPath under /var/lib/kubelet, where drivers expect the kubelet's state, to the actual root. */
   hostPath(path: string): string {
     const { rootDir } = this.#options
     return path === usualRoot || path.startsWith(`${usualRoot}/`)
@@ -74,20 +74,20 @@ export class NodeStorage {
       : path
   }
 
-  /** CSI volumes that are mounted, as the Node's status names them. */
+  /** The mounted CSI volumes, for the Node's `status.volumesInUse`. */
   volumesInUse(): readonly string[] {
     return this.#options.csi?.inUse() ?? []
   }
 
-  /** Unmounts and removes all of a pod. Idempotent. @throws VolumeError, RpcError, Error */
+  /** Unmounts and removes all of a pod's volumes. Idempotent. @throws VolumeError, RpcError, Error */
   async removePod(podUid: string): Promise<void> {
     await this.#options.csi?.release(podUid)
     await this.#options.volumes.removePod(podUid)
   }
 
   /**
-   * The host path of a pod's volume: of its claim, or of an inline CSI volume. Idempotent; called again while
-   * the pod runs.
+   * Mounts a PVC or an inline CSI volume and returns its host path. Idempotent; called periodically while the
+   * pod runs.
    * @throws VolumeError, RpcError, ApiError, NetworkError
    */
   async mount(pod: Pod, volume: Volume, signal: AbortSignal): Promise<string> {
@@ -115,7 +115,7 @@ export class NodeStorage {
     }
     const path = await this.#pathOf(bound)
     if (isMounted) return path
-    // Host paths and devices stay whose they are.
+    // fsGroup does not apply to hostPath or block volumes.
     if (spec.hostPath === undefined && !isBlock) await this.#giveToGroup(pod, path)
     this.#options.host.remember(podUid, volume.name, path)
     return path
@@ -151,7 +151,7 @@ export class NodeStorage {
     return path
   }
 
-  /** The volume has grown; the file system follows, and the claim has what it asked for. */
+  /** Expands the filesystem after a controller-side expansion, and updates the PVC's status. */
   async #expand(mount: CsiMount, claim: PersistentVolumeClaim, signal: AbortSignal): Promise<void> {
     const { csi, client, clock } = this.#options
     const wanted = requestedStorage(claim)
@@ -181,14 +181,12 @@ export class NodeStorage {
     const { claimRef, nodeAffinity } = volume.spec ?? {}
     if (claimRef?.uid !== claim.metadata.uid)
       throw new VolumeError(
-        `PersistentVolume "${name}" is bound to another claim than "${claim.metadata.name}"`,
+        `PersistentVolume "${name}" is bound to a claim other than "${claim.metadata.name}"`,
       )
     if (nodeAffinity !== undefined) {
       const node = await client.resource(nodes).get(nodeName, { signal })
       if (!isVolumeReachable(volume, node))
-        throw new VolumeError(
-          `volume "${name}" cannot be reached from here: its nodeAffinity names other nodes`,
-        )
+        throw new VolumeError(`volume "${name}" cannot be mounted: its nodeAffinity does not match this node`)
     }
     return volume
   }

@@ -1,6 +1,6 @@
 /**
- * Sandboxes and containers in the words of the CRI. Pure. Each carries its node in a label, and in an
- * annotation what the next kubelet needs to know it again.
+ * Builds CRI sandbox and container configs. Pure. Each has a label with the node's name, and an annotation
+ * from which a restarted kubelet recovers it.
  * Source: kubelet `kuberuntime_sandbox.go`, `kuberuntime_container.go`, `security_context.go`.
  */
 import { trusted } from '../../../api/meta/json.ts'
@@ -11,17 +11,17 @@ import type { ContainerConfig, CriResources, SandboxConfig, SecurityContext } fr
 
 const noteAnnotation = 'skedia.dev/note'
 
-/** What is kept with a container. With a sandbox its whole request is. */
+/** The annotation of a container. A sandbox stores its entire request instead. */
 export type ContainerNote = Pick<ContainerSpec, 'id' | 'owner' | 'fallsBackToLogs'>
 
-/** The note of something that has this node's label. */
+/** Parses the annotation of a sandbox or container that this node created. */
 export function noteOf<T extends ContainerNote | SandboxRequest>(
   annotations: Readonly<Record<string, string>> = {},
 ): T {
   return trusted<T>(JSON.parse(annotations[noteAnnotation] ?? ''))
 }
 
-/** Selects what this node has made. Whatever else the runtime holds is left alone. */
+/** Selects this node's sandboxes and containers. The kubelet does not touch any others. */
 export function nodeLabels(nodeName: string): Readonly<Record<string, string>> {
   return { 'skedia.dev/node': nodeName }
 }
@@ -68,17 +68,17 @@ export function sandboxConfigOf(
   }
 }
 
-/** What a container's spec leaves to the node. */
+/** The inputs that depend on the node. */
 interface ContainerFacts {
   readonly sandbox: SandboxConfig
   readonly terminationFile: string
-  /** The runtime's id of the container whose processes it sees. */
+  /** The CRI id of the container whose PID namespace is joined. */
   readonly targetId: string | undefined
   /** The host path of a seccomp profile. */
   readonly seccompPathOf: (name: string) => string
 }
 
-/** @throws Error when the spec asks for what a runtime might ignore */
+/** @throws Error if the spec has a setting that the runtime might silently ignore */
 export function containerConfigOf(spec: ContainerSpec, facts: ContainerFacts): ContainerConfig {
   const { id, owner, fallsBackToLogs, terminationMessagePath, mounts } = spec
   if (spec.hasStrictGroups)

@@ -1,6 +1,6 @@
 /**
- * What the kubelet uses of the Container Runtime Interface, as tables. Source: k8s.io/cri-api,
- * runtime/v1/api.proto.
+ * Protobuf tables for the subset of the CRI that the kubelet uses.
+ * Source: k8s.io/cri-api, runtime/v1/api.proto.
  */
 import { bytes, enumField, flag, int, repeated, text } from '../../../platform/protobuf/field.ts'
 import { many, map, type MessageOf, one } from '../../../platform/protobuf/sparse.ts'
