@@ -69,6 +69,8 @@ export interface ApiserverConfig {
   readonly store: StoreClient
   readonly serviceAccountKey: ServiceAccountKey
   readonly serviceAccountIssuer: string
+  /** Whether the tokens that pods get by default stay valid for a year. Default: true. */
+  readonly extendsTokenExpiration?: boolean
   /** For whom tokens are that name nobody; default: the issuer. */
   readonly apiAudiences?: readonly string[] | undefined
   /** How the apiserver presents itself to kubelets. */

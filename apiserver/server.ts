@@ -173,6 +173,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
       privateKey: config.serviceAccountKey.privateKey,
       publicKeys: config.serviceAccountKey.publicKeys,
       issuer: config.serviceAccountIssuer,
+      extendsExpiration: config.extendsTokenExpiration,
       audiences: config.apiAudiences ?? [config.serviceAccountIssuer],
     },
     storedBoundObjects(storage),

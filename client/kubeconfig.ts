@@ -36,6 +36,8 @@ export interface ParseKubeconfigOptions {
   readonly readFile?: ((path: string) => string) | undefined
 }
 
+const nestingMax = 100
+
 type Fields = Readonly<Record<string, unknown>>
 
 /** @throws KubeconfigError */
@@ -54,7 +56,7 @@ export async function parseKubeconfig(
   const server = textOf(cluster, 'server')
   if (!server) throw new KubeconfigError(`cluster "${clusterName}" has no server`)
   for (const plugin of ['exec', 'auth-provider']) {
-    if (user[plugin] === undefined) continue
+    if (user[plugin] === undefined || user[plugin] === null) continue
     throw new KubeconfigError(
       `user "${userName}" uses ${plugin}, which is not supported; give a client certificate or token`,
     )
@@ -87,11 +89,11 @@ export interface FormatKubeconfigOptions {
 
 /** One cluster, one user, one context named as the cluster; credentials as data. */
 export async function formatKubeconfig(options: FormatKubeconfigOptions): Promise<string> {
-  const { stringify } = (await import('yaml')).default
+  const { formatYaml } = await import('../api/meta/yaml.ts')
   const { clusterName, userName, server, tls, token, namespace } = options
   const data = (field: string, pem: string | undefined) =>
     pem === undefined ? {} : { [`${field}-data`]: encode(pem) }
-  return stringify({
+  return formatYaml({
     apiVersion: 'v1',
     kind: 'Config',
     clusters: [
@@ -125,9 +127,9 @@ async function parseText(text: string): Promise<unknown> {
       // YAML has braces too
     }
   }
-  const { parse } = (await import('yaml')).default
+  const { parseYaml } = await import('../api/meta/yaml.ts')
   try {
-    return parse(text)
+    return parseYaml(text, nestingMax).value
   } catch (error) {
     throw new KubeconfigError(`not YAML: ${error instanceof Error ? error.message : String(error)}`)
   }

@@ -6,10 +6,11 @@ import { customResourceDefinitions } from '../api/apiextensions/custom-resource-
 import type { Resource } from '../api/kind.ts'
 import { fieldOf, trusted } from '../api/meta/json.ts'
 import { isNotFound } from '../api/meta/status.ts'
-import { parseYaml } from '../api/meta/yaml.ts'
+import { parseYamlDocuments } from '../api/meta/yaml.ts'
 import type { ApiClient, ApiObject } from '../client/index.ts'
 import { groupVersionPath } from '../client/resource-client.ts'
 import { messageOf } from '../platform/assert.ts'
+import { decodeText } from '../platform/text-encoding.ts'
 import type { Cluster, Manifest } from './types.ts'
 
 type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
@@ -35,17 +36,16 @@ function filesAt(path: string): readonly string[] {
 }
 
 function readFile(path: string): readonly NamedObject[] {
-  const bytes = readFileSync(path)
-  // PowerShell redirects into UTF-16, which begins with this byte.
-  const text = new TextDecoder(bytes[0] === 0xff ? 'utf-16le' : 'utf-8').decode(bytes)
-  return text.split(/^(?=---(?:\s|$))/m).flatMap((document, index) => {
-    try {
-      const { value } = parseYaml(document, nestingMax)
-      return value === null ? [] : objectsOf(value)
-    } catch (error) {
-      throw new Error(`cannot read document ${index + 1} of ${path}: ${messageOf(error)}`, { cause: error })
-    }
-  })
+  const text = decodeText(readFileSync(path))
+  const documents: (readonly NamedObject[])[] = []
+  try {
+    for (const { value } of parseYamlDocuments(text, nestingMax)) documents.push(objectsOf(value))
+  } catch (error) {
+    throw new Error(`cannot read document ${documents.length + 1} of ${path}: ${messageOf(error)}`, {
+      cause: error,
+    })
+  }
+  return documents.flat()
 }
 
 function objectsOf(value: unknown): readonly NamedObject[] {

@@ -18,6 +18,7 @@ export interface FileStat {
 /** @see DiskError for the shape of `code` */
 export interface Files {
   /** Every call below throws `FilesError` with the OS's code (ENOENT, EACCES, ENOSPC…). */
+  /** Honours and removes a byte order mark. */
   readText(path: string): string
   readBytes(path: string, range?: { readonly position: number; readonly length: number }): Uint8Array
   /** Writes the whole file, replacing it in one step (temporary and rename) unless `append`. */

@@ -85,11 +85,15 @@ export function compileCondition(
 }
 
 /** The problem of an expression that does not compile, in upstream's words. */
-export function expressionProblems(expression: string, field: string, check: () => unknown): FieldError[] {
+export function expressionProblems(
+  expression: string,
+  field: string,
+  check: () => Program | undefined,
+): FieldError[] {
   if (expression.trim() === '') return [required(field)]
   try {
-    check()
-    return []
+    const problem = check()?.portabilityProblem()
+    return problem === undefined ? [] : [invalidValue(field, expression, problem)]
   } catch (error) {
     if (!(error instanceof CompileError)) throw error
     return [invalidValue(field, expression, `compilation failed: ${error.message}`)]
@@ -114,7 +118,7 @@ export function validateMatchConditions(
         : qualifiedNameProblems(name).map((problem) => invalidValue(`${at}.name`, name, problem))
     if (seen.has(name)) names.push(duplicate(`${at}.name`, name))
     seen.add(name)
-    const check = (): unknown => compileCondition(expression, variables)
+    const check = (): Program => compileCondition(expression, variables)
     return [...names, ...expressionProblems(expression, `${at}.expression`, check)]
   })
   const count = (conditions ?? []).length

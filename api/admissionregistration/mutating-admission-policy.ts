@@ -21,8 +21,10 @@ function validateMutation(at: string, mutation: Mutation, types: VariableTypes):
   const patch = mutation[own]
   return collect(
     patch
-      ? expressionProblems(patch.expression ?? '', `${at}.${own}.expression`, () =>
-          compileMutation(mutation, types),
+      ? expressionProblems(
+          patch.expression ?? '',
+          `${at}.${own}.expression`,
+          () => compileMutation(mutation, types).program,
         )
       : required(`${at}.${own}`, `must be specified when patchType is ${patchType}`),
     mutation[other] &&

@@ -110,8 +110,10 @@ function variableProblems(variables: readonly Variable[], types: VariableTypes):
       requireText(`spec.variables[${index}].name`, name, (text) =>
         /^[_a-zA-Z]\w*$/.test(text) ? [] : ['name is not a valid CEL identifier'],
       ),
-      expressionProblems(expression ?? '', `spec.variables[${index}].expression`, () =>
-        compileVariables(variables.slice(0, index + 1), types),
+      expressionProblems(
+        expression ?? '',
+        `spec.variables[${index}].expression`,
+        () => compileVariables(variables.slice(0, index + 1), types).programs.at(-1)?.program,
       ),
     ),
   )

@@ -28,7 +28,7 @@ function validateValidation(validation: Validation, at: string, types: VariableT
     problems.push(required(`${at}.message`, 'message must be specified if expression contains line breaks'))
   }
   if (messageExpression !== '') {
-    const check = (): unknown => compileMessage(messageExpression, types)
+    const check = () => compileMessage(messageExpression, types)
     problems.push(...expressionProblems(messageExpression, `${at}.messageExpression`, check))
   }
   if (reason !== undefined && !reasons.includes(reason))
@@ -46,7 +46,7 @@ function validateAnnotations(spec: ValidatingAdmissionPolicySpec, types: Variabl
         : qualifiedNameProblems(key).map((problem) => invalidValue(`${at}.key`, key, problem))
     if (seen.has(key)) problems.push(duplicate(`${at}.key`, key))
     seen.add(key)
-    const check = (): unknown => compileAnnotation(valueExpression, types)
+    const check = () => compileAnnotation(valueExpression, types)
     return [...problems, ...expressionProblems(valueExpression ?? '', `${at}.valueExpression`, check)]
   })
 }

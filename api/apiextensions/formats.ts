@@ -2,6 +2,7 @@
  * The string formats that schemas may name. One that is not listed is not checked, as upstream has it.
  * Source: kube-openapi pkg/validation/strfmt; apiextensions-apiserver pkg/apiserver/validation/formats.go.
  */
+import { parseSchemaDuration } from '../cel/time.ts'
 import { parseIpAddress, parseIpBlock } from '../meta/ip-address.ts'
 
 const patterns: Readonly<Record<string, RegExp>> = {
@@ -14,13 +15,8 @@ const patterns: Readonly<Record<string, RegExp>> = {
   ssn: /^\d{3}[- ]?\d{2}[- ]?\d{4}$/,
   hexcolor: /^#?([0-9a-f]{3}|[0-9a-f]{6})$/i,
   byte: /^(?:[A-Za-z0-9+/]{4})*(?:[A-Za-z0-9+/]{2}==|[A-Za-z0-9+/]{3}=|[A-Za-z0-9+/]{4})$/,
-  datetime: /^\d{4}-\d{2}-\d{2}[Tt]\d{2}:\d{2}:\d{2}(\.\d+)?([Zz]|[+-]\d{2}:\d{2})$/,
 }
 
-const goDuration =
-  /^[+-]?(\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h)((\d+(\.\d*)?|\.\d+)(ns|us|µs|μs|ms|s|m|h))*$/
-const spokenDuration =
-  /^\d+\s*(ns|nanos?|nanoseconds?|us|µs|micros?|microseconds?|ms|millis?|milliseconds?|s|secs?|seconds?|m|mins?|minutes?|h|hrs?|hours?|d|days?|w|wks?|weeks?)$/
 const hostLabel = /^[\p{L}\p{S}0-9]([\p{L}\p{S}0-9-]*[\p{L}\p{S}0-9])?$/u
 const atom = /^[A-Za-z0-9!#$%&'*+/=?^_`{|}~\u0080-\uffff-]+(\.[A-Za-z0-9!#$%&'*+/=?^_`{|}~\u0080-\uffff-]+)*$/
 
@@ -53,6 +49,17 @@ function isDate(text: string): boolean {
   if (!/^\d{4}-\d{2}-\d{2}$/.test(text)) return false
   const ms = Date.parse(`${text}T00:00:00Z`)
   return !Number.isNaN(ms) && new Date(ms).toISOString().startsWith(text)
+}
+
+function isDateTime(text: string): boolean {
+  return (
+    isDate(text.slice(0, 10)) &&
+    /^t([01]\d|2[0-3])(:[0-5]\d){2}([.,]\d+)?(z|[+-]\d\d:\d\d)$/i.test(text.slice(10))
+  )
+}
+
+function withoutLeadingZeros(address: string): string {
+  return address.replace(/\b0+(?=\d)/g, '')
 }
 
 function digitsOf(text: string): readonly number[] {
@@ -92,14 +99,15 @@ function isRgbColor(text: string): boolean {
 }
 
 const checks: Readonly<Record<string, (text: string) => boolean>> = {
-  cidr: (text) => parseIpBlock(text) !== undefined,
+  cidr: (text) => parseIpBlock(withoutLeadingZeros(text)) !== undefined,
   creditcard: isCreditCard,
   date: isDate,
-  duration: (text) => goDuration.test(text) || text === '0' || spokenDuration.test(text),
+  datetime: isDateTime,
+  duration: (text) => parseSchemaDuration(text) !== undefined,
   email: isEmail,
   hostname: isHostname,
-  ipv4: (text) => parseIpAddress(text)?.family === 'IPv4',
-  ipv6: (text) => parseIpAddress(text)?.family === 'IPv6',
+  ipv4: (text) => text.includes('.') && parseIpAddress(withoutLeadingZeros(text)) !== undefined,
+  ipv6: (text) => text.includes(':') && parseIpAddress(text) !== undefined,
   isbn: (text) => isIsbn10(text) || isIsbn13(text),
   isbn10: isIsbn10,
   isbn13: isIsbn13,

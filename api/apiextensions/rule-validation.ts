@@ -57,7 +57,9 @@ function compilerProblems(
   place: SchemaLocation,
   path: string,
 ): readonly FieldError[] {
-  const { rule, problem, messageProblem, usesOldSelf } = compiled
+  const { rule, usesOldSelf } = compiled
+  const problem = compiled.problem ?? compiled.program?.portabilityProblem()
+  const messageProblem = compiled.messageProblem ?? compiled.message?.portabilityProblem()
   const problems: FieldError[] = []
   if (problem !== undefined) problems.push(invalidValue(`${path}.rule`, rule, problem))
   if (messageProblem !== undefined)

@@ -137,13 +137,12 @@ class Run {
     const { items } = schema
     if (items === undefined) return
     const oldOf = oldItems(schema, place.old)
-    const isMap = schema['x-kubernetes-list-type'] === 'map'
     for (const [index, item] of list.entries()) {
-      const old = oldOf(item, index)
+      const old = oldOf(item)
       this.walk(item, items, {
         path: `${place.path}[${index}]`,
         isRoot: false,
-        old: isMap ? old : undefined,
+        old,
         isUnchanged: old ? () => deepEqual(old.value, item) : place.isUnchanged,
       })
     }

@@ -150,7 +150,7 @@ function checkList(list: readonly unknown[], schema: Schema, path: string, old: 
   if (items !== undefined) {
     const oldOf = oldItems(schema, old)
     for (const [index, item] of list.entries()) {
-      const result = check(item, items, `${path}[${index}]`, oldOf(item, index))
+      const result = check(item, items, `${path}[${index}]`, oldOf(item))
       problems.push(...result.problems)
       matches += result.matches
     }
@@ -163,17 +163,11 @@ function checkList(list: readonly unknown[], schema: Schema, path: string, old: 
   return { problems, matches }
 }
 
-/** Which old item a new one goes back to: by key in a map list, by place in an unmarked one, else none. */
-export function oldItems(
-  schema: Schema,
-  old: Old | undefined,
-): (item: unknown, index: number) => Old | undefined {
+/** Finds the old item that a new one corresponds to. Only the items of a map list can be correlated. */
+export function oldItems(schema: Schema, old: Old | undefined): (item: unknown) => Old | undefined {
   const list = old?.value
-  if (!isArray(list)) return () => undefined
-  const type = schema['x-kubernetes-list-type']
-  if (type === undefined) return (_, index) => (index < list.length ? { value: list[index] } : undefined)
+  if (!isArray(list) || schema['x-kubernetes-list-type'] !== 'map') return () => undefined
   const keys = schema['x-kubernetes-list-map-keys'] ?? []
-  if (type !== 'map') return () => undefined
   const keyOf = (item: unknown) => stringifyJson(keys.map((key) => (isObject(item) ? item[key] : undefined)))
   const byKey = new Map(list.map((item) => [keyOf(item), item]))
   return (item) => {

@@ -14,7 +14,7 @@ import { age } from '../meta/time.ts'
 import type { CronJob, CronJobSpec } from '../types.ts'
 import { CronError, parseCron } from './cron-schedule.ts'
 import { setJobTemplateDefaults, validateJobSpec } from './job-spec.ts'
-import { findTimeZone } from './time-zone.ts'
+import { isIanaName } from './time-zone.ts'
 
 /** Longer names leave no room for the job's suffix. */
 const nameMax = 52
@@ -62,7 +62,7 @@ function zoneProblems(zone: string | undefined): FieldError[] {
         'timeZone must be an explicit time zone as defined in https://www.iana.org/time-zones',
       ),
     ]
-  return findTimeZone(zone) ? [] : [invalidValue(field, zone, `unknown time zone ${zone}`)]
+  return isIanaName(zone) ? [] : [invalidValue(field, zone, `unknown time zone ${zone}`)]
 }
 
 function validate({ spec, metadata }: CronJob): readonly FieldError[] {

@@ -23,3 +23,16 @@ function parseOffset(text: string | undefined): number {
   const ms = (Number(hours) * 3600 + Number(minutes) * 60 + Number(seconds)) * 1000
   return sign === '-' ? -ms : ms
 }
+
+/** The only three-letter names in the IANA database. ICU adds others, such as PST. */
+const abbreviations = new Set('CET EET EST GMT HST MET MST PRC ROC ROK UCT UTC WET'.split(' '))
+
+/** True for a name that Go can load. Stricter than `findTimeZone`, which ignores case. */
+export function isIanaName(name: string): boolean {
+  if (!findTimeZone(name) || name.startsWith('SystemV/')) return false
+  if (name.length === 3) return abbreviations.has(name)
+  const { timeZone } = new Intl.DateTimeFormat('en-US', { timeZone: name }).resolvedOptions()
+  if (timeZone.toLowerCase() === name.toLowerCase()) return timeZone === name
+  // ICU does not reveal how an alias is spelled, but all aliases are capitalized words or short acronyms.
+  return !/(^|[/_])[a-z]|[A-Z]{5}/.test(name.replace('_of_', '_').replace('_es_', '_'))
+}

@@ -13,6 +13,7 @@ import { CompileError } from './errors.ts'
 import { CostMeter, Evaluator, type Variables } from './evaluator.ts'
 import { kubernetesFunctions } from './library/catalog.ts'
 import { parseExpression } from './parser.ts'
+import { portabilityIssues } from './portability.ts'
 import { type CelType, dyn, isAssignable, typeName, typeType } from './types.ts'
 import { type CelValue, TypeValue } from './values.ts'
 
@@ -26,6 +27,8 @@ export interface Program {
   readonly type: CelType
   /** The most that an evaluation can cost when every variable has this extent. */
   estimateCost(variable: Extent): number
+  /** Why Kubernetes would refuse to store the expression, if it would. */
+  portabilityProblem(): string | undefined
   /**
    * The value for these variables.
    * @throws CelError when it has none, CostError when it costs more than the meter allows
@@ -90,6 +93,12 @@ export function compile(text: string, options: CompileOptions): Program {
     text,
     type,
     estimateCost: (variable) => estimateCost(expression, inferred, variable),
+    portabilityProblem() {
+      const issues = portabilityIssues(inferred, (constant) =>
+        new Evaluator({ functions, meter: new CostMeter(Infinity) }).run(constant, () => undefined),
+      )
+      return issues.length === 0 ? undefined : `compilation failed: ${new CompileError(text, issues).message}`
+    },
     evaluate(variables, meter = new CostMeter(costPerCallMax)) {
       const read = typeof variables === 'function' ? variables : (name: string) => variables.get(name)
       const evaluator = new Evaluator({ functions, meter })

@@ -4,6 +4,7 @@
  * Source: RFC 3339; Go's time.ParseDuration and Duration.String.
  */
 import { parseDurationNanos } from '../../platform/duration.ts'
+import { isValidTime } from '../meta/time.ts'
 
 const nanosPerMs = 1_000_000n
 const nanosPerSecond = 1_000_000_000n
@@ -30,6 +31,27 @@ export function parseDuration(text: string): Duration | undefined {
   return nanos === undefined ? undefined : new Duration(nanos)
 }
 
+const spelledUnits: readonly (readonly [RegExp, bigint])[] = [
+  [/^(ns$|nano)/i, 1n],
+  [/^([uµ]s$|micro)/i, 1000n],
+  [/^(ms$|milli)/i, nanosPerMs],
+  [/^(s$|sec)/i, nanosPerSecond],
+  [/^(m$|min)/i, 60n * nanosPerSecond],
+  [/^(hr?$|hour)/i, 3_600n * nanosPerSecond],
+  [/^(d$|day)/i, 86_400n * nanosPerSecond],
+  [/^(wk?$|week)/i, 604_800n * nanosPerSecond],
+]
+
+/** Reads a field with `format: duration`, which also allows `2d` and `1 week 3 hours`. */
+export function parseSchemaDuration(text: string): Duration | undefined {
+  const plain = parseDuration(text)
+  if (plain) return plain
+  const parts = [...text.matchAll(/(?<!\d)(\d{1,18})\s*([a-zµ]+)/gi)].flatMap(([, count = '', unit = '']) =>
+    spelledUnits.filter(([name]) => name.test(unit)).map(([, nanos]) => BigInt(count) * nanos),
+  )
+  return parts.length === 0 ? undefined : new Duration(parts.reduce((sum, nanos) => sum + nanos))
+}
+
 const timestampShape = /^(\d{4}-\d{2}-\d{2})[Tt](\d{2}:\d{2}:\d{2})(?:\.(\d{1,9})\d*)?([Zz]|[+-]\d{2}:\d{2})$/
 
 /** Reads RFC 3339; undefined for anything else. */
@@ -39,7 +61,7 @@ export function parseTimestamp(text: string): Timestamp | undefined {
   if (match === null) return undefined
   const [, date = '', time = '', fraction = '', zone = ''] = match
   const ms = Date.parse(`${date}T${time}${zone.toUpperCase()}`)
-  if (Number.isNaN(ms)) return undefined
+  if (Number.isNaN(ms) || !isValidTime(`${date}T${time}Z`)) return undefined
   return new Timestamp(BigInt(ms) * nanosPerMs + BigInt(fraction.padEnd(9, '0')))
 }
 

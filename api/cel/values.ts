@@ -18,7 +18,7 @@
 import { Int64, jsonInteger } from '../meta/int64.ts'
 import { isArray, isObject, type JsonObject } from '../meta/json.ts'
 import { CelError } from './errors.ts'
-import { type Duration, parseDuration, parseTimestamp, type Timestamp } from './time.ts'
+import { type Duration, parseSchemaDuration, parseTimestamp, type Timestamp } from './time.ts'
 import { type CelType, dyn, type ListType, type ObjectType } from './types.ts'
 
 /** An unsigned integer. */
@@ -177,7 +177,10 @@ export class CelMap {
       () => [...type.fields].filter(([, field]) => raw[field.name] !== undefined).map(([name]) => name),
       (key) => {
         const field = typeof key === 'string' ? type.fields.get(key) : undefined
-        return field === undefined ? undefined : fieldFromJson(raw, field.name, field.type)
+        // A null field of an object counts as absent.
+        return field === undefined || raw[field.name] === null
+          ? undefined
+          : fieldFromJson(raw, field.name, field.type)
       },
     )
   }
@@ -216,7 +219,7 @@ function scalarFromJson(value: string | number, type: CelType): CelValue {
     case 'timestamp':
       return parseTimestamp(value) ?? value
     case 'duration':
-      return parseDuration(value) ?? value
+      return parseSchemaDuration(value) ?? value
     case 'bytes':
       return Uint8Array.from(atob(value), (char) => char.charCodeAt(0))
     default:

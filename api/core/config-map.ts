@@ -14,7 +14,7 @@ function validate({ data, binaryData }: ConfigMap): readonly FieldError[] {
   const encoder = new TextEncoder()
   const texts = Object.values(data ?? {}).reduce((sum, text) => sum + encoder.encode(text).length, 0)
   const binaries = Object.values(binaryData ?? {}).reduce((sum, text) => sum + base64Bytes(text), 0)
-  const both = Object.keys(data ?? {}).filter((key) => binaryData?.[key] !== undefined)
+  const both = Object.keys(data ?? {}).filter((key) => Object.hasOwn(binaryData ?? {}, key))
   return [
     ...validateKeys(data, 'data'),
     ...validateKeys(binaryData, 'binaryData'),

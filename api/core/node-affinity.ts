@@ -43,7 +43,9 @@ function matchesTerm(term: NodeSelectorTerm, node: Node): boolean {
   if (expressions.length === 0 && fields.length === 0) return false
   const labels = node.metadata.labels ?? {}
   return (
-    expressions.every((requirement) => holds(requirement, labels[requirement.key])) &&
+    expressions.every((requirement) =>
+      holds(requirement, Object.hasOwn(labels, requirement.key) ? labels[requirement.key] : undefined),
+    ) &&
     fields.every((requirement) =>
       holds(requirement, requirement.key === 'metadata.name' ? node.metadata.name : undefined),
     )

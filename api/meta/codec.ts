@@ -5,6 +5,7 @@
  * schema does not know. Errors are the Status errors that Kubernetes answers with.
  * Source: k8s.io/apimachinery pkg/runtime/serializer; apiserver pkg/endpoints/handlers.
  */
+import { decodeText } from '../../platform/text-encoding.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
 import { pruneAndDefault } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
@@ -121,7 +122,7 @@ function parseText(
 ): Parsed {
   try {
     if (mediaType === jsonMediaType) return parseJsonBytes(bytes, wantsDuplicates)
-    return parseJsonInYaml(bytes, wantsDuplicates) ?? parseYaml(utf8.decode(bytes), nestingMax)
+    return parseJsonInYaml(bytes, wantsDuplicates) ?? parseYaml(decodeText(bytes), nestingMax)
   } catch (error) {
     if (error instanceof YamlError) throw unrecognized(expected, error.message)
     const cause = error instanceof Error ? error.message : String(error)

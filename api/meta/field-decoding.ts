@@ -10,7 +10,7 @@ import { fieldProblemsMax } from './duplicate-fields.ts'
 import { isInteger, isNumber } from './int64.ts'
 import { readNumber } from './json-text.ts'
 import { isArray, isObject, trusted } from './json.ts'
-import { QuantityError, formatQuantity, parseQuantity } from './quantity.ts'
+import { canonicalAmount, formatQuantity, parseQuantity, QuantityError } from './quantity.ts'
 import type { Definition, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
 import { definitionOf } from './schema.ts'
 import { formatTime, isValidTime, parseTime } from './time.ts'
@@ -157,7 +157,7 @@ function decodeQuantityText(value: unknown): string {
     throw new FieldTypeError(new QuantityError('unable to parse quantity').message)
   }
   try {
-    return formatQuantity(parseQuantity(text))
+    return formatQuantity(parseQuantity(text.trim()))
   } catch (error) {
     if (error instanceof QuantityError) throw new FieldTypeError(error.message)
     throw error
@@ -231,7 +231,9 @@ function decodeMap(map: MutableObject, type: TypeSchema, place: Location, contex
   for (const key of Object.keys(map)) {
     const value = map[key]
     const valueLocation = { ...place, path: `${place.path}.${key}` }
-    map[key] = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
+    const decoded = value === null ? zeroOf(type) : decodeValue(value, type, valueLocation, context)
+    // Every map of quantities is a resource list.
+    map[key] = type.kind === 'quantity' ? canonicalAmount(String(decoded)) : decoded
   }
 }
 

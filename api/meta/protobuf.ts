@@ -10,6 +10,7 @@ import protobuf from 'protobufjs/minimal.js'
 import { exactValue, int64Max, int64Min, isNumber, jsonInteger } from './int64.ts'
 import { parseJsonText, stringifyJson } from './json-text.ts'
 import { isArray, isObject, setField } from './json.ts'
+import { canonicalAmount } from './quantity.ts'
 import type { Definition, Embedded, FieldSchema, ScalarKind, TypeSchema } from './schema.ts'
 import { definitionOf, jsonSchemaPropsName } from './schema.ts'
 import { parseTime } from './time.ts'
@@ -225,7 +226,8 @@ function readEntry(reader: Reader, value: TypeSchema, into: MutableObject): void
     else return false
     return true
   })
-  if (found !== undefined) setField(into, key, found)
+  if (value.kind === 'quantity' && typeof found === 'string') found = canonicalAmount(found)
+  if (found !== undefined || value.kind === 'time') setField(into, key, found ?? null)
 }
 
 function isVarint(type: TypeSchema): boolean {

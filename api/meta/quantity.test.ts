@@ -40,7 +40,7 @@ void t.test('texts become canonical as upstream has it', (t) => {
 })
 
 void t.test('what is no quantity is refused', (t) => {
-  for (const text of ['', 'x', '1 ', '1Q', '1mm', '1e', '--1', '1.2.3', '1ki', 'e3', '1Ki3', '1e99']) {
+  for (const text of ['', 'x', '1 ', '1Q', '1mm', '1e', '--1', '1.2.3', '1ki', '1Ki3', '1e99']) {
     t.throws(() => parseQuantity(text), QuantityError, text)
   }
   t.end()

@@ -16,7 +16,8 @@ export interface Quantity {
 
 const nanoPerUnit = 1_000_000_000n
 const nanoPerMilli = 1_000_000n
-const shape = /^([+-]?)(\d+\.?\d*|\.\d+)([a-zA-Z]*)([-+]?\d*)$/
+const binaryNanoMax = (2n ** 63n - 1n) * nanoPerUnit
+const shape = /^([+-]?)(\d*(?:\.\d*)?)(?:([a-zA-Z]+)([-+]?\d*))?$/
 
 const decimalSuffixes: ReadonlyMap<string, number> = new Map([
   ['n', -9],
@@ -86,13 +87,14 @@ function ceilDivide(dividend: bigint, divisor: bigint): bigint {
  */
 export function parseQuantity(text: string | number): Quantity {
   const match = shape.exec(String(text))
-  if (match === null) throw new QuantityError(formatText)
+  if (match === null || text === '') throw new QuantityError(formatText)
   const [, sign = '', number = '', letters = '', digits = ''] = match
   const { multiplier, exponent, format } = scaleOf(letters, digits)
   const [whole = '', fraction = ''] = number.split('.')
   const mantissa = BigInt(`${whole}${fraction}` || '0') * multiplier
   const power = 9 + exponent - fraction.length
-  const magnitude = power >= 0 ? mantissa * 10n ** BigInt(power) : ceilDivide(mantissa, 10n ** BigInt(-power))
+  const exact = power >= 0 ? mantissa * 10n ** BigInt(power) : ceilDivide(mantissa, 10n ** BigInt(-power))
+  const magnitude = format === 'BinarySI' && exact > binaryNanoMax ? binaryNanoMax : exact
   return { nano: sign === '-' ? -magnitude : magnitude, format }
 }
 
@@ -167,7 +169,7 @@ export function toNumber(quantity: Quantity): number {
 function formatDecimal(quantity: Quantity): string {
   let mantissa = quantity.nano
   let exponent = -9
-  while (exponent < 18 && mantissa % 1000n === 0n) {
+  while ((exponent < 18 || quantity.format === 'DecimalExponent') && mantissa % 1000n === 0n) {
     mantissa /= 1000n
     exponent += 3
   }
@@ -176,7 +178,7 @@ function formatDecimal(quantity: Quantity): string {
 }
 
 function formatBinary(quantity: Quantity): string {
-  let whole = ceilAwayFromZero(quantity.nano, nanoPerUnit)
+  let whole = quantity.nano / nanoPerUnit
   let exponent = 0
   while (exponent < 6 && whole % 1024n === 0n) {
     whole /= 1024n
@@ -191,7 +193,9 @@ export function formatQuantity(quantity: Quantity): string {
   const small = 1024n * nanoPerUnit
   const isSmall = quantity.nano > -small && quantity.nano < small
   if (quantity.format === 'BinarySI') {
-    return isSmall ? formatDecimal({ ...quantity, format: 'DecimalSI' }) : formatBinary(quantity)
+    return isSmall || quantity.nano % nanoPerUnit !== 0n
+      ? formatDecimal({ ...quantity, format: 'DecimalSI' })
+      : formatBinary(quantity)
   }
   return formatDecimal(quantity)
 }
@@ -200,4 +204,22 @@ export function formatQuantity(quantity: Quantity): string {
 export function canonicalQuantity(text: string | number): string {
   const quantity = tryParseQuantity(text)
   return quantity === undefined ? String(text) : formatQuantity(quantity)
+}
+
+/** The canonical text of an amount in a resource list, which Kubernetes rounds up to thousandths. */
+export function canonicalAmount(text: string): string {
+  const quantity = tryParseQuantity(text)
+  return quantity ? formatQuantity({ ...quantity, nano: milliOf(quantity) * nanoPerMilli }) : text
+}
+
+/**
+ * True if a release before 0.3.0 could have stored `stored` for the amount `text`. Those releases neither
+ * rounded to thousandths nor capped, but rounded amounts such as `1.1Gi` up to whole bytes.
+ */
+export function isLegacyFormOf(stored: string, text: string): boolean {
+  const [before, now] = [tryParseQuantity(stored), tryParseQuantity(text)]
+  if (!before || !now) return false
+  const isFractionalBytes = now.nano > 1024n * nanoPerUnit && now.nano % nanoPerUnit !== 0n
+  if (isFractionalBytes && before.nano === ceilDivide(now.nano, nanoPerUnit) * nanoPerUnit) return true
+  return canonicalAmount(stored) === canonicalAmount(text)
 }

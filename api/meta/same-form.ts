@@ -2,10 +2,21 @@
  * Go cannot tell an absent field from its zero unless the field is a pointer, so a Go client sends back
  * `value: ""`, `divisor: "0"` or `metadata: {}` where it read nothing, and the other way round. That is no
  * change: it must not count a generation, roll out a workload, or break the rule that a pod's spec is fixed.
- * Pure.
+ * The same holds for a quantity or an integer that an earlier release stored in another form. Pure.
  */
 import type { KubeObject } from '../kind.ts'
-import { deepEqual, isArray, isObject, type JsonObject, mapList, trusted, withFields } from './json.ts'
+import { Int64 } from './int64.ts'
+import {
+  deepEqual,
+  fieldOf,
+  isArray,
+  isObject,
+  type JsonObject,
+  mapList,
+  trusted,
+  withFields,
+} from './json.ts'
+import { isLegacyFormOf } from './quantity.ts'
 import { type FieldSchema, findDefinition, type TypeSchema } from './schema.ts'
 
 /** Fields that are no pointers, though the schema does not say so. */
@@ -36,6 +47,16 @@ function structInFormOf(definition: string, next: JsonObject, previous: JsonObje
 function valueInFormOf(type: TypeSchema, next: unknown, previous: unknown): unknown {
   if (type.kind === 'struct' && isObject(next) && isObject(previous))
     return structInFormOf(type.name, next, previous)
+  if (type.kind === 'quantity' && typeof next === 'string' && typeof previous === 'string')
+    return next === previous || isLegacyFormOf(previous, next) ? previous : next
+  if (next instanceof Int64) return next.valueOf() === previous ? previous : next
+  if (type.kind === 'map' && type.value.kind === 'quantity' && isObject(next)) {
+    const entries = Object.entries(next).map(([key, value]) => [
+      key,
+      valueInFormOf(type.value, value, fieldOf(previous, key)),
+    ])
+    return withFields(next, Object.fromEntries(entries))
+  }
   if (type.kind !== 'list' || !isArray(next) || !isArray(previous)) return next
   return mapList(next, (item, index) => valueInFormOf(type.item, item, previous[index]))
 }

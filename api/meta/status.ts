@@ -212,7 +212,7 @@ export function requestEntityTooLarge(limitBytes: number): ApiError {
 
 /** 429 with Retry-After. */
 export function tooManyRequests(
-  retryAfterSeconds: number,
+  retryAfterSeconds: number | undefined,
   message = 'Too many requests, please try again later.',
   causes?: readonly StatusCause[],
 ): ApiError {

@@ -3,7 +3,7 @@
  * Source: k8s.io/kubernetes plugin/pkg/admission/runtimeclass.
  */
 import { anyKind } from '../../api/meta/kind-definition.ts'
-import { deepEqual, trusted } from '../../api/meta/json.ts'
+import { deepEqual, fieldOf, trusted } from '../../api/meta/json.ts'
 import { forbidden } from '../../api/meta/status.ts'
 import { runtimeClasses } from '../../api/node/runtime-class.ts'
 import type { KubeObject } from '../../api/kind.ts'
@@ -47,6 +47,12 @@ function withClass(attributes: Attributes, spec: PodSpec, found: RuntimeClass): 
       attributes.name,
       "pod rejected: Pod's Overhead doesn't match RuntimeClass's defined Overhead",
     )
+  for (const [key, value] of Object.entries(found.scheduling?.nodeSelector ?? {})) {
+    const own = fieldOf(spec.nodeSelector, key)
+    if (typeof own !== 'string' || own === value) continue
+    const conflict = `conflict: runtimeClass.scheduling.nodeSelector[${key}] = ${value}; pod.spec.nodeSelector[${key}] = ${own}`
+    throw forbidden(attributes.kind, attributes.name, conflict)
+  }
   return {
     ...spec,
     ...(overhead === undefined ? {} : { overhead }),

@@ -32,6 +32,7 @@ void t.test('a file names users by their tokens', async (t) => {
   t.equal(await identify(world, bearer('def')), 'Jane "J" Doe (system:authenticated)')
   t.equal(await identify(world, bearer('ab')), 401)
   await world.close()
+  t.equal(parseTokenFile('abc,joe,1\rdef,jane,2\r').size, 2)
   t.throws(() => parseTokenFile('abc,joe'), /line 1: expected token,user,uid/)
   t.throws(() => parseTokenFile('abc,joe,1\nabc,jane,2'), /line 2: the token is there twice/)
   t.end()

@@ -47,7 +47,7 @@ export function unionOf(authenticators: readonly TokenAuthenticator[]): TokenAut
 /** The tokens of a file. @throws Error naming the line that is wrong */
 export function parseTokenFile(text: string): ReadonlyMap<string, User> {
   const users = new Map<string, User>()
-  text.split(/\r?\n/).forEach((line, index) => {
+  text.split(/\r\n?|\n/).forEach((line, index) => {
     if (line.trim() === '' || line.startsWith('#')) return
     const fields = fieldsOfLine(line)
     const [token = '', name = '', uid = '', groups = ''] = fields

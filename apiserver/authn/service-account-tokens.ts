@@ -15,6 +15,12 @@ import { type Random, uuid } from '../../platform/random.ts'
 import type { TokenAuthenticator, TokenVerdict } from './authenticator.ts'
 import { serviceAccountUserName, type User } from './user.ts'
 
+/**
+ * The lifetime that ServiceAccount admission requests. Such a token is rotated on that schedule but stays
+ * valid for `extendedSeconds`, because many programs read their token only once (KEP-1205).
+ */
+const injectedSeconds = 3_607
+const extendedSeconds = 365 * 24 * 3_600
 const verdictTtlMs = 10_000
 const verdictsMax = 1_000
 /** Clocks of issuers and verifiers may differ by this much. */
@@ -34,6 +40,8 @@ export interface TokenKeys {
   readonly issuer: string
   /** The API server's own: issued and accepted where none are asked for. */
   readonly audiences: readonly string[]
+  /** Whether the tokens that pods get by default stay valid for a year. Default: true. */
+  readonly extendsExpiration?: boolean | undefined
 }
 
 export interface BoundObject {
@@ -86,12 +94,17 @@ export class ServiceAccountTokens implements TokenAuthenticator {
   issue(spec: TokenSpec): { readonly token: string; readonly expiresMs: number } {
     const now = Math.floor(this.#platform.clock.wallMs() / 1000)
     const expires = now + spec.expirationSeconds
+    const isExtended =
+      this.#keys.extendsExpiration !== false &&
+      spec.bound?.kind === 'Pod' &&
+      spec.expirationSeconds === injectedSeconds &&
+      spec.audiences.every((audience) => this.#keys.audiences.includes(audience))
     const bound = spec.bound && {
       [spec.bound.kind.toLowerCase()]: { name: spec.bound.name, uid: spec.bound.uid },
     }
     const claims: Claims = {
       aud: spec.audiences.length === 0 ? this.#keys.audiences : spec.audiences,
-      exp: expires,
+      exp: isExtended ? now + extendedSeconds : expires,
       iat: now,
       iss: this.#keys.issuer,
       jti: uuid(this.#platform.random),
@@ -100,6 +113,7 @@ export class ServiceAccountTokens implements TokenAuthenticator {
         ...(spec.node && spec.bound?.kind === 'Pod' ? { node: spec.node } : {}),
         ...bound,
         serviceaccount: { name: spec.name, uid: spec.uid },
+        ...(isExtended ? { warnafter: expires } : {}),
       },
       nbf: now,
       sub: serviceAccountUserName(spec.namespace, spec.name),

@@ -27,7 +27,7 @@ const textFields = ['user', 'group', 'apiGroup', 'resource', 'namespace', 'nonRe
 
 /** @throws Error naming the line that is wrong */
 export function parseAbacPolicies(text: string): readonly AbacPolicy[] {
-  return text.split(/\r?\n/).flatMap((line, index) => {
+  return text.split(/\r\n?|\n/).flatMap((line, index) => {
     if (line.trim() === '' || line.trim().startsWith('#')) return []
     return [policyOf(line, `line ${index + 1}`)]
   })

@@ -144,3 +144,13 @@ void t.test('an object keeps its fields when another version becomes the stored 
   t.same((await world.call('GET', `${pathOf('v2')}/a`)).json['spec'], { length: 1 })
   await world.close()
 })
+
+void t.test('a collection is deleted while a watch reads the same objects in another version', async (t) => {
+  const { world } = await started()
+  for (const name of ['a', 'b', 'c']) await world.call('POST', pathOf('v1'), widget('v1', name, { size: 1 }))
+  const watch = await world.open('GET', `${pathOf('v1')}?watch=1&labelSelector=!x`)
+  const deleted = await world.call('DELETE', pathOf('v2'))
+  t.match(deleted, { status: 200, json: { items: [{ spec: { length: 1 } }, {}, {}] } })
+  t.equal((await readEvents(world, watch, 6)).at(-1)?.['type'], 'DELETED')
+  await world.close()
+})

@@ -6,7 +6,7 @@
  * Where a webhook converts, `prepare` asks it once for many objects; after that reading is as quick as ever.
  * Source: k8s.io/kubernetes pkg/apis/{events,autoscaling}/v1/conversion.go.
  */
-import type { Kind, KubeObject, StoredForm } from '../../api/kind.ts'
+import type { Kind, KubeObject } from '../../api/kind.ts'
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { asObject } from '../storage/parse.ts'
 import { apiVersionOf } from '../storage/keys.ts'
@@ -34,13 +34,11 @@ const storageVersions: Readonly<Record<string, string>> = {
 /** The stored object in the version of `kind`. Shared: not to be changed. */
 export function fromStorage(kind: Kind, stored: StoredObject): KubeObject {
   const form = kind.storedForm
-  if (form) return stored.view(kind, () => readForm(form, stored))
-  return convert(stored.object(), apiVersionOf(kind))
-}
-
-function readForm(form: StoredForm, stored: StoredObject): KubeObject {
-  if (form.convert) throw new Error(`${stored.key} was not prepared before it was read`)
-  return form.read(stored.object())
+  if (!form) return convert(stored.object(), apiVersionOf(kind))
+  if (!form.convert) return stored.view(kind, () => form.read(stored.object()))
+  const converted = stored.conversions.get(kind)
+  if (!converted) throw new Error(`${stored.key} was not prepared before it was read`)
+  return converted
 }
 
 /** JSON of the stored object in the version of `kind`, in pieces to be joined. */
@@ -57,12 +55,12 @@ export function jsonFromStorage(kind: Kind, stored: StoredObject): readonly Uint
 export async function prepare(kind: Kind, objects: readonly StoredObject[]): Promise<void> {
   const convert = kind.storedForm?.convert
   if (!convert) return
-  const unknown = objects.filter((stored) => !stored.hasView(kind))
+  const unknown = objects.filter((stored) => !stored.conversions.has(kind))
   if (unknown.length === 0) return
   const converted = await convert(unknown.map((stored) => stored.object()))
   for (const [index, stored] of unknown.entries()) {
     const object = converted[index]
-    if (object) stored.view(kind, () => object)
+    if (object) stored.conversions.set(kind, object)
   }
 }
 

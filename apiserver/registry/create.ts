@@ -43,7 +43,7 @@ export async function createObject(
 }
 
 /** Undefined when the name is taken. */
-async function createOnce(
+export async function createOnce(
   parts: RegistryParts,
   scope: WriteScope,
   given: KubeObject,
@@ -51,6 +51,8 @@ async function createOnce(
   const prepared = await runCreateHook(parts, scope, await prepareCreate(parts, scope, given))
   const { stored } = await withHook(prepared, async (object) => {
     await parts.admission.validate(createAttributes(scope, object))
+    if (!scope.dryRun && /^0*[1-9]\d*$/.test(given.metadata.resourceVersion ?? ''))
+      throw badRequest('resourceVersion should not be set on objects to be created')
     if (scope.dryRun) await refuseTaken(parts, scope, object)
     const stored = scope.dryRun ? undefined : await writeNew(parts, scope, object)
     return { stored, isWritten: stored !== undefined }
@@ -65,8 +67,6 @@ async function prepareCreate(
   given: KubeObject,
 ): Promise<KubeObject> {
   const { kind } = scope
-  if ((given.metadata.resourceVersion ?? '') !== '')
-    throw badRequest('resourceVersion should not be set on objects to be created')
   const placed = placeInNamespace(scope, given)
   const asked = recordManager(parts, scope, undefined, kind.setDefaults(placed))
   const admitted = (await parts.admission.mutate(createAttributes(scope, asked))) ?? asked

@@ -39,6 +39,8 @@ export interface DeleteOutcome {
 const orphanFinalizer = 'orphan'
 const foregroundFinalizer = 'foregroundDeletion'
 const racesMax = 30
+/** 68 years. Any int64 is a valid grace period, but the resulting date must be printable. */
+const graceSecondsMax = 2 ** 31
 
 /** What is to happen to an object that is to be deleted. */
 export type DeletionPlan =
@@ -76,10 +78,17 @@ export async function deleteObject(
     const shape = parts.hooks.get(hookKey(scope.kind))?.shapeDeletion
     const plan = planDeletion(scope.kind, shape?.(object, nowMs) ?? object, options, nowMs)
     if (plan.action === 'keep') return { object, isGone: false }
-    if (scope.dryRun)
-      return { object: plan.action === 'mark' ? plan.object : object, isGone: plan.action === 'remove' }
-    const result = await carryOut(parts, scope, key, stored, plan)
-    if ('isGone' in result) return result
+    const result = scope.dryRun
+      ? { object: plan.action === 'mark' ? plan.object : object, isGone: plan.action === 'remove' }
+      : await carryOut(parts, scope, key, stored, plan)
+    if ('isGone' in result) {
+      if (!result.isGone || !scope.kind.gracePeriodSeconds) return result
+      // A pod that goes at once is reported as deleted with a grace period of 0.
+      return {
+        ...result,
+        object: markDeleted(scope.kind, result.object, { finalizers: [], graceSeconds: 0, nowMs }),
+      }
+    }
     if (race >= racesMax) throw conflict(scope.kind, name)
     stored = result.found
   }
@@ -159,10 +168,10 @@ function markDeleted(
     deletionTimestamp:
       mark.graceSeconds === 0 && object.metadata.deletionTimestamp !== undefined
         ? object.metadata.deletionTimestamp
-        : formatTime(mark.nowMs + mark.graceSeconds * 1000),
+        : formatTime(mark.nowMs + Math.min(mark.graceSeconds, graceSecondsMax) * 1000),
     deletionGracePeriodSeconds: mark.graceSeconds,
     finalizers: mark.finalizers.length === 0 ? undefined : mark.finalizers,
-    generation: generation === undefined ? undefined : generation + 1,
+    generation: generation && object.metadata.deletionTimestamp === undefined ? generation + 1 : generation,
   })
   return kind.prepareForDeletion?.(marked) ?? marked
 }

@@ -16,7 +16,7 @@ import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
 import { isStoredForm, readStored, toStorage } from './conversion.ts'
-import { createObject, leaseOf } from './create.ts'
+import { createOnce, leaseOf } from './create.ts'
 import { isDeletable } from './deletion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
@@ -51,12 +51,10 @@ export async function updateObject(
   const key = objectKey(scope.kind, scope.namespace, name)
   let stored = await parts.storage.get(key)
   for (let race = 1; ; race += 1) {
-    if (!stored) {
-      if (!change.createIfMissing) throw notFound(scope.kind, name)
-      return await createObject(parts, scope, await change.createIfMissing())
-    }
-    scope.weigh?.('write', stored.value.length)
-    const attempt = await updateOnce(parts, scope, { name, key, stored, change })
+    if (stored) scope.weigh?.('write', stored.value.length)
+    const attempt = stored
+      ? await updateOnce(parts, scope, { name, key, stored, change })
+      : await createMissing(parts, scope, { name, key, change })
     if (attempt.outcome) return attempt.outcome
     if (race >= racesMax) throw conflict(scope.kind, name)
     stored = attempt.found
@@ -73,6 +71,16 @@ interface Attempt {
 type AttemptResult =
   | { readonly outcome: WriteOutcome }
   | { readonly outcome: undefined; readonly found: StoredObject | undefined }
+
+async function createMissing(
+  parts: RegistryParts,
+  scope: WriteScope,
+  { name, key, change }: Omit<Attempt, 'stored'>,
+): Promise<AttemptResult> {
+  if (!change.createIfMissing) throw notFound(scope.kind, name)
+  const outcome = await createOnce(parts, scope, await change.createIfMissing())
+  return outcome ? { outcome } : { outcome, found: await parts.storage.get(key) }
+}
 
 async function updateOnce(parts: RegistryParts, scope: WriteScope, attempt: Attempt): Promise<AttemptResult> {
   const current = await readStored(scope.kind, attempt.stored)
@@ -100,7 +108,8 @@ async function prepareUpdate(
   const asked = recordManager(parts, scope, current, kind.setDefaults(split))
   const attributes = updateAttributes(scope, attempt, asked, current)
   const admitted = scope.isAdmitted ? asked : ((await parts.admission.mutate(attributes)) ?? asked)
-  const shaped = shapeOf(parts, scope, admitted, current)
+  const mutated = admitted === asked ? asked : inFormOf(kind.definition, admitted, current)
+  const shaped = shapeOf(parts, scope, mutated, current)
   const object = bumpGeneration(scope, kind.setDefaults(shaped), current)
   const problems = [
     ...addedProblems(metadataProblems(kind, object), () => metadataProblems(kind, current)),

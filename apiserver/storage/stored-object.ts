@@ -58,6 +58,7 @@ export class StoredObject {
   #object: KubeObject | undefined
   #apiVersion: string | undefined
   #view: View | undefined
+  #conversions: WeakMap<object, KubeObject> | undefined
   #message: { readonly kind: unknown; readonly bytes: Uint8Array } | undefined
   /** Where the resourceVersion is spliced in; 0 where the head is not canonical. */
   #headBytes: number | undefined
@@ -91,8 +92,13 @@ export class StoredObject {
     return object
   }
 
-  hasView(kind: unknown): boolean {
-    return this.#view?.kind === kind
+  /**
+   * The results of conversion webhooks, by kind. Unlike a view they cannot be recomputed on demand, so they
+   * survive `forget` and reads in other versions while a request is still using them.
+   */
+  get conversions(): WeakMap<object, KubeObject> {
+    this.#conversions ??= new WeakMap()
+    return this.#conversions
   }
 
   /** The version the bytes are in, without decoding them where the head is canonical. */

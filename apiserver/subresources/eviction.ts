@@ -161,7 +161,8 @@ export function spend(budget: KubeObject, pod: string, nowText: string): KubeObj
       ? `The disruption budget ${name} is still being processed by the server.`
       : `The disruption budget ${name} needs ${status?.desiredHealthy ?? 0} healthy pods and has ${status?.currentHealthy ?? 0} currently`
     const error = tooManyRequests(
-      retrySeconds,
+      // Clients retry silently after a stated delay, which helps only until the budget has been processed.
+      isStale ? retrySeconds : undefined,
       "Cannot evict pod as it would violate the pod's disruption budget.",
       [{ reason: 'DisruptionBudget', message }],
     )

@@ -52,6 +52,12 @@ void t.test('a pod is reached at its address, unless that means the API server i
   const world = await started()
   t.equal((await world.call('GET', `${core}/pods/web/proxy/a/b?c=d`)).text, 'asked for /a/b?c=d')
   t.equal((await world.call('GET', `${core}/pods/http:web:8080/proxy/`)).text, 'asked for /')
+  for (const method of ['GET', 'HEAD'])
+    t.has(await world.call(method, `${core}/pods/web/proxy?c=d`), {
+      status: 301,
+      headers: { location: `${core}/pods/web/proxy/?c=d` },
+    })
+  t.equal((await world.call('POST', `${core}/pods/web/proxy?c=d`)).text, 'asked for /?c=d')
   const odd = await world.call('GET', `${core}/pods/odd/proxy/`)
   t.same([odd.status, odd.json['message']], [400, 'address not allowed'])
   for (const port of ['80@h', '0', '70000', 'web'])

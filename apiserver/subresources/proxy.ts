@@ -34,6 +34,10 @@ interface Passage extends Target, Mount {
 /** @throws ApiError 400, 404, 503 */
 export async function serveProxy(parts: Parts, request: ResourceExchange): Promise<HttpResponse> {
   const passage = await open(parts, request)
+  const [, , path, query = ''] = proxyUrl.exec(request.http.url) ?? []
+  // Without the final slash, a page's relative links would leave the proxy.
+  if (path === undefined && ['GET', 'HEAD'].includes(request.http.method))
+    return { status: 301, headers: { location: `${passage.prefix}/${query}` }, body: '' }
   const body = await readBody(request.http.body)
   const call = { ...passage.call, ...(body.length === 0 ? {} : { body }) }
   return passedBack(await passage.client.request(call).catch(unreachable(passage)), passage)

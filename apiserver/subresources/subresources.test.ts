@@ -316,3 +316,24 @@ void t.test('two apiservers never give out one address or one node port twice', 
   )
   await world.close()
 })
+
+void t.test("only a pod's default token outlives its stated expiry", async (t) => {
+  const world = await started()
+  await world.start('a2', { extendsTokenExpiration: false })
+  await world.call('POST', pods, pod('p'))
+  const injected = { expirationSeconds: 3607, boundObjectRef: { kind: 'Pod', apiVersion: 'v1', name: 'p' } }
+  const lifetimes = async (spec: object, server = 'a1') => {
+    const path = '/api/v1/namespaces/default/serviceaccounts/default/token'
+    const { status = {} } = (await world.call('POST', path, { spec }, { server })).json
+    const { exp, iat } = JSON.parse(
+      Buffer.from(String(status['token']).split('.')[1] ?? '', 'base64url').toString(),
+    )
+    return [Date.parse(String(status['expirationTimestamp'])) / 1000 - iat, exp - iat]
+  }
+  t.same(await lifetimes(injected), [3607, 365 * 86_400])
+  t.same(await lifetimes(injected, 'a2'), [3607, 3607])
+  t.same(await lifetimes({ ...injected, audiences: ['vault'] }), [3607, 3607])
+  t.same(await lifetimes({ ...injected, expirationSeconds: 3600 }), [3600, 3600])
+  t.same(await lifetimes({ expirationSeconds: 3607 }), [3607, 3607])
+  await world.close()
+})

@@ -21,6 +21,10 @@ import { fromStorage } from '../registry/conversion.ts'
 import { collectionPrefix, objectKey } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 
+const limitMax = 2 ** 31 - 1
+/** 24 days: a timer cannot run longer. */
+const timeoutSecondsMax = 24 * 86_400
+
 export interface ListOptions {
   readonly limit: number
   readonly continueToken: string
@@ -36,11 +40,11 @@ export interface ListOptions {
 export function parseListOptions(query: URLSearchParams, isWatch: boolean): ListOptions {
   const initial = query.get('sendInitialEvents')
   const options: ListOptions = {
-    limit: parseCount(query, 'limit') ?? 0,
+    limit: parseCount(query, 'limit', limitMax) ?? 0,
     continueToken: query.get('continue') ?? '',
     resourceVersion: query.get('resourceVersion') ?? '',
     match: parseMatch(query.get('resourceVersionMatch') ?? ''),
-    timeoutSeconds: parseCount(query, 'timeoutSeconds'),
+    timeoutSeconds: parseCount(query, 'timeoutSeconds', timeoutSecondsMax),
     allowBookmarks: isTrue(query.get('allowWatchBookmarks')),
     sendInitialEvents: initial === null ? undefined : isTrue(initial),
   }
@@ -58,12 +62,12 @@ export function parseRevision(text: string): number | undefined {
   return Number(text)
 }
 
-function parseCount(query: URLSearchParams, name: string): number | undefined {
+function parseCount(query: URLSearchParams, name: string, max: number): number | undefined {
   const text = query.get(name)
   if (text === null || text === '') return undefined
-  if (!/^-?\d{1,15}$/.test(text))
+  if (!/^[+-]?\d{1,19}$/.test(text) || BigInt.asIntN(64, BigInt(text)) !== BigInt(text))
     throw badRequest(`strconv.ParseInt: parsing ${JSON.stringify(text)}: invalid syntax in ${name}`)
-  return Math.max(0, Number(text))
+  return Math.min(max, Math.max(0, Number(text)))
 }
 
 function parseMatch(text: string): ListOptions['match'] {

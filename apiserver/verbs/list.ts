@@ -6,6 +6,7 @@
  *     "0"               the cache as it is
  *     N NotOlderThan    the cache, once it has reached N
  *     N Exact           the store at N
+ *     N with a limit    the store at N
  *     continue          the store at the token's revision
  *
  * A first page from the cache at revision R hands out a token for R, so that later pages are of the same
@@ -44,7 +45,9 @@ async function readList(sources: ReadSources, request: ListRequest): Promise<Lis
   const { options } = request
   if (options.continueToken !== '') return await continueList(sources, request)
   const revision = parseRevision(options.resourceVersion)
-  if (options.match === 'Exact') return await listFromStore(sources, request, { revision, start: '' })
+  const isExact =
+    options.match === 'Exact' || (options.match === '' && options.limit > 0 && (revision ?? 0) > 0)
+  if (isExact) return await listFromStore(sources, request, { revision, start: '' })
   const cacher = await freshObjects(sources, request.kind, revision, request.signal)
   if (cacher) return await listFromCache(cacher, request)
   const list = await listFromStore(sources, request, { revision: undefined, start: '' })

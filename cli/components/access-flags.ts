@@ -13,12 +13,13 @@ import {
   plainModes,
   type WebhookConfig,
 } from '../../apiserver/index.ts'
-import { KubeconfigError, parseKubeconfig } from '../../client/index.ts'
+import { KubeconfigError } from '../../client/index.ts'
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type SignMethod, signMethods } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
+import { readKubeconfig } from './api-access.ts'
 import { parseBoolean, wrong, parseDurationFlag } from './component-flags.ts'
 
 const authorizationModes = [...plainModes, 'ABAC', 'Webhook'] as const
@@ -283,8 +284,7 @@ export async function readWebhook(
   reviewVersion: WebhookConfig['version'],
 ): Promise<WebhookConfig> {
   try {
-    const text = readFlagFile(files, flag, path)
-    const { server, tls, token } = await parseKubeconfig(text, { readFile: (name) => files.readText(name) })
+    const { server, tls, token } = await readKubeconfig(files, flag, path)
     return { url: server, tls, bearerToken: token, version: reviewVersion }
   } catch (error) {
     if (error instanceof KubeconfigError) throw wrong(flag, error.message)

@@ -1,5 +1,6 @@
 /** How components reach the API: `--kubeconfig` for who they are, `--master` for where the apiservers are. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import { dirname, resolve } from 'node:path'
 import {
   type ApiClient,
   createApiClient,
@@ -10,6 +11,7 @@ import {
 } from '../../client/index.ts'
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
+import type { Files } from '../../platform/files.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
 
@@ -45,10 +47,8 @@ export interface ApiAccess {
 
 /** What the flags name, read. @throws CliError */
 export async function readApiAccess(flags: ApiAccessFlags): Promise<ApiAccess> {
-  const files = createNodeFiles()
-  const text = readFlagFile(files, '--kubeconfig', flags.kubeconfig)
   try {
-    const context = await parseKubeconfig(text, { readFile: (path) => files.readText(path) })
+    const context = await readKubeconfig(createNodeFiles(), '--kubeconfig', flags.kubeconfig)
     return { servers: flags.master ?? [context.server], context }
   } catch (error) {
     if (!(error instanceof KubeconfigError)) throw error
@@ -93,4 +93,10 @@ function parseServers(text: string): readonly string[] {
       throw new InvalidArgumentError(`expected https://<ip>:<port>, found ${server}.`)
   }
   return servers
+}
+
+/** Paths in a kubeconfig are relative to its own directory. @throws CliError, KubeconfigError */
+export function readKubeconfig(files: Files, flag: string, path: string): Promise<KubeconfigContext> {
+  const readFile = (name: string) => readFlagFile(files, flag, resolve(dirname(path), name))
+  return parseKubeconfig(readFlagFile(files, flag, path), { readFile })
 }

@@ -50,6 +50,7 @@ export interface ApiserverFlags
   readonly serviceAccountKeyFile: readonly string[]
   readonly serviceAccountSigningKeyFile: string
   readonly serviceAccountIssuer: string
+  readonly serviceAccountExtendTokenExpiration: boolean
   readonly apiAudiences?: readonly string[]
   readonly serviceClusterIpRange: string
   readonly clusterDomain: string
@@ -101,6 +102,12 @@ export const apiserver: Subcommand = {
         '--api-audiences <name,…>',
         'for whom tokens are that name nobody (default: the issuer)',
         (text: string) => text.split(','),
+      )
+      .option(
+        '--service-account-extend-token-expiration [true|false]',
+        "keep pods' default tokens valid for a year",
+        parseBoolean,
+        true,
       )
       .option('--service-cluster-ip-range <cidr>', 'virtual addresses of Services', '10.96.0.0/16')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
@@ -186,6 +193,7 @@ export function configOf(
     store: openStore(platform, flags, credentials.storeTls),
     serviceAccountKey: credentials.serviceAccountKey,
     serviceAccountIssuer: flags.serviceAccountIssuer,
+    extendsTokenExpiration: flags.serviceAccountExtendTokenExpiration,
     apiAudiences: flags.apiAudiences,
     kubeletClientTls: credentials.kubeletTls,
     proxyClientTls: credentials.proxyTls,

@@ -5,7 +5,8 @@
  */
 import { podTemplateHashLabel } from '../../api/meta/labels.ts'
 import { resolveIntOrPercent } from '../../api/meta/int-or-string.ts'
-import { deepEqual } from '../../api/meta/json.ts'
+import { deepEqual, isArray, isObject } from '../../api/meta/json.ts'
+import { canonicalAmount } from '../../api/meta/quantity.ts'
 import { parseTime } from '../../api/meta/time.ts'
 import type { Deployment } from '../../api/persisted.ts'
 import type { DeploymentStatus, ObjectMeta, PodTemplateSpec, ReplicaSet } from '../../api/types.ts'
@@ -123,7 +124,22 @@ export function fenceposts(deployment: Deployment): Fenceposts {
 
 /** Equal but for the hash label, which only the ReplicaSet's template carries. */
 export function isSameTemplate(a: PodTemplateSpec | undefined, b: PodTemplateSpec | undefined): boolean {
-  return deepEqual(withoutHash(a), withoutHash(b))
+  const [left, right] = [withoutHash(a), withoutHash(b)]
+  return deepEqual(left, right) || deepEqual(withRoundedAmounts(left), withRoundedAmounts(right))
+}
+
+const resourceLists = new Set(['limits', 'requests', 'overhead'])
+
+/** A Deployment stored before 0.3.0 may hold `62500u`, which the apiserver rounds in a new ReplicaSet. */
+function withRoundedAmounts(value: unknown, field = ''): unknown {
+  if (isArray(value)) return value.map((item) => withRoundedAmounts(item))
+  if (!isObject(value)) return value
+  return Object.fromEntries(
+    Object.entries(value).map(([key, child]) => [
+      key,
+      resourceLists.has(field) ? canonicalAmount(String(child)) : withRoundedAmounts(child, key),
+    ]),
+  )
 }
 
 function withoutHash(template: PodTemplateSpec | undefined): PodTemplateSpec {

@@ -313,7 +313,9 @@ evicting:
   and says so: {send: GET /api/v1/~/pods/a, show: [metadata.annotations, metadata.generation, status.conditions.*.type]}
   runs: {send: merge /api/v1/~/pods/a/status, body: {status: {phase: Running, conditions: [{type: Ready, status: "True"}]}}}
   a budget: {send: POST /apis/policy/v1/~/poddisruptionbudgets, body: {metadata: {name: a}, spec: {minAvailable: 1, selector: {}}}}
-  that is not counted: &evict {send: POST /api/v1/~/pods/a/eviction, body: {apiVersion: policy/v1, kind: Eviction, metadata: {name: a}}, show: [message]}
+  that is not counted: &evict {send: POST /api/v1/~/pods/a/eviction, body: {apiVersion: policy/v1, kind: Eviction, metadata: {name: a}}, show: [message, details.retryAfterSeconds]}
+  allows none: {send: merge /apis/policy/v1/~/poddisruptionbudgets/a/status, body: {status: {observedGeneration: 1}}}
+  refuses with no delay: *evict
   allows one: {send: merge /apis/policy/v1/~/poddisruptionbudgets/a/status, body: {status: {observedGeneration: 1, disruptionsAllowed: 1}}}
   evicts: *evict
   which is charged: {send: GET /apis/policy/v1/~/poddisruptionbudgets/a, show: [status.disruptionsAllowed]}
@@ -403,3 +405,72 @@ schemas:
   no status: {send: GET /apis/farm.test/v1/~/barns/a/status}
   is deleted: {send: DELETE /apis/farm.test/v1/~/barns/a, show: [kind, details.kind]}
   its definition too: {send: DELETE /apis/apiextensions.k8s.io/v1/customresourcedefinitions/barns.farm.test, show: *held}
+
+values:
+  quantities:
+    send: POST /api/v1/~/resourcequotas?dryRun=All
+    body: {metadata: {name: a}, spec: {hard: {memory: 1.1Gi, cpu: "0.0625", limits.memory: " 1Gi ", requests.memory: 100Ei, limits.cpu: m}}}
+    show: [spec]
+  a key named like a built-in: {send: POST /api/v1/~/configmaps, body: {metadata: {name: a}, data: {constructor: x}, binaryData: {b: eA==}}}
+  replace of an absent key: {send: json /api/v1/~/configmaps/a, body: [{op: replace, path: /data/c, value: d}], show: [data]}
+  resourceVersion 0 in a create: {send: POST /api/v1/~/configmaps, body: {metadata: {name: b, resourceVersion: "0"}}}
+  a resourceVersion is checked last: {send: POST /api/v1/~/configmaps, body: {metadata: {name: B, resourceVersion: "5"}}}
+  the largest limit: {send: GET /api/v1/~/configmaps?limit=9223372036854775807, show: [items.*.metadata.name]}
+  a larger limit: {send: GET /api/v1/~/configmaps?limit=9223372036854775808}
+  a runtime class: {send: POST /apis/node.k8s.io/v1/runtimeclasses, body: {metadata: {name: zoned}, handler: a, scheduling: {nodeSelector: {zone: a}}}}
+  a conflicting node selector:
+    send: POST /api/v1/~/pods
+    body: {metadata: {name: a}, spec: {<<: *pod, runtimeClassName: zoned, nodeSelector: {zone: b}}}
+    show: [message]
+  time zone UTC:
+    send: POST /apis/batch/v1/~/cronjobs?dryRun=All
+    body: {metadata: {name: a}, spec: &cron {timeZone: UTC, schedule: "@daily", jobTemplate: {spec: {template: {spec: {<<: *pod, restartPolicy: Never}}}}}}
+  time zone PST: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: PST}}}
+  time zone utc: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: utc}}}
+  time zone europe/berlin: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: europe/berlin}}}
+  time zone asia/kolkata: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: asia/kolkata}}}
+  time zone Asia/Kolkata: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: Asia/Kolkata}}}
+  time zone US/Eastern: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: US/Eastern}}}
+  time zone Etc/GMT+5: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: Etc/GMT+5}}}
+  time zone Europe/Isle_of_Man: {send: POST /apis/batch/v1/~/cronjobs?dryRun=All, body: {metadata: {name: a}, spec: {<<: *cron, timeZone: Europe/Isle_of_Man}}}
+
+ratcheting:
+  a definition:
+    send: POST /apis/apiextensions.k8s.io/v1/customresourcedefinitions
+    body:
+      metadata: {name: silos.farm.test}
+      spec:
+        group: farm.test
+        scope: Namespaced
+        names: {plural: silos, kind: Silo}
+        versions:
+        - name: v1
+          served: true
+          storage: true
+          schema:
+            openAPIV3Schema:
+              type: object
+              x-kubernetes-validations: [{rule: "!has(self.count) || self.count > 0"}]
+              properties:
+                count: {type: integer, nullable: true}
+                wait: {type: string, format: duration, x-kubernetes-validations: [{rule: "self > duration('1h')"}]}
+                address: {type: string, format: ipv4}
+                when: {type: string, format: date-time}
+                bounded: {type: array, items: {type: integer}}
+                ruled: {type: array, items: {type: integer}}
+  an instance:
+    send: POST /apis/farm.test/v1/~/silos
+    body: {apiVersion: farm.test/v1, kind: Silo, metadata: {name: a}, count: null, wait: 2d, address: "::ffff:1.2.3.4", bounded: [9], ruled: [9]}
+  an impossible date: {send: merge /apis/farm.test/v1/~/silos/a, body: {when: "2025-02-30T00:00:00Z"}}
+  a stricter schema:
+    send: &silos json /apis/apiextensions.k8s.io/v1/customresourcedefinitions/silos.farm.test
+    body:
+    - {op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties/bounded/items/maximum, value: 5}
+    - &rule {op: add, path: /spec/versions/0/schema/openAPIV3Schema/properties/ruled/items/x-kubernetes-validations, value: [{rule: self < 5}]}
+  an invalid pattern: {send: *silos, body: [{<<: *rule, value: [{rule: "'a'.matches('(')"}]}]}
+  an invalid duration: {send: *silos, body: [{<<: *rule, value: [{rule: "duration('1d') > duration('1h')"}]}]}
+  no bindings: {send: *silos, body: [{<<: *rule, value: [{rule: "cel.bind(a, true, a)"}]}]}
+  no math: {send: *silos, body: [{<<: *rule, value: [{rule: "math.greatest(1, 2) > 0"}]}]}
+  unchanged lists are excused: {send: merge /apis/farm.test/v1/~/silos/a, body: {count: 1}}
+  a changed list meets the schema: {send: merge /apis/farm.test/v1/~/silos/a, body: {bounded: [9, 1]}}
+  a changed list meets the rules: {send: merge /apis/farm.test/v1/~/silos/a, body: {ruled: [9, 1]}}

@@ -1,6 +1,7 @@
 /** Ordinary files on `node:fs`. */
 import { execFileSync } from 'node:child_process'
 import fs from 'node:fs'
+import { decodeText } from '../text-encoding.ts'
 import { makeDirectories } from './make-directories.ts'
 import { type Files, FilesError, type FileStat } from '../files.ts'
 import { removeTree } from './remove-tree.ts'
@@ -67,7 +68,7 @@ function statOf(path: string): FileStat | undefined {
 
 export function createNodeFiles(): Files {
   return {
-    readText: (path) => guarded('read', path, () => fs.readFileSync(path, 'utf8')),
+    readText: (path) => guarded('read', path, () => decodeText(fs.readFileSync(path))),
     readBytes: (path, range) =>
       guarded('read', path, () =>
         range ? readRange(path, range.position, range.length) : new Uint8Array(fs.readFileSync(path)),

@@ -1,5 +1,6 @@
 /** Ordinary files in memory: one tree per machine, outliving its processes. */
 import { type Files, FilesError, type FileStat } from '../files.ts'
+import { decodeText } from '../text-encoding.ts'
 import type { EventLoop, EventOwner } from './event-loop.ts'
 
 type Node =
@@ -20,7 +21,7 @@ export class SimFiles {
 
   view(owner: EventOwner): Files {
     return {
-      readText: (path) => new TextDecoder().decode(this.#file(path).content),
+      readText: (path) => decodeText(this.#file(path).content),
       readBytes: (path, range) => {
         const { content } = this.#file(path)
         return range ? content.slice(range.position, range.position + range.length) : content.slice()

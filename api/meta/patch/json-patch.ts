@@ -91,7 +91,7 @@ function placeOf(root: Root, path: string): Location | undefined {
 }
 
 function valueAt(parent: unknown, key: string): unknown {
-  if (isArray(parent)) return /^(0|[1-9]\d*)$/.test(key) ? parent[Number(key)] : undefined
+  if (isArray(parent)) return parent[indexOf(key, parent.length) ?? parent.length]
   return isObject(parent) && Object.hasOwn(parent, key) ? parent[key] : undefined
 }
 
@@ -160,11 +160,9 @@ class Application {
       case 'copy':
         this.#add(op, path, this.#copyOf(from))
         return
-      case 'test': {
-        const place = this.#placeOf(op, path)
-        if (!deepEqual(valueAt(place.parent, place.key) ?? null, value ?? null))
+      case 'test':
+        if (!deepEqual(this.#valueOrNull(op, path), value ?? null))
           throw rejected(`testing value ${path} failed: ${testFailed}`)
-      }
     }
   }
 
@@ -189,15 +187,21 @@ class Application {
     if (!remove(this.#placeOf(op, path))) throw missing(op, path)
   }
 
+  /** As in Kubernetes, and against the RFC, an absent key reads as null: it can be replaced or copied. */
+  #valueOrNull(op: string, path: string): unknown {
+    const { parent, key } = this.#placeOf(op, path)
+    return isArray(parent) ? this.#valueOf(op, path) : (valueAt(parent, key) ?? null)
+  }
+
   #replace(path: string, value: unknown): void {
-    this.#valueOf('replace', path)
+    this.#valueOrNull('replace', path)
     const { parent, key } = this.#placeOf('replace', path)
-    if (isArray(parent)) trusted<unknown[]>(parent)[Number(key)] = value
+    if (isArray(parent)) trusted<unknown[]>(parent).splice(Number(key), 1, value)
     else setField(parent, key, value)
   }
 
   #copyOf(from: string): unknown {
-    const text = stringifyJson(this.#valueOf('copy', from))
+    const text = stringifyJson(this.#valueOrNull('copy', from))
     this.copiedBytes += text.length
     if (this.copiedBytes > jsonPatchCopiedMax)
       throw rejected(

@@ -70,7 +70,7 @@ void t.test('a JSON patch grows a document by 3 MiB at most, however few operati
 
 void t.test('a JSON patch leads through own fields alone', (t) => {
   const apply = (patch: unknown) => () => applyJsonPatch({ a: [1, 2] }, patch)
-  for (const path of ['/__proto__/x', '/constructor/prototype/x', '/a/length', '/a/01'])
+  for (const path of ['/__proto__/x', '/constructor/prototype/x', '/a/length', '/a/1x'])
     t.equal(codeOf(apply([{ op: 'replace', path, value: 1 }])), 422, path)
   t.strictSame(
     applyJsonPatch<unknown>({}, [{ op: 'add', path: '/__proto__', value: 1 }]),
