@@ -32,7 +32,7 @@ t.test('requests of the other pods count', async (t) => {
   })
 })
 
-t.test('an extended resource is counted where the node has it, and else left to the scheduler', async (t) => {
+t.test('an extended resource is checked only if the node advertises it', async (t) => {
   const limits = { 'example.com/gpu': '2' }
   const containers = [containerOf('c', { resources: { requests: limits, limits } })]
   const node: Node = {
@@ -47,7 +47,7 @@ t.test('an extended resource is counted where the node has it, and else left to 
   t.equal(admit({ containers }, { node, others })?.reason, 'OutOfexample.com/gpu')
 })
 
-t.test('who asks for an AppArmor profile runs only where there is AppArmor', async (t) => {
+t.test('a pod with an AppArmor profile is rejected on a node without AppArmor', async (t) => {
   const securityContext = { appArmorProfile: { type: 'Localhost', localhostProfile: 'tight' } }
   const containers = [containerOf('c', { securityContext })]
   t.match(admit({ containers }), { reason: 'AppArmor', message: /Cannot enforce AppArmor/ })
@@ -55,28 +55,28 @@ t.test('who asks for an AppArmor profile runs only where there is AppArmor', asy
   t.equal(admit({ securityContext: { appArmorProfile: { type: 'Unconfined' } } }), undefined)
 })
 
-t.test('only so many pods are taken', async (t) => {
+t.test('the pod limit is enforced', async (t) => {
   const others = ['a', 'b', 'c'].map((name) => podOf({}, name))
   t.equal(admit({}, { others })?.reason, 'OutOfpods')
 })
 
-t.test('a pod bound elsewhere is not ours', async (t) => {
+t.test('a pod bound to another node is rejected', async (t) => {
   t.equal(admit({ nodeName: 'n2' })?.reason, 'NodeName')
 })
 
-t.test('what the pod demands of its node still holds when it comes', async (t) => {
+t.test('node affinity is checked again at admission', async (t) => {
   const node: Node = { apiVersion: 'v1', kind: 'Node', metadata: { name: 'n1', labels: { disk: 'hdd' } } }
   t.equal(admit({ nodeSelector: { disk: 'ssd' } }, { node })?.reason, 'NodeAffinity')
   t.equal(admit({ nodeSelector: { disk: 'hdd' } }, { node }), undefined)
 })
 
-t.test('a host port is given once', async (t) => {
+t.test('a conflicting host port is rejected', async (t) => {
   const containers = [containerOf('c', { ports: [{ containerPort: 80, hostPort: 8080 }] })]
   t.equal(admit({ containers }, { others: [podOf({ containers }, 'other')] })?.reason, 'NodePorts')
   t.equal(admit({ containers }), undefined)
 })
 
-t.test('the same host port on another address of the node is another', async (t) => {
+t.test('the same host port on different host IPs does not conflict', async (t) => {
   const on = (hostIP: string) => ({
     containers: [containerOf('c', { ports: [{ containerPort: 80, hostPort: 8080, hostIP }] })],
   })

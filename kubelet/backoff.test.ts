@@ -11,15 +11,15 @@ t.test('the wait doubles from 10 s to 300 s and stays there', async (t) => {
   t.same(delays, [10, 20, 40, 80, 160, 300, 300, 300])
 })
 
-t.test('the first failure is tried again at once', async (t) => {
+t.test('the first retry is immediate', async (t) => {
   t.equal(retryAtMs(undefined, 5000), 5000)
 })
 
-t.test('later ones wait from the failure on', async (t) => {
+t.test('later delays are measured from the failure', async (t) => {
   t.equal(retryAtMs({ delayMs: 20_000, sinceMs: 0 }, 5000), 25_000)
 })
 
-t.test('a kubelet that did not see the crashes goes on where they led', async (t) => {
+t.test('the backoff is reconstructed from the restart count', async (t) => {
   t.equal(backoffAfterRestarts(0, 5), undefined)
   t.same(
     [1, 2, 5, 6, 50].map((restarts) => (backoffAfterRestarts(restarts, 5)?.delayMs ?? 0) / 1000),
@@ -27,7 +27,7 @@ t.test('a kubelet that did not see the crashes goes on where they led', async (t
   )
 })
 
-t.test('what ran for ten minutes starts anew', async (t) => {
+t.test('the backoff resets after ten minutes', async (t) => {
   const old = { delayMs: 160_000, sinceMs: 0 }
   t.equal(retryAtMs(old, crashBackoffLimits.forgetAfterMs + 1), crashBackoffLimits.forgetAfterMs + 1)
   t.equal(nextBackoff(old, crashBackoffLimits.forgetAfterMs + 1).delayMs, 10_000)

@@ -2,7 +2,7 @@ import t from 'tap'
 import { SimWorld } from '../platform/sim/index.ts'
 import { Grace, signalText } from './container-kill.ts'
 
-t.test('stop signals are named as images write them', async (t) => {
+t.test('every spelling of STOPSIGNAL is normalized', async (t) => {
   t.equal(signalText('SIGTERM'), 'SIGTERM')
   t.equal(signalText('quit'), 'SIGQUIT')
   t.equal(signalText('9'), '9')
@@ -11,7 +11,7 @@ t.test('stop signals are named as images write them', async (t) => {
   t.equal(signalText('SIGRTMIN'), '34')
 })
 
-t.test('a grace may become shorter, but not less than it takes to hear the signal', async (t) => {
+t.test('a grace period can be shortened, but not below its minimum', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const nowMs = clock.wallMs()

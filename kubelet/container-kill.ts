@@ -1,6 +1,6 @@
 /**
- * Ending one container: preStop, its stop signal, and SIGKILL when the grace is over. The grace may be
- * shortened while it runs (`kubectl delete --force` after `kubectl delete`).
+ * Stops a container: the preStop hook, the stop signal, then SIGKILL when the grace period expires. The grace
+ * period can be shortened meanwhile, as by `kubectl delete --force` after `kubectl delete`.
  */
 import type { Container, ObjectReference } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -9,19 +9,18 @@ import { runHook } from './lifecycle-hooks.ts'
 import type { ContainerRecord } from './runtime/oci-runtime.ts'
 import type { WorkerContext } from './worker-context.ts'
 
-/** Between its stop signal and SIGKILL every container has so long, also with no grace at all. */
+/** The minimum time between the stop signal and SIGKILL, even with a grace period of zero. */
 const graceMinMs = 2000
 const killedTimeoutMs = 60_000
-/** As the C library counts them. */
+/** glibc's SIGRTMIN and SIGRTMAX. */
 const rtMin = 34
 const rtMax = 64
 
-/** A deadline that can only come nearer, to a floor, and events that end a wait. */
+/** A grace period that can be shortened, with an interruptible wait. */
 export class Grace {
   readonly #clock: Clock
   readonly #waiters = new Set<() => void>()
   #deadlineMs: number
-  /** The end is never before this. */
   #floorMs = 0
 
   /** `deadlineMs`: wall clock. */
@@ -40,12 +39,12 @@ export class Grace {
     this.wake()
   }
 
-  /** However short the grace is or becomes, it lasts until then. */
+  /** Sets a lower bound for the deadline, which `shorten` cannot override. */
   holdUntil(floorMs: number): void {
     this.#floorMs = floorMs
   }
 
-  /** Something happened: whoever waits looks again. */
+  /** Interrupts all pending waits. */
   wake(): void {
     for (const waiter of [...this.#waiters]) waiter()
   }
@@ -76,7 +75,7 @@ export interface KillRequest {
   readonly signal: AbortSignal
 }
 
-/** Ends a container and resolves when it has ended. @throws the signal's reason */
+/** Resolves when the container has exited. @throws the signal's reason */
 export async function killContainer(context: WorkerContext, request: KillRequest): Promise<void> {
   const { record, grace, signal, reference, container } = request
   const { runtime } = context.host
@@ -100,7 +99,7 @@ export async function killContainer(context: WorkerContext, request: KillRequest
     await grace.wait(1000, signal)
     if (context.platform.clock.monotonicMs() - killedAtMs > killedTimeoutMs) {
       throw new Error(
-        `container ${record.containerName} has not ended ${killedTimeoutMs / 1000} s after SIGKILL: it hangs in the kernel`,
+        `container ${record.containerName} has not exited ${killedTimeoutMs / 1000} s after SIGKILL; it may be in uninterruptible sleep`,
       )
     }
   }
@@ -145,10 +144,7 @@ async function stopSignalOf(
   return signalText(image?.config.stopSignal ?? 'SIGTERM')
 }
 
-/**
- * Real-time signals have no names of their own (`SIGRTMIN+3`, what systemd wants): runtimes take their
- * numbers.
- */
+/** Normalizes a signal name. Real-time signals, such as systemd's `SIGRTMIN+3`, become numbers. */
 export function signalText(name: string): string {
   if (/^\d+$/.test(name)) return name
   const full = name.toUpperCase().startsWith('SIG') ? name.toUpperCase() : `SIG${name.toUpperCase()}`

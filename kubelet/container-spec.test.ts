@@ -55,7 +55,7 @@ t.test("command and args replace the image's, and a command drops its args too",
   t.same(specOf({ command: ['run'], args: ['x'] }).arguments, ['run', 'x'])
 })
 
-t.test("variables are expanded in the pod's words, not in the image's", async (t) => {
+t.test("variables are expanded in the pod's command, not in the image's", async (t) => {
   const shell = {
     ...image,
     config: { ...image.config, entrypoint: ['sh', '-c', 'echo $$ $(WHO)'], command: [] },
@@ -64,7 +64,7 @@ t.test("variables are expanded in the pod's words, not in the image's", async (t
   t.same(specOf({ args: ['$$'] }, {}, shell).arguments, ['sh', '-c', 'echo $$ $(WHO)', '$'])
 })
 
-t.test('runAsNonRoot refuses root, and names that could be root', async (t) => {
+t.test('runAsNonRoot rejects root and non-numeric users', async (t) => {
   const securityContext = { runAsNonRoot: true }
   const as = (user: string) => () =>
     specOf({ securityContext }, {}, { ...image, config: { ...image.config, user } })
@@ -80,14 +80,14 @@ t.test('an image without a command needs one from the pod', async (t) => {
   t.throws(() => specOf({}, {}, bare), ContainerConfigError)
 })
 
-t.test('an image is told of by the registry and digest that it came from', async (t) => {
+t.test('imageID is the repo digest of a pulled image', async (t) => {
   const digests = ['example.com/other@sha256:1', 'example.com/app@sha256:2']
   const pulled = (name: string) => specOf({ image: name }, {}, { ...image, digests }).owner.imageRef
   t.equal(pulled('example.com/app:1'), 'example.com/app@sha256:2')
-  t.equal(specOf().owner.imageRef, image.id, 'a loaded one has only its own')
+  t.equal(specOf().owner.imageRef, image.id, 'a loaded image has only its config digest')
 })
 
-t.test("the image's environment is below the pod's", async (t) => {
+t.test("the pod's environment overrides the image's", async (t) => {
   const values = Object.fromEntries(specOf().environment.map(({ name, value }) => [name, value]))
   t.same(values, { PATH: '/bin', HOSTNAME: 'web', COLOUR: 'red', WHO: 'me' })
 })
@@ -106,7 +106,7 @@ t.test('requests and limits become shares and quota', async (t) => {
   t.equal(specOf().resources.memoryLimitBytes, undefined)
 })
 
-t.test('the out-of-memory score follows the quality of service', async (t) => {
+t.test('oom_score_adj follows the QoS class', async (t) => {
   const limited = {
     resources: { limits: { cpu: '1', memory: '100' }, requests: { cpu: '1', memory: '100' } },
   }
@@ -118,7 +118,7 @@ t.test('the out-of-memory score follows the quality of service', async (t) => {
   t.equal(oomScoreAdjOf(burstable, 0, 1000), 999)
 })
 
-t.test('the cgroup is where kubelets put it', async (t) => {
+t.test('the cgroup path matches the upstream layout', async (t) => {
   t.equal(specOf().cgroupParent, 'kubepods/besteffort/poduid-web')
   t.equal(specOf({ resources: { requests: { cpu: '1m' } } }).cgroupParent, 'kubepods/burstable/poduid-web')
 })

@@ -1,5 +1,5 @@
 /**
- * One container's status: waiting, running or terminated, with the reasons that people look for. Pure.
+ * Computes a ContainerStatus, with Kubernetes' states and reasons. Pure.
  * Source: kubelet `kubelet_pods.go` convertToAPIContainerStatuses, `kuberuntime_container.go`.
  */
 import type { Container, ContainerState, ContainerStatus, Pod } from '../api/types.ts'
@@ -27,7 +27,6 @@ export interface ContainerStatusInput {
   readonly phase: string
 }
 
-/** The status of one container of the pod's spec. */
 export function containerStatusOf(
   input: ContainerStatusInput,
   container: Container,
@@ -58,7 +57,7 @@ export function containerStatusOf(
   }
 }
 
-/** `skedia://<id>` or the runtime's own, as the status shows it. */
+/** The status's `containerID`: `skedia://<id>`, or the CRI runtime's id. */
 export function containerIdText(record: Pick<ContainerRecord, 'id' | 'runtimeId'>): string {
   return record.runtimeId ?? `skedia://${record.id}`
 }
@@ -86,7 +85,7 @@ function statesOf(
   return { state: { waiting }, last: terminated(record) }
 }
 
-/** Why an ended container that will run again waits; undefined when it is about to. */
+/** Why an exited container is waiting to restart; undefined if the restart is imminent. */
 function restartWaiting(
   input: ContainerStatusInput,
   container: Container,
@@ -98,7 +97,7 @@ function restartWaiting(
   const work = observed.work.get(container.name)
   const endedAtMs = record.finishedAtMs ?? nowMs
   const restartAtMs = retryAtMs(work?.crashBackoff, endedAtMs)
-  // The back-off is told of until the next attempt runs, so a crash loop does not flicker.
+  // CrashLoopBackOff is reported until the next attempt is running, so that the status does not flap.
   const isRestarting = work?.operation === 'pulling' || work?.operation === 'starting'
   if (work?.crashBackoff !== undefined && restartAtMs > (isRestarting ? endedAtMs : nowMs)) {
     const where = `pod=${pod.metadata?.name}_${pod.metadata?.namespace}(${pod.metadata?.uid})`
@@ -167,7 +166,7 @@ function terminated(record: ContainerRecord): ContainerState {
       exitCode,
       reason: terminatedReason(record, exitCode),
       ...(record.terminationMessage ? { message: record.terminationMessage } : {}),
-      // A container that was never started has no time of its start: Kubernetes shows the epoch.
+      // Kubernetes reports the Unix epoch for a container that never started.
       startedAt: formatTime(record.hasNotStarted === true ? 0 : (record.startedAtMs ?? record.createdAtMs)),
       finishedAt: formatTime(record.finishedAtMs ?? record.createdAtMs),
       containerID: containerIdText(record),

@@ -7,7 +7,7 @@ const podWith = (...all: ResourceRequirements[]) =>
   podOf({ containers: all.map((resources, index) => containerOf(`c${index}`, { resources })) })
 const asking = (cpu: string) => podWith({ requests: { cpu } })
 
-t.test('a pod weighs what its containers asked for, below the group of its class', async (t) => {
+t.test("a pod's cgroup is under its QoS class and weighted by its requests", async (t) => {
   const burstable = podWith({ requests: { cpu: '500m' } }, { requests: { cpu: '500m' } })
   t.match(podGroup(burstable, undefined), {
     path: 'kubepods/burstable/poduid-web',
@@ -28,7 +28,7 @@ t.test('a pod is limited when each of its containers is', async (t) => {
   t.same(Object.keys(podGroup(podWith({ limits }, {}), undefined).resources), ['cpuShares', 'cpuPeriodUs'])
 })
 
-t.test('Burstable pods together weigh what they asked for, BestEffort ones the least', async (t) => {
+t.test('the Burstable cgroup is weighted by total requests, and BestEffort has the minimum', async (t) => {
   const groups = classGroups([asking('1'), asking('500m'), podOf()], 4000)
   t.same(
     groups.map(({ path, resources }) => [path, resources.cpuShares]),

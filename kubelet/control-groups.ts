@@ -1,12 +1,11 @@
 /**
- * The control groups above containers: one per pod, and one for all Burstable and all BestEffort pods, so
- * that on a busy node pods get CPU in proportion to what they asked for. Pure.
+ * Computes the pod and QoS cgroups, which divide a busy node's CPU in proportion to requests. Pure.
  *
- *     kubepods                       every pod of the node
+ *     kubepods                       all pods of the node
  *       ├─ pod<uid>                  Guaranteed
- *       ├─ burstable                 as much as its pods asked for in all
+ *       ├─ burstable                 weight: the sum of its pods' requests
  *       │    └─ pod<uid>
- *       └─ besteffort                the least there is
+ *       └─ besteffort                weight: the minimum
  *            └─ pod<uid>
  *
  * Source: kubelet `cm/helpers_linux.go` (ResourceConfigForPod), `cm/qos_container_manager_linux.go`.
@@ -17,7 +16,7 @@ import type { Pod } from '../api/types.ts'
 import type { GroupResources } from './runtime/oci-runtime.ts'
 
 export interface ControlGroup {
-  /** Below the node's own group. */
+  /** Relative to the node's cgroup. */
   readonly path: string
   readonly resources: GroupResources
 }
@@ -31,7 +30,7 @@ export function cpuSharesOf(cpuMillis: number): number {
   return Math.min(sharesMax, Math.max(sharesMin, Math.floor((cpuMillis * 1024) / 1000)))
 }
 
-/** Microseconds for each 100 ms, at least 1 ms. */
+/** The CFS quota in microseconds per 100 ms period, at least 1 ms. */
 export function cpuQuotaOf(cpuMillis: number): number {
   return Math.max(1000, Math.floor((cpuMillis * cpuPeriodUs) / 1000))
 }
@@ -47,12 +46,12 @@ export function podGroupPath(pod: Pod): string {
   return `${classPaths[qosClass(pod)]}/pod${pod.metadata.uid ?? ''}`
 }
 
-/** Where the group of a pod may be whose class is no longer known. */
+/** The candidate cgroup paths of a pod whose QoS class is unknown. */
 export function possibleGroupPaths(podUid: string): readonly string[] {
   return Object.values(classPaths).map((path) => `${path}/pod${podUid}`)
 }
 
-/** The pod's own group. It is limited where each of its containers is. */
+/** The pod's cgroup. A resource is limited only if every container has a limit for it. */
 export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup {
   const limits = podLimits(pod)
   const limitOf = (name: 'cpu' | 'memory') => {
@@ -75,7 +74,7 @@ export function podGroup(pod: Pod, pidsLimit: number | undefined): ControlGroup 
   }
 }
 
-/** The groups above the pods', for the pods that run. */
+/** The `kubepods` and QoS cgroups for the given active pods. */
 export function classGroups(pods: readonly Pod[], nodeCpuMillis: number): readonly ControlGroup[] {
   const burstable = pods.filter((pod) => qosClass(pod) === 'Burstable')
   const asked = burstable.reduce((sum, pod) => sum + requestedCpu(pod), 0)

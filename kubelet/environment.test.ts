@@ -70,7 +70,7 @@ t.test('envFrom takes all keys, with a prefix; env wins over it', async (t) => {
   })
 })
 
-t.test('what is missing is an error that names it, unless it is optional', async (t) => {
+t.test('a missing reference is an error unless it is optional', async (t) => {
   const missing = (reference: object) => () =>
     environment({
       env: [{ name: 'A', valueFrom: { configMapKeyRef: { key: 'k', name: 'none', ...reference } } }],
@@ -105,7 +105,7 @@ t.test('services of the namespace and the API server itself become variables', a
   t.equal(unlinked.KUBERNETES_SERVICE_HOST, '10.96.0.7')
 })
 
-t.test("both addresses and the node's disk can be read", async (t) => {
+t.test('the downward API exposes dual-stack IPs and ephemeral storage', async (t) => {
   const facts = {
     podIPs: ['10.0.0.2', 'fd00::2'],
     hostIPs: [],

@@ -1,8 +1,8 @@
 /**
- * A container's environment: from ConfigMaps and Secrets, fields of the pod, resources and services, with
- * `$(NAME)` expanded. Pure: the objects that it needs are handed in.
+ * Computes a container's environment from Services, ConfigMaps, Secrets and the downward API, and expands
+ * `$(NAME)`. Pure: the caller fetches the objects.
  *
- * Order: services first, then envFrom in order, then env in order; a later one of the same name wins.
+ * Service variables come first, then envFrom, then env. The last definition of a name wins.
  * Source: kubelet `kubelet_pods.go` makeEnvironmentVariables; `third_party/forked/golang/expansion`.
  */
 import { parseQuantity } from '../api/meta/quantity.ts'
@@ -22,7 +22,7 @@ export interface EnvVariable {
   readonly value: string
 }
 
-/** What a container's configuration refers to is missing or wrong: `CreateContainerConfigError`. */
+/** A missing or invalid reference, reported as `CreateContainerConfigError`. */
 export class ContainerConfigError extends Error {
   readonly code = 'E_CONTAINER_CONFIG'
   constructor(message: string) {
@@ -31,13 +31,13 @@ export class ContainerConfigError extends Error {
   }
 }
 
-/** What only the node knows of a pod. */
+/** Downward API values that come from the node. */
 export interface PodFacts {
-  /** One address per IP family, the main one first. */
+  /** One address per IP family, the primary one first. */
   readonly podIPs: readonly string[]
   readonly hostIPs: readonly string[]
   readonly nodeName: string
-  /** What a container without limits may use. */
+  /** The values for a container without limits. */
   readonly allocatable: Readonly<Record<string, string>>
 }
 
@@ -45,7 +45,7 @@ export interface EnvironmentSources {
   readonly pod: Pod
   readonly facts: PodFacts
   readonly services: readonly Service[]
-  /** Undefined: there is none of that name. */
+  /** Returns undefined if the object does not exist. */
   readonly configMap: (name: string) => ConfigMap | undefined
   readonly secret: (name: string) => Secret | undefined
 }
@@ -71,11 +71,11 @@ export function containerEnvironment(
   return Array.from(values, ([name, value]) => ({ name, value }))
 }
 
-/** `$(NAME)` by the variable's value where there is one, `$$` by a dollar sign, all else as it is. */
+/** Replaces `$(NAME)` with the variable's value and `$$` with `$`. */
 export function expand(
   text: string,
   values: ReadonlyMap<string, string>,
-  /** What stands for a variable that does not exist; default: its name as it was written. */
+  /** The replacement for an undefined variable. By default the reference is left unchanged. */
   missing: (name: string) => string = (name) => `$(${name})`,
 ): string {
   return text.replace(/\$(\$|\(([^()]*)\))/g, (_, inner: string, name: string | undefined) =>
@@ -129,7 +129,7 @@ function valueFrom(
     return value === undefined ? undefined : decodeText(value)
   }
   throw new ContainerConfigError(
-    'valueFrom names no known source: use fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef',
+    'valueFrom has no supported source: use fieldRef, resourceFieldRef, configMapKeyRef or secretKeyRef',
   )
 }
 
@@ -149,7 +149,7 @@ function keyOf(
   )
 }
 
-/** A field of the pod, as downward API paths name it. @throws ContainerConfigError */
+/** Resolves a downward API `fieldRef`. @throws ContainerConfigError */
 export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
   const { metadata, spec } = pod
   const subscript = /^metadata\.(annotations|labels)\['(.*)'\]$/.exec(path)
@@ -181,9 +181,7 @@ export function fieldValue(path: string, pod: Pod, facts: PodFacts): string {
     case 'status.podIPs':
       return facts.podIPs.join(',')
     default:
-      throw new ContainerConfigError(
-        `fieldRef names "${path}", which is not a field that a pod can read of itself`,
-      )
+      throw new ContainerConfigError(`unsupported fieldPath "${path}" in fieldRef`)
   }
 }
 
@@ -208,7 +206,7 @@ export function resourceValue(
   const name = rest.join('.')
   if (named === undefined || (list !== 'limits' && list !== 'requests')) {
     throw new ContainerConfigError(
-      `resourceFieldRef names ${selector.resource} of container ${selector.containerName}: there is none`,
+      `resourceFieldRef refers to ${selector.resource} of container ${selector.containerName}, which does not exist`,
     )
   }
   const fallback = ['cpu', 'memory', 'ephemeral-storage'].includes(name) ? facts.allocatable[name] : undefined

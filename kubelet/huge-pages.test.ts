@@ -11,7 +11,7 @@ const hugePages = [
 const asking = (limits: Readonly<Record<string, string>>) =>
   containerOf('c', { resources: { limits, requests: limits } })
 
-t.test("a node offers its machine's huge pages, and not as memory too", async (t) => {
+t.test('huge pages are advertised and subtracted from allocatable memory', async (t) => {
   const node = new SimulatedNode({ hugePages })
   await node.start()
   for (const name of ['first', 'second'])
@@ -26,14 +26,14 @@ t.test("a node offers its machine's huge pages, and not as memory too", async (t
   t.equal((await node.pod('second'))?.status?.reason, 'OutOfhugepages-2Mi')
 })
 
-t.test('a container gets no pages of a size that it has not asked for', async (t) => {
+t.test('the limit is zero for a page size that the container did not request', async (t) => {
   t.same(hugePageLimitsOf(asking({ 'hugepages-2Mi': '4Mi' }), hugePages), [
     { pageSize: '2MB', limit: 4 << 20 },
     { pageSize: '1GB', limit: 0 },
   ])
 })
 
-t.test("a volume's page size is the one of its medium, or the only one of its pod", async (t) => {
+t.test("a volume's page size comes from its medium, or from the pod's only size", async (t) => {
   const pod = podOf({ containers: [asking({ 'hugepages-2Mi': '4Mi', 'hugepages-1Gi': '1Gi' })] })
   t.same(hugePageVolumeOf(pod, 'HugePages-2Mi'), { pageBytes: 2 << 20, limitBytes: 4 << 20 })
   t.throws(() => hugePageVolumeOf(pod, 'HugePages'), /several sizes/)

@@ -1,6 +1,5 @@
 /**
- * Huge pages as Kubernetes counts them: the resources `hugepages-<size>` and emptyDirs of medium
- * `HugePages[-<size>]`. Pure.
+ * The `hugepages-<size>` resources, and emptyDirs with the medium `HugePages[-<size>]`. Pure.
  * Source: kubelet `kuberuntime_container_linux.go` (GetHugepageLimitsFromResources), `volume/emptydir`.
  */
 import { podLimits } from '../api/core/pod-resources.ts'
@@ -9,7 +8,7 @@ import type { Container, Pod } from '../api/types.ts'
 import type { HugePageLimit } from './runtime/oci-runtime.ts'
 import { VolumeError } from './volumes/volume-content.ts'
 
-/** The pages of one size that the machine has set aside. */
+/** The preallocated pages of one size. */
 export interface HugePagePool {
   readonly pageBytes: number
   readonly count: number
@@ -29,7 +28,7 @@ export function hugePageCapacity(pools: readonly HugePagePool[]): Readonly<Recor
   )
 }
 
-/** A limit for each size of which the machine has pages; 0 where the container asks for none. */
+/** Returns a limit for each of the machine's page sizes; 0 if the container did not request that size. */
 export function hugePageLimitsOf(
   container: Container,
   pools: readonly HugePagePool[],
@@ -42,7 +41,7 @@ export function hugePageLimitsOf(
     }))
 }
 
-/** The page size of an emptyDir, and the bytes of such pages that its pod may have. @throws VolumeError */
+/** An emptyDir's page size, and the pod's limit for that size. @throws VolumeError */
 export function hugePageVolumeOf(
   pod: Pod,
   medium: string,
@@ -55,7 +54,7 @@ export function hugePageVolumeOf(
   if (only === undefined)
     throw new VolumeError(`medium ${medium} needs a container with a limit of ${prefix}${size ?? '<size>'}`)
   if (fitting.length > 1)
-    throw new VolumeError(`the pod has huge pages of several sizes: name one, as in medium HugePages-2Mi`)
+    throw new VolumeError(`the pod has huge pages of several sizes: specify one, as in medium HugePages-2Mi`)
   const [name, limit] = only
   return { pageBytes: toWhole(parseQuantity(name.slice(prefix.length))), limitBytes: toWhole(limit) }
 }

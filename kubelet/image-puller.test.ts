@@ -10,11 +10,11 @@ t.test('the policy decides between using, pulling and refusing', async (t) => {
   t.equal(pullDecision('Never', 'docker.io', false), 'refuse')
 })
 
-t.test('what was loaded by hand is never looked for elsewhere', async (t) => {
+t.test('a loaded skedia.local image is never pulled', async (t) => {
   t.equal(pullDecision('Always', 'skedia.local', true), 'use')
 })
 
-t.test('without a policy :latest is pulled always and a tag once', async (t) => {
+t.test('the default policy is Always for :latest and IfNotPresent otherwise', async (t) => {
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx' })), 'Always')
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx:1' })), 'IfNotPresent')
   t.equal(pullPolicyOf(containerOf('c', { image: 'nginx', imagePullPolicy: 'Never' })), 'Never')

@@ -1,4 +1,4 @@
-/** Makes a container's image present, by its pull policy, and says what happened. */
+/** Ensures that a container's image is present, according to its pull policy, and records the events. */
 import { secrets } from '../api/core/secret.ts'
 import { isNotFound } from '../api/meta/status.ts'
 import type { Container, ObjectReference, Pod, Secret } from '../api/types.ts'
@@ -12,14 +12,13 @@ import type { WorkerContext } from './worker-context.ts'
 
 export type PullPolicy = 'Always' | 'IfNotPresent' | 'Never'
 
-/** What to do for an image. Pure. */
 export function pullDecision(
   policy: PullPolicy,
   registry: string,
   isPresent: boolean,
 ): 'use' | 'pull' | 'refuse' {
   if (policy === 'Never') return isPresent ? 'use' : 'refuse'
-  // No registry stands behind this name, so what was loaded is the newest there is.
+  // There is no registry to check for a newer version.
   if (registry === localRegistry && isPresent) return 'use'
   return policy === 'IfNotPresent' && isPresent ? 'use' : 'pull'
 }
@@ -32,7 +31,7 @@ export function pullPolicyOf(container: Container): PullPolicy {
   return tag === 'latest' ? 'Always' : 'IfNotPresent'
 }
 
-/** Gives the image, or why the container waits. Records events. */
+/** Returns the image, or the container's waiting state if it is unavailable. */
 export async function ensureImage(
   context: WorkerContext,
   options: {
@@ -89,7 +88,7 @@ export async function ensureImage(
   }
 }
 
-/** Tries one login after the other; without any the registry is asked as nobody. */
+/** Tries each credential in turn, or pulls anonymously if there are none. */
 async function pullWith(
   { host }: Pick<WorkerContext, 'host'>,
   name: string,
@@ -105,7 +104,7 @@ async function pullWith(
   }
 }
 
-/** The logins for an image in the pod's imagePullSecrets, the most specific first. */
+/** The matching credentials from the pod's imagePullSecrets, most specific first. */
 async function credentialsFor(
   context: WorkerContext,
   pod: Pod,

@@ -1,4 +1,4 @@
-/** Real containers: runc, overlayfs, cgroups, CNI. Runs as root where they are; the test runner decides. */
+/** Tests the kubelet with runc, overlayfs, cgroups and CNI. Needs root. */
 import t from 'tap'
 import { isPodReady } from '../api/core/pod-conditions.ts'
 import { runtimeClasses } from '../api/node/runtime-class.ts'
@@ -37,7 +37,7 @@ t.teardown(async () => {
 
 testRuntime(node)
 
-t.test('exit codes, both outputs and a line without an end are kept', async (t) => {
+t.test('the exit code, stdout, stderr and an unterminated line are recorded', async (t) => {
   await node.create('job', {
     containers: [containerOf('c', script('echo out; echo err >&2; printf tail; exit 3'))],
   })
@@ -46,7 +46,7 @@ t.test('exit codes, both outputs and a line without an end are kept', async (t) 
   t.same(lines.filter((line) => line !== '').sort(), ['stderr F err', 'stdout F out', 'stdout P tail'])
 })
 
-t.test('a container that uses more memory than its limit is killed and called OOMKilled', async (t) => {
+t.test('a container that exceeds its memory limit is OOMKilled', async (t) => {
   const resources = { limits: { memory: '24Mi' } }
   await node.create('hungry', {
     containers: [containerOf('c', { ...script('dd if=/dev/zero of=/dev/null bs=200M count=1'), resources })],
@@ -67,7 +67,7 @@ t.test('standard input reaches the container, and ends when it is closed', async
   t.same(lines.slice(0, 2), ['stdout F hello', 'stdout F over'])
 })
 
-t.test('a container with a terminal has its size, and hears its keys', async (t) => {
+t.test('a container with a TTY can be resized and receives Ctrl-C', async (t) => {
   await node.create('terminal', {
     containers: [
       containerOf('c', {
@@ -122,7 +122,7 @@ t.test('the mirror pod of a host process has its log, and no exec', async (t) =>
   await node.until('the mirror to go', async () => !(await isShown()))
 })
 
-t.test('a node that stops runs preStop, sends the stop signal, and ends sidecars last', async (t) => {
+t.test('node shutdown runs preStop, sends the stop signal, and stops sidecars last', async (t) => {
   const path = `${node.dir}/order`
   const volumeMounts = [{ name: 'order', mountPath: '/order' }]
   const listening = (signal: string) => ({

@@ -13,7 +13,7 @@ async function nodeWith(): Promise<SimulatedNode> {
   return node
 }
 
-t.test('the node registers, reports what it has, and renews its lease every 10 s', async (t) => {
+t.test('the node registers, reports its capacity, and renews its lease every 10 s', async (t) => {
   const node = await nodeWith()
   const found = await node.get(nodes, 'n1')
   t.match(found?.status, {
@@ -22,7 +22,7 @@ t.test('the node registers, reports what it has, and renews its lease every 10 s
   })
   const ready = found?.status?.conditions?.find((condition) => condition.type === 'Ready')
   t.match(ready, { status: 'True', reason: 'KubeletReady' })
-  t.match(ready?.message, /simulated/, 'it says that nothing really runs')
+  t.match(ready?.message, /simulated/, 'it reports that containers are simulated')
   const first = (await node.get(leases, 'n1', 'kube-node-lease'))?.spec?.renewTime
   await node.run(11_000)
   const second = (await node.get(leases, 'n1', 'kube-node-lease'))?.spec?.renewTime
@@ -30,7 +30,7 @@ t.test('the node registers, reports what it has, and renews its lease every 10 s
   await node.stop()
 })
 
-t.test('a pod runs, is told, is deleted within its grace, and nothing of it stays', async (t) => {
+t.test('a pod runs, reports its status, and is cleaned up after graceful deletion', async (t) => {
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
@@ -46,7 +46,7 @@ t.test('a pod runs, is told, is deleted within its grace, and nothing of it stay
   await node.stop()
 })
 
-t.test('a container that crashes is started again at once, then after 10 s, 20 s, 40 s', async (t) => {
+t.test('a crashing container restarts immediately, then after 10 s, 20 s and 40 s', async (t) => {
   const node = await nodeWith()
   await node.create('web', { containers: [containerOf('c', { command: ['sh', '-c', 'exit 3'] })] })
   const starts = new Map<number, number>()
@@ -60,7 +60,7 @@ t.test('a container that crashes is started again at once, then after 10 s, 20 s
   await node.stop()
 })
 
-t.test('an image that does not exist leaves the pod waiting with the reason, and events', async (t) => {
+t.test('a missing image leaves the pod waiting, with a reason and events', async (t) => {
   const node = await nodeWith()
   await node.create('web', { containers: [containerOf('c', { image: 'example.com/missing:1' })] })
   await node.run(5000)
@@ -72,7 +72,7 @@ t.test('an image that does not exist leaves the pod waiting with the reason, and
   await node.stop()
 })
 
-t.test('a kubelet that starts again takes up what runs and starts nothing twice', async (t) => {
+t.test('a restarted kubelet adopts running containers without duplicating them', async (t) => {
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
@@ -85,7 +85,7 @@ t.test('a kubelet that starts again takes up what runs and starts nothing twice'
   await node.stop()
 })
 
-t.test('while no apiserver answers containers that crash are started again', async (t) => {
+t.test('crashed containers restart while the apiserver is unreachable', async (t) => {
   const node = await nodeWith()
   await node.create('web', { containers: [containerOf('c', { command: ['sleep', '30'] })] })
   await node.run(1000)
@@ -98,7 +98,7 @@ t.test('while no apiserver answers containers that crash are started again', asy
   await node.stop()
 })
 
-t.test('a kubelet that starts while no apiserver answers ends nothing and starts nothing', async (t) => {
+t.test('a kubelet that starts without an apiserver neither stops nor starts containers', async (t) => {
   const node = await nodeWith()
   await node.create('web')
   await node.create('job', { containers: [containerOf('c', { command: ['sleep', '40'] })] })
@@ -107,14 +107,18 @@ t.test('a kubelet that starts while no apiserver answers ends nothing and starts
   node.api.isDown = true
   await node.start()
   await node.run(60_000)
-  t.same(await node.running(), ['web/c/0'], 'the one goes on, the other may long run elsewhere')
+  t.same(
+    await node.running(),
+    ['web/c/0'],
+    'the running pod continues; the other may have been replaced elsewhere',
+  )
   node.api.isDown = false
   await node.run(10_000)
   t.same(await node.running(), ['web/c/0', 'job/c/1'])
   await node.stop()
 })
 
-t.test('a pod that was deleted while the kubelet was down is ended when it comes back', async (t) => {
+t.test('a pod that was deleted while the kubelet was down is terminated after its restart', async (t) => {
   const node = await nodeWith()
   await node.create('web')
   await node.run(1000)
@@ -142,7 +146,7 @@ t.test('after a power cut pods run again in new sandboxes', async (t) => {
   await node.stop()
 })
 
-t.test('a pod that asks for more than the node has is refused, and its status written once', async (t) => {
+t.test('a pod that does not fit is rejected with a single status write', async (t) => {
   const node = await nodeWith()
   const containers = [containerOf('c', { resources: { requests: { cpu: '3' } } })]
   const conditions = [{ type: 'PodScheduled', status: 'True' }]
@@ -151,31 +155,28 @@ t.test('a pod that asks for more than the node has is refused, and its status wr
   const refused = await node.pod('web')
   t.match(refused?.status, { phase: 'Failed', reason: 'OutOfcpu', conditions })
   await node.run(2000)
-  t.same(await node.pod('web'), refused, 'it is told once')
+  t.same(await node.pod('web'), refused, 'the status is written once')
   t.same(await node.host.runtime.list(), [])
   await node.stop()
 })
 
-t.test(
-  'a pod that needs a label which the node got just now is taken, one that lacks it is not',
-  async (t) => {
-    const node = await nodeWith()
-    const client = node.api.resource(nodes)
-    const found = await client.get('n1')
-    await client.update({
-      ...found,
-      metadata: { ...found.metadata, labels: { ...found.metadata.labels, disk: 'ssd' } },
-    })
-    await node.create('web', { nodeSelector: { disk: 'ssd' } })
-    await node.create('other', { nodeSelector: { disk: 'tape' } })
-    await node.run(1000)
-    t.equal((await node.pod('web'))?.status?.phase, 'Running')
-    t.match((await node.pod('other'))?.status, { phase: 'Failed', reason: 'NodeAffinity' })
-    await node.stop()
-  },
-)
+t.test('node affinity is checked against fresh node labels', async (t) => {
+  const node = await nodeWith()
+  const client = node.api.resource(nodes)
+  const found = await client.get('n1')
+  await client.update({
+    ...found,
+    metadata: { ...found.metadata, labels: { ...found.metadata.labels, disk: 'ssd' } },
+  })
+  await node.create('web', { nodeSelector: { disk: 'ssd' } })
+  await node.create('other', { nodeSelector: { disk: 'tape' } })
+  await node.run(1000)
+  t.equal((await node.pod('web'))?.status?.phase, 'Running')
+  t.match((await node.pod('other'))?.status, { phase: 'Failed', reason: 'NodeAffinity' })
+  await node.stop()
+})
 
-t.test('a running pod gets more when the node has it, and else says why not', async (t) => {
+t.test('a resize is applied if it fits, and otherwise reported as pending', async (t) => {
   const node = await nodeWith()
   const asking = (cpu: string) => ({ containers: [containerOf('c', { resources: { requests: { cpu } } })] })
   await node.create('web', asking('500m'))
@@ -201,40 +202,37 @@ t.test('a running pod gets more when the node has it, and else says why not', as
   await node.stop()
 })
 
-t.test(
-  'a node without memory ends one pod after the other, and takes none that asks for nothing',
-  async (t) => {
-    const node = await nodeWith()
-    const important = { priority: 1000 }
-    await node.create('web', important)
-    await node.create('batch')
-    await node.run(1000)
-    node.usage = { memoryAvailableBytes: 50 * 1024 ** 2 }
-    await node.run(10_000)
-    node.usage = {}
-    const batch = await node.pod('batch')
-    t.match(batch?.status, {
-      phase: 'Failed',
-      reason: 'Evicted',
-      message: /The node was low on resource: memory/,
-    })
-    t.match(
-      batch?.status?.conditions?.find(({ type }) => type === 'DisruptionTarget'),
-      { status: 'True', reason: 'TerminationByKubelet' },
-    )
-    t.same(await node.running(), ['web/c/0'])
-    await node.create('late')
-    await node.run(10_000)
-    t.match((await node.pod('late'))?.status, { phase: 'Failed', reason: 'Evicted' })
-    const pressure = (await node.get(nodes, 'n1'))?.status?.conditions?.find(
-      ({ type }) => type === 'MemoryPressure',
-    )
-    t.equal(pressure?.status, 'True', 'it is told of for five minutes')
-    await node.stop()
-  },
-)
+t.test('memory pressure evicts pods one at a time and rejects BestEffort pods', async (t) => {
+  const node = await nodeWith()
+  const important = { priority: 1000 }
+  await node.create('web', important)
+  await node.create('batch')
+  await node.run(1000)
+  node.usage = { memoryAvailableBytes: 50 * 1024 ** 2 }
+  await node.run(10_000)
+  node.usage = {}
+  const batch = await node.pod('batch')
+  t.match(batch?.status, {
+    phase: 'Failed',
+    reason: 'Evicted',
+    message: /The node was low on resource: memory/,
+  })
+  t.match(
+    batch?.status?.conditions?.find(({ type }) => type === 'DisruptionTarget'),
+    { status: 'True', reason: 'TerminationByKubelet' },
+  )
+  t.same(await node.running(), ['web/c/0'])
+  await node.create('late')
+  await node.run(10_000)
+  t.match((await node.pod('late'))?.status, { phase: 'Failed', reason: 'Evicted' })
+  const pressure = (await node.get(nodes, 'n1'))?.status?.conditions?.find(
+    ({ type }) => type === 'MemoryPressure',
+  )
+  t.equal(pressure?.status, 'True', 'the condition lasts five minutes')
+  await node.stop()
+})
 
-t.test('a pod past its activeDeadlineSeconds is ended and Failed', async (t) => {
+t.test('a pod that exceeds activeDeadlineSeconds is terminated and Failed', async (t) => {
   const node = await nodeWith()
   await node.create('web', { activeDeadlineSeconds: 5 })
   await node.run(8000)

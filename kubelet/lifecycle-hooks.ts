@@ -1,4 +1,4 @@
-/** postStart and preStop: exec, httpGet or sleep. */
+/** Runs postStart and preStop hooks: exec, httpGet or sleep. */
 import type { Container, LifecycleHandler } from '../api/types.ts'
 import { sleep } from '../platform/clock.ts'
 import { resolvePort } from './probes/probe-target.ts'
@@ -7,7 +7,7 @@ import type { WorkerContext } from './worker-context.ts'
 /** The longest that timers can wait: 24 days. */
 const timeoutMsMax = 2 ** 31 - 1
 
-/** Runs a hook to its end. @throws Error when it fails, takes longer than `timeoutMs`, or is aborted */
+/** @throws Error if the hook fails, times out or is aborted */
 export async function runHook(
   context: WorkerContext,
   options: {
@@ -15,7 +15,7 @@ export async function runHook(
     readonly container: Container
     readonly containerId: string
     readonly podIP: string
-    /** Undefined: as long as it takes. */
+    /** Undefined means no timeout. */
     readonly timeoutMs: number | undefined
     readonly signal: AbortSignal
   },

@@ -1,4 +1,4 @@
-/** The powers that a kubelet is built from. */
+/** The platform services that the kubelet uses. */
 import type { Platform } from '../platform/platform.ts'
 
 export type KubeletPlatform = Pick<

@@ -1,4 +1,4 @@
-/** What a pod's events point to, and those that follow from a changed status. Pure. */
+/** Object references for pod events, and the events derived from status changes. Pure. */
 import type { Container, ObjectReference, Pod, PodStatus } from '../api/types.ts'
 import { allContainersOf, ephemeralContainersOf, initContainersOf } from './pod-model.ts'
 
@@ -23,7 +23,7 @@ export function referenceTo(pod: Pod, container?: Container): ObjectReference {
   }
 }
 
-/** The containers that have begun to wait for their next try, each with the text of its BackOff event. */
+/** The containers that have just entered a backoff, with the messages of their BackOff events. */
 export function backoffsBegun(
   pod: Pod,
   before: PodStatus | undefined,
@@ -41,7 +41,7 @@ export function backoffsBegun(
   })
 }
 
-/** Why a container of any kind waits; undefined when it does not. */
+/** The waiting reason of an init, app or ephemeral container, if it is waiting. */
 export function waitingReasonOf(status: PodStatus | undefined, name: string): string | undefined {
   const all = [
     ...(status?.initContainerStatuses ?? []),

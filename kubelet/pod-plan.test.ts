@@ -45,16 +45,16 @@ t.test('a new pod gets its sandbox first', async (t) => {
   t.same(plan(podOf(), { sandbox: undefined }), ['create-sandbox'])
 })
 
-t.test('a sandbox under way is not asked for again', async (t) => {
+t.test('sandbox creation is not repeated while it is in flight', async (t) => {
   t.same(plan(podOf(), { sandbox: undefined, sandboxWork: { operation: 'creating' } }), [])
 })
 
-t.test('the image comes before the container', async (t) => {
+t.test('the image is pulled before the container starts', async (t) => {
   t.same(plan(podOf(), {}), ['pull c for attempt 0'])
   t.same(plan(podOf(), ready('c')), ['start main c attempt 0'])
 })
 
-t.test('main containers start one after the other, but their images come together', async (t) => {
+t.test('app containers start in order, but their images are pulled concurrently', async (t) => {
   const pod = podOf({ containers: [containerOf('a'), containerOf('b')] })
   t.same(plan(pod, {}), ['pull a for attempt 0', 'pull b for attempt 0'])
   t.same(plan(pod, ready('a', 'b')), ['start main a attempt 0'])
@@ -62,14 +62,14 @@ t.test('main containers start one after the other, but their images come togethe
   t.same(plan(pod, { ...ready('a', 'b'), containers: [recordOf('a')] }), ['start main b attempt 0'])
 })
 
-t.test('a container that waits for its back-off holds back nobody', async (t) => {
+t.test('a container in backoff does not delay the others', async (t) => {
   const pod = podOf({ containers: [containerOf('a'), containerOf('b')] })
   const backoff = { delayMs: 10_000, sinceMs: nowMs }
   const failure = { atMs: nowMs, backoff, waiting: { reason: 'ErrImagePull', message: '' } }
   t.same(plan(pod, work({ a: { failure }, b: hasImage })), ['start main b attempt 0'])
 })
 
-t.test('a container with an operation under way is left alone', async (t) => {
+t.test('a container with an operation in flight gets no other', async (t) => {
   t.same(plan(podOf(), work({ c: { ...hasImage, operation: 'starting' } })), [])
 })
 
@@ -84,7 +84,7 @@ t.test('init containers run one by one, and main containers wait for them', asyn
   ])
 })
 
-t.test('a sidecar that has started lets the next one run, and goes on itself', async (t) => {
+t.test('a started sidecar unblocks the next container and keeps running', async (t) => {
   const pod = podOf({ initContainers: [containerOf('side', { restartPolicy: 'Always' })] })
   const images = ready('side', 'c')
   t.same(plan(pod, { ...images, containers: [recordOf('side')] }), [])
@@ -93,7 +93,7 @@ t.test('a sidecar that has started lets the next one run, and goes on itself', a
   ])
 })
 
-t.test('an ephemeral container runs beside whatever the pod does, once', async (t) => {
+t.test('an ephemeral container runs once, regardless of the other containers', async (t) => {
   const pod = podOf({ initContainers: [containerOf('i')], ephemeralContainers: [containerOf('debug')] })
   const stuck = { ...ready('debug'), containers: [recordOf('i', { kind: 'init' })] }
   t.same(plan(pod, stuck), ['start ephemeral debug attempt 0'])
@@ -101,12 +101,12 @@ t.test('an ephemeral container runs beside whatever the pod does, once', async (
   t.same(plan(pod, over), [])
 })
 
-t.test('a failed init container ends a pod that never restarts', async (t) => {
+t.test('a failed init container fails a pod with restartPolicy Never', async (t) => {
   const pod = podOf({ restartPolicy: 'Never', initContainers: [containerOf('i')] })
   t.same(plan(pod, { containers: [endedOf('i', 1)] }), ['remove-sandbox'])
 })
 
-t.test('restartPolicy decides who runs again', async (t) => {
+t.test('restartPolicy decides which containers restart', async (t) => {
   for (const [restartPolicy, exitCode, runsAgain] of [
     ['Always', 0, true],
     ['Always', 1, true],
@@ -121,7 +121,7 @@ t.test('restartPolicy decides who runs again', async (t) => {
   }
 })
 
-t.test('a crash back-off is waited for, and the plan says how long', async (t) => {
+t.test('a crash backoff delays the restart and sets the wake time', async (t) => {
   const observed = observationOf({
     containers: [endedOf('c', 1, { attempt: 1 })],
     ...work({ c: { crashBackoff: { delayMs: 10_000, sinceMs: nowMs - 1000 } } }),
@@ -133,7 +133,7 @@ t.test('a crash back-off is waited for, and the plan says how long', async (t) =
   t.same(later.actions.map(said), ['pull c for attempt 2'])
 })
 
-t.test('a failed pull is waited for, then tried again', async (t) => {
+t.test('a failed pull is retried after its backoff', async (t) => {
   const failure = {
     atMs: nowMs,
     backoff: { delayMs: 10_000, sinceMs: nowMs },
@@ -146,23 +146,23 @@ t.test('a failed pull is waited for, then tried again', async (t) => {
   ])
 })
 
-t.test("a failed liveness probe kills within the probe's own grace", async (t) => {
+t.test("a failed liveness probe kills with the probe's grace period", async (t) => {
   const failure = { probe: 'liveness', message: 'no', graceSeconds: 3 } as const
   const unhealthy = work({ c: { findings: { isStarted: true, isReady: false, failure } } })
   t.same(plan(podOf(), { containers: [recordOf('c')], ...unhealthy }), ['kill c Unhealthy in 3 s'])
 })
 
-t.test('another image restarts the container', async (t) => {
+t.test('an image change restarts the container', async (t) => {
   const pod = podOf({ containers: [containerOf('c', { image: 'skedia.local/web:2' })] })
   t.same(plan(pod, { containers: [recordOf('c')] }), ['kill c SpecChanged in 30 s'])
 })
 
-t.test('other resources are given in place, or by a restart where the container wants that', async (t) => {
+t.test('a resize is in place unless resizePolicy requires a restart', async (t) => {
   const requests = { cpu: '100m' }
   const containers = [recordOf('c', { resources: { requests } })]
   const wanting = (cpu: string, more = {}) =>
     podOf({ containers: [containerOf('c', { resources: { requests: { cpu } }, ...more })] })
-  t.same(plan(wanting('0.1'), { containers }), [], 'the same in other words')
+  t.same(plan(wanting('0.1'), { containers }), [], 'equal quantities are not a change')
   t.same(plan(wanting('200m'), { containers }), ['resize c'])
   const resizePolicy = [{ resourceName: 'cpu', restartPolicy: 'RestartContainer' }]
   t.same(plan(wanting('200m', { resizePolicy }), { containers }), ['kill c Resized in 30 s'])
@@ -172,7 +172,7 @@ t.test('a container that was created and never started is thrown away', async (t
   t.same(plan(podOf(), { containers: [recordOf('c', { state: 'created' })] }), ['kill c NeverStarted in 0 s'])
 })
 
-t.test('a lost sandbox is left, and a new one made, and init containers run again', async (t) => {
+t.test('a dead sandbox is replaced, and init containers run again', async (t) => {
   const pod = podOf({ initContainers: [containerOf('i')] })
   const containers = [endedOf('i', 0, { kind: 'init' }), endedOf('c', 137, { isExitUnknown: true })]
   t.same(plan(pod, { sandbox: sandboxOf({ isReady: false }), containers }), ['remove-sandbox'])
@@ -181,7 +181,7 @@ t.test('a lost sandbox is left, and a new one made, and init containers run agai
   t.same(plan(pod, fresh), ['start init i attempt 1'])
 })
 
-t.test('the end: main containers first, then sidecars from last to first, then the sandbox', async (t) => {
+t.test('termination stops app containers, then sidecars in reverse, then the sandbox', async (t) => {
   const sidecars = ['s1', 's2'].map((name) => containerOf(name, { restartPolicy: 'Always' }))
   const pod = podOf({ initContainers: sidecars })
   const termination = { graceSeconds: 20, startedAtMs: nowMs }
@@ -196,7 +196,7 @@ t.test('the end: main containers first, then sidecars from last to first, then t
   )
 })
 
-t.test('when the grace is over sidecars do not wait for their turn', async (t) => {
+t.test('sidecars are killed together once the grace period has expired', async (t) => {
   const pod = podOf({ initContainers: [containerOf('side', { restartPolicy: 'Always' })] })
   const termination = { graceSeconds: 1, startedAtMs: nowMs - 2000 }
   t.same(plan(pod, { termination, containers: [recordOf('side'), recordOf('c')] }), [
@@ -205,7 +205,7 @@ t.test('when the grace is over sidecars do not wait for their turn', async (t) =
   ])
 })
 
-t.test('of many ended attempts the last two are kept, and the oldest goes first', async (t) => {
+t.test('only the last two attempts are kept, and the oldest is removed first', async (t) => {
   const containers = [0, 1, 2, 3].map((attempt) => endedOf('c', 1, { attempt }))
   const waiting = work({ c: { crashBackoff: { delayMs: 10_000, sinceMs: nowMs } } })
   t.same(plan(podOf(), { containers, ...waiting }), ['remove c-0'])
@@ -245,7 +245,7 @@ const events = fc.array(
 )
 
 t.test(
-  'whatever happens, nothing runs twice, restartPolicy is kept, and the pod comes to rest',
+  'under any sequence of events, nothing runs twice, restartPolicy holds, and the pod converges',
   async (t) => {
     fc.assert(
       fc.property(

@@ -30,7 +30,7 @@ const conditions = (status: PodStatus) =>
   )
 const up = { work: new Map([['c', { findings: { isStarted: true, isReady: true } }]]) }
 
-t.test('a pod whose container is being made is Pending with ContainerCreating', async (t) => {
+t.test('a pod is Pending with ContainerCreating while its container is created', async (t) => {
   const status = statusOf(podOf(), {})
   t.equal(status.phase, 'Pending')
   t.same(status.containerStatuses?.[0]?.state, { waiting: { reason: 'ContainerCreating' } })
@@ -60,7 +60,7 @@ t.test("a pod on the host's network has the node's address", async (t) => {
   t.equal(statusOf(podOf({ hostNetwork: true }), {}).podIP, '192.168.0.1')
 })
 
-t.test('in a pod with init containers whoever has not started waits with PodInitializing', async (t) => {
+t.test('in a pod with init containers, unstarted containers wait with PodInitializing', async (t) => {
   const pod = podOf({ initContainers: [containerOf('i'), containerOf('j')] })
   const status = statusOf(pod, { containers: [recordOf('i', { kind: 'init' })] })
   t.equal(status.containerStatuses?.[0]?.state?.waiting?.reason, 'PodInitializing')
@@ -118,7 +118,7 @@ t.test('a failed pull is first an error and then a back-off', async (t) => {
   t.equal(reasonAt(nowMs + 3000), 'ImagePullBackOff')
 })
 
-t.test('ends are named: Completed, Error, OOMKilled, ContainerStatusUnknown', async (t) => {
+t.test('termination reasons are Completed, Error, OOMKilled and ContainerStatusUnknown', async (t) => {
   const reasonOf = (exitCode: number, more = {}) =>
     statusOf(podOf({ restartPolicy: 'Never' }), { containers: [endedOf('c', exitCode, more)] })
       .containerStatuses?.[0]?.state?.terminated?.reason
@@ -143,7 +143,7 @@ t.test('a pod is Pending until each of its containers has been started', async (
   t.equal(statusOf(pod, { containers: [recordOf('a'), endedOf('b', 1)] }).phase, 'Running')
 })
 
-t.test('a pod that ended before a container ran says that nobody knows how that one ended', async (t) => {
+t.test('a container that never ran in a terminated pod is ContainerStatusUnknown', async (t) => {
   const failure = { reason: 'DeadlineExceeded', message: 'late' }
   const termination = { graceSeconds: 30, startedAtMs: nowMs, failure }
   const status = statusOf(podOf(), { termination, sandbox: undefined }, { isFinished: true })
@@ -151,7 +151,7 @@ t.test('a pod that ended before a container ran says that nobody knows how that 
   t.match(status.containerStatuses?.[0]?.state, { terminated: { reason: 'ContainerStatusUnknown' } })
 })
 
-t.test('a phase never goes back, whatever is seen later', async (t) => {
+t.test('the phase never regresses', async (t) => {
   const running = statusOf(podOf(), { containers: [recordOf('c')] })
   t.equal(statusOf(podOf(), { containers: [] }, { previous: running }).phase, 'Running')
   const failed = { ...running, phase: 'Failed' }
@@ -171,7 +171,7 @@ t.test('a pod past its deadline is Failed once nothing runs', async (t) => {
   t.match(over, { phase: 'Failed', reason: 'DeadlineExceeded', message: 'too long' })
 })
 
-t.test('a condition keeps its time while its status stays', async (t) => {
+t.test('lastTransitionTime changes only with the status', async (t) => {
   const first = statusOf(podOf(), {})
   const second = statusOf(
     podOf(),

@@ -1,8 +1,8 @@
 /**
- * A pod's status, from what is wanted and what is seen. Pure.
+ * Computes a PodStatus from the spec and the observed state. Pure.
  *
- * Invariants: the phase never goes back (Pending → Running → Succeeded | Failed); a condition keeps its
- * lastTransitionTime while its status stays; conditions of other writers are not in the result.
+ * The phase never regresses (Pending → Running → Succeeded | Failed). A condition's lastTransitionTime
+ * changes only with its status. The result omits conditions that other components own.
  *
  * Source: kubelet `kubelet_pods.go` (getPhase, generateAPIPodStatus), `status/generate.go`.
  */
@@ -29,12 +29,12 @@ export interface PodStatusInput {
   readonly observed: PodObservation
   readonly nowMs: number
   readonly hostIP: string
-  /** The node's address of the other IP family. */
+  /** The secondary IP of a dual-stack node. */
   readonly otherHostIP?: string | undefined
   readonly qosClass: string
-  /** What was told last; the API's view at the start. */
+  /** The last reported status, initially the one from the apiserver. */
   readonly previous: PodStatus | undefined
-  /** Why the pod has not yet what its spec asks for. */
+  /** Why a requested resize has not been allocated. */
   readonly resizePending?: ResizePending | undefined
   /** Everything has stopped and the sandbox is gone. */
   readonly isFinished: boolean
@@ -42,7 +42,7 @@ export interface PodStatusInput {
 
 export type Phase = 'Pending' | 'Running' | 'Succeeded' | 'Failed'
 
-/** The kubelet's own conditions. Others (PodScheduled's writer, readiness gates) are left alone. */
+/** The conditions that the kubelet owns. It preserves all others, such as readiness gates. */
 export const ownConditions = [
   'PodReadyToStartContainers',
   'Initialized',
@@ -52,7 +52,6 @@ export const ownConditions = [
   'PodResizeInProgress',
 ] as const
 
-/** The whole status as the kubelet sees it. */
 export function podStatusOf(input: PodStatusInput): PodStatus {
   const { pod, observed, previous } = input
   const phase = phaseOf(input)
@@ -88,7 +87,7 @@ function podIpOf({ pod, observed, previous, hostIP }: PodStatusInput): string {
   return pod.spec?.hostNetwork === true ? hostIP : observed.sandbox.ip
 }
 
-/** The main address, and that of the other IP family where there is one. */
+/** The primary IP, followed by the secondary one on a dual-stack node. */
 function podIpsOf(
   { pod, observed, previous, otherHostIP }: PodStatusInput,
   ip: string,
@@ -98,7 +97,7 @@ function podIpsOf(
   return other === undefined ? [{ ip }] : [{ ip }, { ip: other }]
 }
 
-/** The next phase; never behind the previous one. */
+/** The next phase, which never precedes the previous one. */
 export function phaseOf(input: PodStatusInput): Phase {
   const { pod, observed, previous } = input
   if (previous?.phase === 'Succeeded' || previous?.phase === 'Failed') return previous.phase
@@ -154,7 +153,7 @@ function conditionsOf(input: WithPhase): readonly PodCondition[] {
   return conditions
 }
 
-/** Two conditions that are there only while they are true. */
+/** PodResizePending and PodResizeInProgress, which are present only while true. */
 function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodCondition[] {
   const inFlight = [...initContainersOf(pod).filter(isSidecar), ...mainContainersOf(pod)].filter(
     (container) => {
@@ -177,7 +176,7 @@ function resizeOfPod({ pod, observed, resizePending }: WithPhase): readonly PodC
   ]
 }
 
-/** By this Jobs tell a pod that the node has ended from one that has failed. */
+/** DisruptionTarget lets a Job distinguish an eviction from a failure. */
 function evictionOf({ observed }: WithPhase): readonly PodCondition[] {
   const failure = observed.termination?.failure
   if (failure?.reason !== 'Evicted') return []

@@ -1,9 +1,9 @@
 /**
- * Changing what a running pod may use. The API's object says what is wanted; the node gives it when it fits,
- * else the pod keeps what it has and its condition PodResizePending says why. Pure.
+ * In-place pod resize. The desired resources are allocated if they fit on the node. Otherwise the pod keeps
+ * its current ones, and the PodResizePending condition gives the reason. Pure.
  *
- *     wanted (spec) ─► fits the node? ─► allocated ─► control groups ─► what the container has (record)
- *                         │ not now: Deferred; never: Infeasible
+ *     desired (spec) ─► fits the node? ─► allocated ─► cgroups ─► actual (container record)
+ *                          │ not now: Deferred; never: Infeasible
  *
  * Source: KEP-1287; kubelet `allocation/allocation_manager.go`, `kuberuntime_manager.go`
  * (computePodResizeAction).
@@ -20,14 +20,14 @@ export interface ResizePending {
 }
 
 export interface ResizeVerdict {
-  /** The pod with the resources that it has from now on. */
+  /** The pod with its allocated resources. */
   readonly pod: Pod
   readonly pending: ResizePending | undefined
-  /** It has been given other resources than before. */
+  /** Whether the allocation changed. */
   readonly isResized: boolean
 }
 
-/** `allocated`: the same pod with the resources that it was given last. */
+/** `allocated` is the same pod with its previously allocated resources. */
 export function judgeResize(
   wanted: Pod,
   allocated: Pod,
@@ -71,7 +71,7 @@ function withResourcesOf(pod: Pod, from: Pod): Pod {
 
 const resizable = ['cpu', 'memory'] as const
 
-/** How a running container gets what its spec says now: not at all, in place, or by a restart. */
+/** Whether a running container needs no resize, an in-place resize, or a restart. */
 export function resizeOf(
   container: Container,
   has: ResourceTexts | undefined,

@@ -7,7 +7,7 @@ import { runtimeHandlerOf } from './runtime-handler.ts'
 import { MemoryApi } from './testing/memory-api.ts'
 import { podOf } from './testing/pod-fixtures.ts'
 
-t.test('a pod gets the runtime that its class names, or none', async (t) => {
+t.test('a RuntimeClass selects its handler, and an unknown one is an error', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
   const client = new MemoryApi(clock)

@@ -1,11 +1,13 @@
-/** Which runtime a pod wants, and whether the node can give it what it relies on for its isolation. */
+/**
+ * Resolves a pod's runtime handler, and checks that the node supports the isolation that the pod requires.
+ */
 import { runtimeClasses } from '../api/node/runtime-class.ts'
 import type { Pod } from '../api/types.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 /**
- * The handler of the pod's RuntimeClass, '' without one.
- * @throws Error when the node cannot run the pod as it asks
+ * Returns the handler of the pod's RuntimeClass, or '' if it has none.
+ * @throws Error if the node cannot meet the pod's requirements
  */
 export async function runtimeHandlerOf(
   { client, host }: Pick<WorkerContext, 'client' | 'host'>,
@@ -17,7 +19,7 @@ export async function runtimeHandlerOf(
   if (!spec?.runtimeClassName) return ''
   const { handler } = await client.resource(runtimeClasses).get(spec.runtimeClassName, { signal })
   const { handlers } = await host.runtime.info()
-  // A runtime that does not list its handlers refuses an unknown one itself, when the sandbox is made.
+  // A runtime that does not list its handlers rejects an unknown one when the sandbox is created.
   if (handlers.length === 0 || handlers.includes(handler)) return handler
   const known = handlers.filter((name) => name !== '').join(', ')
   throw new Error(

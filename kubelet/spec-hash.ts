@@ -1,10 +1,7 @@
-/** Tells whether a running container must be replaced because its spec changed. Pure. */
+/** Detects spec changes that require a container restart. Pure. */
 import type { Container } from '../api/types.ts'
 
-/**
- * Only the image may change in a running pod without leave (resources are resized in place), so only
- * the image counts.
- */
+/** Covers only the image. The other mutable field, `resources`, is handled by `resize.ts`. */
 export function containerSpecHash(container: Container): string {
   return `image=${container.image ?? ''}`
 }

@@ -18,7 +18,7 @@ async function place() {
 
 const running: PodStatus = { phase: 'Running', conditions: [{ type: 'Ready', status: 'True' }] }
 
-t.test('a status is written once, and not again while it stays', async (t) => {
+t.test('an unchanged status is written only once', async (t) => {
   const { world, manager, client, pod } = await place()
   manager.set(pod, running, false)
   await world.run(100)
@@ -29,7 +29,7 @@ t.test('a status is written once, and not again while it stays', async (t) => {
   t.equal((await client.get('web')).metadata.resourceVersion, written.metadata.resourceVersion)
 })
 
-t.test('what another writer did meanwhile is kept', async (t) => {
+t.test("another writer's concurrent changes are preserved", async (t) => {
   const { world, manager, client, pod } = await place()
   const conditions = [{ type: 'PodScheduled', status: 'True' }]
   await client.updateStatus({ ...pod, status: { conditions } })
@@ -43,7 +43,7 @@ t.test('what another writer did meanwhile is kept', async (t) => {
   t.equal(status?.phase, 'Running')
 })
 
-t.test('while no apiserver answers it goes on trying, and writes the newest', async (t) => {
+t.test('writes are retried until the apiserver is reachable, with the newest status', async (t) => {
   const { world, api, manager, client, pod } = await place()
   api.isDown = true
   manager.set(pod, running, false)
@@ -54,7 +54,7 @@ t.test('while no apiserver answers it goes on trying, and writes the newest', as
   t.equal((await client.get('web')).status?.phase, 'Failed')
 })
 
-t.test('a deleted pod goes only when nothing of it runs', async (t) => {
+t.test('deletion completes only after the pod has terminated', async (t) => {
   const { world, manager, client } = await place()
   await client.delete('web', { gracePeriodSeconds: 30 })
   const deleted = await client.get('web')
@@ -78,7 +78,7 @@ t.test('a new pod of the same name is left alone', async (t) => {
   t.equal(found.status?.phase, undefined)
 })
 
-t.test('own conditions are replaced, foreign ones follow', async (t) => {
+t.test("the kubelet's conditions are replaced, and others are preserved", async (t) => {
   const pod = {
     ...podOf(),
     status: {

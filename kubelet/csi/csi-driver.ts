@@ -1,7 +1,7 @@
 /**
- * One storage driver, called over its socket. Drivers that run in pods have the node's directory at
- * /var/lib/kubelet, those beside the kubelet see it where it is; a driver's endpoint tells which, and paths
- * are said as it sees them.
+ * A client for one CSI driver. A driver in a pod sees the kubelet's root as /var/lib/kubelet, while a driver
+ * on the host sees the real path. The driver's endpoint reveals which applies, and paths are translated
+ * accordingly.
  */
 import { trusted } from '../../api/meta/json.ts'
 import type { Network } from '../../platform/network.ts'
@@ -9,13 +9,13 @@ import type { Method } from '../rpc/method.ts'
 import { type MethodName, methods } from './messages.ts'
 import { RpcClient } from '../rpc/socket-rpc.ts'
 
-/** Where kubelets live everywhere else. */
+/** The upstream kubelet's default root directory. */
 export const usualRoot = '/var/lib/kubelet'
 
 export interface CsiDriverOptions {
   readonly network: Pick<Network, 'grpcChannel'>
   readonly rootDir: string
-  /** The socket's path, as the driver says it or as it is. */
+  /** The socket path, either as the driver sees it or on the host. */
   readonly endpoint: string
 }
 
@@ -24,7 +24,7 @@ export class CsiDriver {
   readonly #rootDir: string
   readonly #isInPod: boolean
 
-  /** Connects when it is first called. */
+  /** Connects lazily. */
   constructor({ network, rootDir, endpoint }: CsiDriverOptions) {
     this.#rootDir = rootDir
     this.#isInPod = rootDir !== usualRoot && endpoint.startsWith(`${usualRoot}/`)
@@ -32,14 +32,14 @@ export class CsiDriver {
     this.#client = new RpcClient(network, host)
   }
 
-  /** A path below the node's directory, as the driver sees it. */
+  /** Translates a path under the kubelet's root to the driver's view. */
   pathSeen(path: string): string {
     return this.#isInPod && path.startsWith(`${this.#rootDir}/`)
       ? `${usualRoot}${path.slice(this.#rootDir.length)}`
       : path
   }
 
-  /** Calls one of its methods; `T` is what the method's table says. @throws RpcError; the signal's reason */
+  /** `T` must match the method's response table. @throws RpcError; the signal's reason */
   async call<T>(name: MethodName, request: object, signal?: AbortSignal): Promise<T> {
     const method: Method = methods[name]
     return trusted<T>(await this.#client.call(method, { ...request }, { signal }))

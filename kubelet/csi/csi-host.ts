@@ -1,31 +1,28 @@
-/**
- * The part of CSI that touches the machine: drivers' sockets, and what was mounted for whom, which outlives
- * kubelets.
- */
+/** The host interface for CSI: registration sockets, and mount records that survive kubelet restarts. */
 
-/** A volume that a driver was asked to mount for a pod. Noted before it is asked. */
+/** A volume published to a pod. It is recorded before the driver is called. */
 export interface Publication {
   readonly podUid: string
   /** The volume's name in the pod. */
   readonly volume: string
   readonly driver: string
   readonly volumeHandle: string
-  /** Host paths: where the pod finds it, and where the driver holds it for all pods; '' where it does not. */
+  /** The host paths for NodePublish and NodeStage. The staging path is '' if the driver does not stage. */
   readonly target: string
   readonly staging: string
-  /** It is attached to the node as long as it is mounted. */
+  /** Whether the volume must stay attached to the node while it is mounted. */
   readonly isAttached: boolean
 }
 
 export interface CsiHost {
-  /** The node's own directory, which drivers in pods see as /var/lib/kubelet. */
+  /** The kubelet's root directory, which drivers in pods see as /var/lib/kubelet. */
   readonly rootDir: string
-  /** Paths of the sockets by which drivers register. */
+  /** The paths of the registration sockets. */
   sockets(): readonly string[]
-  /** Calls `onChange` when a socket has come or gone. */
+  /** Calls `onChange` when a socket is created or removed. */
   watchSockets(onChange: () => void): { close(): void }
   makeDirectory(path: string): void
-  /** Removes an empty directory; one that is still mounted, or not empty, stays. */
+  /** Removes a directory, unless it is a mount point or not empty. */
   removeDirectory(path: string): Promise<void>
   publications(): readonly Publication[]
   save(publication: Publication): void

@@ -1,7 +1,7 @@
 /**
- * The storage drivers of this node. A driver puts a socket into `plugins_registry` and is asked there for its
- * name and endpoint; what it says of the node goes into the CSINode, where the scheduler and the controllers
- * read it. A socket that goes takes its driver along.
+ * CSI driver registration. A driver creates a socket in `plugins_registry`, where the kubelet queries its
+ * name and endpoint. The driver's NodeGetInfo is published in the CSINode for the scheduler and the
+ * controllers. Removing the socket deregisters the driver.
  *
  * Source: kubelet `pluginmanager`, `volume/csi/nodeinfomanager`.
  */
@@ -39,7 +39,7 @@ export interface CsiRegistryOptions {
 export interface RegisteredDriver {
   readonly name: string
   readonly driver: CsiDriver
-  /** Names of the RPCs that its node service has. */
+  /** The capabilities of its node service. */
   readonly capabilities: ReadonlySet<string>
 }
 
@@ -62,7 +62,7 @@ export class CsiRegistry {
     this.#options = options
   }
 
-  /** Takes up the drivers that are there and waits for others, until the task group ends. */
+  /** Registers existing drivers and watches for new ones until the task group closes. */
   start(): void {
     const { host, tasks } = this.#options
     this.#watch = host.watchSockets(() => this.#look())
@@ -93,7 +93,7 @@ export class CsiRegistry {
         }
       } catch (error) {
         if (signal.aborted) return
-        platform.log.debug('storage drivers are looked at again', { error: messageOf(error) })
+        platform.log.debug('CSI driver registration failed; retrying', { error: messageOf(error) })
         this.#timer = platform.clock.setTimer(retryMs, () => this.#look())
       } finally {
         this.#isLooking = false
@@ -108,7 +108,7 @@ export class CsiRegistry {
       driver.close()
       this.#registrations.delete(socket)
       this.#isWritten = false
-      this.#options.platform.log.info('a storage driver is gone', { driver: name })
+      this.#options.platform.log.info('CSI driver deregistered', { driver: name })
     }
     let failure: unknown
     for (const socket of sockets) {
@@ -130,7 +130,7 @@ export class CsiRegistry {
     try {
       const { type, name = '', endpoint = '' } = await door.call<PluginInfo>('GetInfo', {}, signal)
       if (type !== 'CSIPlugin') {
-        const error = `this kubelet takes plugins of type CSIPlugin, not ${type}`
+        const error = `unsupported plugin type ${type}: expected CSIPlugin`
         await door.call('NotifyRegistrationStatus', { error }, signal)
         return
       }
@@ -139,13 +139,13 @@ export class CsiRegistry {
       this.#isWritten = false
       await this.#write(signal)
       await door.call('NotifyRegistrationStatus', { pluginRegistered: true }, signal)
-      log.info('a storage driver has registered', { driver: name, endpoint })
+      log.info('CSI driver registered', { driver: name, endpoint })
     } finally {
       door.close()
     }
   }
 
-  /** Tells the API of the drivers: the CSINode, and on the Node the topology that volumes are placed by. */
+  /** Updates the CSINode, and the topology labels on the Node. */
   async #write(signal: AbortSignal): Promise<void> {
     const { client, nodeName } = this.#options
     const all = Array.from(this.#registrations.values()).sort((a, b) => (a.name < b.name ? -1 : 1))
@@ -156,7 +156,7 @@ export class CsiRegistry {
     const resource = client.resource(csiNodes)
     try {
       let known = await resource.get(nodeName, { signal })
-      // An entry cannot be changed: one that differs is taken out first.
+      // CSINode entries are immutable, so a changed one is removed first.
       const kept = (known.spec?.drivers ?? []).filter((entry) => drivers.some((one) => deepEqual(one, entry)))
       for (const next of [kept, drivers])
         if (!deepEqual(known.spec?.drivers ?? [], next))
@@ -181,7 +181,7 @@ interface NodeInfo {
   readonly accessibleTopology?: { readonly segments?: Readonly<Record<string, string>> }
 }
 
-/** Asks a driver for what it can do here. */
+/** Queries a driver's node info and capabilities. */
 async function describe(name: string, driver: CsiDriver, signal: AbortSignal): Promise<Registration> {
   const info = await driver.call<NodeInfo>('NodeGetInfo', {}, signal)
   const answer = await driver.call<CapabilityList>('NodeGetCapabilities', {}, signal)
@@ -210,7 +210,7 @@ export function capabilityNames({ capabilities = [] }: CapabilityList): Readonly
   return new Set(capabilities.map(({ rpc }) => rpc?.type ?? ''))
 }
 
-/** The node with its drivers' ids and topology; the same object when it has them. Pure. */
+/** Adds the drivers' node ids and topology to the Node. Returns the same object if nothing changes. */
 function withDrivers(node: Node, registrations: readonly Registration[]): Node {
   const segments = Object.assign({}, ...registrations.map((one) => one.segments))
   const labels = { ...node.metadata.labels, ...segments }

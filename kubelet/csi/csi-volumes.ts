@@ -1,10 +1,10 @@
 /**
- * Mounting CSI volumes, by the interface's own order, and back in the opposite one:
+ * Mounts CSI volumes in the order that the specification requires, and unmounts them in reverse:
  *
- *   attached (by the controllers) ─► NodeStage (once per node) ─► NodePublish (once per pod)
+ *   attach (by the controllers) ─► NodeStage (once per node) ─► NodePublish (once per pod)
  *
- * What a driver is asked to mount is noted on disk first, so that a kubelet that starts anew, or is killed in
- * between, knows what to take back. Calls about one volume come one after the other.
+ * Each mount is recorded on disk first, so that the kubelet can undo it after a crash or restart. Operations
+ * on one volume are serialized.
  *
  * Source: kubelet `volume/csi` (csi_attacher.go, csi_mounter.go).
  */
@@ -44,7 +44,7 @@ export interface CsiMount {
   readonly pod: Pod
   /** The volume's name in the pod. */
   readonly volume: string
-  /** The PersistentVolume's name, or one of its own for an inline volume. */
+  /** The PersistentVolume's name, or the volume's name if it is inline. */
   readonly specName: string
   readonly spec: PersistentVolumeSpec
   readonly csi: CSIPersistentVolumeSource
@@ -56,32 +56,31 @@ type TextMap = Readonly<Record<string, string>>
 
 export class CsiVolumes {
   readonly #options: CsiVolumesOptions
-  /** Mounted by this process: a machine that was started anew has lost its mounts. */
+  /** Mounts made by this process. Recorded ones may have been lost in a reboot. */
   readonly #mounted = new Set<string>()
-  /** The last call about each volume. */
+  /** The tail of each volume's operation queue. */
   readonly #turns = new Map<string, Promise<unknown>>()
 
   constructor(options: CsiVolumesOptions) {
     this.#options = options
   }
 
-  /** What is mounted and was attached first, as the Node's status names it. */
+  /** The mounted attachable volumes, for the Node's `status.volumesInUse`. */
   inUse(): readonly string[] {
     const attached = this.#options.host.publications().filter(({ isAttached }) => isAttached)
     return [...new Set(attached.map(uniqueVolumeName))].sort()
   }
 
-  /** Gives the host path. Idempotent. @throws VolumeError, RpcError, ApiError, NetworkError */
+  /** Returns the host path. Idempotent. @throws VolumeError, RpcError, ApiError, NetworkError */
   mount(mount: CsiMount, signal: AbortSignal): Promise<string> {
     return this.#inTurn(mount.csi, () => this.#mount(mount, signal))
   }
 
-  /** Passes a call of the controllers on to a driver's controller service. @throws ApiError; RpcError */
+  /** Forwards a controller's call to a driver's controller service. @throws ApiError; RpcError */
   async call({ driver: name, method, request }: CsiCall, signal: AbortSignal): Promise<unknown> {
     const found = this.#options.registry.get(name)
     if (found === undefined) throw notFound(csiDrivers, name)
-    if (!isControllerMethod(method))
-      throw badRequest(`storage drivers are not asked to ${method} from outside`)
+    if (!isControllerMethod(method)) throw badRequest(`the CSI method ${method} cannot be called remotely`)
     try {
       return await found.driver.call(method, request, signal)
     } catch (error) {
@@ -93,7 +92,7 @@ export class CsiVolumes {
   }
 
   /**
-   * Makes the file system as large as its volume. Gives the size, 0 for as asked.
+   * Expands the filesystem. Returns the new size, or 0 if the driver does not report one.
    * @throws VolumeError, RpcError
    */
   expand(mount: CsiMount, sizeBytes: number, signal: AbortSignal): Promise<number> {
@@ -117,7 +116,7 @@ export class CsiVolumes {
     })
   }
 
-  /** Whether the pod's group is to be given the volume, by what its driver says. */
+  /** Whether fsGroup applies to the volume, according to the driver's fsGroupPolicy. */
   async takesGroup({ csi, spec }: CsiMount, signal: AbortSignal): Promise<boolean> {
     if (spec.volumeMode === 'Block') return false
     const { fsGroupPolicy } = await this.#featuresOf(csi.driver, signal)
@@ -125,7 +124,7 @@ export class CsiVolumes {
     return (csi.fsType ?? '') !== '' && spec.accessModes?.join() === 'ReadWriteOnce'
   }
 
-  /** Takes back all that was mounted for a pod. Idempotent. @throws VolumeError, RpcError */
+  /** Unpublishes and unstages a pod's volumes. Idempotent. @throws VolumeError, RpcError */
   async release(podUid: string): Promise<void> {
     const own = this.#options.host.publications().filter((one) => one.podUid === podUid)
     for (const publication of own) await this.#inTurn(publication, () => this.#unmount(publication))
@@ -219,7 +218,7 @@ export class CsiVolumes {
     host.forget(publication)
   }
 
-  /** What the CSIDriver says; a driver without one gets everything by default. */
+  /** The CSIDriver's spec. Defaults apply if there is no such object. */
   async #featuresOf(name: string, signal: AbortSignal): Promise<CSIDriverSpec> {
     try {
       return (await this.#options.client.resource(csiDrivers).get(name, { signal })).spec
@@ -229,7 +228,7 @@ export class CsiVolumes {
     }
   }
 
-  /** What attaching has said. @throws VolumeError while it is not attached */
+  /** The publish context from the VolumeAttachment. @throws VolumeError until the volume is attached */
   async #attachment({ csi, specName }: CsiMount, signal: AbortSignal): Promise<TextMap> {
     const { client, crypto, nodeName } = this.#options
     const name = attachmentNameOf(csi, nodeName, (text) => toHex(crypto.digest(text)))
@@ -246,7 +245,7 @@ export class CsiVolumes {
     }
   }
 
-  /** The pod's tokens by audience, for a driver that acts in its name. */
+  /** The ServiceAccount tokens for the driver's `tokenRequests`, by audience. */
   async #tokens(pod: Pod, { tokenRequests = [] }: CSIDriverSpec, signal: AbortSignal): Promise<TextMap> {
     if (tokenRequests.length === 0) return {}
     const tokens = new Map<string, unknown>()
@@ -262,7 +261,7 @@ export class CsiVolumes {
     return Object.fromEntries(Object.entries(data).map(([key, text]) => [key, textOf(text)]))
   }
 
-  /** One directory per volume, whatever its handle looks like. */
+  /** The staging path. The handle is hashed because it can contain any character. */
   #stagingOf({ driver, volumeHandle }: CSIPersistentVolumeSource): string {
     const { host, crypto } = this.#options
     const name = toHex(crypto.digest(volumeHandle))
@@ -270,7 +269,7 @@ export class CsiVolumes {
   }
 }
 
-/** What drivers that ask for it are told of the pod. */
+/** The volume context for `podInfoOnMount`. */
 function podContext({ pod, isEphemeral }: CsiMount, features: CSIDriverSpec): TextMap {
   if (features.podInfoOnMount !== true) return {}
   const { name = '', namespace = '', uid = '' } = pod.metadata

@@ -30,7 +30,7 @@ const name = 'folders.example.com'
 const csi = { driver: name, volumeHandle: 'vol-1', fsType: 'ext4' }
 const attachment = attachmentNameOf(csi, 'n1', (text) => toHex(platform.crypto.digest(text)))
 
-t.test('messages survive the wire; zeros and what is unknown are left out', (t) => {
+t.test('messages round-trip, omitting zero values and unknown fields', (t) => {
   const inner: MessageTable = { size: int(1), on: flag(2) }
   const table: MessageTable = {
     text: text(1),
@@ -109,7 +109,7 @@ const mountOf = (podName: string): CsiMount => ({
 })
 
 t.test(
-  'a driver that registers is told of, with its limit and topology, until its socket goes',
+  'a registered driver is published with its limit and topology until its socket is removed',
   async (t) => {
     const { client, driver, registry, until } = await nodeWithDriver(t)
     t.match((await client.resource(csiNodes).get('n1')).spec.drivers, [
@@ -122,7 +122,7 @@ t.test(
   },
 )
 
-t.test('a volume is staged once, published for each pod, and taken back in the opposite order', async (t) => {
+t.test('a volume is staged once, published for each pod, and torn down in reverse', async (t) => {
   const { client, driver, volumes, host } = await nodeWithDriver(t)
   await t.rejects(volumes.mount(mountOf('a'), signal), /is not attached to this node yet/)
   await client.resource(volumeAttachments).create({
@@ -149,37 +149,34 @@ t.test('a volume is staged once, published for each pod, and taken back in the o
     },
   ])
   t.equal(await volumes.mount(mountOf('a'), signal), target)
-  t.equal(driver.calls.length, 2, 'what is mounted is left alone')
+  t.equal(driver.calls.length, 2, 'a mounted volume is not mounted again')
   await volumes.mount(mountOf('b'), signal)
   t.same(volumes.inUse(), [`kubernetes.io/csi/${name}^vol-1`])
   driver.calls.length = 0
   await volumes.release('uid-a')
-  t.same(driver.methodsCalled(), ['NodeUnpublishVolume'], 'another pod has it still')
+  t.same(driver.methodsCalled(), ['NodeUnpublishVolume'], 'another pod still uses it')
   await volumes.release('uid-b')
   t.same(driver.methodsCalled().slice(1), ['NodeUnpublishVolume', 'NodeUnstageVolume'])
   t.same(host.publications(), [])
 })
 
-t.test(
-  'a mount that failed is taken back all the same, and what cannot be taken back stays noted',
-  async (t) => {
-    const { client, driver, volumes, host } = await nodeWithDriver(t)
-    await client.resource(csiDrivers).create(withoutAttaching)
-    driver.failing = { NodePublishVolume: 'no such disk', NodeUnpublishVolume: 'busy' }
-    await t.rejects(
-      volumes.mount(mountOf('a'), signal),
-      /NodePublishVolume: rpc error: code = Internal desc = no such disk/,
-    )
-    t.same(volumes.inUse(), [], 'it was never attached')
-    await t.rejects(volumes.release('uid-a'), /busy/)
-    t.equal(host.publications().length, 1)
-    driver.failing = {}
-    await volumes.release('uid-a')
-    t.same(host.publications(), [])
-  },
-)
+t.test('a failed mount is still torn down, and a failed teardown keeps its record', async (t) => {
+  const { client, driver, volumes, host } = await nodeWithDriver(t)
+  await client.resource(csiDrivers).create(withoutAttaching)
+  driver.failing = { NodePublishVolume: 'no such disk', NodeUnpublishVolume: 'busy' }
+  await t.rejects(
+    volumes.mount(mountOf('a'), signal),
+    /NodePublishVolume: rpc error: code = Internal desc = no such disk/,
+  )
+  t.same(volumes.inUse(), [], 'it was never attached')
+  await t.rejects(volumes.release('uid-a'), /busy/)
+  t.equal(host.publications().length, 1)
+  driver.failing = {}
+  await volumes.release('uid-a')
+  t.same(host.publications(), [])
+})
 
-t.test('a driver in a pod hears paths as it sees them', async (t) => {
+t.test('paths are translated for a driver in a pod', async (t) => {
   const { client, driver, volumes, rootDir } = await nodeWithDriver(t, { isInPod: true })
   await client.resource(csiDrivers).create(withoutAttaching)
   const target = await volumes.mount(mountOf('a'), signal)
@@ -188,7 +185,7 @@ t.test('a driver in a pod hears paths as it sees them', async (t) => {
   t.ok(platform.files.exists(target))
 })
 
-t.test('a driver gets the tokens that it asks for, and hears when a volume is a raw block', async (t) => {
+t.test('a driver receives its requested tokens and the block access type', async (t) => {
   const { client, driver, volumes } = await nodeWithDriver(t)
   await client
     .resource(csiDrivers)
@@ -200,7 +197,7 @@ t.test('a driver gets the tokens that it asks for, and hears when a volume is a 
   })
 })
 
-t.test('a pod mounts inline only what its driver offers for that', async (t) => {
+t.test('an inline volume requires the Ephemeral lifecycle mode', async (t) => {
   const { client, volumes } = await nodeWithDriver(t)
   const inline = { ...mountOf('a'), isEphemeral: true }
   await t.rejects(volumes.mount(inline, signal), /"Ephemeral" not supported/)

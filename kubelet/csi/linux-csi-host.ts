@@ -1,7 +1,4 @@
-/**
- * CSI's paths on Linux, as drivers know them: `plugins_registry`, `plugins` and `pods` below the node's
- * directory.
- */
+/** The standard CSI directories under the kubelet's root: `plugins_registry`, `plugins` and `pods`. */
 import { trusted } from '../../api/meta/json.ts'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
@@ -14,7 +11,7 @@ export class LinuxCsiHost implements CsiHost {
   readonly #registry: string
   readonly #records: string
 
-  /** Makes the directories in which drivers put their sockets. */
+  /** Creates the directories for sockets and mount records. */
   constructor(options: { readonly files: Files; readonly processes: Processes; readonly rootDir: string }) {
     this.rootDir = options.rootDir
     this.#files = options.files
@@ -41,7 +38,7 @@ export class LinuxCsiHost implements CsiHost {
   }
 
   async removeDirectory(path: string): Promise<void> {
-    // Never recursively: below it may be a volume that is still mounted.
+    // Not recursive, because a volume may still be mounted underneath.
     const args = ['--ignore-fail-on-non-empty', '--', path]
     await this.#processes.run({ command: 'rmdir', args, timeoutMs: 10_000, allowFailure: true })
   }

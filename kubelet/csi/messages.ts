@@ -1,7 +1,7 @@
 /**
- * The storage interface's messages as tables, and its methods. Source: container-storage-interface/spec 1.x,
- * csi.proto; k8s.io/kubelet pluginregistration/v1. Names are proto3's JSON names, as in
+ * Protobuf tables for CSI and plugin registration. Fields have their proto3 JSON names, as in
  * `api/storage/csi-calls.ts`.
+ * Source: container-storage-interface/spec 1.x, csi.proto; k8s.io/kubelet pluginregistration/v1.
  */
 import { enumField, flag, int, repeated, text } from '../../platform/protobuf/field.ts'
 import { many, map, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
@@ -34,7 +34,7 @@ const volume: MessageTable = {
 }
 const amount: MessageTable = { value: int(1) }
 
-/** What a driver can do, by the names of its RPCs. */
+/** The response table of a GetCapabilities method. */
 const capabilities = (names: Readonly<Record<string, number>>): MessageTable => ({
   capabilities: many(1, { rpc: one(1, { type: enumField(1, names) }) }),
 })

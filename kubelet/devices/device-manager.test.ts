@@ -61,28 +61,25 @@ async function nodeIn(t: Test) {
   }
 }
 
-void t.test(
-  'a device belongs to one pod until that has finished, also over a restart of the kubelet',
-  async (t) => {
-    const node = await nodeIn(t)
-    t.same(await Promise.all([node.give('one', 2), node.give('two', 1)]), ['b,c', 'a'])
-    await node.restart()
-    t.equal(await node.give('two', 1), 'a')
-    await t.rejects(node.give('three', 1), /cannot give 1 of example.com\/dongle.*0 are healthy and free/)
-    node.finished.add('uid-one')
-    t.equal(await node.give('three', 1), 'c')
-    t.same(node.plugin.prepared, ['b,c', 'a', 'a', 'c'])
-  },
-)
+void t.test('a device stays allocated until its pod finishes, even across a kubelet restart', async (t) => {
+  const node = await nodeIn(t)
+  t.same(await Promise.all([node.give('one', 2), node.give('two', 1)]), ['b,c', 'a'])
+  await node.restart()
+  t.equal(await node.give('two', 1), 'a')
+  await t.rejects(node.give('three', 1), /cannot allocate 1 of example.com\/dongle.*0 are healthy and free/)
+  node.finished.add('uid-one')
+  t.equal(await node.give('three', 1), 'c')
+  t.same(node.plugin.prepared, ['b,c', 'a', 'a', 'c'])
+})
 
-void t.test("an init container's devices go to its pod's next container, and to no other pod", async (t) => {
+void t.test("an init container's devices are reused only within its pod", async (t) => {
   const node = await nodeIn(t)
   t.equal(await node.give('one', 2, 'init'), 'b,c')
   t.equal(await node.give('two', 1), 'a')
   t.same([await node.give('one', 1), await node.give('one', 1, 'second')], ['b', 'c'])
 })
 
-void t.test('unhealthy devices, and those of a plugin that is gone, are not given out', async (t) => {
+void t.test('unhealthy devices and those of a disconnected plugin are not allocated', async (t) => {
   const node = await nodeIn(t)
   node.plugin.setHealth({ c: 'Unhealthy' })
   t.same((await node.untilHealthy(2)).capacity, { [dongles]: '3' })
@@ -94,7 +91,7 @@ void t.test('unhealthy devices, and those of a plugin that is gone, are not give
 
 void t.test('a bad registration is refused with the reason', async (t) => {
   const { plugin } = await nodeIn(t)
-  await t.rejects(plugin.register({ version: 'v1alpha' }), /speaks version "v1alpha"/)
-  await t.rejects(plugin.register({ resourceName: 'cpu' }), /no name of an extended resource/)
-  await t.rejects(plugin.register({ endpoint: 'below/dongle.sock' }), /beside kubelet.sock/)
+  await t.rejects(plugin.register({ version: 'v1alpha' }), /plugin version "v1alpha"/)
+  await t.rejects(plugin.register({ resourceName: 'cpu' }), /not an extended resource name/)
+  await t.rejects(plugin.register({ endpoint: 'below/dongle.sock' }), /in the directory of kubelet.sock/)
 })

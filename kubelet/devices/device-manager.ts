@@ -1,6 +1,6 @@
 /**
- * Which container has which devices. A device belongs to one pod until that pod has finished, over restarts
- * of its containers and of the kubelet: each assignment is in a file before its container is made.
+ * Allocates devices to containers. A device stays allocated until its pod finishes, across container and
+ * kubelet restarts: each allocation is checkpointed before the container is created.
  */
 import { trusted } from '../../api/meta/json.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
@@ -18,10 +18,7 @@ interface Assignment {
   readonly podUid: string
   readonly container: string
   readonly ids: readonly string[]
-  /**
-   * Of an init container that ends before the next starts: the pod's later containers may have the same
-   * devices.
-   */
+  /** True for a regular init container, whose devices the pod's later containers may reuse. */
   readonly isReusable: boolean
   readonly needsPreStart: boolean
   readonly grant: DeviceGrant
@@ -50,9 +47,9 @@ export class DeviceManager {
   readonly #options: DeviceManagerOptions
   readonly #plugins: DevicePlugins
   readonly #checkpoint: string
-  /** By resource. One whose plugin is gone stays, so that the node reports none of it. */
+  /** By resource. The key remains after a plugin disconnects, so that the node reports a count of zero. */
   #assignments: ReadonlyMap<string, readonly Assignment[]> = new Map()
-  /** The last assignment that was begun, by resource: they are made one after the other. */
+  /** The tail of each resource's allocation queue. */
   readonly #turns = new Map<string, Promise<unknown>>()
 
   constructor(options: DeviceManagerOptions) {
@@ -62,7 +59,7 @@ export class DeviceManager {
     this.#plugins = new DevicePlugins({ ...options, onRegister })
   }
 
-  /** Reads what an earlier kubelet has assigned, and lets plugins register. */
+  /** Loads the checkpoint and starts accepting plugin registrations. */
   async start(): Promise<void> {
     const { files, log } = this.#options.platform
     try {
@@ -71,8 +68,8 @@ export class DeviceManager {
           trusted<[string, Assignment[]][]>(JSON.parse(files.readText(this.#checkpoint))),
         )
     } catch (error) {
-      // The file is replaced in one step. A power cut can tear it, and that ends all containers too.
-      log.error('devices are assigned anew', { path: this.#checkpoint, error: messageOf(error) })
+      // Only a power failure can corrupt the checkpoint, and then no container is running.
+      log.error('discarding a corrupt device checkpoint', { path: this.#checkpoint, error: messageOf(error) })
     }
     await this.#plugins.start()
   }
@@ -90,7 +87,7 @@ export class DeviceManager {
   }
 
   /**
-   * Called before each start of a container: one grant for each plugin's resource in its limits.
+   * Called before each container start. Returns an allocation for each device resource in its limits.
    * @throws ContainerConfigError
    */
   async prepare(pod: Pod, container: Container, signal: AbortSignal): Promise<readonly DeviceGrant[]> {
@@ -108,7 +105,7 @@ export class DeviceManager {
         grants.push(grant)
       } catch (error) {
         throw new ContainerConfigError(
-          `cannot give ${count} of ${resource} to the container: ${messageOf(error)}`,
+          `cannot allocate ${count} of ${resource} to the container: ${messageOf(error)}`,
         )
       }
     }
@@ -125,7 +122,7 @@ export class DeviceManager {
     const taken = new Set(held.filter((one) => !isReusable(one)).flatMap(({ ids }) => ids))
     const available = healthy.filter((id) => !taken.has(id))
     if (available.length < count) throw new Error(`${available.length} are healthy and free`)
-    // The scheduler counts a pod's init containers and the others as sharing their devices.
+    // The scheduler assumes that app containers reuse the devices of init containers.
     const mustInclude = available.filter((id) => held.some(({ ids }) => ids.includes(id))).slice(0, count)
     const options = await client.call(deviceMethods.options, {}, { signal })
     const question = { containers: [{ available, mustInclude, size: count }] }
@@ -134,7 +131,7 @@ export class DeviceManager {
     const ids = [...new Set([...mustInclude, ...preferred, ...available])].slice(0, count)
     const answer = await client.call(deviceMethods.allocate, { containers: [{ ids }] }, { signal })
     const [grant] = answer.containers ?? []
-    if (grant === undefined) throw new Error('its device plugin answered Allocate for no container')
+    if (grant === undefined) throw new Error('its device plugin returned an empty Allocate response')
     const assignment = {
       podUid,
       container: container.name,

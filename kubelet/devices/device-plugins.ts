@@ -1,7 +1,7 @@
 /**
- * The device plugins of this node and their devices. A plugin calls `Register` at `kubelet.sock` and is then
- * asked at its own socket beside it. A kubelet that starts removes all sockets there, which tells the plugins
- * to register again.
+ * Device plugin registration and device health. A plugin calls `Register` on `kubelet.sock`, and the kubelet
+ * then connects to the plugin's socket in the same directory. At startup the kubelet deletes all sockets
+ * there, which signals the plugins to register again.
  * Source: kubelet `cm/devicemanager`.
  */
 import { qualifiedNameProblems } from '../../api/meta/names.ts'
@@ -17,7 +17,7 @@ import { deviceMethods, pluginVersion } from './messages.ts'
 
 export interface DevicePlugin {
   readonly client: RpcClient
-  /** All of its devices; `healthy` are those that may be given out. */
+  /** The total number of devices. Only `healthy` ones are allocatable. */
   readonly count: number
   readonly healthy: readonly string[]
 }
@@ -26,9 +26,9 @@ interface DevicePluginsOptions {
   readonly platform: Pick<KubeletPlatform, 'files' | 'log' | 'network'>
   readonly tasks: TaskGroup
   readonly directory: string
-  /** Hears of each registration before it is answered. When it throws, the plugin is refused. */
+  /** Called before a registration is acknowledged. Throwing rejects the plugin. */
   readonly onRegister: (resource: string) => void
-  /** Devices have come or gone, or their health has changed. */
+  /** Called when the set of devices or their health changes. */
   readonly onChange: () => void
 }
 
@@ -42,7 +42,7 @@ export class DevicePlugins {
     this.#options = options
   }
 
-  /** A node on which no plugin can register still runs all other pods, so a failure is only logged. */
+  /** A failure is only logged, because pods without devices can still run. */
   async start(): Promise<void> {
     const { directory, platform } = this.#options
     const { files, log, network } = platform
@@ -74,7 +74,7 @@ export class DevicePlugins {
         this.#register(bytes)
         call.reply(new Uint8Array())
       } catch (error) {
-        this.#options.platform.log.warn('a device plugin was refused', { error: messageOf(error) })
+        this.#options.platform.log.warn('device plugin registration rejected', { error: messageOf(error) })
         call.finish({ code: grpcCodes.invalidArgument, message: messageOf(error) })
       }
     }
@@ -88,16 +88,16 @@ export class DevicePlugins {
       resourceName: resource = '',
     } = decodeMessage(deviceMethods.register.request, request)
     if (version !== pluginVersion)
-      throw new Error(`the plugin speaks version "${version}", the kubelet ${pluginVersion}`)
+      throw new Error(`unsupported device plugin version "${version}": expected ${pluginVersion}`)
     if (!isExtendedResource(resource) || qualifiedNameProblems(resource).length > 0)
-      throw new Error(`"${resource}" is no name of an extended resource, such as example.com/gpu`)
+      throw new Error(`"${resource}" is not an extended resource name, such as example.com/gpu`)
     if (endpoint === '' || endpoint.includes('/'))
-      throw new Error(`endpoint "${endpoint}" must be the name of a socket beside kubelet.sock`)
+      throw new Error(`endpoint "${endpoint}" must be the name of a socket in the directory of kubelet.sock`)
     onRegister(resource)
     const client = new RpcClient(platform.network, `${directory}/${endpoint}`)
     this.#plugins.get(resource)?.client.close()
     this.#plugins.set(resource, { client, count: 0, healthy: [] })
-    platform.log.info('a device plugin has registered', { resource, endpoint })
+    platform.log.info('device plugin registered', { resource, endpoint })
     tasks.run('watch devices', async () => {
       const reason = await client.watch(deviceMethods.listAndWatch, ({ devices = [] }) => {
         const health = new Map(devices.map((device) => [device.id ?? '', device.health]))
@@ -109,7 +109,10 @@ export class DevicePlugins {
       if (this.#plugins.get(resource)?.client !== client) return
       this.#plugins.delete(resource)
       onChange()
-      platform.log.warn('a device plugin is gone; no more of its devices are given out', { resource, reason })
+      platform.log.warn('device plugin disconnected; its devices are no longer allocatable', {
+        resource,
+        reason,
+      })
     })
   }
 }

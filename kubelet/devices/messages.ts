@@ -1,4 +1,4 @@
-/** The device plugin interface as tables. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
+/** Protobuf tables for the device plugin API. Source: k8s.io/kubelet, deviceplugin/v1beta1/api.proto. */
 import { flag, int, repeated, text } from '../../platform/protobuf/field.ts'
 import { many, map, type MessageOf } from '../../platform/protobuf/sparse.ts'
 import { method } from '../rpc/method.ts'

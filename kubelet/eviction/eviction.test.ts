@@ -19,7 +19,7 @@ t.test('a threshold is a quantity or a percentage, and an unknown signal is reje
   t.same(short({ memoryAvailableBytes: 99 * mebibyte }), ['memory.available'])
   t.same(short({ diskAvailableBytes: usual.diskCapacityBytes * 0.12 }), ['imagefs.available'])
   t.same(short({ memoryAvailableBytes: 700 * mebibyte }, 'memory.available<10%'), ['memory.available'])
-  t.throws(() => parseThresholds('memory.free<1'), /"memory.free<1" is no eviction threshold/)
+  t.throws(() => parseThresholds('memory.free<1'), /invalid eviction threshold "memory.free<1"/)
 })
 
 const volumes = [{ name: 'v', emptyDir: { sizeLimit: '1Mi' } }]

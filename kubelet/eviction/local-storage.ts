@@ -1,7 +1,6 @@
 /**
- * Pods that write more to the node's disk than they may. Pure.
- * Source: kubelet `eviction/eviction_manager.go` (localStorageEviction), with the messages that people search
- * for.
+ * Checks ephemeral storage limits. Pure.
+ * Source: kubelet `eviction/eviction_manager.go` (localStorageEviction), including its messages.
  */
 import { podLimits } from '../../api/core/pod-resources.ts'
 import {
@@ -18,11 +17,11 @@ import { mainContainersOf } from '../pod-model.ts'
 export interface StorageUse {
   /** By volume name: emptyDirs only. */
   readonly volumes: ReadonlyMap<string, number>
-  /** By container name: what it has written outside of volumes, and its logs. */
+  /** By container name: the writable layer plus logs. */
   readonly containers: ReadonlyMap<string, number>
 }
 
-/** Only such pods are measured: it means to look at each of their files. */
+/** Only pods with a limit are measured, because measuring walks all of their files. */
 export function hasStorageLimit({ spec }: Pick<Pod, 'spec'>): boolean {
   const isLimited = ({
     emptyDir,
@@ -32,7 +31,7 @@ export function hasStorageLimit({ spec }: Pick<Pod, 'spec'>): boolean {
   return (spec?.volumes ?? []).some(isLimited) || podLimits({ spec }).has('ephemeral-storage')
 }
 
-/** Why the pod must go, or undefined. */
+/** Returns the eviction message if a limit is exceeded. */
 export function storageExcess(pod: Pod, use: StorageUse): string | undefined {
   const exceeds = (used: number, limit: Quantity) => compareQuantities(parseQuantity(used), limit) > 0
   for (const { name, emptyDir } of pod.spec?.volumes ?? []) {

@@ -1,6 +1,6 @@
 /**
- * Who goes first when the node is too full: pods that use more than they asked for, of those the least
- * important, of those the one that is furthest above its request. Pure.
+ * Ranks pods for eviction: first by whether usage exceeds the request, then by priority, then by the amount
+ * of the excess. Pure.
  * Source: kubelet `eviction/helpers.go` (rankMemoryPressure, rankDiskPressureFunc, evictionMessage).
  */
 import { podRequests } from '../../api/core/pod-resources.ts'
@@ -13,11 +13,11 @@ const resourceNames = { Memory: 'memory', Disk: 'ephemeral-storage', PID: 'pids'
 
 export interface RankedPod {
   readonly pod: Pod
-  /** Bytes (or processes) of what is scarce. */
+  /** Usage of the starved resource, in bytes or processes. */
   readonly used: number
 }
 
-/** The pods that may go, the first first. */
+/** The evictable pods, best candidate first. */
 export function evictionOrder(
   pods: readonly RankedPod[],
   { pressure }: Pick<Shortage, 'pressure'>,
@@ -32,7 +32,7 @@ export function evictionOrder(
     })
 }
 
-/** What the evicted pod's status and event say. */
+/** The message for the evicted pod's status and event. */
 export function evictionMessage({ pod, used }: RankedPod, { pressure, threshold, left }: Shortage): string {
   const name = resourceNames[pressure]
   const format = (amount: number) => (pressure === 'PID' ? String(amount) : `${Math.floor(amount / 1024)}Ki`)

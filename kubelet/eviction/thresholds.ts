@@ -1,18 +1,17 @@
 /**
- * When a node is too full, as `--eviction-hard` says it: `memory.available<100Mi,nodefs.available<10%`. Pure.
- * Source: kubelet `eviction/helpers.go`, `eviction/types.go`; defaults of KubeletConfiguration.
+ * Parses and evaluates `--eviction-hard`, such as `memory.available<100Mi,nodefs.available<10%`. Pure.
+ * Source: kubelet `eviction/helpers.go`, `eviction/types.go`; the defaults are KubeletConfiguration's.
  */
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
 import type { MachineUsage } from '../node-host.ts'
 
-/** What there is too little of. */
 export type Pressure = 'Memory' | 'Disk' | 'PID'
 
 export interface Threshold {
   readonly signal: string
-  /** Bytes, files or processes; or a share of what there is in all. */
+  /** The minimum that must be available: bytes, inodes or PIDs, or a fraction of the capacity. */
   readonly least: { readonly amount: number } | { readonly share: number }
-  /** As it was written. */
+  /** The original text of the value. */
   readonly text: string
 }
 
@@ -27,7 +26,7 @@ interface Signal {
 const files: Signal['of'] = (usage) => ({ left: usage.filesAvailable, total: usage.filesCapacity })
 const bytes: Signal['of'] = (usage) => ({ left: usage.diskAvailableBytes, total: usage.diskCapacityBytes })
 
-/** Images and pods lie on one file system here, so `imagefs` is `nodefs`. */
+/** Images and pods share a filesystem, so `imagefs` equals `nodefs`. */
 const signals: Readonly<Record<string, Signal>> = {
   'memory.available': {
     pressure: 'Memory',
@@ -43,7 +42,7 @@ const signals: Readonly<Record<string, Signal>> = {
   },
 }
 
-/** @throws Error that names what is not understood */
+/** @throws Error on an invalid threshold */
 export function parseThresholds(text: string): readonly Threshold[] {
   return text
     .split(',')
@@ -53,7 +52,7 @@ export function parseThresholds(text: string): readonly Threshold[] {
       if (!Object.hasOwn(signals, signal) || value === '') {
         const known = Object.keys(signals).join(', ')
         throw new Error(
-          `"${part}" is no eviction threshold: expected <signal><<amount>, with a signal of ${known}`,
+          `invalid eviction threshold "${part}": expected <signal><<amount>, where the signal is one of ${known}`,
         )
       }
       const isShare = value.endsWith('%')
@@ -72,7 +71,7 @@ export interface Shortage {
   readonly left: number
 }
 
-/** What the node has too little of at the moment. */
+/** The thresholds that are currently crossed. */
 export function shortagesOf(
   thresholds: readonly Threshold[],
   usage: MachineUsage,

@@ -1,6 +1,5 @@
 /**
- * Taking images in without a registry: an OCI layout (a directory, or a tar of one) or what `docker save`
- * writes.
+ * Loads images from an OCI layout (a directory or a tar file) or from the output of `docker save`.
  * Source: OCI image-spec image-layout.md; Docker image spec v1.2 "Combined Image JSON + Filesystem
  * Changeset".
  */
@@ -16,7 +15,7 @@ import { formatReference, parseReference } from './reference.ts'
 export interface LoadOptions {
   /** A directory or a tar file, compressed or not. */
   readonly path: string
-  /** The name to give, when the archive has none or another is wanted. */
+  /** Overrides the name in the archive. Required if there is none. */
   readonly name?: string | undefined
   readonly architecture: string
 }
@@ -27,7 +26,7 @@ export interface LoadPlatform {
   readonly crypto: Crypto
 }
 
-/** Loads every image of an archive into the store. @throws ImageError with what was found */
+/** Loads every image in an archive into the store. @throws ImageError */
 export async function loadArchive(
   platform: LoadPlatform,
   store: ImageStore,
@@ -83,7 +82,7 @@ async function loadLayout(
 ): Promise<readonly Image[]> {
   const index = parseManifest(platform.files.readBytes(`${source}/index.json`))
   if (index.kind !== 'index')
-    throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is no image index`)
+    throw new ImageError('ErrImagePull', `cannot load ${options.path}: index.json is not an image index`)
   const images: Image[] = []
   for (const entry of index.manifests) {
     const manifest = imageManifest(platform, source, entry, options)
@@ -94,7 +93,7 @@ async function loadLayout(
     if (name === undefined || name === '') {
       throw new ImageError(
         'ErrImagePull',
-        `cannot load ${options.path}: the image ${entry.digest} has no name there; give one with --tag`,
+        `cannot load ${options.path}: the image ${entry.digest} has no name; set one with --tag`,
       )
     }
     const config = blob(platform, source, manifest.config.digest)
@@ -114,12 +113,15 @@ function imageManifest(platform: LoadPlatform, source: string, entry: Descriptor
     if (fitting === undefined)
       throw new ImageError(
         'ErrImagePull',
-        `cannot load ${options.path}: it has nothing for linux/${options.architecture}`,
+        `cannot load ${options.path}: it has no image for linux/${options.architecture}`,
       )
     manifest = parseManifest(blob(platform, source, fitting.digest))
   }
   if (manifest.kind === 'index')
-    throw new ImageError('ErrImagePull', `cannot load ${options.path}: an image index inside an image index`)
+    throw new ImageError(
+      'ErrImagePull',
+      `cannot load ${options.path}: nested image indexes are not supported`,
+    )
   return manifest
 }
 
@@ -131,7 +133,7 @@ async function loadDocker(
     Config?: string
     RepoTags?: readonly string[] | null
     Layers?: readonly string[]
-  }[] // unsafe: each field is looked at before use
+  }[] // unsafe: each field is checked before use
   const images: Image[] = []
   for (const entry of entries) {
     const names = options.name === undefined ? (entry.RepoTags ?? []) : [options.name]
@@ -168,11 +170,11 @@ async function archiveDigest(platform: LoadPlatform, path: string): Promise<stri
 /** A path inside the archive; one that points out of it is refused. */
 function inside(source: string, path: string): string {
   if (path.startsWith('/') || path.split('/').includes('..'))
-    throw new ImageError('ErrImagePull', `the archive names ${path}, which is outside of it`)
+    throw new ImageError('ErrImagePull', `the archive refers to ${path}, which is outside of it`)
   return `${source}/${path}`
 }
 
-/** The store removes a layer's file once it is unpacked, and the next image may have that layer, too. */
+/** Layers are copied because the store deletes the file after unpacking, and another image may share it. */
 async function copied(
   platform: LoadPlatform,
   store: ImageStore,

@@ -1,4 +1,4 @@
-/** The content of images, named by its digest. */
+/** Content-addressed image blobs. */
 import type { Crypto } from '../../platform/crypto.ts'
 import { toHex } from '../../platform/hex.ts'
 

@@ -1,6 +1,5 @@
 /**
- * Makes images from files in memory, as an OCI layout on disk. The same input gives the same
- * digests on every machine.
+ * Builds an OCI layout from in-memory files. The digests are reproducible.
  * Source: OCI image-spec layer.md, image-layout.md.
  */
 import { pack } from 'tar-stream'

@@ -29,7 +29,7 @@ const images = [
   imageOf('loaded', 90, { digests: [] }),
 ]
 
-t.test('pulled images that nothing uses may go, the largest first', async (t) => {
+t.test('unused pulled images are collected, largest first', async (t) => {
   t.same(
     removable(images, new Set(['used'])).map(({ id }) => id),
     ['large', 'small'],
@@ -61,7 +61,7 @@ async function cleaned(usedAtFirst: number): Promise<readonly string[]> {
   return removed
 }
 
-t.test('below 85 % nothing goes, above it as little as brings it under 80 %', async (t) => {
+t.test('garbage collection starts above 85% disk usage and stops at 80%', async (t) => {
   t.same(await cleaned(84), [])
   t.same(await cleaned(95), ['large'])
   t.same(await cleaned(100), ['large'])

@@ -1,7 +1,6 @@
 /**
- * Makes room when the disk fills up: above 85 % images that were pulled and that no container here has are
- * removed, the largest first, until 80 % are not exceeded. What came without a registry is never removed, for
- * nobody could bring it back.
+ * Image garbage collection. Above 85% disk usage, unused images are deleted, largest first, until usage is at
+ * most 80%. Loaded images are never deleted, because they cannot be pulled again.
  * Source: kubelet `images/image_gc_manager.go`.
  */
 import { messageOf } from '../../platform/assert.ts'
@@ -14,7 +13,7 @@ const highShare = 0.85
 const lowShare = 0.8
 const periodMs = 300_000
 
-/** Looks every five minutes until `signal` aborts. */
+/** Runs every five minutes until `signal` aborts. */
 export async function cleanImages(
   platform: { readonly clock: Clock; readonly log: Log },
   host: NodeHost,
@@ -25,14 +24,14 @@ export async function cleanImages(
     try {
       await cleanOnce(platform.log, host)
     } catch (error) {
-      platform.log.warn('images could not be cleaned up; it is tried again in five minutes', {
+      platform.log.warn('image garbage collection failed; retrying in five minutes', {
         error: messageOf(error),
       })
     }
   }
 }
 
-/** Which images may go, in the order in which they should. Pure. */
+/** The images that may be deleted, in deletion order. Pure. */
 export function removable(
   images: readonly ImageSummary[],
   usedIds: ReadonlySet<string>,
@@ -50,7 +49,7 @@ export async function cleanOnce(
   await removeUnusedImages(log, host, async () => shareUsed(await host.usage()) < lowShare)
 }
 
-/** Removes images that no container has, one after the other, until it is enough. */
+/** Deletes unused images one at a time until enough space is free. */
 export async function removeUnusedImages(
   log: Log,
   host: Pick<NodeHost, 'images' | 'runtime'>,
@@ -59,7 +58,7 @@ export async function removeUnusedImages(
   const usedIds = new Set((await host.runtime.list()).map((record) => record.imageId))
   for (const image of removable(await host.images.list(), usedIds)) {
     if (await host.images.remove(image.id))
-      log.info('removed an image to make room', { image: image.names[0] ?? image.id })
+      log.info('removed an unused image to free disk space', { image: image.names[0] ?? image.id })
     if (await isEnough()) return
   }
 }

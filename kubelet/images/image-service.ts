@@ -1,10 +1,9 @@
 /**
- * Images, as the kubelet sees them: a name becomes unpacked layers and a configuration.
- * Bodies: `images/image-store` over OCI registries and archives; a CRI runtime's; the fake host's, which has
- * every image.
+ * The image service interface, which resolves a name to layers and a config. Implemented by `image-store.ts`,
+ * by `cri-images.ts` and by the fake node host.
  */
 
-/** What of an image's configuration a container starts from (OCI image-spec, config.md). */
+/** The execution parameters of an image config (OCI image-spec, config.md). */
 export interface ImageConfig {
   readonly entrypoint: readonly string[]
   readonly command: readonly string[]
@@ -13,7 +12,7 @@ export interface ImageConfig {
   readonly user: string
   readonly workingDirectory: string
   readonly stopSignal: string | undefined
-  /** Directories that are writable and not part of the image's layers (`VOLUME`). */
+  /** The paths of `VOLUME` instructions. */
   readonly volumes: readonly string[]
 }
 
@@ -32,7 +31,7 @@ export interface Image {
 
 export type ImageSummary = Omit<Image, 'config' | 'layers'>
 
-/** Why an image could not be had; `reason` is the container's waiting reason. */
+/** An image is unavailable. `reason` becomes the container's waiting reason. */
 export class ImageError extends Error {
   readonly reason: 'ErrImagePull' | 'InvalidImageName' | 'ErrImageNeverPull' | 'RegistryUnavailable'
   constructor(reason: ImageError['reason'], message: string, options?: { cause?: unknown }) {
@@ -48,7 +47,7 @@ export interface RegistryCredentials {
 }
 
 export interface ImageService {
-  /** The image of that name, when it is here and whole. @throws ImageError InvalidImageName */
+  /** Returns the image if it is present with all its layers. @throws ImageError InvalidImageName */
   find(name: string): Promise<Image | undefined>
   /** @throws ImageError */
   pull(
@@ -56,6 +55,6 @@ export interface ImageService {
     options: { readonly credentials?: RegistryCredentials | undefined; readonly signal: AbortSignal },
   ): Promise<Image>
   list(): Promise<readonly ImageSummary[]>
-  /** False when a running container still needs it; it stays then. */
+  /** Returns false, and keeps the image, if a container is using it. */
   remove(id: string): Promise<boolean>
 }

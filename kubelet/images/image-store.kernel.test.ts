@@ -1,4 +1,4 @@
-/** The store on a real disk: unpacking keeps owners, so it runs as root; the test runner decides. */
+/** Tests the image store on a real disk. Needs root, because unpacking preserves ownership. */
 import t from 'tap'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { type RootfsEntry, writeLayout } from './image-build.ts'
@@ -48,7 +48,7 @@ t.test('a layout is loaded, found by its name, and its layer unpacked', async (t
   t.equal(files.stat(`${layer}/etc/hello`)?.mode, 0o640)
 })
 
-t.test('directories that an upper layer does not name keep their owner and mode', async (t) => {
+t.test('implied directories keep the owner and mode from lower layers', async (t) => {
   const { directory, config } = setUp(t)
   const base: readonly RootfsEntry[] = [
     { type: 'directory', path: 'tmp', mode: 0o1777 },
@@ -110,7 +110,7 @@ t.test('images of one tar may share a layer', async (t) => {
   t.same(files.list(`${config.directory}/tmp`), [])
 })
 
-t.test('a removed image takes the layers that only it had', async (t) => {
+t.test('removing an image deletes only its unshared layers', async (t) => {
   const { directory, config } = setUp(t)
   const other: RootfsEntry = { type: 'file', path: 'other', content: 'x', mode: 0o644 }
   await writeLayout(platform, `${directory}/layout`, [
@@ -125,7 +125,7 @@ t.test('a removed image takes the layers that only it had', async (t) => {
   t.equal(files.list(`${config.directory}/layers`).length, 1)
 })
 
-t.test('a damaged layer is refused and nothing of it stays', async (t) => {
+t.test('a damaged layer is rejected and leaves no files', async (t) => {
   const { directory, config } = setUp(t)
   await writeLayout(platform, `${directory}/layout`, [description('skedia.local/a:1', [hello])])
   const blobs = `${directory}/layout/blobs/sha256`
@@ -140,7 +140,7 @@ t.test('a damaged layer is refused and nothing of it stays', async (t) => {
   t.same(await openImageStore(platform, config).list(), [])
 })
 
-t.test('what is no image is refused with what was found', async (t) => {
+t.test('a file that is not an image is rejected with the reason', async (t) => {
   const { directory, config } = setUp(t)
   files.write(`${directory}/text`, 'hello')
   await t.rejects(loadImages(platform, config, { path: `${directory}/text` }), /it is not a tar archive/)
@@ -152,7 +152,7 @@ t.test('what is no image is refused with what was found', async (t) => {
   )
 })
 
-t.test('an archive whose names lead out of it is refused', async (t) => {
+t.test('an archive with an escaping path is rejected', async (t) => {
   const { directory, config } = setUp(t)
   files.makeDirectory(`${directory}/evil`)
   files.write(

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { impliedBy } from './implied-directories.ts'
 
-t.test('an archive implies the directories above its files that it does not name', async (t) => {
+t.test('parent directories without an entry of their own are implied', async (t) => {
   t.same(impliedBy(['tmp/added', 'home/', './home/app/app.jar', '/etc/a/b/c', '']), [
     'etc',
     'etc/a',

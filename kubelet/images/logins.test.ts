@@ -7,7 +7,7 @@ const as = (username: string) => ({ username, password: 'x' })
 const who = (image: string, ...secrets: ReturnType<typeof secret>[]) =>
   loginsFor(parseReference(image), secrets).map(({ username }) => username)
 
-t.test('a login is found by its registry, in both spellings and both formats', async (t) => {
+t.test('credentials are matched by registry, in both encodings and both Secret formats', async (t) => {
   const docker = { 'https://index.docker.io/v1/': { auth: btoa('me:secret:word') } }
   t.same(loginsFor(parseReference('nginx'), [secret('.dockerconfigjson', { auths: docker })]), [
     { username: 'me', password: 'secret:word' },
@@ -16,7 +16,7 @@ t.test('a login is found by its registry, in both spellings and both formats', a
   t.same(who('quay.io/a', secret('.dockerconfigjson', { auths: docker })), [])
 })
 
-t.test('stars stand for parts of labels, ports and paths count, the longest place wins', async (t) => {
+t.test('wildcards, ports and paths are matched, and the longest key wins', async (t) => {
   const auths = {
     '*.corp': as('star'),
     'reg*.corp:5000': as('port'),
@@ -30,7 +30,7 @@ t.test('stars stand for parts of labels, ports and paths count, the longest plac
   t.same(who('a.reg.corp/a', login), [])
 })
 
-t.test('what is no login is passed over', async (t) => {
+t.test('malformed entries are skipped', async (t) => {
   t.same(
     who('nginx', { data: { '.dockerconfigjson': '%%%' } }, secret('.dockercfg', { 'docker.io': {} })),
     [],

@@ -1,9 +1,8 @@
 /**
- * Which logins of a pod's imagePullSecrets fit an image. Pure.
+ * Matches the credentials in a pod's imagePullSecrets to an image. Pure.
  *
- * A login is kept by a place: `ghcr.io`, `registry.corp:5000/team`, `https://index.docker.io/v1/`, `*.corp`.
- * A star stands for a part of one label; a port must be the same; a path must be the beginning of the
- * image's.
+ * Keys look like `ghcr.io`, `registry.corp:5000/team`, `https://index.docker.io/v1/` or `*.corp`. A wildcard
+ * matches within one DNS label, ports must be equal, and the key's path must be a prefix of the image's.
  * Source: kubelet `pkg/credentialprovider/keyring.go`, `config.go`.
  */
 import type { Secret } from '../../api/types.ts'
@@ -15,7 +14,7 @@ interface Login {
   readonly credentials: RegistryCredentials
 }
 
-/** All that fit, the one for the longest place first. What is no login file is passed over. */
+/** Returns all matches, longest key first. Malformed Secrets are skipped. */
 export function loginsFor(
   image: Pick<ImageReference, 'registry' | 'repository'>,
   secrets: readonly Pick<Secret, 'type' | 'data'>[],
@@ -27,7 +26,7 @@ export function loginsFor(
     .map(({ credentials }) => credentials)
 }
 
-/** `.dockerconfigjson` has its logins below `auths`, the older `.dockercfg` at the top. */
+/** `.dockerconfigjson` nests its entries under `auths`; the legacy `.dockercfg` does not. */
 function loginsIn({ data }: Pick<Secret, 'data'>): readonly Login[] {
   const current = data?.['.dockerconfigjson']
   const old = data?.['.dockercfg']

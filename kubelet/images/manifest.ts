@@ -1,5 +1,5 @@
 /**
- * OCI and Docker manifests, indexes and image configurations. Pure: bytes parsed once, trusted after.
+ * Parses and validates OCI and Docker manifests, indexes and image configs. Pure.
  * Source: OCI image-spec manifest.md, image-index.md, config.md; Docker image manifest v2 schema 2.
  */
 import type { ImageConfig } from './image-service.ts'
@@ -34,7 +34,7 @@ export const mediaTypes = {
   dockerManifest: 'application/vnd.docker.distribution.manifest.v2+json',
 } as const
 
-/** A manifest or configuration that is not what the specification says. */
+/** A malformed manifest or config. */
 export class ManifestError extends Error {
   readonly code = 'E_MANIFEST'
   constructor(message: string) {
@@ -84,7 +84,7 @@ export function parseConfigFile(bytes: Uint8Array): ConfigFile {
   }
 }
 
-/** The entry for a machine; an index of one entry without platform counts for all. */
+/** Selects the entry for an architecture. A single entry without a platform matches any. */
 export function pickPlatform(manifests: readonly Descriptor[], architecture: string): Descriptor | undefined {
   const fitting = manifests.find(
     (one) => one.platform?.os === 'linux' && one.platform.architecture === architecture,
@@ -122,7 +122,7 @@ function parseJson(bytes: Uint8Array, what: string): unknown {
 function record(value: unknown, where: string): Readonly<Record<string, unknown>> {
   if (typeof value !== 'object' || value === null || Array.isArray(value))
     throw new ManifestError(`${where} is not an object`)
-  return value as Readonly<Record<string, unknown>> // unsafe: every field is looked at by its type
+  return value as Readonly<Record<string, unknown>> // unsafe: each field's type is checked before use
 }
 
 function text(value: unknown): string {

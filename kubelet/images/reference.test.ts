@@ -2,7 +2,7 @@ import t from 'tap'
 import { ImageError } from './image-service.ts'
 import { formatReference, parseReference } from './reference.ts'
 
-t.test('short names are completed as everywhere', async (t) => {
+t.test('short names get the default registry and tag', async (t) => {
   const digest = `sha256:${'a'.repeat(64)}`
   const full: Readonly<Record<string, string>> = {
     nginx: 'docker.io/library/nginx:latest',
@@ -18,7 +18,7 @@ t.test('short names are completed as everywhere', async (t) => {
   for (const [short, long] of Object.entries(full)) t.equal(formatReference(parseReference(short)), long)
 })
 
-t.test('names that are none are refused', async (t) => {
+t.test('invalid names are rejected', async (t) => {
   for (const name of ['', 'Nginx', 'a//b', 'a:', 'a:b:c', 'a@sha256:1', '-a', 'a/../b', 'http://a']) {
     t.throws(() => parseReference(name), ImageError, name)
   }

@@ -1,11 +1,10 @@
 /**
- * The first images, `skedia.local/web:1` and `:2`: busybox' httpd on port 8080 that answers with its pod's
- * name and its version. Made on the machine from its own static busybox, so the first ten minutes need no
- * network. The two share their one layer.
+ * The sample images `skedia.local/web:1` and `:2`: BusyBox httpd on port 8080, serving the pod's name and the
+ * version. They are built from the host's static busybox, so the quick start works offline. Both share one
+ * layer.
  */
 import type { ImageDescription, RootfsEntry } from './image-build.ts'
 
-/** Names of the images that set-up makes. */
 export const webImageNames = ['skedia.local/web:1', 'skedia.local/web:2'] as const
 
 const applets = [
@@ -78,7 +77,7 @@ const applets = [
   'yes',
 ] as const
 
-/** As process 1 a shell that passes the end on: httpd alone would not hear SIGTERM there. */
+/** PID 1 is a shell that handles SIGTERM, which httpd would ignore as PID 1. */
 const program = `#!/bin/sh
 page() { echo "web version $VERSION on pod \${POD_NAME:-$HOSTNAME}"; }
 root=/www
@@ -89,13 +88,13 @@ trap 'echo "web version $VERSION ends"; kill $!; exit 0' TERM INT
 wait $!
 `
 
-/** For a read-only root: the page is made for each request. */
+/** With a read-only root, the page is generated per request. */
 const fallbackPage = `#!/bin/sh
 printf 'Content-Type: text/html\\r\\n\\r\\n'
 echo "web version $VERSION on pod \${POD_NAME:-$HOSTNAME}"
 `
 
-/** What the two images are made of. `busybox`: a static binary. */
+/** Describes the two images. `busybox` must be statically linked. */
 export function webImages(busybox: Uint8Array, architecture: string): readonly ImageDescription[] {
   const entries: readonly RootfsEntry[] = [
     ...['bin', 'dev', 'etc', 'proc', 'root', 'srv', 'srv/cgi-bin', 'sys', 'usr', 'var', 'www'].map(

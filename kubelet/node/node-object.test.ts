@@ -58,7 +58,7 @@ const conditions = (more: Partial<NodeObservation>) =>
     ]),
   )
 
-t.test("capacity is the machine's, allocatable less what is held back", async (t) => {
+t.test('allocatable is capacity minus reservations', async (t) => {
   const capacity = capacityOf(observation.config, observation.facts)
   t.match(capacity, { cpu: '2', memory: '4194304Ki', pods: '110' })
   t.equal(allocatableOf(observation.config, capacity).cpu, '1500m')
@@ -81,7 +81,7 @@ t.test('the node has its labels, addresses and pod range', async (t) => {
   })
 })
 
-t.test('all is well: Ready and no pressure', async (t) => {
+t.test('a healthy node is Ready and has no pressure', async (t) => {
   t.same(conditions({}), {
     MemoryPressure: 'False KubeletHasSufficientMemory',
     DiskPressure: 'False KubeletHasNoDiskPressure',
@@ -90,17 +90,20 @@ t.test('all is well: Ready and no pressure', async (t) => {
   })
 })
 
-t.test('what is missing makes the node unready, what runs low is pressure', async (t) => {
-  t.equal(conditions({ problem: 'no CNI' }).Ready, 'False KubeletNotReady')
-  t.match(conditions({ pressures: new Set(['Memory', 'Disk', 'PID'] as const) }), {
-    MemoryPressure: /^True/,
-    DiskPressure: /^True/,
-    PIDPressure: /^True/,
-    Ready: /^True/,
-  })
-})
+t.test(
+  'a missing dependency makes the node NotReady, and a low resource sets a pressure condition',
+  async (t) => {
+    t.equal(conditions({ problem: 'no CNI' }).Ready, 'False KubeletNotReady')
+    t.match(conditions({ pressures: new Set(['Memory', 'Disk', 'PID'] as const) }), {
+      MemoryPressure: /^True/,
+      DiskPressure: /^True/,
+      PIDPressure: /^True/,
+      Ready: /^True/,
+    })
+  },
+)
 
-t.test('a heartbeat alone is no change', async (t) => {
+t.test('a heartbeat does not count as a status change', async (t) => {
   const first = newNode(observation)
   const later = withNodeStatus(first, { ...observation, nowMs: observation.nowMs + 10_000 })
   t.ok(deepEqual(comparableStatus(first), comparableStatus(later)))
@@ -111,7 +114,7 @@ t.test('a heartbeat alone is no change', async (t) => {
   t.not(later.status?.conditions?.[3]?.lastHeartbeatTime, first.status?.conditions?.[3]?.lastHeartbeatTime)
 })
 
-t.test('what users add to the capacity may be asked for', async (t) => {
+t.test('extended resources patched into capacity become allocatable', async (t) => {
   const node = newNode(observation)
   const capacity = { ...node.status?.capacity, 'example.com/dongle': '4', cpu: '64' }
   const { status } = withNodeStatus({ ...node, status: { ...node.status, capacity } }, observation)

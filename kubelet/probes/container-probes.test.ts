@@ -8,7 +8,7 @@ import type { WorkerContext } from '../worker-context.ts'
 import { ContainerProbes } from './container-probes.ts'
 import { resolvePort } from './probe-target.ts'
 
-/** A container whose HTTP answers are what `status` says at the time. */
+/** A container that responds to HTTP probes with the current `state.status`. */
 function probed(more: Partial<Container>, wasReady = false) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
@@ -47,7 +47,7 @@ t.test('a container without probes is started and ready at once', async (t) => {
   t.same(probed({}).probes.findings(), { isStarted: true, isReady: true })
 })
 
-t.test('readiness comes with the first success and goes after the third failure', async (t) => {
+t.test('a container becomes ready after one success and unready after three failures', async (t) => {
   const { world, probes, state } = probed({ readinessProbe: { httpGet, periodSeconds: 1 } })
   t.equal(probes.findings().isReady, false)
   await world.run(100)
@@ -63,7 +63,7 @@ t.test('readiness comes with the first success and goes after the third failure'
   t.equal(state.changes, 3)
 })
 
-t.test('a failing liveness probe is found once, with its own grace', async (t) => {
+t.test('a liveness failure is reported once, with the grace period of the probe', async (t) => {
   const { world, probes, state } = probed({
     livenessProbe: { httpGet, periodSeconds: 1, failureThreshold: 2, terminationGracePeriodSeconds: 7 },
   })
@@ -74,7 +74,7 @@ t.test('a failing liveness probe is found once, with its own grace', async (t) =
   t.match(probes.findings().failure, { probe: 'liveness', graceSeconds: 7, message: /503/ })
   const { asked } = state
   await world.run(10_000)
-  t.equal(state.asked, asked, 'it asks no more')
+  t.equal(state.asked, asked, 'probing stops')
 })
 
 t.test('the other probes wait for the startup probe', async (t) => {
@@ -90,7 +90,7 @@ t.test('the other probes wait for the startup probe', async (t) => {
   t.same(probes.findings(), { isStarted: true, isReady: true })
 })
 
-t.test('an initial delay is waited for', async (t) => {
+t.test('initialDelaySeconds is honored', async (t) => {
   const { world, state } = probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } })
   await world.run(4900)
   t.equal(state.asked, 0)
@@ -98,15 +98,12 @@ t.test('an initial delay is waited for', async (t) => {
   t.equal(state.asked, 1)
 })
 
-t.test(
-  "a container that was ready before the kubelet's restart stays so until found otherwise",
-  async (t) => {
-    t.equal(
-      probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } }, true).probes.findings().isReady,
-      true,
-    )
-  },
-)
+t.test('an adopted container stays ready until its probe fails', async (t) => {
+  t.equal(
+    probed({ readinessProbe: { httpGet, initialDelaySeconds: 5 } }, true).probes.findings().isReady,
+    true,
+  )
+})
 
 t.test("ports are numbers or names of the container's ports", async (t) => {
   const container = containerOf('c', { ports: [{ name: 'http', containerPort: 8080 }] })

@@ -1,4 +1,4 @@
-/** Where a probe goes: ports by number or by name. Pure. */
+/** Resolves a probe's numeric or named port. Pure. */
 import type { Container } from '../../api/types.ts'
 
 /** @throws Error when no port of the container has that name */
@@ -8,7 +8,7 @@ export function resolvePort(port: number | string, container: Container): number
   const named = container.ports?.find((one) => one.name === port)
   if (named === undefined)
     throw new Error(
-      `couldn't find port "${port}" of container ${container.name}: name one of its ports, or a number`,
+      `couldn't find port "${port}" of container ${container.name}: use the name of one of its ports, or a number`,
     )
   return named.containerPort
 }

@@ -1,6 +1,4 @@
-/**
- * gRPC over Unix sockets, by tables: how a node talks with storage drivers, device plugins and a CRI runtime.
- */
+/** gRPC over Unix sockets, for CSI drivers, device plugins and CRI runtimes. */
 import { type GrpcChannel, grpcCodes, GrpcError, type GrpcHandler } from '../../platform/grpc.ts'
 import type { Listener, Network } from '../../platform/network.ts'
 import {
@@ -15,14 +13,14 @@ const connectTimeoutMs = 5000
 const callTimeoutMs = 120_000
 const messageBytesMax = 16 << 20
 /**
- * Go's servers drop a client that pings more often than every five minutes. A socket tells of a dead peer
- * anyway.
+ * grpc-go servers disconnect clients that ping more often than every five minutes. A Unix socket detects a
+ * dead peer without pings.
  */
 const keepAliveMs = 3_600_000
-/** `sun_path` of Linux without its closing zero. Node cuts a longer path off without a word. */
+/** The size of Linux's `sun_path` minus the terminator. Node silently truncates longer paths. */
 const socketPathBytesMax = 107
 
-/** A refusal, in the words of Go's gRPC, which people search for. */
+/** A gRPC error, formatted as grpc-go formats it. */
 export class RpcError extends Error {
   /** One of `grpcCodes`. */
   readonly code: number
@@ -35,7 +33,7 @@ export class RpcError extends Error {
   }
 }
 
-/** For `catch`: NOT_FOUND becomes undefined, and every other error is thrown on. */
+/** A `catch` handler that maps NOT_FOUND to undefined and rethrows other errors. */
 export function unlessNotFound(error: unknown): undefined {
   if (error instanceof RpcError && error.code === grpcCodes.notFound) return undefined
   throw error
@@ -44,7 +42,7 @@ export function unlessNotFound(error: unknown): undefined {
 export class RpcClient {
   readonly #channel: GrpcChannel
 
-  /** Connects when it is first called, and again after the connection was lost. */
+  /** Connects lazily, and reconnects after a lost connection. */
   constructor(network: Pick<Network, 'grpcChannel'>, socketPath: string) {
     const address = { host: socketPath, port: 0 }
     this.#channel = network.grpcChannel({ address, connectTimeoutMs, messageBytesMax, keepAliveMs })
@@ -70,7 +68,7 @@ export class RpcClient {
     }
   }
 
-  /** Calls a method that takes nothing and answers with a stream. Resolves with the reason of its end. */
+  /** Calls a server-streaming method with an empty request. Resolves with the final status message. */
   watch<Response extends MessageTable>(
     method: Method<MessageTable, Response>,
     onMessage: (message: MessageOf<Response>) => void,
@@ -91,13 +89,13 @@ export class RpcClient {
     })
   }
 
-  /** Calls and streams that are under way end as UNAVAILABLE. */
+  /** Calls in flight fail with UNAVAILABLE. */
   close(): void {
     this.#channel.close()
   }
 }
 
-/** Serves gRPC, and nothing else, at a Unix socket. @throws NetworkError; Error when the path is too long */
+/** Serves gRPC on a Unix socket. @throws NetworkError; Error if the path is too long */
 export async function listenRpc(
   network: Pick<Network, 'listenClients'>,
   path: string,

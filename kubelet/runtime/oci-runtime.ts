@@ -1,11 +1,11 @@
 /**
- * The runtime as the kubelet sees it: OCI's verbs over containers that outlive the kubelet. Bodies:
- * `runtime/oci` (runc or crun below a shim), `runtime/cri` (containerd or another daemon), `runtime/fake` (in
- * memory).
+ * The container runtime interface. Containers outlive the kubelet. Implemented by `runtime/oci` (runc or crun
+ * under a shim), `runtime/cri` (containerd or CRI-O) and `runtime/fake` (in memory).
  *
- * What is promised: `create` of an id that exists fails, so a container is never started twice; a
- * container that exits is announced to subscribers at once, and its exit code is known after any number
- * of kubelet restarts; `list` gives everything that exists, whoever made it.
+ * Guarantees:
+ * - `create` fails for an existing id, so a container is never started twice.
+ * - Subscribers are notified of an exit promptly, and the exit code survives kubelet restarts.
+ * - `list` includes containers created by earlier kubelets.
  *
  * Source: OCI runtime-spec "Runtime and Lifecycle"; CRI's container states.
  */
@@ -13,28 +13,28 @@ import type { Pod } from '../../api/types.ts'
 import type { EnvVariable } from '../environment.ts'
 import type { WantedStreams } from '../streaming/command-streams.ts'
 
-/** Ephemeral ones come to a pod that runs (`kubectl debug`) and run once. */
+/** Ephemeral containers are added to a running pod (`kubectl debug`) and never restart. */
 export type ContainerKind = 'init' | 'main' | 'ephemeral'
 
-/** Whose container it is. Kept beside the container, so that a restarted kubelet knows it again. */
+/** Kubernetes metadata that is stored with a container, so that a restarted kubelet can adopt it. */
 export interface ContainerOwner {
   readonly podUid: string
   readonly podNamespace: string
   readonly podName: string
   readonly containerName: string
   readonly kind: ContainerKind
-  /** 0 for the first, one more with every restart: the status' restartCount. */
+  /** Starts at 0 and increases with each restart. Reported as `restartCount`. */
   readonly attempt: number
-  /** The sandbox below which it was made: init containers run again in a new sandbox. */
+  /** The sandbox that the container was created in. Init containers run again in a new sandbox. */
   readonly sandboxId: string
-  /** Changes when the container's spec changes so that it must be restarted. */
+  /** A hash of the spec fields whose change requires a restart. */
   readonly specHash: string
-  /** The image as the pod names it, and the digest of its configuration. */
+  /** The image name from the pod spec. `imageId` is the digest of the image config. */
   readonly image: string
   readonly imageId: string
-  /** `registry/repository@sha256:…` where it came from a registry, as the status shows it. */
+  /** `registry/repository@sha256:…`, if the image was pulled. Reported as `imageID`. */
   readonly imageRef?: string
-  /** What it may use, in Kubernetes' words; changes with `update`. */
+  /** The requests and limits in effect. Changed by `update`. */
   readonly resources?: ResourceTexts
 }
 
@@ -45,7 +45,7 @@ export interface ResourceTexts {
 
 export interface ContainerMount {
   readonly destination: string
-  /** Host path; for tmpfs unused. */
+  /** The host path. Ignored for tmpfs. */
   readonly source: string
   readonly type: 'bind' | 'tmpfs'
   readonly isReadOnly: boolean
@@ -53,7 +53,7 @@ export interface ContainerMount {
   readonly propagation?: 'private' | 'rslave' | 'rshared'
 }
 
-/** Weight and limits of a control group, as the kernel counts them. Undefined: no limit. */
+/** A cgroup's weight and limits in kernel units. Undefined means unlimited. */
 export interface GroupResources {
   readonly cpuShares: number
   readonly cpuQuotaUs?: number
@@ -73,12 +73,12 @@ export interface HugePageLimit {
   readonly limit: number
 }
 
-/** A device of the machine in a container. */
+/** A host device that is exposed to a container. */
 export interface ContainerDevice {
   /** A device, a link to one, or a directory of them below /dev. */
   readonly hostPath: string
   readonly containerPath: string
-  /** Of `r`, `w` and `m` (mknod). */
+  /** Any combination of `r`, `w` and `m` (mknod). */
   readonly permissions: string
 }
 
@@ -90,14 +90,14 @@ export interface ContainerSecurity {
   readonly hasReadOnlyRoot: boolean
   /** True leaves /proc unmasked. */
   readonly isProcUnmasked: boolean
-  /** The runtime's list of system calls that are refused, a profile of the node by its name, or none. */
+  /** `file` names a Localhost profile. */
   readonly seccomp: 'runtime-default' | 'unconfined' | { readonly file: string }
-  /** `profile`: one that the node's AppArmor has loaded. Undefined: the runtime's, if it has one. */
+  /** `profile` must already be loaded on the node. Undefined selects the runtime's default, if any. */
   readonly appArmor: 'unconfined' | 'runtime-default' | { readonly profile: string } | undefined
   readonly sysctls: Readonly<Record<string, string>>
 }
 
-/** Everything that a runtime needs to make one container; nothing in it is Kubernetes' own. */
+/** The input for creating a container, with all Kubernetes references resolved. */
 export interface ContainerSpec {
   readonly id: string
   readonly owner: ContainerOwner
@@ -110,66 +110,64 @@ export interface ContainerSpec {
   readonly user: string
   readonly group?: number
   readonly supplementalGroups: readonly number[]
-  /** The groups that the image gives its user are left out. */
+  /** `supplementalGroupsPolicy: Strict`: ignore memberships in the image's /etc/group. */
   readonly hasStrictGroups: boolean
   readonly hostname: string
   readonly namespaces: SandboxNamespaces
-  /** Whose processes it sees beside its own: all of the pod, or those of one running container. */
+  /** The PID namespace to join: the pod's, or that of a running container. */
   readonly sharesPidsWith: 'pod' | { readonly containerId: string } | undefined
   readonly mounts: readonly ContainerMount[]
   readonly devices: readonly ContainerDevice[]
-  /** Names by the Container Device Interface, which the runtime looks up. */
+  /** Container Device Interface names, resolved by the runtime. */
   readonly cdiDevices: readonly string[]
   /** For the runtime and its hooks. */
   readonly annotations: Readonly<Record<string, string>>
   readonly hugePageLimits: readonly HugePageLimit[]
-  /** Directories of the image that get a place of their own, writable, with what the image has there. */
+  /** The image's VOLUME paths. Each gets a writable directory, initialized from the image. */
   readonly imageVolumes: readonly string[]
   readonly resources: ContainerResources
   readonly security: ContainerSecurity
-  /** Below the node's own: `kubepods/burstable/pod<uid>`. */
+  /** Relative to the node's cgroup: `kubepods/burstable/pod<uid>`. */
   readonly cgroupParent: string
   /** The container's standard input stays open for `attach`. */
   readonly hasStdin: boolean
-  /** It is closed when the first client has gone. */
+  /** Stdin is closed when the first attached client disconnects. */
   readonly isStdinOnce: boolean
-  /** A terminal instead of three streams. */
   readonly hasTty: boolean
-  /** As the pod or the image names it; default SIGTERM. */
+  /** From the pod spec or the image. Defaults to SIGTERM. */
   readonly stopSignal?: string | undefined
-  /** Where in the container it may leave a last word. */
   readonly terminationMessagePath: string
   readonly fallsBackToLogs: boolean
 }
 
-/** Namespaces shared by a pod's containers. Undefined network: the node's own. */
+/** Namespaces shared by a pod's containers. Without `networkPath`, they use the host network. */
 export interface SandboxNamespaces {
   readonly networkPath?: string
   readonly ipcPath?: string
-  /** Undefined: one of the container's own. */
+  /** If undefined, each container has its own PID namespace. */
   readonly pidPath?: string
   readonly usesHostIpc: boolean
   readonly usesHostPid: boolean
-  /** Which of the node's runtimes makes the pod's containers (RuntimeClass); empty: the usual one. */
+  /** The RuntimeClass handler. Empty selects the default runtime. */
   readonly runtimeHandler: string
 }
 
 export interface ContainerRecord extends ContainerOwner {
   readonly id: string
-  /** `containerd://…`, where the runtime has an id of its own for it. */
+  /** The id assigned by a CRI runtime: `containerd://…`. */
   readonly runtimeId?: string
   readonly state: 'created' | 'running' | 'exited'
   /** All times are wall clock milliseconds. */
   readonly createdAtMs: number
   readonly startedAtMs?: number
   readonly finishedAtMs?: number
-  /** 128 + signal for a killed process, as shells have it. */
+  /** 128 plus the signal number if the process was killed. */
   readonly exitCode?: number
   readonly wasOomKilled?: boolean
   readonly terminationMessage?: string
-  /** The exit code could not be known (machine restarted, shim killed). */
+  /** The exit code was lost because the machine rebooted or the shim was killed. */
   readonly isExitUnknown?: boolean
-  /** Its first process could not be started; `terminationMessage` says why. */
+  /** The container failed to start; `terminationMessage` has the cause. */
   readonly hasNotStarted?: boolean
   /** A simulated container that is scripted not to be ready, whatever its probes report. */
   readonly isUnready?: boolean
@@ -179,11 +177,11 @@ export const execOutputMax = 10 * 1024
 
 export interface ExecResult {
   readonly exitCode: number
-  /** Standard output and error together, cut at `execOutputMax`. */
+  /** Combined stdout and stderr, truncated to `execOutputMax`. */
   readonly output: string
 }
 
-/** A process inside a container with its three streams. */
+/** A streaming exec in a container. */
 export interface ExecSession {
   /** Undefined at the end of both output streams. One read at a time. */
   read(): Promise<{ readonly stream: 'stdout' | 'stderr'; readonly bytes: Uint8Array } | undefined>
@@ -191,11 +189,11 @@ export interface ExecSession {
   endInput(): void
   resize(size: { readonly width: number; readonly height: number }): void
   readonly exited: Promise<number>
-  /** Ends it by SIGKILL. */
+  /** Sends SIGKILL. */
   close(): void
 }
 
-/** A verb failed. `message` is what the runtime said, fit for an event. */
+/** A runtime operation failed. The message is suitable for an event. */
 export class RuntimeError extends Error {
   readonly code: string
   constructor(
@@ -210,7 +208,7 @@ export class RuntimeError extends Error {
 
 export interface ContainerStats {
   readonly memoryBytes: number
-  /** Without cached files that nobody has read for a while. */
+  /** Memory usage minus the inactive page cache. */
   readonly workingSetBytes: number
   readonly cpuNanoseconds: number
   readonly processes: number
@@ -246,9 +244,9 @@ export interface RuntimeInfo {
   readonly name: string
   /** As nodeInfo shows it: `runc://1.1.5`. */
   readonly version: string
-  /** Names that a RuntimeClass may give; '' is the usual one. Empty: the runtime does not tell. */
+  /** Supported RuntimeClass handlers; `''` is the default. Empty if the runtime does not report them. */
   readonly handlers: readonly string[]
-  /** False where containers are simulated: events and node conditions then say so. */
+  /** False if containers are simulated, which events and node conditions then mention. */
   readonly isReal: boolean
 }
 
@@ -257,29 +255,29 @@ interface ContainerRuntime {
   /** Receives the current pod before each sync. The fake runtime reads its script from the annotations. */
   observePod?(pod: Pod): void
   /**
-   * Makes the container's root file system and all that its first process will see. Gives what the node
-   * cannot do as it was asked, in sentences for events. @throws RuntimeError; nothing is left then
+   * Prepares the container without starting it. Returns warnings about settings that the node cannot honor.
+   * @throws RuntimeError, after cleaning up
    */
   create(spec: ContainerSpec): Promise<readonly string[]>
-  /** Runs its first process. @throws RuntimeError; the record then says that it has ended with 128 */
+  /** @throws RuntimeError; the container is then recorded as exited with code 128 */
   start(id: string): Promise<ContainerRecord>
-  /** Changes what a running container may use. @throws RuntimeError when the kernel refuses */
+  /** Resizes a running container. @throws RuntimeError if the kernel rejects the new limits */
   update(id: string, resources: ContainerResources, texts: ResourceTexts): Promise<void>
   state(id: string): Promise<ContainerRecord | undefined>
   /** All containers, or those of one pod. */
   list(podUid?: string): Promise<readonly ContainerRecord[]>
-  /** Sends a signal to the container's first process; false when it has ended. */
+  /** Signals the container's init process. Returns false if it has exited. */
   kill(id: string, signal: string): Promise<boolean>
-  /** Frees all that belongs to an ended container, its log too. Nothing happens when there is none. */
+  /** Deletes an exited container and its log. Idempotent. */
   remove(id: string): Promise<void>
-  /** Makes a control group above containers, below the node's own, and sets its weight and limits. */
+  /** Creates or updates a pod or QoS cgroup. `path` is relative to the node's cgroup. */
   setGroup(path: string, resources: GroupResources): Promise<void>
-  /** Ends the PID namespace that a pod's containers shared, and whatever lives in it. Idempotent. */
+  /** Destroys the pod's shared PID namespace, killing its processes. Idempotent. */
   closePidNamespace(podUid: string): Promise<void>
-  /** Frees what the pod's containers shared: its cgroup, its log directory. Idempotent. */
+  /** Deletes the pod's cgroup and log directory. Idempotent. */
   releasePod(podUid: string): Promise<void>
   /**
-   * Runs a command in a running container to its end; past its time or aborted, the command ends too.
+   * Runs a command in a container and waits for it. The command is killed on timeout or abort.
    * @throws RuntimeError
    */
   exec(
@@ -287,23 +285,21 @@ interface ContainerRuntime {
     command: readonly string[],
     limits: { readonly timeoutMs: number; readonly signal?: AbortSignal | undefined },
   ): Promise<ExecResult>
-  /** The log in CRI's format, from a byte position; empty at its present end. */
+  /** Reads the CRI-format log from a byte offset. Returns no bytes at the end of the file. */
   readLog(id: string, position: number, lengthMax: number): Uint8Array
-  /** Its present length; shrinks when the log is rotated. */
+  /** The log's current size, which shrinks on rotation. */
   logLength(id: string): number
-  /** Calls back after the log grew or the container ended. */
+  /** Calls `onChange` when the log grows or the container exits. */
   watchLog(id: string, onChange: () => void): { close(): void }
-  /** What the container has used, where known. */
+  /** The container's resource usage, if available. */
   usage(id: string): Promise<ContainerStats | undefined>
-  /** Where on the disk lies what it has written outside of volumes: its layer and its logs. */
+  /** The paths that count as the container's ephemeral storage: its writable layer and its logs. */
   writablePaths(id: string): readonly string[]
-  /** The size of its layer, where that is not among those paths because the runtime measures it. */
+  /** The size of the writable layer, for runtimes that measure it and omit it from `writablePaths`. */
   layerBytes?(id: string): Promise<number>
-  /**
-   * Hears of every container that changes by itself. `undefined`: something may have been missed, list again.
-   */
+  /** Reports container state changes by pod. `undefined` means that events may have been missed: relist. */
   subscribe(onChange: (podUid: string | undefined) => void): { close(): void }
-  /** Releases watches; containers go on. */
+  /** Stops watching. Containers keep running. */
   close(): Promise<void>
 }
 
@@ -316,7 +312,7 @@ export interface OciRuntime extends ContainerRuntime {
   ): Promise<ExecSession>
   /** Writes to the standard input of a container made with `hasStdin`. @throws RuntimeError */
   writeInput(id: string, bytes: Uint8Array): Promise<void>
-  /** Ends the standard input of such a container, once what was written has been read. */
+  /** Closes the container's stdin once buffered input has been delivered. */
   closeInput(id: string): Promise<void>
   /** Sets the size of the terminal of a container made with `hasTty`. */
   resize(id: string, size: { readonly width: number; readonly height: number }): Promise<void>
@@ -332,8 +328,8 @@ export type StreamRequest =
   | { readonly kind: 'attach'; readonly id: string; readonly streams: WantedStreams }
   | { readonly kind: 'port-forward'; readonly sandboxId: string; readonly ports: readonly number[] }
 
-/** A runtime with a streaming server of its own, to which the kubelet passes its clients. */
+/** A runtime with its own streaming server, to which the kubelet proxies exec, attach and port-forward. */
 export interface RemoteRuntime extends ContainerRuntime {
-  /** Where one client may connect for this request. */
+  /** Returns a single-use URL for the request. */
   streamUrl(request: StreamRequest): Promise<string>
 }

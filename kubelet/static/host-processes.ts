@@ -1,7 +1,6 @@
 /**
- * Processes that run on the machine outside of any container, shown as pods of kube-system with their logs:
- * the control plane of `skedia up`. Whoever runs them lists them in a JSON file. The kubelet never starts or
- * ends one.
+ * Publishes host processes, namely the control plane of `skedia up`, as mirror pods in kube-system and serves
+ * their logs. The supervisor lists them in a JSON file. The kubelet never starts or stops them.
  */
 import { setCondition } from '../../api/meta/conditions.ts'
 import { trusted } from '../../api/meta/json.ts'
@@ -18,9 +17,9 @@ export interface HostProcess {
   /** `kube-apiserver`; the pod is called `<component>-<name>`. */
   readonly component: string
   readonly tier: 'control-plane' | 'node'
-  /** The node that shows it. */
+  /** The node that publishes the mirror pod. */
   readonly nodeName: string
-  /** What stands for an image: program and version. */
+  /** The program and version, reported as the image. */
   readonly image: string
   readonly logFile: string
   readonly restarts: number
@@ -43,7 +42,7 @@ export class HostProcesses implements LogReader {
   }
 
   /**
-   * Reads the file, reports what has changed, and gives a pod for each process.
+   * Reads the file, reports status changes, and returns a pod for each process.
    * @throws FilesError, SyntaxError
    */
   async look(): Promise<readonly Pod[]> {
@@ -65,12 +64,12 @@ export class HostProcesses implements LogReader {
     return Array.from(this.#shown.values(), ({ pod }) => pod)
   }
 
-  /** The process that a pod shows. Its `logFile` is its id for the reading of logs. */
+  /** Finds the process behind a mirror pod. Its `logFile` is the id for `readLog`. */
   find(pod: { readonly namespace: string; readonly name: string }): HostProcess | undefined {
     return pod.namespace === namespace ? this.#shown.get(pod.name)?.entry : undefined
   }
 
-  /** All runs of a process write to one file, so following it goes on over restarts. */
+  /** A process keeps its log file across restarts, so following the log never ends. */
   async state(): Promise<{ readonly state: 'running' }> {
     return { state: 'running' }
   }
@@ -87,7 +86,7 @@ export class HostProcesses implements LogReader {
     return this.#context.platform.files.watch(logFile, onChange)
   }
 
-  /** A line without a time of its own, such as a part of a stack trace, counts as written now. */
+  /** A line without a timestamp, such as part of a stack trace, gets the current time. */
   recordOf(line: string): string {
     const time = /"time":"([^" ]+)"/.exec(line)?.[1] ?? formatTime(this.#context.platform.clock.wallMs())
     return `${time} stdout F ${line}`
@@ -95,7 +94,7 @@ export class HostProcesses implements LogReader {
 
   #podOf(entry: HostProcess): Pod {
     const { component, tier, image, nodeName } = entry
-    // The scheduler assumes some use for a container without requests, and would then avoid this node.
+    // Without explicit zero requests, the scheduler would assume defaults and avoid this node.
     const resources = { requests: { cpu: '0', memory: '0' } }
     const containers = [{ name: component, image, resources }]
     return localPodOf(

@@ -1,5 +1,5 @@
 /**
- * Pods that the node knows from its own files, and their mirrors in the API. Pure.
+ * Builds pods that are defined in local files, and their mirror pods. Pure.
  * Source: kubelet `config/common.go` (applyDefaults), `pod/mirror_client.go`.
  */
 import { mirrorAnnotation } from '../../api/core/pod-conditions.ts'
@@ -15,7 +15,7 @@ export interface PodOrigin {
   readonly path: string
 }
 
-/** The pod bound to this node. Its uid is a hash of all that it says, so a changed pod is another pod. */
+/** Binds the pod to this node. The uid is a hash of its content, so any change yields a new pod. */
 export function localPodOf(
   crypto: Pick<Crypto, 'digest'>,
   { metadata, spec }: { readonly metadata: Pod['metadata']; readonly spec: PodSpec },
@@ -39,7 +39,8 @@ export function localPodOf(
 }
 
 /**
- * The file of a static pod. A pod of the API has a resourceVersion, and no annotation makes it a static one.
+ * The manifest path of a static pod. A pod from the apiserver has a resourceVersion, so annotations cannot
+ * make it pass as static.
  */
 export function manifestPathOf({ metadata }: Pod): string | undefined {
   return metadata.resourceVersion === undefined ? metadata.annotations?.[fileAnnotation] : undefined
@@ -49,7 +50,7 @@ export function isStaticPod(pod: Pod): boolean {
   return manifestPathOf(pod) !== undefined
 }
 
-/** The object that shows a local pod in the API. It goes when its node does. */
+/** Builds the mirror pod, which is owned by the Node. */
 export function mirrorOf(pod: Pod, node: Node): Pod {
   const { uid = '', annotations, ...metadata } = pod.metadata
   const owner = {

@@ -1,4 +1,4 @@
-/** A static pod from the text of its file, with the API's defaults and validation. Pure. */
+/** Parses a static pod manifest, applying the API's defaults and validation. Pure. */
 import { pods } from '../../api/core/pod.ts'
 import { decode, yamlMediaType } from '../../api/meta/codec.ts'
 import { invalidValue, required } from '../../api/meta/field-error.ts'
@@ -9,7 +9,9 @@ import type { Pod } from '../../api/types.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import { localPodOf, type PodOrigin } from './local-pod.ts'
 
-/** YAML or JSON. The pod's name gets the node's as a suffix. @throws ApiError that names the field */
+/**
+ * Accepts YAML or JSON, and appends the node's name to the pod's. @throws ApiError naming the invalid field
+ */
 export function parseManifest(
   crypto: Pick<Crypto, 'digest'>,
   text: string,

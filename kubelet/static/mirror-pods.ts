@@ -1,6 +1,6 @@
 /**
- * Keeps one mirror pod in the API for each pod that the node knows from its files, with that pod's status. A
- * mirror only shows: one that somebody deletes is made again, and its pod is not touched.
+ * Maintains a mirror pod, with its status, for each local pod. A deleted mirror is recreated, and the local
+ * pod is not affected.
  */
 import { pods } from '../../api/core/pod.ts'
 import { isMirrorPod, mirrorAnnotation } from '../../api/core/pod-conditions.ts'
@@ -11,13 +11,13 @@ import type { StatusManager } from '../status-manager.ts'
 import type { KubeletPlatform } from '../platform.ts'
 import { mirrorOf } from './local-pod.ts'
 
-/** After a write that failed, the same pod is left alone for this long. */
+/** The per-pod retry delay after a failed write. */
 const retryMs = 10_000
 
 interface MirrorPodsOptions {
   readonly platform: Pick<KubeletPlatform, 'clock' | 'log'>
   readonly client: ApiClient
-  /** The API's pods of this node. */
+  /** The pods that are bound to this node. */
   readonly informer: Informer<Pod>
   readonly status: StatusManager
 }
@@ -26,7 +26,7 @@ export class MirrorPods {
   readonly #options: MirrorPodsOptions
   /** By the local pod's uid. */
   readonly #statuses = new Map<string, PodStatus>()
-  /** By the uid of the pod whose mirror could not be made, or of the mirror that could not be deleted. */
+  /** Keyed by the local pod's uid after a failed create, or by the mirror's after a failed delete. */
   readonly #retryAtMs = new Map<string, number>()
   #local: ReadonlyMap<string, Pod> = new Map()
 
@@ -34,14 +34,14 @@ export class MirrorPods {
     this.#options = options
   }
 
-  /** These are all local pods. */
+  /** Replaces the set of local pods. */
   set(local: readonly Pod[]): void {
     const next = new Map(local.map((pod) => [pod.metadata.uid ?? '', pod]))
     for (const uid of this.#local.keys()) if (!next.has(uid)) this.#statuses.delete(uid)
     this.#local = next
   }
 
-  /** A local pod has this status now. */
+  /** Records a local pod's status. */
   report({ metadata }: Pod, status: PodStatus): void {
     this.#statuses.set(metadata.uid ?? '', status)
     const mirror = this.#options.informer.get(metadata.namespace, metadata.name ?? '')
@@ -54,9 +54,7 @@ export class MirrorPods {
     if (status !== undefined) this.#options.status.set(mirror, status, false)
   }
 
-  /**
-   * Deletes the mirrors that show no local pod and creates those that are missing. Needs a synced informer.
-   */
+  /** Deletes orphaned mirror pods and creates missing ones. Requires a synced informer. */
   async sync(node: Node, signal: AbortSignal): Promise<void> {
     const { client, informer, platform } = this.#options
     for (const [uid, atMs] of this.#retryAtMs)
@@ -87,7 +85,7 @@ export class MirrorPods {
     } catch (error) {
       if (signal.aborted) throw error
       this.#retryAtMs.set(uid, clock.monotonicMs() + retryMs)
-      log.warn('a mirror pod could not be written; it is tried again', {
+      log.warn('failed to sync a mirror pod; retrying', {
         pod: keyOf(pod),
         error: messageOf(error),
       })

@@ -26,7 +26,7 @@ async function nodeWithManifest({ isApiDown = false } = {}): Promise<SimulatedNo
   return node
 }
 
-t.test('a static pod runs without an apiserver, and gets its mirror when one answers', async (t) => {
+t.test('a static pod runs without an apiserver, and gets its mirror once one is reachable', async (t) => {
   const node = await nodeWithManifest({ isApiDown: true })
   t.same(await node.running(), ['web-n1/a/0'])
   node.api.isDown = false
@@ -40,7 +40,7 @@ t.test('a static pod runs without an apiserver, and gets its mirror when one ans
   t.same(await node.running(), ['web-n1/a/0'])
 })
 
-t.test('a deleted mirror comes back, and its pod is not touched', async (t) => {
+t.test('a deleted mirror is recreated without affecting the static pod', async (t) => {
   const node = await nodeWithManifest()
   const [before, records] = [await node.pod('web-n1'), await node.host.runtime.list()]
   await node.api.resource(pods, 'default').delete('web-n1')
@@ -62,7 +62,7 @@ t.test('a changed file replaces the pod, host port included; a removed file ends
   t.same([await node.host.runtime.list(), await node.pod('web-n1')], [[], undefined])
 })
 
-t.test('a broken file, a second file of the same pod and a new kubelet change nothing', async (t) => {
+t.test('an invalid file, a duplicate manifest and a kubelet restart do not affect the pod', async (t) => {
   const node = await nodeWithManifest()
   const records = await node.host.runtime.list()
   node.files.write(path, 'spec: [')
@@ -73,7 +73,7 @@ t.test('a broken file, a second file of the same pod and a new kubelet change no
   t.same(await node.host.runtime.list(), records)
 })
 
-t.test('a kubelet without the folder ends the static pods of the one before', async (t) => {
+t.test('restarting without a manifest path terminates the static pods', async (t) => {
   const node = await nodeWithManifest()
   await node.stop()
   await node.start()
@@ -81,7 +81,7 @@ t.test('a kubelet without the folder ends the static pods of the one before', as
   t.same([await node.running(), await node.pod('web-n1')], [[], undefined])
 })
 
-t.test('what the API would refuse is refused', async (t) => {
+t.test('manifests are validated like API objects', async (t) => {
   const parse = (text: string) => () => parseManifest(createNodeCrypto(), text, { nodeName: 'n1', path })
   t.throws(parse(manifest('Not_A_Name')), /spec.containers\[0\].name/)
   t.throws(parse(manifest('a').replace('name: web', 'name: ../web')), /metadata.name/)
@@ -89,7 +89,7 @@ t.test('what the API would refuse is refused', async (t) => {
   t.throws(parse(manifest('a').replace('Pod', 'Service')), /Service/)
 })
 
-t.test("the node's host processes are shown with their state, and never run", async (t) => {
+t.test('host processes are mirrored with their state, and never started as containers', async (t) => {
   const node = new SimulatedNode()
   const entry: HostProcess = {
     name: 'm1',

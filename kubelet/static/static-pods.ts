@@ -1,8 +1,8 @@
 /**
- * Runs the pods whose manifests lie in a folder, whether an apiserver answers or not.
+ * Runs the pods in a manifest directory, independently of the apiserver.
  *
- * A changed file ends its pod, and the new pod starts when nothing of the old one is left: both may want the
- * same host port. A file that has become unreadable or invalid keeps the pod that it described last.
+ * When a file changes, the old pod is fully cleaned up before the new one starts, because both may use the
+ * same host port. A file that becomes unreadable or invalid keeps its last valid pod.
  * Source: kubelet `config/file.go`.
  */
 import type { Pod } from '../../api/types.ts'
@@ -29,10 +29,10 @@ export class StaticPods {
   readonly #path: string
   /** By path. */
   #manifests = new Map<string, Manifest>()
-  /** What the manager has been given, by namespace and name; a pod stays here until nothing of it is left. */
+  /** The pods passed to the manager, by namespace and name. An entry remains until its pod is cleaned up. */
   readonly #given = new Map<string, { readonly pod: Pod; readonly isEnding: boolean }>()
 
-  /** `path`: a folder or one file. The manager has taken up the pods of an earlier kubelet already. */
+  /** `path` is a directory or a file. The manager must already have adopted existing pods. */
   constructor(context: WorkerContext, manager: PodManager, path: string) {
     this.#context = context
     this.#manager = manager
@@ -46,7 +46,7 @@ export class StaticPods {
   }
 
   /**
-   * Reads the folder, starts and ends pods accordingly, and gives those that the node has now.
+   * Reconciles the static pods with the manifests, and returns the current ones.
    * @throws FilesError
    */
   async look(): Promise<readonly Pod[]> {
@@ -65,7 +65,7 @@ export class StaticPods {
     return Array.from(this.#given.values(), ({ pod }) => pod)
   }
 
-  /** The pods by namespace and name. Of two files with the same pod, the first in the alphabet counts. */
+  /** Returns the pods by namespace and name. Of duplicates, the alphabetically first file wins. */
   async #read(): Promise<ReadonlyMap<string, Pod>> {
     const manifests = new Map<string, Manifest>()
     const wanted = new Map<string, Pod>()
@@ -73,7 +73,7 @@ export class StaticPods {
       let manifest = await this.#readFile(path)
       const { pod } = manifest
       if (pod !== undefined && wanted.has(keyOf(pod)))
-        manifest = this.#complain(path, manifest, `an earlier file describes pod ${keyOf(pod)} already`)
+        manifest = this.#complain(path, manifest, `pod ${keyOf(pod)} is already defined in another file`)
       else if (pod !== undefined) wanted.set(keyOf(pod), pod)
       manifests.set(path, manifest)
     }
@@ -105,7 +105,7 @@ export class StaticPods {
       // Most nodes have no manifest, and need neither the YAML parser nor the API's schema.
       const { parseManifest } = await import('./manifest.ts')
       const { pod, warnings } = parseManifest(crypto, text, { path, nodeName: this.#context.config.nodeName })
-      for (const warning of warnings) log.warn('a part of a pod manifest is ignored', { path, warning })
+      for (const warning of warnings) log.warn('ignoring part of a static pod manifest', { path, warning })
       return { text, pod }
     } catch (error) {
       return this.#complain(path, manifest, messageOf(error))
@@ -114,7 +114,7 @@ export class StaticPods {
 
   #complain(path: string, manifest: Manifest, problem: string): Manifest {
     if (problem !== manifest.problem)
-      this.#context.platform.log.error('a pod manifest is not used until it is mended', { path, problem })
+      this.#context.platform.log.error('ignoring an invalid static pod manifest', { path, problem })
     return { ...manifest, problem }
   }
 }

@@ -1,4 +1,4 @@
-/** Bytes as base64 and back, in pieces that no call's argument limit meets. */
+/** Base64 encoding and decoding, chunked to stay within the engine's argument limit. */
 const pieceBytes = 24 * 1024
 
 export function toBase64(bytes: Uint8Array): string {

@@ -1,13 +1,12 @@
 /**
- * What exec and attach need of a client's connection, whichever protocol carries it: outputs, a status at the
- * end, and what the client sends. `web-socket-streams` and `spdy-streams` are its two bodies.
+ * The protocol-independent client connection of exec and attach: input, output and a final status.
+ * Implemented by `web-socket-streams.ts` and `spdy-streams.ts`.
  *
  * Source: Kubernetes' "remotecommand" subprotocols v1 to v5 (KEP-4006).
  */
 
 export type OutputName = 'stdout' | 'stderr'
 
-/** What a client sends. */
 export type CommandInput =
   | { readonly kind: 'stdin'; readonly bytes: Uint8Array }
   | { readonly kind: 'stdin-end' }
@@ -15,15 +14,15 @@ export type CommandInput =
 
 export interface CommandStreams {
   send(name: OutputName, bytes: Uint8Array): Promise<void>
-  /** Tells how it ended. Once, after all output. */
+  /** Sends the final status. Call it once, after all output. */
   finish(ending: CommandEnding): Promise<void>
-  /** Undefined when the client is gone. One read at a time. */
+  /** Returns undefined when the client disconnects. Only one read may be pending. */
   read(): Promise<CommandInput | undefined>
   /** Ends the connection. Idempotent. */
   close(): Promise<void>
 }
 
-/** Which streams a client asked for, by the query of its request. */
+/** The streams that the request's query enables. */
 export interface WantedStreams {
   readonly stdin: boolean
   readonly stdout: boolean
@@ -35,13 +34,13 @@ export type CommandEnding =
   | { readonly kind: 'exited'; readonly code: number }
   | { readonly kind: 'failed'; readonly message: string }
 
-/** A flag of a query as the API server's conversion reads it: there, and neither "false" nor "0". */
+/** Parses a boolean query parameter as the apiserver does: true if present and neither "false" nor "0". */
 export function isAsked(query: URLSearchParams, name: string): boolean {
   const value = query.get(name)
   return value !== null && value.toLowerCase() !== 'false' && value !== '0'
 }
 
-/** What the query asks for; a terminal has no separate stderr. */
+/** With a TTY there is no separate stderr. */
 export function wantedStreams(query: URLSearchParams): WantedStreams {
   const tty = isAsked(query, 'tty')
   return {
@@ -52,14 +51,12 @@ export function wantedStreams(query: URLSearchParams): WantedStreams {
   }
 }
 
-/**
- * The ending as protocols from v4 on tell it: a Status; a non-zero exit is a failure that carries its code.
- */
+/** Encodes the result as a Status, for v4 and later. A non-zero exit is a failure that includes the code. */
 export function endingAsStatus(ending: CommandEnding): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(statusOf(ending)))
 }
 
-/** The ending as older protocols tell it: words after a failure, nothing after a success. */
+/** Encodes the result for v1 to v3: a message on failure, and nothing on success. */
 export function endingAsText(ending: CommandEnding): Uint8Array {
   if (ending.kind === 'failed') return new TextEncoder().encode(ending.message)
   if (ending.code === 0) return new Uint8Array()

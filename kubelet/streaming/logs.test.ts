@@ -8,12 +8,12 @@ const record = (text: string, tag = 'F', second = 0) =>
   `2026-01-01T00:00:0${second}.000000000Z stdout ${tag} ${text}`
 const shown = { hasTimestamps: false, sinceMs: undefined, isStart: true }
 
-t.test('only whole records are taken', async (t) => {
+t.test('only complete records are consumed', async (t) => {
   t.same(splitRecords(bytes('a\nb\nc')), { records: ['a', 'b'], lengthBytes: 4 })
   t.same(splitRecords(bytes('abc')), { records: [], lengthBytes: 0 })
 })
 
-t.test('a part of a line gets no end, and one time for the whole line', async (t) => {
+t.test('partial records are joined into one line with one timestamp', async (t) => {
   t.equal(formatRecord(record('hello world'), shown), 'hello world\n')
   t.equal(formatRecord(record('hel', 'P'), shown), 'hel')
   t.equal(formatRecord(record(''), shown), '\n')
@@ -21,7 +21,7 @@ t.test('a part of a line gets no end, and one time for the whole line', async (t
   t.equal(formatRecord(record('x'), { ...shown, hasTimestamps: true, isStart: false }), 'x\n')
 })
 
-t.test('what is older than asked for is left out', async (t) => {
+t.test('records before sinceTime are omitted', async (t) => {
   const sinceMs = Date.parse('2026-01-01T00:00:03Z')
   t.equal(formatRecord(record('x', 'F', 2), { ...shown, sinceMs }), undefined)
   t.equal(formatRecord(record('x', 'F', 3), { ...shown, sinceMs }), 'x\n')
@@ -36,7 +36,7 @@ t.test('the tail begins at the right line', async (t) => {
   t.equal(tailPosition(read, 99), 0)
 })
 
-/** A container in memory that says `one` and ends after 5 s. */
+/** A simulated container that prints `one` and exits after 5 s. */
 async function containerSaying(t: SimWorld) {
   const { platform } = t.startProcess({ name: 'n1', machine: t.machine('n1') })
   const runtime = new FakeRuntime({ clock: platform.clock, createMs: 0, terminateMs: 0 })
@@ -112,14 +112,14 @@ async function all(source: LogSource): Promise<string> {
   return text
 }
 
-t.test('without following it ends at the present end, and a limit cuts it', async (t) => {
+t.test('without follow the stream stops at the end of the file, or at limitBytes', async (t) => {
   const runtime = await containerSaying(new SimWorld(1n))
   t.match(await all(new LogSource(runtime, 'c', plain)), /\none\n$/)
   t.equal(await all(new LogSource(runtime, 'c', { ...plain, tailLines: 1 })), 'one\n')
   t.equal(await all(new LogSource(runtime, 'c', { ...plain, tailLines: 1, limitBytes: 2 })), 'on')
 })
 
-t.test('followed it ends when the container has ended', async (t) => {
+t.test('with follow the stream ends when the container exits', async (t) => {
   const world = new SimWorld(1n)
   const runtime = await containerSaying(world)
   let text: string | undefined

@@ -1,17 +1,17 @@
 /**
- * Container logs from CRI's format to what `kubectl logs` shows.
+ * Converts CRI-format logs to the output of `kubectl logs`.
  *
- * A record is `<RFC 3339 time> <stdout|stderr> <F|P> <text>`; P is a part of a line, the rest follows.
+ * A record is `<RFC 3339 time> <stdout|stderr> <F|P> <text>`, where P marks a partial line.
  * Source: CRI log format (KEP cri-log-format); kubelet `kuberuntime/logs`.
  */
 import { parseTime } from '../../platform/clock.ts'
 import type { ByteSource } from '../../platform/network.ts'
 import type { ContainerRecord, OciRuntime } from '../runtime/oci-runtime.ts'
 
-/** Who has logs: a runtime, or the list of host processes. */
+/** A source of logs: a runtime or `HostProcesses`. */
 export interface LogReader extends Pick<OciRuntime, 'readLog' | 'logLength' | 'watchLog'> {
   state(id: string): Promise<Pick<ContainerRecord, 'state'> | undefined>
-  /** Turns a line into a record, where the file has another format. */
+  /** Converts a line of a file that is not in the CRI format. */
   recordOf?(line: string): string
 }
 
@@ -26,7 +26,7 @@ export interface LogOptions {
 
 const readBytesMax = 256 * 1024
 
-/** Splits bytes into whole records; gives how many bytes they took. */
+/** Returns the complete records and the number of bytes that they occupy. */
 export function splitRecords(bytes: Uint8Array): {
   readonly records: readonly string[]
   readonly lengthBytes: number
@@ -37,7 +37,7 @@ export function splitRecords(bytes: Uint8Array): {
   return { records: text.split('\n'), lengthBytes: end + 1 }
 }
 
-/** What one record becomes; undefined when it is left out. `isStart`: the record begins a line. */
+/** Returns undefined if the record is filtered out. `isStart` is true if it begins a line. */
 export function formatRecord(
   record: string,
   options: { hasTimestamps: boolean; sinceMs: number | undefined; isStart: boolean },
@@ -67,7 +67,7 @@ export function tailPosition(read: (position: number, length: number) => Uint8Ar
   return starts.length <= lines ? 0 : (starts[0] ?? 0)
 }
 
-/** The log of a container as a stream; followed, it ends when the container has ended. */
+/** Streams a container's log. With follow, the stream ends when the container exits. */
 export class LogSource implements ByteSource {
   readonly #runtime: LogReader
   readonly #id: string
@@ -80,7 +80,7 @@ export class LogSource implements ByteSource {
   #wake: (() => void) | undefined
   #hasChanged = false
 
-  /** Finds the place to begin; watches when followed. */
+  /** Finds the start offset and, with follow, starts watching the file. */
   constructor(runtime: LogReader, id: string, options: LogOptions) {
     this.#runtime = runtime
     this.#id = id
@@ -96,7 +96,7 @@ export class LogSource implements ByteSource {
   async read(): Promise<Uint8Array | undefined> {
     while (!this.#isCancelled && this.#leftBytes > 0) {
       this.#hasChanged = false
-      // Asked before reading: what was written before the end is then read for sure.
+      // Check the state before reading, so that no output from just before the exit is missed.
       const record = await this.#runtime.state(this.#id)
       const isOver = record === undefined || record.state === 'exited'
       const { chunk, hasRead } = this.#take()
@@ -123,7 +123,7 @@ export class LogSource implements ByteSource {
     wake?.()
   }
 
-  /** The log was rotated: the old file's watch says nothing about the new one. */
+  /** After a rotation, the new file needs a new watch. */
   #startOver(): void {
     this.#position = 0
     if (this.#watch === undefined) return

@@ -1,7 +1,6 @@
 /**
- * exec, attach and port-forward with a runtime that serves them itself: the client's upgrade goes on to it,
- * and the two connections are joined byte for byte. A protocol that the runtime lacks is refused, and kubectl
- * then tries SPDY.
+ * Proxies exec, attach and port-forward to a CRI runtime's streaming server, by forwarding the upgrade
+ * request and splicing the connections. If the runtime rejects the protocol, kubectl falls back to SPDY.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { joinConnections } from '../../platform/join-connections.ts'
@@ -21,7 +20,7 @@ export async function relayStream(
   const client = network.httpClient({ connectTimeoutMs })
   try {
     const response = await client.upgrade({ method, url: await runtime.streamUrl(stream), headers, signal })
-    if (!('connection' in response)) throw new Error(`it answered the upgrade with status ${response.status}`)
+    if (!('connection' in response)) throw new Error(`the upgrade failed with status ${response.status}`)
     return {
       status: 101,
       headers: response.headers,

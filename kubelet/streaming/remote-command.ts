@@ -1,10 +1,10 @@
-/** exec and attach: a process's streams joined to a client's, whichever protocol carries them. */
+/** Connects a process's streams to a client for exec and attach, independently of the protocol. */
 import { messageOf } from '../../platform/assert.ts'
 import type { ExecSession, OciRuntime } from '../runtime/oci-runtime.ts'
 import type { CommandStreams } from './command-streams.ts'
 import type { LogSource } from './logs.ts'
 
-/** Runs a command for a client until either ends. */
+/** Serves an exec until the command exits or the client disconnects. */
 export async function serveExec(streams: CommandStreams, session: ExecSession): Promise<void> {
   const input = pumpInput(streams, {
     write: (bytes) => session.write(bytes),
@@ -24,7 +24,7 @@ export async function serveExec(streams: CommandStreams, session: ExecSession): 
   await input
 }
 
-/** Joins a client to a running container: its log from now on, and its standard input. */
+/** Attaches a client to a running container's new output and its stdin. */
 export async function serveAttach(
   streams: CommandStreams,
   options: { runtime: OciRuntime; id: string; log: LogSource; hasStdin: boolean; isStdinOnce: boolean },
@@ -35,7 +35,7 @@ export async function serveAttach(
       if (hasStdin) await runtime.writeInput(id, bytes)
     },
     end: async () => {
-      // An input that stays open for the next client will not end the container, so this client is let go.
+      // Without stdinOnce, stdin stays open for the next client, so this one is detached instead.
       if (isStdinOnce) await runtime.closeInput(id)
       else log.cancel()
     },
@@ -45,7 +45,7 @@ export async function serveAttach(
   try {
     for (let chunk = await log.read(); chunk !== undefined; chunk = await log.read())
       await streams.send('stdout', chunk)
-    // How the container ended is told by its pod's status, not here.
+    // Attach does not report the container's exit code; the pod's status does.
     await streams.finish({ kind: 'exited', code: 0 })
   } catch (error) {
     log.cancel()
@@ -62,7 +62,7 @@ interface InputSink {
   gone(): void
 }
 
-/** Passes on what the client sends, until it is gone. Never rejects. */
+/** Forwards the client's input until it disconnects. Never rejects. */
 async function pumpInput(streams: CommandStreams, sink: InputSink): Promise<void> {
   try {
     for (let input = await streams.read(); input !== undefined; input = await streams.read()) {
@@ -71,7 +71,7 @@ async function pumpInput(streams: CommandStreams, sink: InputSink): Promise<void
       else await sink.resize(input)
     }
   } catch {
-    // A cut connection is an end like any other.
+    // A connection error is treated as a disconnect.
   }
   sink.gone()
 }

@@ -1,7 +1,6 @@
 /**
- * exec and attach over SPDY/3.1, as kubectl before 1.30 and client-go's SPDY executor speak them: one SPDY
- * stream each for error, stdin, stdout, stderr and resize, opened by the client, named by the header
- * `streamType`.
+ * exec and attach over SPDY/3.1, as used by kubectl before 1.30 and by client-go's SPDY executor. The client
+ * opens one stream each for error, stdin, stdout, stderr and resize, identified by the `streamType` header.
  * Source: kubelet `remotecommand/httpstream.go`.
  */
 import type { Clock } from '../../platform/clock.ts'
@@ -19,7 +18,7 @@ import {
 import type { SpdyEvent, SpdySession } from './spdy-session.ts'
 
 const plainProtocol = 'channel.k8s.io'
-/** Best first; the plain one is the first of all, and a client that names none speaks it. */
+/** In order of preference. The unversioned protocol is v1, the default if the client offers none. */
 export const spdyCommandProtocols = [
   'v4.channel.k8s.io',
   'v3.channel.k8s.io',
@@ -27,14 +26,14 @@ export const spdyCommandProtocols = [
   plainProtocol,
 ] as const
 
-/** Upstream's patience with a client that has not opened all streams. */
+/** Upstream's stream creation timeout. */
 const openingTimeoutMs = 30_000
 
 export class SpdyStreams implements CommandStreams {
   readonly #session: SpdySession
   readonly #hasStatus: boolean
   readonly #ids = new Map<string, number>()
-  /** What came for streams that were open while others were not. */
+  /** Events that arrived before all streams were open. */
   readonly #early: SpdyEvent[] = []
 
   private constructor(session: SpdySession, protocol: string) {
@@ -97,7 +96,7 @@ export class SpdyStreams implements CommandStreams {
       while (!names.every((name) => this.#ids.has(name))) {
         const event = await this.#session.read()
         signal.throwIfAborted()
-        if (event === undefined) throw new Error('the client went before all streams were open')
+        if (event === undefined) throw new Error('the client disconnected before all streams were open')
         if (event.kind === 'opened') this.#ids.set(event.headers.get('streamtype') ?? '', event.streamId)
         else this.#early.push(event)
       }

@@ -15,7 +15,7 @@ function adler32(bytes: Uint8Array): number {
   return ((b << 16) | a) >>> 0
 }
 
-t.test("the dictionary is the draft's, by its checksum", async (t) => {
+t.test('the dictionary has the checksum from the SPDY draft', async (t) => {
   t.equal(adler32(headerDictionary()).toString(16), 'e3c6a7c2')
 })
 
@@ -30,7 +30,7 @@ t.test('a header block may refer to the dictionary and to earlier blocks', async
   t.throws(() => inflater.decode(deflateRawSync(new Uint8Array(1_000_000))), /larger than/)
 })
 
-t.test('a stream with headers is read, also in pieces', async (t) => {
+t.test('SYN_STREAM is parsed even if it arrives in pieces', async (t) => {
   const bytes = synStream(5, { streamtype: 'data', port: '8080' })
   const parser = new SpdyParser()
   t.same(parser.push(bytes.subarray(0, 11)), [])
@@ -42,14 +42,14 @@ t.test('a stream with headers is read, also in pieces', async (t) => {
   ])
 })
 
-t.test('replies are a header block that zlib reads, the first with its head', async (t) => {
+t.test('replies are valid zlib data, and only the first has the zlib header', async (t) => {
   const writer = new SpdyWriter()
   const first = writer.reply(1)
   t.same([...inflateSync(first.subarray(12), { ...flush, dictionary: headerDictionary() })], [0, 0, 0, 0])
   t.equal(writer.reply(3).length, first.length - 6)
 })
 
-t.test('data is written as it is read', async (t) => {
+t.test('a data frame round-trips', async (t) => {
   const payload = new TextEncoder().encode('hello')
   t.same(new SpdyParser().push(new SpdyWriter().data(7, payload, true)), [
     { kind: 'data', streamId: 7, isFinal: true, payload },

@@ -1,7 +1,7 @@
 /**
- * SPDY/3.1 as far as `kubectl port-forward` speaks it: streams with headers, data and half-closes. No flow
- * control (spdystream, on the other side, has none either), no priorities, no push.
- * Source: SPDY protocol draft 3.1; zlib (RFC 1950) with the draft's dictionary for header blocks.
+ * The subset of SPDY/3.1 that kubectl uses: streams with headers, data and half-close. There is no flow
+ * control (the client's spdystream has none either), no priorities and no server push.
+ * Source: SPDY protocol draft 3.1; header blocks use zlib (RFC 1950) with the draft's dictionary.
  */
 import { Inflater } from '../../platform/inflate.ts'
 
@@ -81,7 +81,7 @@ const rest =
   'chunked,text/html,image/png,image/jpg,image/gif,application/xml,application/xhtml+xml,text/plain,' +
   'text/javascript,publicprivatemax-age=gzip,deflate,sdchcharset=utf-8charset=iso-8859-1,utf-,*,enq=0.'
 
-/** What both sides know before the first header: each name after its length, then common values. */
+/** The preset zlib dictionary: length-prefixed header names, then common values. */
 export function headerDictionary(): Uint8Array {
   const text = names.map((name) => `\0\0\0${String.fromCharCode(name.length)}${name}`).join('') + rest
   return Uint8Array.from(text, (letter) => letter.charCodeAt(0))
@@ -109,13 +109,13 @@ const types = { synStream: 1, synReply: 2, reset: 3, ping: 6, goAway: 7 } as con
 const headBytes = 8
 const frameBytesMax = 1024 * 1024
 
-/** Bytes in, frames out. Header blocks share one compression, so frames must be taken in order. */
+/** An incremental frame parser. Header blocks share one zlib stream, so frames must be parsed in order. */
 export class SpdyParser {
   readonly #inflater = new Inflater(headerDictionary())
   #hasHead = false
   #buffered: Uint8Array = new Uint8Array()
 
-  /** Takes more bytes and gives the frames that are whole now. @throws Error on a malformed one */
+  /** Returns the frames that these bytes complete. @throws Error on a malformed frame */
   push(bytes: Uint8Array): readonly SpdyFrame[] {
     const all = new Uint8Array(this.#buffered.length + bytes.length)
     all.set(this.#buffered)
@@ -126,7 +126,7 @@ export class SpdyParser {
       const view = new DataView(all.buffer, at)
       const length = view.getUint32(4) & 0xffffff
       if (length > frameBytesMax)
-        throw new Error(`SPDY frame of ${length} bytes: at most ${frameBytesMax} are taken`)
+        throw new Error(`SPDY frame of ${length} bytes exceeds the limit of ${frameBytesMax}`)
       if (all.length - at < headBytes + length) break
       frames.push(this.#frame(view, all.slice(at + headBytes, at + headBytes + length)))
       at += headBytes + length
@@ -160,7 +160,7 @@ export class SpdyParser {
   }
 
   #headers(block: Uint8Array): ReadonlyMap<string, string> {
-    // zlib's head (two bytes and the dictionary's checksum) comes once, before the first block.
+    // The first block starts with the zlib header: two bytes and the dictionary's checksum.
     const plain = this.#inflater.decode(this.#hasHead ? block : block.subarray(6))
     this.#hasHead = true
     const view = new DataView(plain.buffer, plain.byteOffset, plain.byteLength)
@@ -176,7 +176,7 @@ export class SpdyParser {
   }
 }
 
-/** Frames as bytes. Its header blocks are stored, not compressed, which every decoder takes. */
+/** Encodes frames. Header blocks use DEFLATE's uncompressed block type. */
 export class SpdyWriter {
   #hasHead = false
 

@@ -1,7 +1,4 @@
-/**
- * The client's half of what the tests of this folder speak: SPDY frames and masked WebSocket frames, over a
- * pipe.
- */
+/** Client-side test helpers: SPDY frames, masked WebSocket frames and a scripted connection. */
 import { constants, deflateRawSync, deflateSync } from 'node:zlib'
 import type { ByteConnection } from '../../platform/network.ts'
 import { headerDictionary } from './spdy.ts'
@@ -11,9 +8,7 @@ function word(value: number): readonly number[] {
   return [(value >>> 24) & 255, (value >>> 16) & 255, (value >>> 8) & 255, value & 255]
 }
 
-/**
- * A SYN_STREAM frame. Only a session's first header block has zlib's head; all are flushed, none is the last.
- */
+/** A SYN_STREAM frame with a sync-flushed header block. Only a session's first block has the zlib header. */
 export function synStream(
   streamId: number,
   headers: Readonly<Record<string, string>>,
@@ -37,9 +32,7 @@ export function masked(opcode: number, payload: Uint8Array): Uint8Array {
   return formatFrame(opcode, payload, 'client')
 }
 
-/**
- * A connection whose client sends what is given and then, when asked to, goes; `sent` is what it was sent.
- */
+/** A connection that yields scripted client data, and records the server's writes in `sent`. */
 export class ScriptedConnection implements ByteConnection {
   readonly remote = { host: '127.0.0.1', port: 1 }
   readonly sent: Uint8Array[] = []
@@ -54,7 +47,7 @@ export class ScriptedConnection implements ByteConnection {
     })
   }
 
-  /** The client stays until the server ends the connection. */
+  /** After the scripted data, blocks until the connection is closed. */
   async read(): Promise<Uint8Array | undefined> {
     const next = this.#script.shift()
     if (next === undefined) await this.ended

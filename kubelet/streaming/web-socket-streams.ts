@@ -1,9 +1,9 @@
 /**
- * exec and attach over WebSocket: one channel per stream in one connection.
+ * exec and attach over WebSocket, with the streams multiplexed as channels.
  *
- * The first byte of a message is its channel: 0 stdin, 1 stdout, 2 stderr, 3 error (the ending), 4 resize; in
- * v5 255 closes the channel that follows. With the base64 protocols messages are text: the channel's digit,
- * then base64.
+ * The first byte of a message is its channel: 0 stdin, 1 stdout, 2 stderr, 3 error (the final status), 4
+ * resize. In v5, 255 closes the channel given by the next byte. The base64 subprotocols use text messages:
+ * the channel's digit, followed by base64.
  */
 import { fromBase64, toBase64 } from './base64.ts'
 import {
@@ -23,11 +23,11 @@ const channels = { stdin: 0, stdout: 1, stderr: 2, error: 3, resize: 4, close: 2
 interface Dialect {
   readonly name: string
   readonly isText: boolean
-  /** The ending is a Status. */
+  /** Whether the result is sent as a Status object. */
   readonly hasStatus: boolean
 }
 
-/** Best first. A client that names none speaks the plain one. */
+/** In order of preference. A client that offers no subprotocol uses v1. */
 const dialects: readonly Dialect[] = [
   { name: 'v5.channel.k8s.io', isText: false, hasStatus: true },
   { name: 'v4.channel.k8s.io', isText: false, hasStatus: true },
@@ -39,7 +39,7 @@ const dialects: readonly Dialect[] = [
 
 export const commandProtocols: readonly string[] = dialects.map((dialect) => dialect.name)
 
-/** The protocol to speak with a client that offers these; undefined when there is none in common. */
+/** Negotiates the subprotocol. Returns undefined if there is none in common. */
 export function chooseProtocol(offered: string | undefined, known: readonly string[]): string | undefined {
   const names = (offered ?? '').split(',').map((name) => name.trim())
   return known.find((name) => names.includes(name))
@@ -57,7 +57,7 @@ export class WebSocketStreams implements CommandStreams {
   /** An empty message per output tells the client that it is open. @throws NetworkError */
   static async open(socket: WebSocket, protocol: string, wanted: WantedStreams): Promise<WebSocketStreams> {
     const dialect = dialects.find((one) => one.name === protocol)
-    if (dialect === undefined) throw new Error(`no remote command protocol is called ${protocol}`)
+    if (dialect === undefined) throw new Error(`unknown remote command protocol ${protocol}`)
     const streams = new WebSocketStreams(socket, dialect)
     await streams.send('stdout', new Uint8Array())
     if (!wanted.tty) await streams.send('stderr', new Uint8Array())

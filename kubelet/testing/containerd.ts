@@ -1,5 +1,5 @@
 /**
- * A containerd of a test's own: its root, state, socket and CNI configuration lie in the node's directory.
+ * A private containerd for tests. Its root, state, socket and CNI config are in the test node's directory.
  */
 import type { ChildProcess } from '../../platform/processes.ts'
 import { writeLayout } from '../images/image-build.ts'
@@ -21,7 +21,7 @@ export class Containerd {
     this.socket = `${node.dir}/containerd.sock`
   }
 
-  /** Resolves when it has the web image and one for sandboxes, so that it never pulls. */
+  /** Starts containerd and imports the web and sandbox images, so that it never pulls. */
   async start(): Promise<void> {
     const { dir, platform, machine } = this.#node
     const { files, processes } = platform
@@ -49,7 +49,7 @@ export class Containerd {
     }
   }
 
-  /** Its containers go on. */
+  /** Containers keep running. */
   async kill(): Promise<void> {
     this.#process?.kill('SIGKILL')
     await this.#process?.exited

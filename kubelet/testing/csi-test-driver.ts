@@ -1,6 +1,6 @@
 /**
- * A storage driver for tests, written against the CSI specification: volumes are folders, calls are kept for
- * the test to read. It registers by a socket as drivers do, and refuses what the specification has it refuse.
+ * A CSI driver for tests. Volumes are directories, and calls are recorded. It registers through a socket like
+ * a real driver, and returns the errors that the specification requires.
  */
 import { trusted } from '../../api/meta/json.ts'
 import { type GrpcServerCall, grpcCodes } from '../../platform/grpc.ts'
@@ -16,12 +16,12 @@ export interface TestDriverOptions {
   readonly name: string
   /** The kubelet's directory. */
   readonly rootDir: string
-  /** Where its volumes are. */
+  /** The parent directory of its volumes. */
   readonly dataDir: string
   readonly nodeId: string
   /** It runs in a pod, and sees the kubelet's directory at /var/lib/kubelet. */
   readonly isInPod?: boolean
-  /** Binds folders for real, which takes the rights to mount. */
+  /** Create real bind mounts, which needs root. */
   readonly isMounting?: boolean
 }
 
@@ -42,7 +42,7 @@ const names = trusted<readonly MethodName[]>(Object.keys(methods))
 
 export class CsiTestDriver {
   readonly calls: DriverCallRecord[] = []
-  /** A method that fails, with its message. */
+  /** Error messages for the methods that should fail. */
   failing: Partial<Record<MethodName, string>> = {}
   readonly #options: TestDriverOptions
   readonly #listeners: Listener[] = []

@@ -1,7 +1,6 @@
 /**
- * A small API in memory behind the `ApiClient` interface, for the kubelet's tests: objects with uid and
- * resourceVersion, watches, status writes, graceful deletion of pods. Not the API server: no validation, no
- * patches.
+ * A minimal in-memory `ApiClient` for kubelet tests. It supports uids, resourceVersions, watches, status
+ * updates, merge patches and graceful pod deletion, but does no validation.
  */
 import { applyMergePatch } from '../../api/meta/patch/merge-patch.ts'
 import { alreadyExists, conflict, notFound } from '../../api/meta/status.ts'
@@ -18,7 +17,7 @@ import type {
 import { type Clock, formatTime } from '../../platform/clock.ts'
 import { NetworkError } from '../../platform/network.ts'
 
-const unsupported = () => Promise.reject(new Error('MemoryApi does not know this verb'))
+const unsupported = () => Promise.reject(new Error('MemoryApi does not implement this verb'))
 
 interface Collection {
   readonly objects: Map<string, ApiObject>
@@ -55,7 +54,7 @@ export class MemoryApi implements ApiClient {
   readonly #clock: Clock
   readonly #collections = new Map<string, Collection>()
   #version = 0
-  /** Every call fails as if no apiserver answered. */
+  /** Makes every call fail with ECONNREFUSED. */
   isDown = false
 
   constructor(clock: Clock) {

@@ -55,7 +55,7 @@ export function recordOf(containerName: string, more: Partial<ContainerRecord> =
   }
 }
 
-/** An ended record. */
+/** The record of an exited container. */
 export function endedOf(
   containerName: string,
   exitCode: number,

@@ -1,6 +1,6 @@
 /**
- * A pod below the plan, in a few lines: carries actions out, lets things happen, and fails when something
- * runs that must not. For `pod-plan`'s property tests.
+ * A model of a pod for the property tests of `pod-plan.ts`. It applies actions and external events, and
+ * asserts the lifecycle invariants.
  */
 import type { Pod } from '../../api/types.ts'
 import { assert } from '../../platform/assert.ts'
@@ -40,7 +40,6 @@ export class PodSimulation {
   #sandbox: Sandbox | undefined
   #sandboxes = 0
   #records: ContainerRecord[] = []
-  /** What has been begun and not finished. */
   #inFlight: readonly PodAction[] = []
   #sandboxWork: { readonly operation?: SandboxOperation; readonly failure?: Failure } = {}
   readonly #work = new Map<string, ContainerWork>()
@@ -52,13 +51,13 @@ export class PodSimulation {
     this.#pod = pod
   }
 
-  /** One thing happens, then the plan is asked. */
+  /** Applies an event, then plans again. */
   happen(event: Happening): void {
     this.#apply(event)
     this.#pass()
   }
 
-  /** Lets all operations succeed and time go by until nothing moves. The world is kind from here on. */
+  /** Completes all operations and advances time, without further faults, until the pod converges. */
   settle(): void {
     for (let passes = 0; passes < passesMax; passes += 1) {
       const wakeAtMs = this.#pass()
@@ -70,7 +69,7 @@ export class PodSimulation {
         return
       }
     }
-    assert(false, 'the plan never comes to rest')
+    assert(false, 'the plan does not converge')
   }
 
   #apply(event: Happening): void {
@@ -122,7 +121,7 @@ export class PodSimulation {
     const observed = this.#observe()
     const plan = planPod({ pod: this.#pod, observed, nowMs: this.#nowMs })
     const isCleaning = plan.actions.every((action) => action.kind === 'remove-container')
-    assert(!this.#isFinished || isCleaning, 'a finished pod begins again')
+    assert(!this.#isFinished || isCleaning, 'a finished pod was restarted')
     for (const action of plan.actions) this.#begin(action)
     if (plan.isFinished) this.#isFinished = true
     const before = this.#status?.phase ?? 'Pending'
@@ -158,7 +157,7 @@ export class PodSimulation {
         this.#sandboxWork = { ...this.#sandboxWork, operation: 'creating' }
         return
       case 'remove-sandbox':
-        assert(!this.#records.some(isAlive), 'the sandbox goes while a container lives')
+        assert(!this.#records.some(isAlive), 'the sandbox was removed while a container was running')
         this.#sandboxWork = { ...this.#sandboxWork, operation: 'removing' }
         return
       case 'pull-image':
@@ -171,7 +170,7 @@ export class PodSimulation {
       case 'kill-container':
         return work(action.record.containerName, 'killing')
       case 'remove-container':
-        assert(!isAlive(action.record), 'a living container is removed')
+        assert(!isAlive(action.record), 'a running container was removed')
         return work(action.record.containerName, 'removing')
     }
   }
@@ -182,11 +181,11 @@ export class PodSimulation {
     assert(this.#sandbox?.isReady === true, 'a start without a sandbox')
     const phase = this.#status?.phase
     assert(phase !== 'Succeeded' && phase !== 'Failed', `${container.name} starts in a pod that is ${phase}`)
-    assert(this.#termination === undefined, `${container.name} starts although the pod ends`)
-    assert(!own.some(isAlive), `${container.name} runs already`)
+    assert(this.#termination === undefined, `${container.name} starts in a terminating pod`)
+    assert(!own.some(isAlive), `${container.name} is already running`)
     assert(
       !own.some((record) => record.attempt >= attempt),
-      `attempt ${attempt} of ${container.name} was made before`,
+      `attempt ${attempt} of ${container.name} already exists`,
     )
     const last = own.sort((a, b) => b.attempt - a.attempt)[0]
     const isNewSandbox = last?.sandboxId !== this.#sandbox.id
@@ -278,17 +277,17 @@ export class PodSimulation {
     return { atMs: this.#nowMs, backoff, waiting: { reason: 'Failed', message: '' } }
   }
 
-  /** At rest all is as wanted: everything runs, or everything is over. */
+  /** After convergence, the pod is either fully running or fully terminated. */
   #checkRest(): void {
     const living = this.#records.filter(isAlive)
     if (this.#isFinished) {
       assert(living.length === 0 && this.#sandbox === undefined, 'a finished pod left something behind')
       const phase = this.#status?.phase
       if (this.#termination !== undefined)
-        assert(phase === 'Succeeded' || phase === 'Failed', `a deleted pod rests in ${phase}`)
+        assert(phase === 'Succeeded' || phase === 'Failed', `a deleted pod is stuck in ${phase}`)
       return
     }
-    assert(this.#termination === undefined, 'a deleted pod does not end')
+    assert(this.#termination === undefined, 'a deleted pod does not terminate')
     const waitsForInit = living.some((record) => record.kind === 'init')
     for (const container of this.#pod.spec?.containers ?? []) {
       const records = this.#records
@@ -297,7 +296,7 @@ export class PodSimulation {
       const isAtWork =
         records[0] !== undefined &&
         (isAlive(records[0]) || !shouldRestart(this.#pod, container, 'main', records[0].exitCode))
-      assert(isAtWork || waitsForInit, `${container.name} rests although it should run`)
+      assert(isAtWork || waitsForInit, `${container.name} should be running`)
     }
   }
 }

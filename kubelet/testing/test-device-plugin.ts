@@ -1,4 +1,4 @@
-/** A device plugin for tests, written against the interface's description. It prefers its last devices. */
+/** A device plugin for tests. Its preferred allocation is the last available devices. */
 import type { GrpcServerCall } from '../../platform/grpc.ts'
 import type { Listener, Network } from '../../platform/network.ts'
 import {

@@ -1,7 +1,6 @@
 /**
- * Claims' folders on Linux: `<rootDir>/volumes/<name>`, as local-path-provisioner makes them. They stay when
- * kubelets, pods and machines are started anew, and go when their volume is deleted, or with the node's
- * directory.
+ * Local-path volumes, stored in `<rootDir>/volumes/<name>`. They survive restarts of pods, the kubelet and
+ * the machine, and are deleted only with their PersistentVolume or the node's directory.
  */
 import { canonicalPath } from '../../platform/canonical-path.ts'
 import type { Files } from '../../platform/files.ts'
@@ -19,7 +18,6 @@ export class LinuxStorageHost implements StorageHost {
   readonly #folders: string
   readonly #pods: string
 
-  /** Makes nothing yet. */
   constructor(options: { readonly files: Files; readonly processes: Processes; readonly rootDir: string }) {
     this.#files = options.files
     this.#processes = options.processes
@@ -32,7 +30,7 @@ export class LinuxStorageHost implements StorageHost {
     if (this.#files.exists(path)) return path
     this.#files.makeDirectory(this.#folders, { mode: 0o711 })
     this.#files.makeDirectory(path)
-    // The umask has a say in the mode of a new directory, not in a change of it.
+    // Unlike mkdir, chmod is not affected by the umask.
     this.#files.chmod(path, 0o777)
     return path
   }
@@ -65,14 +63,14 @@ export class LinuxStorageHost implements StorageHost {
     this.#files.symlink(path, `${directory}/${volume}`)
   }
 
-  /** @throws Error for a path that is not right below the folders */
+  /** @throws Error unless the path is a direct child of the volumes directory */
   #inFolders(path: string): string {
     const name = path.slice(path.lastIndexOf('/') + 1)
     // A PersistentVolume may spell the parent directory differently, for example through a symbolic link.
     const parent = canonicalPath(this.#files, path.slice(0, path.lastIndexOf('/')))
     const isFolder =
       path.startsWith('/') && parent === canonicalPath(this.#files, this.#folders) && !/^\.*$/.test(name)
-    if (!isFolder) throw new Error(`${path} is no folder of a volume below ${this.#folders}`)
+    if (!isFolder) throw new Error(`${path} is not a volume directory under ${this.#folders}`)
     return path
   }
 }

@@ -12,7 +12,7 @@ function hostIn(t: { testdir(): string }): LinuxVolumeHost {
   return new LinuxVolumeHost({ files, processes, rootDir: t.testdir(), views })
 }
 
-t.test('content appears through one link, and is swapped whole', async (t) => {
+t.test('content is replaced atomically through the ..data symlink', async (t) => {
   const host = hostIn(t)
   const write = (...entries: ReturnType<typeof file>[]) =>
     host.writeFiles({ podUid: 'u', volume: 'v', files: entries, fsGroup: undefined, isSecret: false })
@@ -34,7 +34,7 @@ t.test('content appears through one link, and is swapped whole', async (t) => {
   t.notOk(files.exists(`${path}/${first}`), 'the old one is gone')
 })
 
-t.test('a volume that was made is found again, and removed with its pod', async (t) => {
+t.test('a volume can be found after its creation, and is removed with its pod', async (t) => {
   const host = hostIn(t)
   const path = await host.prepareDirectory({
     podUid: 'u',
@@ -63,7 +63,7 @@ t.test('a host path is checked by its type', async (t) => {
   await host.checkHostPath(`${path}/file`, '')
 })
 
-t.test("a place that belongs to the node is the node's own, however it is mounted", async (t) => {
+t.test('a per-node directory is substituted whether a pod mounts it, a parent or a child', async (t) => {
   const host = hostIn(t)
   t.same(host.viewOf('/var/log/pods/'), { source: '/n1/logs', inner: [] })
   t.same(host.viewOf('/var/log/pods/a'), { source: '/n1/logs/a', inner: [] })
@@ -72,7 +72,7 @@ t.test("a place that belongs to the node is the node's own, however it is mounte
   t.same(host.viewOf('/var/log/pods-of-others'), { source: '/var/log/pods-of-others', inner: [] })
 })
 
-t.test('trees are measured in the order in which they are asked for', async (t) => {
+t.test('sizes are returned in the order of the paths', async (t) => {
   const host = hostIn(t)
   const path = t.testdir({ big: { a: 'x'.repeat(100_000) }, small: {} })
   const [none = -1, small = 0, big = 0] = await host.measure([`${path}/no`, `${path}/small`, `${path}/big`])

@@ -1,8 +1,8 @@
 /**
- * Volumes on Linux: directories and tmpfs mounts below `<rootDir>/pods/<uid>/volumes/<name>`.
+ * Pod volumes on Linux: directories and tmpfs mounts at `<rootDir>/pods/<uid>/volumes/<name>`.
  *
- * The atomic writer: files lie in a dated directory, `..data` points to it, the visible names point through
- * `..data`. An update makes a new directory and swaps the one link, so a reader sees all old or all new.
+ * Projected content is updated atomically. The files are in a versioned directory, `..data` links to it, and
+ * the visible names link through `..data`. An update writes a new directory and swaps that one link.
  * Source: kubelet `volume/util/atomic_writer.go`, `volume/emptydir`, `subpath`.
  */
 import type { Files } from '../../platform/files.ts'
@@ -16,7 +16,7 @@ export interface LinuxVolumeHostOptions {
   readonly files: Files
   readonly processes: Processes
   readonly rootDir: string
-  /** Places that pods see as the node has them. */
+  /** Host paths that are redirected to per-node directories. */
   readonly views?: readonly NodeView[] | undefined
 }
 
@@ -29,7 +29,7 @@ export class LinuxVolumeHost implements VolumeHost {
   readonly #root: string
   readonly #views: readonly NodeView[]
 
-  /** Makes the directory of all pods. */
+  /** Creates the `pods` directory. */
   constructor(options: LinuxVolumeHostOptions) {
     this.#files = options.files
     this.#processes = options.processes
@@ -59,7 +59,7 @@ export class LinuxVolumeHost implements VolumeHost {
   async writeFiles(options: Parameters<VolumeHost['writeFiles']>[0]): Promise<string> {
     const directory = this.#volume(options.podUid, options.volume)
     this.#files.makeDirectory(directory)
-    // What an older release has put on the disk stays there: containers have it mounted.
+    // A volume that an earlier release wrote to disk stays there, because containers have it mounted.
     const isOnDisk = this.#files.exists(`${directory}/..data`)
     if (options.isSecret && !isOnDisk && !isMountPoint(this.#files, directory)) {
       const args = ['-t', 'tmpfs', '-o', 'mode=0755', 'tmpfs', directory]
@@ -89,7 +89,7 @@ export class LinuxVolumeHost implements VolumeHost {
   async measure(paths: readonly string[]): Promise<readonly number[]> {
     const present = paths.filter((path) => this.#files.exists(path))
     if (present.length === 0) return paths.map(() => 0)
-    // Files may go while they are counted; what is counted counts.
+    // du fails if files disappear during the scan, but its totals are still usable.
     const { stdout } = await this.#processes.run({
       command: 'du',
       args: ['--summarize', '--one-file-system', '--block-size=1', '--null', '--', ...present],
@@ -152,7 +152,7 @@ export class LinuxVolumeHost implements VolumeHost {
         this.#files.makeDirectory(target.slice(0, target.lastIndexOf('/')))
         this.#files.write(target, '')
       }
-      // By the open place, not by its name: the name may lead elsewhere by now.
+      // Mount the descriptor, because the path may have been replaced by a symlink since it was opened.
       const args = ['--no-canonicalize', '--bind', opened.path, target]
       await this.#processes.run({ command: 'mount', args, timeoutMs: mountTimeoutMs })
       return target

@@ -71,7 +71,7 @@ async function nodeIn(t: { testdir(): string }): Promise<Node> {
 }
 
 t.test(
-  'a folder is made, mounted, found again without the API, and removed with what is in it',
+  'a local-path volume is created, mounted, found without the API, and deleted with its data',
   async (t) => {
     const node = await nodeIn(t)
     const parameters = {
@@ -85,12 +85,12 @@ t.test(
     t.equal(files.stat(path)?.mode, 0o777)
     files.write(`${path}/kept`, 'data')
     await node.storage.call(create, signal)
-    t.equal(files.readText(`${path}/kept`), 'data', 'a second try takes what is there')
+    t.equal(files.readText(`${path}/kept`), 'data', 'creation is idempotent')
     t.equal(await node.mount({ local: { path } }), path)
     const found = (await node.volumes.find('uid-web', 'v')) ?? ''
     t.equal(files.readText(`${found}/kept`), 'data')
     await node.volumes.removePod('uid-web')
-    t.equal(files.readText(`${path}/kept`), 'data', "a pod's end leaves the data")
+    t.equal(files.readText(`${path}/kept`), 'data', 'the data outlives the pod')
     const remove = { ...localPath, method: 'DeleteVolume', request: { volumeId: path } } as const
     await node.storage.call(remove, signal)
     t.notOk(files.exists(path))
@@ -98,15 +98,15 @@ t.test(
   },
 )
 
-t.test('only folders of volumes are removed', async (t) => {
+t.test('only volume directories can be deleted', async (t) => {
   const node = await nodeIn(t)
   for (const volumeId of ['/etc', node.root, `${node.root}/volumes`, `${node.root}/volumes/../pods`, '']) {
     const call = { ...localPath, method: 'DeleteVolume', request: { volumeId } } as const
-    await t.rejects(node.storage.call(call, signal), /is no folder of a volume/)
+    await t.rejects(node.storage.call(call, signal), /is not a volume directory/)
   }
 })
 
-t.test('what the node cannot mount is refused with the reason', async (t) => {
+t.test('an unmountable volume fails with the reason', async (t) => {
   const refused = async (spec: PersistentVolumeSpec, reason: RegExp) =>
     t.rejects((await nodeIn(t)).mount(spec), reason)
   await refused({ nfs: { server: 'a', path: '/' } }, /of type nfs, which this node cannot mount/)
@@ -117,7 +117,7 @@ t.test('what the node cannot mount is refused with the reason', async (t) => {
   await refused({ local: { path: '/tmp' }, nodeAffinity }, /its nodeAffinity does not match/)
 })
 
-t.test('a local volume is given to the fsGroup, with what is in it', async (t) => {
+t.test('fsGroup is applied recursively to a local volume', async (t) => {
   const node = await nodeIn(t)
   const path = `${node.root}/disk`
   files.makeDirectory(`${path}/below`)

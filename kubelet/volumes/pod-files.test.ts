@@ -16,14 +16,14 @@ const hosts = (pod: Pod, hostname: string) =>
     nodeText: '127.0.0.1 localhost\n10.0.0.9 registry.corp\n',
   })
 
-t.test("the hostname is the pod's, cut to a label", async (t) => {
+t.test('the hostname is truncated to a DNS label', async (t) => {
   t.equal(hostnameOf(podOf(), 'n1'), 'web')
   t.equal(hostnameOf(podOf({ hostname: 'me' }), 'n1'), 'me')
   t.equal(hostnameOf(podOf({ hostNetwork: true }), 'n1'), 'n1')
   t.equal(hostnameOf(podOf({}, `${'a'.repeat(62)}-b`), 'n1'), 'a'.repeat(62))
 })
 
-t.test('with setHostnameAsFQDN the kernel has the full name, when it fits', async (t) => {
+t.test('setHostnameAsFQDN uses the FQDN if it fits', async (t) => {
   const pod = podOf({ subdomain: 'sub', setHostnameAsFQDN: true })
   t.equal(kernelNameOf(pod, 'web', 'cluster.local'), 'web.sub.default.svc.cluster.local')
   t.equal(kernelNameOf(podOf({ subdomain: 'sub' }), 'web', 'cluster.local'), 'web')
@@ -37,7 +37,7 @@ t.test('the hosts file has the pod, its subdomain and its aliases', async (t) =>
   t.match(text, '1.2.3.4\tfoo\tbar\n')
 })
 
-t.test("a pod on the node's network has the node's hosts file", async (t) => {
+t.test("a hostNetwork pod gets the node's hosts file", async (t) => {
   const pod = podOf({ hostNetwork: true, hostAliases: [{ ip: '1.2.3.4', hostnames: ['foo'] }] })
   const lines = hosts(pod, 'n1').split('\n')
   t.equal(lines[0], '# Kubernetes-managed hosts file (host network).')
@@ -45,7 +45,7 @@ t.test("a pod on the node's network has the node's hosts file", async (t) => {
   t.ok(lines.includes('1.2.3.4\tfoo'))
 })
 
-t.test("a name server on the machine's loopback is never a pod's", async (t) => {
+t.test("a DNS server on the host's loopback is never passed to a pod", async (t) => {
   const stub = (text: string, clusterDns: readonly string[]) =>
     resolvConf({
       pod: podOf({ dnsPolicy: 'Default' }),
@@ -58,7 +58,7 @@ t.test("a name server on the machine's loopback is never a pod's", async (t) => 
   t.equal(stub('nameserver 127.0.0.53\n', []), '')
 })
 
-t.test("ClusterFirst asks the cluster's name server, Default the node's", async (t) => {
+t.test("ClusterFirst uses cluster DNS, and Default uses the node's resolvers", async (t) => {
   t.equal(
     conf({}),
     'search default.svc.cluster.local svc.cluster.local cluster.local example.com\nnameserver 10.96.0.10\noptions ndots:5\n',
@@ -66,7 +66,7 @@ t.test("ClusterFirst asks the cluster's name server, Default the node's", async 
   t.equal(conf({ dnsPolicy: 'Default' }), nodeText)
   t.equal(conf({ hostNetwork: true }), nodeText)
   t.match(conf({ hostNetwork: true, dnsPolicy: 'ClusterFirstWithHostNet' }), '10.96.0.10')
-  t.equal(conf({}, []), nodeText, "without a cluster DNS there is only the node's")
+  t.equal(conf({}, []), nodeText, "without cluster DNS, pods use the node's resolvers")
 })
 
 t.test('dnsConfig adds and overrides', async (t) => {

@@ -15,8 +15,8 @@ export function hostnameOf(pod: Pod, nodeName: string): string {
 const kernelNameMax = 64
 
 /**
- * What the kernel calls the machine in there: the hostname, or with `setHostnameAsFQDN` the full name.
- * @throws Error when it is too long
+ * The UTS hostname: the short name, or the FQDN with `setHostnameAsFQDN`.
+ * @throws Error if it is too long
  */
 export function kernelNameOf(pod: Pod, hostname: string, clusterDomain: string): string {
   const domain = domainOf(pod, clusterDomain)
@@ -24,7 +24,7 @@ export function kernelNameOf(pod: Pod, hostname: string, clusterDomain: string):
   const full = `${hostname}.${domain}`
   if (full.length <= kernelNameMax) return full
   throw new Error(
-    `setHostnameAsFQDN: ${full} has ${full.length} characters, and a hostname at most ${kernelNameMax}`,
+    `setHostnameAsFQDN: ${full} has ${full.length} characters, but a hostname may have at most ${kernelNameMax}`,
   )
 }
 
@@ -34,7 +34,7 @@ function domainOf(pod: Pod, clusterDomain: string): string {
   return subdomain ? `${subdomain}.${pod.metadata.namespace}.svc.${clusterDomain}` : ''
 }
 
-/** The node's own for a pod on its network, else one of the pod's. Both with the pod's hostAliases. */
+/** Generates /etc/hosts, including hostAliases. A `hostNetwork` pod starts from the node's file. */
 export function hostsFile(options: {
   readonly pod: Pod
   readonly podIP: string
@@ -52,7 +52,7 @@ export function hostsFile(options: {
       ? [
           '# Kubernetes-managed hosts file (host network).',
           nodeText.trimEnd(),
-          // The node's name is the hostname in there, and must lead somewhere.
+          // The pod's hostname is the node's name, which must resolve.
           ...(nodeText.split(/\s+/).includes(hostname) ? [] : [`${podIP}\t${hostname}`]),
         ]
       : ownLines(options)
@@ -80,14 +80,14 @@ export interface ResolvConfOptions {
   readonly pod: Pod
   readonly clusterDns: readonly string[]
   readonly clusterDomain: string
-  /** The node's own. */
+  /** The node's resolv.conf. */
   readonly nodeText: string
 }
 
 /**
- * By dnsPolicy and dnsConfig. Without a cluster DNS every policy is the node's. A name server on the
- * machine's loopback (systemd-resolved's 127.0.0.53) is out of a pod's reach: where there is no other, the
- * cluster's is asked.
+ * Generates resolv.conf from dnsPolicy and dnsConfig. Without cluster DNS, the node's resolvers are used. A
+ * pod cannot reach a resolver on the host's loopback, such as 127.0.0.53; if there is no other, cluster DNS
+ * is used.
  */
 export function resolvConf(options: ResolvConfOptions): string {
   const { pod, clusterDns, clusterDomain } = options

@@ -1,4 +1,4 @@
-/** Tokens of a pod's service account, bound to the pod: for projected volumes and for storage drivers. */
+/** Requests pod-bound ServiceAccount tokens for projected volumes and CSI drivers. */
 import { serviceAccounts } from '../../api/core/service-account.ts'
 import { trusted } from '../../api/meta/json.ts'
 import type { Pod } from '../../api/types.ts'
@@ -32,6 +32,6 @@ export async function requestPodToken(
     signal,
   })
   const { token, expirationTimestamp = '' } = trusted<{ status?: Partial<PodToken> }>(answer).status ?? {}
-  if (token === undefined) throw new VolumeError('the API server answered a token request without a token')
+  if (token === undefined) throw new VolumeError('the TokenRequest response has no token')
   return { token, expirationTimestamp }
 }

@@ -1,19 +1,14 @@
-/** The part of claims that touches the machine: folders that outlive pods, and who may write to them. */
+/** The host interface for persistent volumes: local-path directories and fsGroup ownership. */
 
 export interface StorageHost {
-  /**
-   * A folder of this name below the node's own directory, writable by all; made when missing. Gives its host
-   * path.
-   */
+  /** Creates a world-writable volume directory if it does not exist, and returns its host path. */
   makeFolder(name: string): Promise<string>
-  /** Removes such a folder with all in it. Idempotent. @throws Error when the path is none of them */
+  /** Deletes a volume directory recursively. Idempotent. @throws Error for any other path */
   removeFolder(path: string): Promise<void>
-  /**
-   * Gives all of a volume to a group, which may then write it; what is made there later belongs to it too.
-   */
+  /** Applies fsGroup recursively: group ownership, group write access, and setgid on directories. */
   giveToGroup(path: string, group: number): Promise<void>
-  /** Whether the volume's root belongs to the group already. */
+  /** Whether fsGroup is already applied to the volume's root. */
   belongsToGroup(path: string, group: number): boolean
-  /** Makes `path` known as a volume of the pod: `VolumeHost.find` gives it, also after a restart. */
+  /** Records `path` as a volume of the pod, so that `VolumeHost.find` returns it even after a restart. */
   remember(podUid: string, volume: string, path: string): void
 }

@@ -49,7 +49,7 @@ t.test('a secret is decoded', async (t) => {
   t.same(files({ secret: { secretName: 'keys', defaultMode: 0o600 } }), { token: '600 s3cret' })
 })
 
-t.test('what is missing is an error, unless it is optional', async (t) => {
+t.test('a missing object or key is an error unless it is optional', async (t) => {
   t.throws(() => files({ configMap: { name: 'none' } }), new VolumeError('configmap "none" not found'))
   t.throws(
     () => files({ secret: { secretName: 'keys', items: [{ key: 'no', path: 'x' }] } }),
@@ -58,7 +58,7 @@ t.test('what is missing is an error, unless it is optional', async (t) => {
   t.same(files({ configMap: { name: 'none', optional: true } }), {})
 })
 
-t.test('paths that lead out of the volume are refused', async (t) => {
+t.test('paths that escape the volume are rejected', async (t) => {
   for (const path of ['/etc/passwd', '../x', 'a/../../x']) {
     t.throws(
       () => files({ configMap: { name: 'settings', items: [{ key: 'colour', path }] } }),
@@ -67,7 +67,7 @@ t.test('paths that lead out of the volume are refused', async (t) => {
   }
 })
 
-t.test('what every pod gets: token, root certificate and namespace in one projected volume', async (t) => {
+t.test('the ServiceAccount volume has the token, CA certificate and namespace', async (t) => {
   const projected = {
     sources: [
       { serviceAccountToken: { path: 'token', expirationSeconds: 3607 } },
@@ -89,7 +89,7 @@ t.test('the downward API writes maps sorted', async (t) => {
   )
 })
 
-t.test('other volumes are none of this', async (t) => {
+t.test('other volume types have no generated content', async (t) => {
   t.equal(files({ emptyDir: {} }), undefined)
 })
 

@@ -1,5 +1,5 @@
 /**
- * What is in a configMap, secret, downwardAPI or projected volume, as files. Pure.
+ * Computes the files of a configMap, secret, downwardAPI or projected volume. Pure.
  * Source: kubelet `volume/{configmap,secret,downwardapi,projected}`.
  */
 import type {
@@ -17,7 +17,7 @@ import { type PodFacts, fieldValue, resourceValue } from '../environment.ts'
 import { initContainersOf, mainContainersOf } from '../pod-model.ts'
 import type { VolumeFile } from './volume-host.ts'
 
-/** A volume cannot be made now; `message` is for the FailedMount event. */
+/** A volume cannot be set up. The message goes into the FailedMount event. */
 export class VolumeError extends Error {
   readonly code = 'E_VOLUME'
   constructor(message: string) {
@@ -71,7 +71,7 @@ function projectedFiles(
     return [{ ...file(path, token, isPrivate ? 0o600 : mode), uid }]
   }
   throw new VolumeError(
-    'projected volume has a source that this node does not know: use configMap, secret, downwardAPI or serviceAccountToken',
+    'projected volume has an unsupported source: use configMap, secret, downwardAPI or serviceAccountToken',
   )
 }
 

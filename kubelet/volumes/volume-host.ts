@@ -1,6 +1,6 @@
 /**
- * The part of volumes that touches the machine: directories, tmpfs mounts and files that containers
- * see. What goes into them is computed above, purely. The fake host keeps nothing.
+ * The host interface for pod volumes: directories, tmpfs mounts and files. Their content is computed by
+ * `volume-content.ts`. The fake host stores nothing.
  */
 
 /** A file of a volume, its path relative to the volume. */
@@ -13,7 +13,7 @@ export interface VolumeFile {
 }
 
 export interface VolumeHost {
-  /** A directory of the pod for a volume; made when missing. Gives its host path. */
+  /** Creates an emptyDir if it does not exist, and returns its host path. */
   prepareDirectory(options: {
     readonly podUid: string
     readonly volume: string
@@ -22,8 +22,8 @@ export interface VolumeHost {
     readonly fsGroup: number | undefined
   }): Promise<string>
   /**
-   * Makes the volume's content exactly these files, in one step as seen by a reader
-   * (`..data` is swapped). Gives the host path. Secrets are kept in memory and never reach a disk.
+   * Atomically replaces the volume's content with these files, and returns its host path. Secrets are stored
+   * on tmpfs.
    */
   writeFiles(options: {
     readonly podUid: string
@@ -32,36 +32,36 @@ export interface VolumeHost {
     readonly fsGroup: number | undefined
     readonly isSecret: boolean
   }): Promise<string>
-  /** Bytes that all below each path take, in their order; 0 for what is not there. Looks at every file. */
+  /** The disk usage of each path in bytes, or 0 if it is missing. Walks every file. */
   measure(paths: readonly string[]): Promise<readonly number[]>
-  /** The host path of a volume that was made before, or undefined. */
+  /** The host path of an existing volume. */
   find(podUid: string, volume: string): Promise<string | undefined>
-  /** Checks or makes a host path by Kubernetes' HostPathType. @throws Error fit for an event */
+  /** Checks or creates a path according to its HostPathType. @throws Error with a message for an event */
   checkHostPath(path: string, type: string): Promise<void>
   /**
-   * What a pod of this node sees at a host path: usually the path itself. Some places belong to the node
-   * (its containers' logs) although the machine is shared; `inner` are those below the path.
+   * Resolves a hostPath, usually to itself. Container log directories are per node even though nodes share
+   * the machine; `inner` lists those that are under the path.
    */
   viewOf(path: string): {
     readonly source: string
     readonly inner: readonly { readonly path: string; readonly source: string }[]
   }
   /**
-   * Gives a host path at which one container finds `subPath` of a volume, whatever others do to the volume
-   * meanwhile. A directory that is missing is made with the volume's mode; never anything outside. @throws
-   * Error
+   * Bind-mounts `subPath` of a volume and returns the mount point, which later changes to the volume cannot
+   * redirect. A missing directory is created with the volume's mode.
+   * @throws Error if the path escapes the volume
    */
   mountSubPath(options: {
     readonly podUid: string
     readonly container: string
-    /** Tells the mounts of one container apart. */
+    /** The index in the container's `volumeMounts`. */
     readonly index: number
     readonly volumePath: string
     readonly subPath: string
   }): Promise<string>
-  /** A single file of the pod (its /etc/hosts, resolv.conf). Gives its host path. */
+  /** Writes a per-pod file, such as /etc/hosts, and returns its host path. */
   writePodFile(podUid: string, name: string, content: string): Promise<string>
-  /** Unmounts and removes all of the pod. Idempotent. */
+  /** Unmounts and removes all of a pod's volumes. Idempotent. */
   removePod(podUid: string): Promise<void>
   /** Pods that have volumes here. */
   listPods(): Promise<readonly string[]>

@@ -1,4 +1,4 @@
-/** The images of a CRI runtime, which pulls and keeps them itself. */
+/** The image service of a CRI runtime. */
 import { isObject } from '../../../api/meta/json.ts'
 import { messageOf } from '../../../platform/assert.ts'
 import { type Image, ImageError, type ImageService, type ImageSummary } from '../../images/image-service.ts'
@@ -7,7 +7,7 @@ import { formatReference, parseReference } from '../../images/reference.ts'
 import type { RpcClient } from '../../rpc/socket-rpc.ts'
 import { cri, type CriImage } from './messages.ts'
 
-/** The runtime itself ends a pull that makes no progress. */
+/** The runtime has its own timeout for stalled pulls. */
 const pullTimeoutMs = 6 * 3_600_000
 
 export function createCriImages(client: RpcClient): ImageService {

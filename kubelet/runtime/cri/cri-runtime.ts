@@ -1,7 +1,7 @@
 /**
- * The runtime's verbs by a daemon that speaks the CRI. The daemon keeps all state; this class keeps a copy of
- * it, which it renews after each of its own calls and by a list every second, as Kubernetes' kubelet does.
- * While the daemon does not answer, the copy stands and the node is not ready.
+ * Implements the runtime interface over the CRI. The runtime owns all state. This class caches it, refreshing
+ * after each call and by relisting every second, like upstream's PLEG. While the runtime is unreachable, the
+ * cache is kept and the node is NotReady.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'
@@ -34,8 +34,8 @@ import { cri, type CriStatus } from './messages.ts'
 
 const relistMs = 1000
 /**
- * StopContainer sends SIGKILL after its timeout. The kubelet keeps the grace itself, so this one is out of
- * reach.
+ * StopContainer sends SIGKILL after this timeout. It is very long because the kubelet enforces the grace
+ * period itself.
  */
 const stopTimeoutSeconds = 7 * 86_400
 const stateOrder = ['created', 'running', 'exited'] as const
@@ -76,7 +76,7 @@ export class CriRuntime implements RemoteRuntime {
     )
   }
 
-  /** Takes up what the daemon has, and follows it until `close`. @throws RpcError */
+  /** Loads the runtime's containers and relists until `close`. @throws RpcError */
   async open(): Promise<void> {
     const { clock, files, log } = this.#options
     files.makeDirectory(this.#terminationFile(''), { mode: 0o700 })
@@ -89,7 +89,7 @@ export class CriRuntime implements RemoteRuntime {
           isDown = false
         } catch (error) {
           if (!isDown && !signal.aborted)
-            log.warn('containers cannot be listed; it is tried again', { error: messageOf(error) })
+            log.warn('failed to list containers; retrying', { error: messageOf(error) })
           isDown = true
         }
       }
@@ -103,7 +103,7 @@ export class CriRuntime implements RemoteRuntime {
   async create(spec: ContainerSpec): Promise<readonly string[]> {
     const { files, logs, sandboxes, rootDir } = this.#options
     const { id, owner, sharesPidsWith: others } = spec
-    if (this.#entries.has(id)) throw new RuntimeError('E_RUNTIME_CREATE', `container ${id} exists already`)
+    if (this.#entries.has(id)) throw new RuntimeError('E_RUNTIME_CREATE', `container ${id} already exists`)
     const terminationFile = this.#terminationFile(id)
     try {
       const sandboxConfig = sandboxes.configOf(owner.sandboxId)
@@ -138,7 +138,7 @@ export class CriRuntime implements RemoteRuntime {
     return entry.record
   }
 
-  /** The note keeps the first resources, so the next kubelet makes the same update once more. */
+  /** The annotation keeps the original resources, so a restarted kubelet repeats the update. */
   async update(id: string, resources: ContainerResources, texts: ResourceTexts): Promise<void> {
     const entry = this.#entry(id)
     await this.#client.call(cri.update, { id: entry.criId, linux: criResourcesOf(resources) })
@@ -154,7 +154,7 @@ export class CriRuntime implements RemoteRuntime {
     return all.filter((record) => podUid === undefined || record.podUid === podUid)
   }
 
-  /** The CRI sends no signal by name: any other than SIGKILL becomes the stop signal of the image. */
+  /** The CRI cannot send arbitrary signals. Anything but SIGKILL becomes the image's stop signal. */
   async kill(id: string, signal: string): Promise<boolean> {
     const entry = this.#entries.get(id)
     if (entry === undefined || entry.record.state === 'exited') return false
@@ -177,7 +177,7 @@ export class CriRuntime implements RemoteRuntime {
     this.#options.cgroups.set(`${this.#options.cgroupRoot}/${path}`, resources)
   }
 
-  /** A pod's PID namespace is its sandbox's, and ends with it. */
+  /** A shared PID namespace is destroyed with the sandbox. */
   async closePidNamespace(): Promise<void> {}
 
   async releasePod(podUid: string): Promise<void> {
@@ -233,7 +233,7 @@ export class CriRuntime implements RemoteRuntime {
   async usage(id: string): Promise<ContainerStats | undefined> {
     const entry = this.#entries.get(id)
     if (entry?.record.state !== 'running') return undefined
-    // A container that has just ended has no figures, and runtimes say so by errors of any code.
+    // For a container that has just exited, runtimes fail with varying error codes.
     const answer = await this.#client.call(cri.stats, { id: entry.criId }).catch(() => undefined)
     const { cpu, memory } = answer?.stats ?? {}
     return (
@@ -309,7 +309,7 @@ export class CriRuntime implements RemoteRuntime {
   async #relist(): Promise<void> {
     const { sandboxes, nodeName, logs } = this.#options
     for (const podUid of await sandboxes.relist()) this.#tell(podUid)
-    // Taken before the list, so that one that is removed meanwhile is not taken up again.
+    // Snapshot before listing, so that a container that is removed concurrently is not adopted again.
     const known = new Map(Array.from(this.#entries.values(), (entry) => [entry.criId, entry]))
     const { items = [] } = await this.#client.call(cri.listContainers, {
       filter: { labels: nodeLabels(nodeName) },
@@ -328,7 +328,7 @@ export class CriRuntime implements RemoteRuntime {
     }
   }
 
-  /** Answers may overtake each other, and a state never goes back. */
+  /** Responses can arrive out of order, so the state only moves forward. */
   async #refresh(entry: Entry): Promise<void> {
     const answer = await this.#client.call(cri.containerStatus, { id: entry.criId }).catch(unlessNotFound)
     const record = this.#recordOf(entry, answer?.status)
@@ -337,7 +337,7 @@ export class CriRuntime implements RemoteRuntime {
     this.#tell(record.podUid)
   }
 
-  /** `status` undefined: somebody else has removed the container. */
+  /** An undefined `status` means that the container was removed externally. */
   #recordOf({ record, fallsBackToLogs }: Entry, status: CriStatus | undefined): ContainerRecord {
     const { clock, files, logs } = this.#options
     if (status === undefined)

@@ -1,8 +1,8 @@
 /**
- * Pods' sandboxes in a CRI runtime, which also gives them their network. A sandbox's id is the runtime's.
+ * Pod sandboxes in a CRI runtime, which also sets up their network and assigns their ids.
  *
- * Removing a sandbox removes its containers, whose exit codes and logs are still needed. So `tearDown` only
- * stops one that has containers, and it is removed with its pod.
+ * Removing a sandbox also removes its containers, whose exit codes and logs are still needed. `tearDown`
+ * therefore only stops a sandbox that has containers; it is removed with its pod.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import type { Clock } from '../../../platform/clock.ts'
@@ -41,7 +41,7 @@ interface Listed {
 
 export class CriSandboxes implements PodNetwork {
   readonly #options: CriSandboxesOptions
-  /** Those that were ready at the last look, by id. */
+  /** The sandboxes that were ready at the last relist, by id. */
   readonly #ready = new Map<string, Listed>()
   #problem: string | undefined
 
@@ -50,7 +50,7 @@ export class CriSandboxes implements PodNetwork {
   }
 
   /**
-   * Asks the runtime how it is. Gives the uids of the pods whose sandbox has died since the last time.
+   * Checks the runtime's status. Returns the uids of the pods whose sandbox died since the last relist.
    * @throws RpcError
    */
   async relist(): Promise<readonly string[]> {
@@ -59,12 +59,12 @@ export class CriSandboxes implements PodNetwork {
       const unmet = status?.conditions?.find(
         ({ type, isTrue }) => !isTrue && (type === 'RuntimeReady' || type === 'NetworkReady'),
       )
-      this.#problem = unmet && `the container runtime says ${unmet.type}=false: ${unmet.message ?? ''}`
+      this.#problem = unmet && `the container runtime reports ${unmet.type}=false: ${unmet.message ?? ''}`
     } catch (error) {
       this.#problem = `the container runtime is down: ${messageOf(error)}`
       throw error
     }
-    // One that is made while the list is on its way is not in it, and has not died.
+    // Snapshot before listing: a sandbox that is created concurrently is missing from the list, but not dead.
     const before = [...this.#ready.values()]
     const alive = new Set((await this.#listed()).filter(({ isReady }) => isReady).map(({ id }) => id))
     const dead = before.filter(({ id }) => !alive.has(id))
@@ -78,7 +78,7 @@ export class CriSandboxes implements PodNetwork {
 
   async setUp(request: SandboxRequest): Promise<Sandbox> {
     const earlier = await this.#listed(request.podUid)
-    // A call that ended without an answer may have left one running.
+    // An earlier call that timed out may have left a sandbox running.
     for (const { id } of earlier) await this.tearDown(id)
     const attempt = Math.max(-1, ...earlier.map((one) => one.attempt)) + 1
     const config = this.#configOf({ request, attempt })
@@ -97,7 +97,7 @@ export class CriSandboxes implements PodNetwork {
     if (items.length === 0) await client.call(cri.removeSandbox, { id })
   }
 
-  /** Removes all sandboxes of a pod, with what is left in them. */
+  /** Removes all of a pod's sandboxes and their containers. */
   async removePod(podUid: string): Promise<void> {
     for (const { id } of await this.#listed(podUid))
       await this.#options.client.call(cri.removeSandbox, { id })
@@ -111,10 +111,10 @@ export class CriSandboxes implements PodNetwork {
     return !this.#ready.has(id)
   }
 
-  /** The runtime wants it again with each container. @throws Error when the sandbox has ended */
+  /** CreateContainer requires the sandbox's config. @throws Error if the sandbox has stopped */
   configOf(id: string): SandboxConfig {
     const found = this.#ready.get(id)
-    if (found === undefined) throw new Error(`sandbox ${id} has ended`)
+    if (found === undefined) throw new Error(`sandbox ${id} has stopped`)
     return this.#configOf(found)
   }
 

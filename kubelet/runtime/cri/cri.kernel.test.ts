@@ -1,4 +1,4 @@
-/** The kubelet above a real containerd. */
+/** Tests the kubelet with a real containerd. */
 import t from 'tap'
 import { isPodReady } from '../../../api/core/pod-conditions.ts'
 import { createCriNodeHost } from '../../index.ts'
@@ -38,7 +38,7 @@ t.test('a pod whose sandbox dies gets a new one', async (t) => {
   ])
 })
 
-t.test('while containerd is down the node says so, and its containers go on', async (t) => {
+t.test('while containerd is down the node reports it, and containers keep running', async (t) => {
   await containerd.kill()
   t.match(await node.until('the problem', async () => node.host.network.problem()), /runtime is down/)
   await t.rejects(open(), /cannot use the container runtime at .*containerd.sock/)
