@@ -102,4 +102,6 @@ export interface Apiserver extends Component {
   readonly addresses: readonly Address[]
   /** True once `/readyz` says ok. */
   isReady(): boolean
+  /** True while requests arrive faster than they are served. */
+  isOverloaded(): boolean
 }

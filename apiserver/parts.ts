@@ -13,6 +13,7 @@ import type { ApiserverConfig } from './config.ts'
 import type { CustomResources } from './custom-resources/custom-resources.ts'
 import type { HealthRecord } from './endpoints/health-record.ts'
 import type { KindRegistry } from './kind-registry.ts'
+import type { Pacer } from './pipeline/fairness/pacer.ts'
 import type { RegistryParts } from './registry/registry-parts.ts'
 import type { Kms } from './storage/kms.ts'
 import type { ObjectStorage } from './storage/object-storage.ts'
@@ -30,6 +31,7 @@ export interface Parts {
   readonly storage: ObjectStorage
   readonly kmsPlugins: readonly Kms[]
   readonly revisions: RevisionReader
+  readonly pacer: Pacer
   readonly cachers: CacherSet
   readonly registry: RegistryParts
   /** Speaks TLS to kubelets. */

@@ -36,9 +36,11 @@ import { KindRegistry } from './kind-registry.ts'
 import { Descriptions } from './openapi/descriptions.ts'
 import { OpenApi } from './openapi/openapi.ts'
 import type { Parts } from './parts.ts'
+import { BodyBudget } from './pipeline/body-budget.ts'
 import type { Route } from './pipeline/exchange.ts'
 import { FlowControl } from './pipeline/fairness/flow-control.ts'
 import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
+import { Pacer } from './pipeline/fairness/pacer.ts'
 import { followFlowConfig } from './pipeline/fairness/stored-flows.ts'
 import { createHandler } from './pipeline/handler.ts'
 import { withOffloading } from './pipeline/side-route.ts'
@@ -77,7 +79,7 @@ export async function startApiserver(platform: Platform, config: ApiserverConfig
   try {
     const parts = buildParts({ ...platform, log }, config, tasks)
     const auditor = config.audit && auditorOf(parts.platform, config.audit)
-    const listeners = await listenAll(platform, config, handlerOf(parts, auditor))
+    const listeners = await listenAll(parts, handlerOf(parts, auditor))
     startTasks(parts)
     return componentOf(parts, listeners, auditor)
   } catch (error) {
@@ -127,6 +129,8 @@ function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
     authorizer: parts.authorizer,
     auditor,
     flow: flowControlOf(parts),
+    pacer: parts.pacer,
+    bodies: new BodyBudget(),
     requestTimeoutMs: timeoutMsOf(config),
     isInstalled: (info) => isInstalled(parts, info),
     route: config.side ? withOffloading(config.side, here) : here,
@@ -141,11 +145,12 @@ function timeoutMsOf(config: ApiserverConfig): number {
   return config.requestTimeoutMs ?? requestTimeoutMsDefault
 }
 
-function flowControlOf({ platform, config, cachers, kinds }: Parts): FlowControl {
+function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): FlowControl {
   const { clock, metrics } = platform
   const { readsMax, writesMax } = config.flowLimits ?? flowLimitsDefault
   const flow = new FlowControl({
     clock,
+    pacer,
     observer: observeFlows(clock, metrics),
     config: followFlowConfig(cachers, readsMax + writesMax),
     objectCount: ({ group, version, resource }) => {
@@ -155,6 +160,8 @@ function flowControlOf({ platform, config, cachers, kinds }: Parts): FlowControl
     waitMsMax: timeoutMsOf(config) / 4,
   })
   exposeLevels(metrics, flow)
+  const overloaded = metrics.gauge({ name: 'skedia_apiserver_overloaded', help: '1 while requests arrive faster than they are served.' })
+  metrics.collect(() => overloaded.set(Number(pacer.isOverloaded)))
   return flow
 }
 
@@ -223,6 +230,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     authentication,
     rbac,
     authorizer,
+    pacer: new Pacer(clock),
     readiness: { isBootstrapped: false, isShuttingDown: false },
     health: new HealthRecord(metrics.another()),
   }
@@ -239,15 +247,15 @@ function addressText(config: ApiserverConfig): string {
 }
 
 async function listenAll(
-  platform: Platform,
-  config: ApiserverConfig,
+  { platform, config, pacer }: Parts,
   handler: HttpHandler,
 ): Promise<readonly Listener[]> {
   const tls = listenerTls(config.tls, config.authentication ?? {})
   const listeners: Listener[] = []
+  const onConnection = (): void => pacer.noteConnection()
   try {
     for (const address of config.bindAddresses)
-      listeners.push(await platform.network.listenHttp({ address, tls, handler, gzipAboveBytes }))
+      listeners.push(await platform.network.listenHttp({ address, tls, handler, gzipAboveBytes, onConnection }))
     return listeners
   } catch (error) {
     await Promise.all(listeners.map((listener) => listener.close()))
@@ -300,6 +308,7 @@ function componentOf(parts: Parts, listeners: readonly Listener[], auditor: Audi
   return {
     addresses: listeners.map((listener) => listener.address),
     isReady: () => parts.readiness.isBootstrapped && !parts.readiness.isShuttingDown,
+    isOverloaded: () => parts.pacer.isOverloaded,
     close: () => {
       closing ??= close()
       return closing

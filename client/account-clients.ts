@@ -15,6 +15,7 @@ import { createApiClient } from './create-client.ts'
 
 const tokenSeconds = 3_600
 const renewAfterShare = 0.8
+const inFlightMax = 32
 const connectTimeoutMs = 3_000
 
 export interface AccountClients {
@@ -53,6 +54,7 @@ export function createAccountClients(
       const client = createApiClient(platform, {
         servers,
         http,
+        inFlightMax,
         userAgent: `${userAgent}/${account}`,
         bearerToken: () => token.get(),
         onUnauthorized: () => token.forget(),

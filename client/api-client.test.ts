@@ -1,8 +1,11 @@
 import t from 'tap'
+import { leases } from '../api/coordination/lease.ts'
 import { configMaps } from '../api/core/config-map.ts'
-import { isConflict, isNotFound } from '../api/meta/status.ts'
+import { events } from '../api/core/event.ts'
+import { isConflict, isNotFound, tooManyRequests } from '../api/meta/status.ts'
 import type { ConfigMap } from '../api/types.ts'
 import { NetworkError } from '../platform/network.ts'
+import { createEventRecorder } from './event-recorder.ts'
 import { testWorld } from './testing/world.ts'
 
 function map(name: string, data: Record<string, string> = {}): ConfigMap {
@@ -101,4 +104,35 @@ t.test('an aborted signal ends a request at once with its reason', async (t) => 
   controller.abort(new Error('enough'))
   await settle(rejected)
   t.ok(world.nowMs < 1000)
+})
+
+t.test('after a 429 a client backs off as a whole, with jitter, but still renews Leases', async (t) => {
+  const { world, cluster, client, settle } = await testWorld(8n, 1)
+  const { client: api } = client('k', { inFlightMax: 5 })
+  const arrivalsMs: number[] = []
+  cluster.intercept = ({ target }) => {
+    if (target.kind.resource === 'leases') return undefined
+    return arrivalsMs.push(world.nowMs) <= 5 ? { type: 'refuse', error: tooManyRequests(2) } : undefined
+  }
+  const writes = Array.from({ length: 20 }, (_, n) => api.resource(configMaps).create(map(`m${n}`)))
+  await settle(api.resource(leases, 'default').create({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'l' } }))
+  await world.run(1_500)
+  t.equal(arrivalsMs.length, 5)
+  await settle(Promise.all(writes))
+  t.equal(arrivalsMs.length, 25)
+  t.ok(Math.max(...arrivalsMs) - Math.min(...arrivalsMs.slice(5)) > 500, 'retries are spread out')
+})
+
+t.test('after a 429 Normal events are dropped for a while, and Warnings are not', async (t) => {
+  const { world, cluster, client } = await testWorld(9n, 1)
+  const { client: api, process } = client('k')
+  const recorder = createEventRecorder(process.platform, api, { component: 'k' })
+  cluster.intercept = () => (world.nowMs < 200 ? { type: 'refuse', error: tooManyRequests(1) } : undefined)
+  recorder.event(map('a'), 'Normal', 'Rejected', '')
+  recorder.event(map('a'), 'Warning', 'Retried', '')
+  recorder.event(map('a'), 'Normal', 'Dropped', '')
+  await world.run(15_000)
+  recorder.event(map('a'), 'Normal', 'Later', '')
+  await world.run(1_000)
+  t.same(cluster.all(events).map(({ reason }) => reason), ['Retried', 'Later'])
 })

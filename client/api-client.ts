@@ -164,6 +164,10 @@ export interface ApiClientConfig {
   /** A server did not take the token. The request has failed; the next one asks for the token again. */
   readonly onUnauthorized?: (() => void) | undefined
   readonly userAgent: string
+  /** Further requests wait in the client. Watches, Leases and Events do not count. Default: unlimited. */
+  readonly inFlightMax?: number | undefined
+  /** A server with open watches is probed after this long without data. Default: 5 s. */
+  readonly probeAfterMs?: number | undefined
   /** Requests per second and burst (watches are free); absent: unlimited. */
   readonly rateLimit?: { readonly perSecond: number; readonly burst: number } | undefined
 }

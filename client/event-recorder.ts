@@ -61,7 +61,8 @@ export function createEventRecorder(
     for (;;) {
       const event = await queue.next()
       if (event === undefined || signal.aborted) return
-      await writeEvent({ platform, client, correlator, signal }, event)
+      if (event.type === 'Normal' && correlator.isShedding) continue
+      await writeEvent({ platform, random, client, correlator, signal }, event)
     }
   })
   const eventFor: EventRecorder['eventFor'] = (reference, type, reason, message, annotations) => {
@@ -127,13 +128,14 @@ function newEvent(options: {
 async function writeEvent(
   context: {
     platform: Pick<ClientPlatform, 'clock' | 'log'>
+    random: Random
     client: ApiClient
     correlator: EventCorrelator
     signal: AbortSignal
   },
   event: Event,
 ): Promise<void> {
-  const { platform, client, correlator, signal } = context
+  const { platform, random, client, correlator, signal } = context
   const decision = correlator.correlate(event)
   if (decision === undefined) return
   const resource = client.resource(events, event.metadata.namespace)
@@ -143,11 +145,13 @@ async function writeEvent(
       correlator.written(decision.key, written)
       return
     } catch (error) {
+      if (error instanceof ApiError && error.code === 429) correlator.shed()
+      if (event.type === 'Normal' && correlator.isShedding) return
       if (error instanceof ApiError && error.code >= 400 && error.code < 500 && error.code !== 429) {
         platform.log.debug('event refused', { reason: event.reason, error: messageOf(error) })
         return
       }
-      await sleep(platform.clock, retryBaseMs * 2 ** attempt, signal).catch(() => {})
+      await sleep(platform.clock, retryBaseMs * 2 ** attempt * (0.5 + random.float()), signal).catch(() => {})
     }
   }
 }
@@ -182,6 +186,8 @@ interface SimilarEvents {
   lastMs: number
 }
 
+/** Normal events are dropped for this long after a 429. Warnings are retried. */
+const shedMs = 10_000
 const similarMessagesMax = 10
 const similarWindowMs = 600_000
 const cacheEntriesMax = 4096
@@ -193,9 +199,19 @@ export class EventCorrelator {
   readonly #buckets = new Map<string, TokenBucket>()
   readonly #similar = new Map<string, SimilarEvents>()
   readonly #last = new Map<string, Pick<Event, 'count' | 'firstTimestamp'> & { name: string | undefined }>()
+  #shedUntilMs = Number.NEGATIVE_INFINITY
 
   constructor(clock: Clock) {
     this.#clock = clock
+  }
+
+  get isShedding(): boolean {
+    return this.#clock.monotonicMs() < this.#shedUntilMs
+  }
+
+  /** The server is overloaded. */
+  shed(): void {
+    this.#shedUntilMs = this.#clock.monotonicMs() + shedMs
   }
 
   /** Undefined: drop it. */

@@ -35,7 +35,7 @@ export interface ReflectorOptions<T> {
 
 const backoffOptions = { baseMs: 100, maxMs: 3000, jitterFactor: 1 } as const
 /** Watches last between this and twice this; the draw keeps many clients from renewing in one moment. */
-const watchSecondsMin = 30
+const watchSecondsMin = 300
 /** A watch that ends sooner counts as a failure, so that a server that ends each at once is not hammered. */
 const watchMsMin = 1000
 
@@ -83,7 +83,8 @@ export async function runReflector<T>(
       if (isGone(error)) resourceVersion = undefined
       const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
-      await sleep(platform.clock, backoff.nextMs(), signal).catch(() => {})
+      const retryAfterMs = error instanceof ApiError ? (error.status.details?.retryAfterSeconds ?? 0) * 1000 : 0
+      await sleep(platform.clock, retryAfterMs + backoff.nextMs(), signal).catch(() => {})
     }
   }
 }

@@ -10,18 +10,13 @@
 import type { Clock, Timer } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
 
-export interface PoolTimings {
-  /** A server with open streams that was not heard for this long is probed. */
-  readonly silenceMs: number
-}
-
-export const poolTimings: PoolTimings = { silenceMs: 5000 }
+const silenceMsDefault = 5000
 
 /** The servers of one client, the preferred one, and the streams that are open to each. */
 export class ServerPool {
   readonly servers: readonly string[]
   readonly #clock: Clock
-  readonly #timings: PoolTimings
+  readonly #silenceMs: number
   readonly #probe: (server: string) => Promise<void>
   readonly #streams = new Map<string, Set<(error: NetworkError) => void>>()
   readonly #heardMs = new Map<string, number>()
@@ -35,14 +30,14 @@ export class ServerPool {
     first: number
     clock: Clock
     probe: (server: string) => Promise<void>
-    timings?: PoolTimings
+    silenceMs?: number | undefined
   }) {
     if (options.servers.length === 0) throw new Error('an API client needs at least one server address')
     this.servers = options.servers.map((server) => server.replace(/\/+$/, ''))
     this.#preferred = options.first % this.servers.length
     this.#clock = options.clock
     this.#probe = options.probe
-    this.#timings = options.timings ?? poolTimings
+    this.#silenceMs = options.silenceMs ?? silenceMsDefault
   }
 
   /** The server to try next. */
@@ -91,7 +86,7 @@ export class ServerPool {
   #watchSilence(server: string): void {
     if (this.#timers.has(server) || this.#isClosed) return
     const quietMs = this.#clock.monotonicMs() - (this.#heardMs.get(server) ?? 0)
-    const timer = this.#clock.setTimer(Math.max(this.#timings.silenceMs - quietMs, 1), () => {
+    const timer = this.#clock.setTimer(Math.max(this.#silenceMs - quietMs, 1), () => {
       this.#timers.delete(server)
       this.#checkSilence(server)
     })
@@ -101,7 +96,7 @@ export class ServerPool {
   #checkSilence(server: string): void {
     if (this.#isClosed || !this.#streams.has(server)) return
     const quietMs = this.#clock.monotonicMs() - (this.#heardMs.get(server) ?? 0)
-    if (quietMs < this.#timings.silenceMs) {
+    if (quietMs < this.#silenceMs) {
       this.#watchSilence(server)
       return
     }

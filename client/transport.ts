@@ -14,8 +14,10 @@ import type { Status } from '../api/types.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import { sleep, withDeadline } from '../platform/clock.ts'
 import type { ByteSource, HttpClient, HttpClientResponse, NetworkError } from '../platform/network.ts'
+import type { Random } from '../platform/random.ts'
+import { readAllText } from '../platform/read-all.ts'
+import { Semaphore } from '../platform/semaphore.ts'
 import type { ApiClientConfig, ClientPlatform, RawRequest, RawResponse } from './api-client.ts'
-import { readAll, readUntil } from './byte-source.ts'
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'
 
@@ -27,7 +29,13 @@ export const responseBytesMax = 256 * 1024 * 1024
 const connectTimeoutMs = 3000
 const probeTimeoutMs = 4000
 const retryPauseMs = 50
-const tooManyRequestsRetriesMax = 3
+/** client-go's limit. */
+const tooManyRequestsRetriesMax = 10
+
+/** Leases bypass the client's own limits: a leader must not lose its Lease behind its own backlog. */
+const leasePath = /^\/apis\/coordination\.k8s\.io\/v1\/namespaces\/[^/]+\/leases(?:$|[/?])/
+/** The event recorder writes one Event at a time, and decides itself what to do after a 429. */
+const eventPath = /^\/api\/v1\/namespaces\/[^/]+\/events(?:$|[/?])/
 
 export interface TransportRequest {
   readonly method: string
@@ -52,6 +60,8 @@ export class Transport {
   readonly #pool: ServerPool
   readonly #config: ApiClientConfig
   readonly #bucket: TokenBucket | undefined
+  readonly #inFlight: Semaphore
+  readonly #jitter: Random
   readonly #closed = new AbortController()
   readonly #count
   readonly #seconds
@@ -62,6 +72,8 @@ export class Transport {
     this.#http =
       config.http ?? platform.network.httpClient({ tls: config.tls, connectTimeoutMs, prefersHttp2: true })
     this.#bucket = config.rateLimit && new TokenBucket(platform.clock, config.rateLimit)
+    this.#inFlight = new Semaphore(config.inFlightMax ?? Infinity)
+    this.#jitter = platform.random.fork('api-client/retry')
     this.#count = platform.metrics.counter({
       name: 'rest_client_requests_total',
       help: 'HTTP requests by status code, method and host.',
@@ -77,27 +89,40 @@ export class Transport {
       servers: config.servers,
       first: platform.random.fork('api-client/server').int(Math.max(config.servers.length, 1)),
       clock: platform.clock,
+      silenceMs: config.probeAfterMs,
       probe: (server) => this.#probe(server),
     })
   }
 
   /** Sends a request and gives its JSON answer. @throws ApiError, NetworkError, the signal's reason */
   async json(request: TransportRequest): Promise<unknown> {
-    await this.#bucket?.take(request.signal)
+    const { method, path, signal } = request
+    if (leasePath.test(path)) return await this.#json(request, tooManyRequestsRetriesMax)
+    if ((method === 'POST' || method === 'PATCH') && eventPath.test(path)) return await this.#json(request, 0)
+    await this.#bucket?.take(signal)
+    // The permit is held during backoff too, so a client that gets 429s slows down as a whole.
+    return await this.#inFlight.run(() => this.#json(request, tooManyRequestsRetriesMax), signal)
+  }
+
+  async #json(request: TransportRequest, retriesMax: number): Promise<unknown> {
+    const attempted = `${request.method} ${request.path}`
+    const sent = { ...request, path: withTimeout(request) }
     for (let retries = 0; ; retries += 1) {
-      const answer = await this.#attempts(request, async (response, signal) => ({
+      const { status, retryAfter, text } = await this.#attempts(sent, async (response, signal) => ({
         status: response.status,
         retryAfter: response.headers['retry-after'],
-        text: new TextDecoder().decode(
-          await readAll(response.body, { sizeBytesMax: responseBytesMax, signal }),
-        ),
+        text: await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal }),
       }))
-      if (answer.status < 400) return parseJson(answer.text, `${request.method} ${request.path}`)
-      const error = errorOf(answer.status, answer.text, `${request.method} ${request.path}`)
-      const waitMs = Number(answer.retryAfter ?? Number.NaN) * 1000
-      if (answer.status !== 429 || !(waitMs >= 0) || retries >= tooManyRequestsRetriesMax) throw error
-      await sleep(this.platform.clock, waitMs, request.signal)
+      if (status < 400) return parseJson(text, attempted)
+      const waitMs = Number(retryAfter ?? Number.NaN) * 1000
+      if (status !== 429 || !(waitMs >= 0) || retries >= retriesMax) throw errorOf(status, text, attempted)
+      await this.#pause(waitMs, request.signal)
     }
+  }
+
+  /** Waits between one and two times `delayMs`, so that clients that failed together do not retry together. */
+  #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
+    return sleep(this.platform.clock, delayMs * (1 + this.#jitter.float()), signal)
   }
 
   /** Sends a request and gives the open answer, whatever its status. */
@@ -110,9 +135,7 @@ export class Transport {
   async stream(request: TransportRequest, onFail: (error: NetworkError) => void): Promise<TransportStream> {
     const opened = await this.#attempts(request, async (response, signal, server) => {
       if (response.status < 400) return { response, server }
-      const text = new TextDecoder().decode(
-        await readAll(response.body, { sizeBytesMax: responseBytesMax, signal }),
-      )
+      const text = await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal })
       return { error: errorOf(response.status, text, `${request.method} ${request.path}`) }
     })
     if ('error' in opened) throw opened.error
@@ -163,7 +186,7 @@ export class Transport {
         this.#pool.failed(server, networkError)
         const mayRepeat = request.method === 'GET' || !networkError.maybeDelivered
         if (!mayRepeat || attempt >= attemptsMax) throw networkError
-        await sleep(this.platform.clock, retryPauseMs * attempt, request.signal)
+        await this.#pause(retryPauseMs * attempt, request.signal)
       }
     }
   }
@@ -217,11 +240,18 @@ export class Transport {
           headers: this.#headers({ method: 'GET', path: '/livez', accept: '*/*' }),
           signal,
         })
-        await readUntil(response.body, signal)
-        response.body.cancel()
+        await readAllText(response.body, { sizeBytesMax: responseBytesMax, signal })
       },
     )
   }
+}
+
+/**
+ * A server that knows the deadline rejects a queued request with 429 in time. Otherwise the client would time out
+ * without knowing the outcome, and move all its watches to another server.
+ */
+function withTimeout({ path, timeoutMs = requestTimeoutMsDefault }: TransportRequest): string {
+  return `${path}${path.includes('?') ? '&' : '?'}timeout=${Math.floor(timeoutMs / 1000) + 1}s`
 }
 
 function bodyOf(body: unknown): { body?: Uint8Array | string } {

@@ -8,8 +8,9 @@ import { parseJsonText } from '../api/meta/json-text.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
 import type { Clock } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
+import { concatBytes } from '../platform/read-all.ts'
+import { untilAborted } from '../platform/signals.ts'
 import type { ApiObject, WatchEvent, WatchStream } from './api-client.ts'
-import { concatenate, readUntil } from './byte-source.ts'
 import type { TransportStream } from './transport.ts'
 import { trusted } from '../api/meta/json.ts'
 
@@ -20,6 +21,7 @@ export const watchGraceMs = 5000
 
 const initialEventsEnd = 'k8s.io/initial-events-end'
 const newline = 10
+const decoder = new TextDecoder()
 
 /** Splits chunks into lines. Pure but for its buffer; at most `lineBytesMax` are held. */
 export class LineSplitter {
@@ -53,10 +55,10 @@ export class LineSplitter {
   }
 
   #take(tail: Uint8Array): string {
-    const bytes = concatenate([...this.#pending, tail], this.#pendingBytes + tail.length)
+    const bytes = concatBytes([...this.#pending, tail])
     this.#pending = []
     this.#pendingBytes = 0
-    return new TextDecoder().decode(bytes).trim()
+    return decoder.decode(bytes).trim()
   }
 
   #hold(bytes: Uint8Array): void {
@@ -134,7 +136,7 @@ export function watchStream<T>(options: {
       if (controller.signal.aborted) throw controller.signal.reason
       const line = lines.shift()
       if (line !== undefined) return parseWatchLine<T>(line)
-      const chunk = await readUntil(stream.body, controller.signal)
+      const chunk = await untilAborted(stream.body.read(), controller.signal)
       if (chunk === undefined) return undefined
       lines.push(...splitter.push(chunk))
     }

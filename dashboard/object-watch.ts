@@ -10,10 +10,10 @@ import { pods } from '../api/core/pod.ts'
 import type { Resource } from '../api/kind.ts'
 import { deepEqual, fieldOf } from '../api/meta/json.ts'
 import type { Event, Lease } from '../api/types.ts'
-import { readAll } from '../client/byte-source.ts'
 import type { ApiClient, ApiObject, Informer, Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import { parseTime } from '../platform/clock.ts'
+import { readAllText } from '../platform/read-all.ts'
 import {
   daemonSetHealth,
   deploymentHealth,
@@ -110,7 +110,7 @@ export class ObjectWatch {
     const query = `container=${container}&tailLines=${logLinesMax}&limitBytes=${logBytesMax}`
     const path = `/api/v1/namespaces/${namespace}/pods/${name}/log?${query}`
     const { status, body } = await this.#api.raw({ method: 'GET', path, signal })
-    const text = new TextDecoder().decode(await readAll(body, { sizeBytesMax: logBytesMax, signal }))
+    const text = await readAllText(body, { sizeBytesMax: logBytesMax, signal })
     return status === 200 ? text : String(fieldOf(JSON.parse(text), 'message'))
   }
 

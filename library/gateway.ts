@@ -1,11 +1,11 @@
 /** The two ways between a cluster in memory and this machine's loopback: clients come in, webhooks go out. */
 import { internalError } from '../api/meta/status.ts'
-import { readAll } from '../client/byte-source.ts'
 import { formatKubeconfig } from '../client/index.ts'
 import { adminIdentity, apiserverUrl } from '../harness/sim/components.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { HttpClient, HttpRequest, HttpResponse, Network } from '../platform/network.ts'
 import { createCa, issueCertificate } from '../platform/node/certificates.ts'
+import { readAll } from '../platform/read-all.ts'
 import type { PendingCalls } from './memory-backend.ts'
 import type { MemoryCluster } from './memory-cluster.ts'
 

@@ -283,6 +283,8 @@ export interface Network {
     readonly tls: TlsIdentity | undefined
     readonly handler: HttpHandler
     readonly gzipAboveBytes?: number | undefined
+    /** Called for each accepted connection, before its TLS handshake. Never called in a simulation. */
+    readonly onConnection?: () => void
   }): Promise<Listener>
   /**
    * A client with its own connection pool. `tls` undefined: the client presents nothing and trusts `http:`

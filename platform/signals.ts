@@ -29,3 +29,16 @@ export async function withAnySignal<T>(
     for (const source of sources) source.removeEventListener('abort', follow)
   }
 }
+
+/** The result of `work`, or the signal's reason if it aborts first. `work` is not stopped. */
+export function untilAborted<T>(work: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
+  if (signal === undefined) return work
+  return new Promise((resolve, reject) => {
+    const onAbort = (): void => reject(signal.reason)
+    const unsubscribe = (): void => signal.removeEventListener('abort', onAbort)
+    if (signal.aborted) onAbort()
+    else signal.addEventListener('abort', onAbort)
+    work.then(unsubscribe, unsubscribe)
+    work.then(resolve, reject)
+  })
+}

@@ -3,6 +3,7 @@
  * Service `kubernetes` those of all whose Lease is fresh. A replica that dies leaves within `livenessMs`.
  * Source: KEP-1965; k8s.io/kubernetes pkg/controlplane/reconcilers/lease.go.
  */
+import { untilAborted } from '../../platform/signals.ts'
 import { addressProblem } from '../subresources/proxyable-address.ts'
 import { leases } from '../../api/coordination/lease.ts'
 import { endpoints } from '../../api/core/endpoints.ts'
@@ -14,7 +15,6 @@ import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, parseTime, sleep, withDeadline } from '../../platform/clock.ts'
 import type { Address } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { untilAborted } from '../pipeline/race.ts'
 import { collectionPrefix } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { deleteIfPresent, ensureObject } from './writer.ts'

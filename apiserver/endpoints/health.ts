@@ -9,9 +9,9 @@
 import { messageOf } from '../../platform/assert.ts'
 import { withDeadline } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
+import { untilAborted } from '../../platform/signals.ts'
 import type { Parts } from '../parts.ts'
 import { levelKind, schemaKind } from '../pipeline/fairness/stored-flows.ts'
-import { untilAborted } from '../pipeline/race.ts'
 
 interface Check {
   readonly name: string

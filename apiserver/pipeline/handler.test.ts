@@ -1,10 +1,12 @@
 import t from 'tap'
+import { deferred } from '../../platform/deferred.ts'
 import { createNodeMetrics } from '../../platform/node/metrics.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { silentLog } from '../../platform/log.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import type { User } from '../authn/user.ts'
+import { BodyBudget } from './body-budget.ts'
 import { flowOf } from './fairness/flow-control.fixture.ts'
 import { createHandler, type HandlerParts } from './handler.ts'
 import { sourceOf } from './read-body.ts'
@@ -26,6 +28,7 @@ function setUp(parts: Partial<HandlerParts> = {}) {
     authenticator: { authenticate: () => Promise.resolve(jane) },
     authorizer: { authorize: () => Promise.resolve({ allowed: true, reason: '' }) },
     flow: flowOf(platform.clock),
+    bodies: new BodyBudget(),
     requestTimeoutMs: 60_000,
     isInstalled: ({ resource }) => resource === 'configmaps',
     route: () => Promise.resolve({ status: 200, headers: {}, body: 'ok' }),
@@ -121,4 +124,17 @@ void t.test('warnings are cut at 4,096 characters in all, and are bytes that a h
   t.same(warningHeaders(['x'.repeat(5_000)])['warning'], [`299 - "${'x'.repeat(256)}"`])
   t.same(warningHeaders(['é\n', 'é\n'])['warning'], ['299 - "Ã© "'])
   t.end()
+})
+
+void t.test('large bodies in flight are bounded, and small requests pass beside them', async (t) => {
+  const gate = deferred()
+  const { world, send } = setUp({ route: () => gate.promise.then(() => ({ status: 200, headers: {} })) })
+  const large = new Uint8Array(2 * 1024 * 1024)
+  const post = (body: Uint8Array) => send('POST', '/api/v1/namespaces/x/configmaps', sourceOf(body))
+  const responses = Promise.all([...Array.from({ length: 70 }, () => post(large)), post(new Uint8Array(10))])
+  await world.run(1)
+  gate.resolve()
+  const statuses = (await responses).map(({ status }) => status)
+  t.same([statuses.filter((status) => status === 429).length, statuses.at(-1)], [6, 200])
+  t.equal((await post(large)).status, 200, 'the budget is released')
 })

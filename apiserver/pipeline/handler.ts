@@ -8,24 +8,25 @@
  * the request.
  */
 import { badRequest, forbidden } from '../../api/meta/status.ts'
-import type { Clock } from '../../platform/clock.ts'
-import { withDeadline } from '../../platform/clock.ts'
+import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import type { Metrics } from '../../platform/metrics.ts'
 import type { HttpHandler, HttpRequest, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 import { uuid, type Random } from '../../platform/random.ts'
+import { untilAborted } from '../../platform/signals.ts'
 import type { Auditor, AuditRecord } from '../audit/audit.ts'
 import type { Authenticator } from '../authn/authenticator.ts'
 import type { User } from '../authn/user.ts'
 import { withoutWebSocketToken } from '../authn/web-socket-token.ts'
 import { type AccessAttributes, type Authorizer, forbiddenText, selectorOf } from '../authz/authorizer.ts'
+import type { BodyBudget } from './body-budget.ts'
 import { errorResponse, toApiError } from './error-response.ts'
 import type { Exchange } from './exchange.ts'
 import type { FlowControl } from './fairness/flow-control.ts'
+import type { Pacer } from './fairness/pacer.ts'
 import { impersonate } from './impersonate.ts'
 import { isLongRunning } from './long-running.ts'
-import { untilAborted } from './race.ts'
-import { readBody, sourceOf } from './read-body.ts'
+import { readBody, sourceOf, bodyBytesMax } from './read-body.ts'
 import { parseRequestInfo, type RequestInfo } from './request-info.ts'
 import { type MeasuredRequest, RequestMetrics } from './request-metrics.ts'
 import { requestTimeoutMs } from './request-timeout.ts'
@@ -40,12 +41,17 @@ export interface HandlerParts {
   readonly authorizer: Authorizer
   readonly auditor?: Auditor | undefined
   readonly flow: Pick<FlowControl, 'classify'>
+  readonly pacer?: Pick<Pacer, 'hasBacklog' | 'isOverloaded'>
+  readonly bodies: BodyBudget
   readonly requestTimeoutMs: number
   /** Whether a path names a resource that is served: only those are told apart in metrics. */
   readonly isInstalled: (info: RequestInfo) => boolean
   readonly route: (exchange: Exchange) => Promise<HttpResponse>
   readonly routeUpgrade: (exchange: Exchange) => Promise<HttpResponse | HttpUpgrade>
 }
+
+/** A busy server delays each 429, or clients that retry at once would keep it occupied with rejections. */
+const rejectionDelayMs = 1_000
 
 type Route<R> = (exchange: Exchange) => Promise<R>
 
@@ -98,6 +104,8 @@ async function answer<R extends HttpResponse | HttpUpgrade>(
     // Who could not be authenticated is written down, too.
     arrived.audit ??= parts.auditor?.begin({ http, info, auditId, user: undefined })
   }
+  if (response.status === 429 && (parts.pacer?.hasBacklog || parts.pacer?.isOverloaded))
+    await sleep(parts.clock, rejectionDelayMs)
   const extra = { ...general, ...arrived.headers, ...warningHeaders(arrived.warnings) }
   const whole = measured.finish({ ...response, headers: { ...extra, ...response.headers } })
   return arrived.audit ? arrived.audit.responded(whole) : whole
@@ -120,41 +128,46 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
   const user = await impersonate(parts.authorizer, authenticated, http)
   arrived.audit?.impersonating(user)
   await authorize(parts.authorizer, info, user, annotations)
-  const exchange = { info, user, warnings, annotations }
   const isWatch = info.verb === 'watch'
-  if (isLongRunning(info) && !isWatch) return await route({ ...exchange, http, signal: http.signal })
+  if (isLongRunning(info) && !isWatch) return await route({ info, user, warnings, annotations, http, signal: http.signal })
   const flow = parts.flow.classify(info, user)
   Object.assign(headers, flow.headers)
-  const inPlace = async (whole: HttpRequest, signal: AbortSignal) => {
-    const place = await flow.enter(signal)
+  const timeoutMs = isWatch ? parts.requestTimeoutMs : requestTimeoutMs(info.query, parts.requestTimeoutMs)
+  const userAgent = http.headers['user-agent']
+  const execute = async (signal: AbortSignal, body?: Uint8Array): Promise<R> => {
+    // As upstream, a request waits in a queue for at most a quarter of its timeout.
+    const seats = await flow.enter(signal, { userAgent, bodyBytes: body?.length ?? 0, waitMsMax: timeoutMs / 4 })
     try {
-      return await untilAborted(route({ ...exchange, http: whole, signal }), signal)
+      const whole = body ? { ...http, body: sourceOf(body) } : http
+      return await untilAborted(route({ info, user, warnings, annotations, http: whole, signal }), signal)
     } finally {
-      place.release()
+      seats.release()
     }
   }
-  // A watch gives its place back as soon as it has begun.
-  if (isWatch) return await inPlace(http, http.signal)
+  // A watch releases its seats as soon as it has started.
+  if (isWatch) return await execute(http.signal)
+  const hasBody = http.method !== 'GET' && http.method !== 'HEAD'
   return await withDeadline(
-    {
-      clock: parts.clock,
-      timeoutMs: requestTimeoutMs(info.query, parts.requestTimeoutMs),
-      attempted: `${http.method} ${info.path}`,
-      parent: http.signal,
-    },
-    async (signal) => await inPlace(await withBody({ ...arrived, http }, signal), signal),
+    { clock: parts.clock, timeoutMs, attempted: `${http.method} ${info.path}`, parent: http.signal },
+    (signal) =>
+      hasBody ? withBody(parts.bodies, arrived, { user, signal }, (body) => execute(signal, body)) : execute(signal),
   )
 }
 
-/**
- * The request with its body read. A place is taken after that, or a client that sends nothing would hold it.
- */
-async function withBody({ http, measured, audit }: Arrived, signal: AbortSignal): Promise<HttpRequest> {
-  if (http.method === 'GET' || http.method === 'HEAD') return http
-  const body = await untilAborted(readBody(http.body), signal)
-  measured.received(body.length)
-  audit?.received(body)
-  return { ...http, body: sourceOf(body) }
+/** The body is read before seats are taken, or a client that sends nothing would hold them. */
+function withBody<R>(
+  budget: BodyBudget,
+  { http, measured, audit }: Arrived,
+  { user, signal }: Pick<Exchange, 'user' | 'signal'>,
+  execute: (body: Uint8Array) => Promise<R>,
+): Promise<R> {
+  const announced = Math.max(0, Math.min(bodyBytesMax, Number.parseInt(http.headers['content-length'] ?? '', 10) || 0))
+  return budget.hold(user.name, announced, async () => {
+    const body = await untilAborted(readBody(http.body), signal)
+    measured.received(body.length)
+    audit?.received(body)
+    return await budget.hold(user.name, body.length - announced, () => execute(body))
+  })
 }
 
 /** What a request asks permission for. */

@@ -8,8 +8,8 @@ import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.t
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { bytes, text } from '../../platform/protobuf/field.ts'
 import { encodeMessage, type MessageTable, one } from '../../platform/protobuf/sparse.ts'
+import { concatBytes } from '../../platform/read-all.ts'
 import type { Representation } from '../pipeline/negotiation.ts'
-import { concatBytes } from '../pipeline/read-body.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
 

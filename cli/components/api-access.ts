@@ -3,6 +3,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { dirname, resolve } from 'node:path'
 import {
   type ApiClient,
+  type ApiClientConfig,
   createApiClient,
   type KubeconfigContext,
   KubeconfigError,
@@ -14,6 +15,9 @@ import { readFlagFile } from '../../cluster/flag-file.ts'
 import type { Files } from '../../platform/files.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Platform } from '../../platform/platform.ts'
+
+/** Enough to saturate an apiserver; more would only wait in its queues. */
+const inFlightMax = 64
 
 export interface ApiAccessFlags {
   readonly kubeconfig: string
@@ -76,12 +80,15 @@ export function clientOf(
   platform: Platform,
   { servers, context, rateLimit }: ApiAccess,
   userAgent: string,
+  tuning?: Pick<ApiClientConfig, 'inFlightMax' | 'probeAfterMs'>,
 ): ApiClient {
   return createApiClient(platform, {
     servers,
     tls: context.tls,
     userAgent,
     rateLimit,
+    inFlightMax,
+    ...tuning,
     ...(context.token === undefined ? {} : { bearerToken: () => context.token ?? '' }),
   })
 }

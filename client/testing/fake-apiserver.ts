@@ -25,8 +25,8 @@ import { formatTime } from '../../api/meta/time.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { seededRandom } from '../../platform/random.ts'
+import { readAll } from '../../platform/read-all.ts'
 import type { ApiObject } from '../api-client.ts'
-import { readAll } from '../byte-source.ts'
 import { keyOf, objectKey } from '../informer.ts'
 
 interface StoredEvent {
@@ -278,7 +278,9 @@ export async function startFakeApiserver(
           return await answer(platform, cluster, request)
         } catch (error) {
           if (!(error instanceof ApiError)) throw error
-          return json(error.code, error.status)
+          const response = json(error.code, error.status)
+          const seconds = error.status.details?.retryAfterSeconds
+          return seconds ? { ...response, headers: { ...response.headers, 'retry-after': `${seconds}` } } : response
         }
       },
     },

@@ -1,6 +1,6 @@
 /** A simulated world with replicas of a fake API server and clients, for tests only. */
 import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
-import type { ApiClient } from '../api-client.ts'
+import type { ApiClient, ApiClientConfig } from '../api-client.ts'
 import { createApiClient } from '../create-client.ts'
 import { FakeCluster, startFakeApiserver } from './fake-apiserver.ts'
 
@@ -9,7 +9,7 @@ export interface TestWorld {
   readonly cluster: FakeCluster
   readonly servers: readonly SimProcess[]
   /** A new process with a client of its own. */
-  client(name: string): { readonly process: SimProcess; readonly client: ApiClient }
+  client(name: string, config?: Partial<ApiClientConfig>): { readonly process: SimProcess; readonly client: ApiClient }
   /** Runs until `condition` holds. @throws when it does not in time, with the last log lines */
   until(condition: () => boolean, what: string, timeoutMs?: number): Promise<void>
   /** Awaits a promise while virtual time runs. */
@@ -37,11 +37,12 @@ export async function testWorld(seed: bigint, replicas = 2): Promise<TestWorld> 
     world,
     cluster,
     servers,
-    client: (name) => {
+    client: (name, config) => {
       const process = world.startProcess({ name, machine: world.machine(name) })
       const client = createApiClient(process.platform, {
         servers: names.map((server) => `http://${server}:6443`),
         userAgent: name,
+        ...config,
       })
       return { process, client }
     },

@@ -10,7 +10,7 @@ import { CliError } from '../cli-error.ts'
 import type { FoundCluster } from '../location.ts'
 import type { Acted } from '../supervisor/supervisor.ts'
 import { apiTarget, type ProbeTarget, storeTarget } from './probe-targets.ts'
-import { WriteProbe } from './write-probe.ts'
+import { type ProbeLimits, WriteProbe } from './write-probe.ts'
 import { compareWithStored, type FaultFigures, figuresOf, isFlowing } from './write-record.ts'
 
 /** What `kill leader --json` prints, besides who was hit. */
@@ -45,12 +45,13 @@ export async function measureFault(
   { inject, unmeasured }: { readonly inject: () => Promise<Acted>; readonly unmeasured: string },
 ): Promise<FaultReport> {
   const run = toHex(platform.random.bytes(4))
-  const track = (target: ProbeTarget): Track => ({
+  const track = (target: ProbeTarget, limits: ProbeLimits): Track => ({
     target,
-    probe: new WriteProbe(platform.clock, (sequence, signal) => target.write(sequence, signal)),
+    probe: new WriteProbe(platform.clock, limits, (sequence, signal) => target.write(sequence, signal)),
   })
-  const store = track(storeTarget(platform, found, run))
-  const api = track(apiTarget(platform, found, run))
+  const store = track(storeTarget(platform, found, run), { inFlightMax: 250, backoffAfter: 50 })
+  // Each concurrent API write opens a connection, and costs the server a TLS handshake.
+  const api = track(apiTarget(platform, found, run), { inFlightMax: 16, backoffAfter: 4 })
   const both = [store, api]
   try {
     for (const one of both) one.probe.start()

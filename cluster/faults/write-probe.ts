@@ -1,12 +1,18 @@
-/** A client that starts a write every 20 ms, whatever became of the ones before, and records what it saw. */
+/** A client that starts a write every 20 ms without waiting for earlier ones, and records their outcomes. */
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, sleep } from '../../platform/clock.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import type { WriteRecord } from './write-record.ts'
 
 export const writeEveryMs = 20
-/** Writes under way at most: 20 s of silence. At the bound no new one is started. */
-export const inFlightMax = 1000
+const backoffMsMax = 500
+
+/** Keeps the probe from overloading the server whose recovery it measures. */
+export interface ProbeLimits {
+  readonly inFlightMax: number
+  /** After this many writes without any acknowledgement, the interval doubles with each further one. */
+  readonly backoffAfter: number
+}
 
 /** A record while its write is under way. */
 type OpenRecord = { -readonly [field in keyof WriteRecord]: WriteRecord[field] }
@@ -16,12 +22,15 @@ export class WriteProbe {
   readonly #write: (sequence: number, signal: AbortSignal) => Promise<void>
   readonly #tasks: TaskGroup
   readonly #records: OpenRecord[] = []
+  readonly #limits: ProbeLimits
   #inFlight = 0
+  #sentSinceAck = 0
   #isWriting = false
 
   /** `write` resolves when the write is acknowledged. */
-  constructor(clock: Clock, write: (sequence: number, signal: AbortSignal) => Promise<void>) {
+  constructor(clock: Clock, limits: ProbeLimits, write: (sequence: number, signal: AbortSignal) => Promise<void>) {
     this.#clock = clock
+    this.#limits = limits
     this.#write = write
     this.#tasks = new TaskGroup(() => {})
   }
@@ -35,8 +44,8 @@ export class WriteProbe {
     this.#tasks.run('writer', async (signal) => {
       let nextMs = this.#clock.monotonicMs()
       while (this.#isWriting && !signal.aborted) {
-        if (this.#inFlight < inFlightMax) this.#tasks.run('write', (inner) => this.#writeOnce(inner))
-        nextMs += writeEveryMs
+        if (this.#mayWrite()) this.#tasks.run('write', (inner) => this.#writeOnce(inner))
+        nextMs = Math.max(nextMs + writeEveryMs, this.#clock.monotonicMs())
         await sleep(this.#clock, Math.max(0, nextMs - this.#clock.monotonicMs()), signal)
       }
     })
@@ -52,6 +61,13 @@ export class WriteProbe {
     await this.#tasks.close()
   }
 
+  #mayWrite(): boolean {
+    if (this.#inFlight >= this.#limits.inFlightMax) return false
+    const excess = Math.min(this.#sentSinceAck, this.#inFlight) - this.#limits.backoffAfter
+    const sinceLastMs = this.#clock.monotonicMs() - (this.#records.at(-1)?.sentMs ?? 0)
+    return excess <= 0 || sinceLastMs >= Math.min(backoffMsMax, writeEveryMs * 2 ** excess)
+  }
+
   async #writeOnce(signal: AbortSignal): Promise<void> {
     const record: OpenRecord = {
       sequence: this.#records.length + 1,
@@ -61,8 +77,10 @@ export class WriteProbe {
     }
     this.#records.push(record)
     this.#inFlight += 1
+    this.#sentSinceAck += 1
     try {
       await this.#write(record.sequence, signal)
+      this.#sentSinceAck = 0
       record.ackedMs = this.#clock.monotonicMs()
     } catch (error) {
       record.error = messageOf(error)

@@ -1,6 +1,7 @@
 /** Small HTTP exchanges whose answer is one text: control port, health endpoints, a few reads of the API. */
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { ByteSource, HttpClient } from '../../platform/network.ts'
+import { readAllText } from '../../platform/read-all.ts'
 
 /** An answer is cut off, as an error, beyond this. */
 const bodyBytesMax = 64 * 1024 * 1024
@@ -44,17 +45,7 @@ export function fetchText(
   )
 }
 
-/** @throws when the body is longer than `lengthMax` characters */
-export async function readText(body: ByteSource, lengthMax: number = bodyBytesMax): Promise<string> {
-  const decoder = new TextDecoder()
-  let text = ''
-  for (;;) {
-    const chunk = await body.read()
-    if (chunk === undefined) return text + decoder.decode()
-    text += decoder.decode(chunk, { stream: true })
-    if (text.length > lengthMax) {
-      body.cancel()
-      throw new Error(`a body of more than ${lengthMax} characters`)
-    }
-  }
+/** @throws NetworkError if the body is larger than `sizeBytesMax` */
+export function readText(body: ByteSource, sizeBytesMax: number = bodyBytesMax): Promise<string> {
+  return readAllText(body, { sizeBytesMax })
 }

@@ -1,7 +1,7 @@
 /** Serves the built page with a made-up history, and notes the commands that the page sends. */
-import { readAll } from '../../client/byte-source.ts'
 import type { HttpRequest } from '../../platform/network.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
+import { readAllText } from '../../platform/read-all.ts'
 import type { Command, Frame, ObjectRow, StreamEvent } from '../protocol.ts'
 import { createDashboard, type Subject } from '../server.ts'
 import { tell } from '../story.ts'
@@ -40,7 +40,7 @@ export async function serveMadeUp(
   }
   const dashboard = createDashboard(platform, subject, `${process.cwd()}/dist/bundle/dashboard`)
   const request = async ({ method, url, body, signal }: HttpRequest) => {
-    const text = new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1024, signal }))
+    const text = await readAllText(body, { sizeBytesMax: 1024, signal })
     return (
       (await dashboard.answer({ method, url, json: async () => JSON.parse(text) })) ?? {
         status: 404,

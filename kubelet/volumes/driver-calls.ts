@@ -8,6 +8,7 @@ import { type CsiCall, localPathDriver } from '../../api/storage/csi-calls.ts'
 import { csiDrivers } from '../../api/storage/csi-driver.ts'
 import { messageOf } from '../../platform/assert.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../platform/network.ts'
+import { readAllText } from '../../platform/read-all.ts'
 import type { StorageHost } from './storage-host.ts'
 
 const bodyBytesMax = 1 << 20
@@ -30,16 +31,9 @@ function json(status: number, body: unknown): HttpResponse {
   return { status, headers: { 'content-type': 'application/json' }, body: JSON.stringify(body) }
 }
 
-async function readText(body: ByteSource): Promise<string> {
-  const decoder = new TextDecoder()
-  let text = ''
-  for (let chunk = await body.read(); chunk !== undefined; chunk = await body.read()) {
-    text += decoder.decode(chunk, { stream: true })
-    if (text.length <= bodyBytesMax) continue
-    body.cancel()
-    throw badRequest(`a call of a storage driver has at most ${bodyBytesMax} bytes`)
-  }
-  return text
+function readText(body: ByteSource): Promise<string> {
+  const tooLarge = (): Error => badRequest(`a storage driver call is limited to ${bodyBytesMax} bytes`)
+  return readAllText(body, { sizeBytesMax: bodyBytesMax, tooLarge })
 }
 
 /** @throws ApiError 400 */

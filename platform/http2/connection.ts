@@ -26,8 +26,7 @@ import { Http2Stream, type StreamHandler, type StreamOwner, type StreamReset } f
 /** What a peer may send before it hears that it was taken. */
 const streamWindowBytes = 1024 * 1024
 const connectionWindowBytes = 8 * 1024 * 1024
-/** Calls of one connection at once; further ones are refused, and a client waits by itself. */
-const streamsMax = 16_384
+const defaultLimits: Http2Limits = { streamsMax: 16_384, headerBytesMax: headerListBytesMax }
 /** What the header fields of all calls of one connection may count; further calls are refused, too. */
 const headBytesMax = 32 * 1024 * 1024
 /** Larger frames than this are not sent, whatever the peer takes: streams take turns by frames. */
@@ -46,7 +45,15 @@ export type Http2Role =
       readonly accept: (stream: Http2Stream, fields: readonly string[], isEnd: boolean) => StreamHandler
     }
 
+export interface Http2Limits {
+  /** Concurrent streams per connection. Further ones are refused. */
+  readonly streamsMax: number
+  /** A larger header list ends the connection. */
+  readonly headerBytesMax: number
+}
+
 export interface Http2ConnectionOptions {
+  readonly limits?: Http2Limits | undefined
   readonly role: Http2Role
   readonly transport: ByteTransport
   /** Once, when nothing more will come of it. */
@@ -61,7 +68,8 @@ export class Http2Connection implements StreamOwner {
   readonly #transport: ByteTransport
   readonly #onClose: (reason: string) => void
   readonly #onRoom: () => void
-  readonly #decoder = new HpackDecoder()
+  readonly #limits: Http2Limits
+  readonly #decoder: HpackDecoder
   #streams = new RecentMap<Http2Stream>()
   #state: 'open' | 'leaving' | 'closed' = 'open'
   #isPeerLeaving = false
@@ -85,6 +93,8 @@ export class Http2Connection implements StreamOwner {
   #neededBytes = 0
 
   constructor(options: Http2ConnectionOptions) {
+    this.#limits = options.limits ?? defaultLimits
+    this.#decoder = new HpackDecoder(this.#limits.headerBytesMax)
     this.#role = options.role
     this.#transport = options.transport
     this.#onClose = options.onClose
@@ -95,9 +105,9 @@ export class Http2Connection implements StreamOwner {
     const isClient = options.role.kind === 'client'
     if (isClient) this.sender.raw(Buffer.from(preface, 'latin1'))
     this.sender.settings([
-      isClient ? [settings.enablePush, 0] : [settings.maxConcurrentStreams, streamsMax],
+      isClient ? [settings.enablePush, 0] : [settings.maxConcurrentStreams, this.#limits.streamsMax],
       [settings.initialWindowSize, streamWindowBytes],
-      [settings.maxHeaderListSize, headerListBytesMax],
+      [settings.maxHeaderListSize, this.#limits.headerBytesMax],
     ])
     this.sender.windowUpdate(0, connectionWindowBytes - defaultWindowBytes)
   }
@@ -305,10 +315,10 @@ export class Http2Connection implements StreamOwner {
       throw new Http2Error(errorCodes.protocolError, 'a continuation of nothing')
     block.pieces.push(frame.payload)
     block.bytes += frame.payload.length
-    if (block.bytes > headerListBytesMax || block.pieces.length > 64)
+    if (block.bytes > this.#limits.headerBytesMax || block.pieces.length > 64)
       throw new Http2Error(
         errorCodes.enhanceYourCalm,
-        `a header block of more than ${headerListBytesMax} bytes`,
+        `a header block of more than ${this.#limits.headerBytesMax} bytes`,
       )
     if ((frame.flags & flags.endHeaders) === 0) return
     this.#block = undefined
@@ -339,7 +349,7 @@ export class Http2Connection implements StreamOwner {
   ): void {
     const { id, fields, isEnd } = head
     if (id % 2 === 0) throw new Http2Error(errorCodes.protocolError, `a client's stream has the id ${id}`)
-    if (this.#state !== 'open' || this.#streams.size >= streamsMax || this.#headBytes >= headBytesMax) {
+    if (this.#state !== 'open' || this.#streams.size >= this.#limits.streamsMax || this.#headBytes >= headBytesMax) {
       this.#lastPeerId = this.#state === 'open' ? id : this.#lastPeerId
       this.sender.reset(id, errorCodes.refusedStream)
       return

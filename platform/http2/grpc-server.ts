@@ -11,7 +11,7 @@ import {
   type GrpcStatus,
 } from '../grpc.ts'
 import type { Address, HttpHandler, PeerIdentity } from '../network.ts'
-import { Http2Connection } from './connection.ts'
+import { Http2Connection, type Http2Limits } from './connection.ts'
 import {
   contentType,
   createPrefixer,
@@ -211,6 +211,7 @@ function refuse(stream: Http2Stream, status: number, text: string): StreamHandle
 /** Serves one connection whose bytes are given to the result's `receive`. */
 export function serveHttp2(options: {
   readonly transport: ByteTransport
+  readonly limits?: Http2Limits | undefined
   readonly peer: PeerIdentity | undefined
   readonly peerError: string | undefined
   readonly remote: Address
@@ -223,6 +224,7 @@ export function serveHttp2(options: {
 }): Http2Connection {
   const context: CallContext = { ...options, prefixOf: createPrefixer() }
   return new Http2Connection({
+limits: options.limits,
     transport: options.transport,
     onClose: options.onClose,
     role: {

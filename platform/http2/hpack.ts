@@ -62,6 +62,11 @@ export class HpackDecoder {
   #block: Buffer = Buffer.alloc(0)
   #at = 0
   #listBytes = 0
+  readonly #listBytesMax: number
+
+  constructor(listBytesMax: number = headerListBytesMax) {
+    this.#listBytesMax = listBytesMax
+  }
 
   /** Size of the last list of fields, as RFC 9113 counts it (6.5.2). */
   get listBytes(): number {
@@ -86,10 +91,10 @@ export class HpackDecoder {
         continue
       } else this.#literal(fields, { prefixBits: 4, isKept: false })
       this.#listBytes += entryOverheadBytes + (fields.at(-1)?.length ?? 0) + (fields.at(-2)?.length ?? 0)
-      if (this.#listBytes > headerListBytesMax)
+      if (this.#listBytes > this.#listBytesMax)
         throw new Http2Error(
           errorCodes.enhanceYourCalm,
-          `a header list of more than ${headerListBytesMax} bytes`,
+          `a header list of more than ${this.#listBytesMax} bytes`,
         )
     }
     return fields

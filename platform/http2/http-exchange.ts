@@ -156,10 +156,7 @@ function repeatedOf(
 ): HttpRequest['repeated'] {
   const names = fields.filter((name, index) => index % 2 === 0 && !name.startsWith(':'))
   if (names.length === Object.keys(metadata).length) return undefined
-  const repeated: Record<string, readonly string[]> = {}
-  for (const name of new Set(names)) {
-    const values = fields.filter((_, index) => index % 2 === 1 && fields[index - 1] === name)
-    if (values.length > 1) repeated[name] = values
-  }
-  return repeated
+  const all = new Map<string, string[]>(names.map((name) => [name, []]))
+  for (let at = 0; at < fields.length; at += 2) all.get(fields[at] ?? '')?.push(fields[at + 1] ?? '')
+  return Object.fromEntries([...all].filter(([, values]) => values.length > 1))
 }

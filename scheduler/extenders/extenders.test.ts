@@ -1,7 +1,7 @@
 import t, { type Test } from 'tap'
-import { readAll } from '../../client/byte-source.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
+import { readAllText } from '../../platform/read-all.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { configuredCluster } from '../testing/configured-cluster.ts'
 import { nodeOf, podOf } from '../testing/objects.ts'
@@ -14,7 +14,7 @@ async function setup(t: Test, fields: string, answers: Record<string, unknown>) 
   const { network, clock } = world.startProcess({ name: 'x', machine: world.machine('x') }).platform
   const calls: unknown[] = []
   const request = async ({ url, body, signal }: HttpRequest): Promise<HttpResponse> => {
-    calls.push(JSON.parse(new TextDecoder().decode(await readAll(body, { sizeBytesMax: 1e6, signal }))))
+    calls.push(JSON.parse(await readAllText(body, { sizeBytesMax: 1e6, signal })))
     await sleep(clock, answerDelayMs)
     const answer = answers[url.replace('/api/', '')]
     return { status: answer === undefined ? 500 : 200, headers: {}, body: JSON.stringify(answer ?? null) }

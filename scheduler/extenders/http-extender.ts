@@ -6,11 +6,11 @@
  */
 import { stringifyJson } from '../../api/meta/json-text.ts'
 import { isArray, isObject } from '../../api/meta/json.ts'
-import { readAll } from '../../client/byte-source.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { type Clock, withDeadline } from '../../platform/clock.ts'
 import type { HttpClient } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
+import { readAll } from '../../platform/read-all.ts'
 import type { NodeInfo } from '../cache/node-info.ts'
 import type { PodInfo } from '../cache/pod-info.ts'
 import type { Snapshot } from '../cache/snapshot.ts'

@@ -83,6 +83,7 @@ export const defaultLimits: ServiceLimits = {
   leaseTtlSecondsMin: 2,
   pageBytesMax: 1024 * 1024,
   pageKeysMax: 1_000,
+  txnReadBytesMax: 64 * 1024 * 1024,
   wholeBytesMax: 512 * 1024 * 1024,
   txnOperationsMax: defaultTxnLimits.operationsMax,
   requestBytesMax,

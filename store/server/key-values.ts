@@ -9,7 +9,7 @@ import { fromKeyText } from '../mvcc/key.ts'
 import type { RangeResult } from '../mvcc/mvcc.ts'
 import { recordKeyText } from '../mvcc/record.ts'
 import { arrangeRange, checkRevision, readRange } from '../txn/read-range.ts'
-import { readTxn, type TxnOutcome } from '../txn/txn.ts'
+import { checkTxnReads, readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
@@ -36,6 +36,8 @@ export interface KeyValueLimits {
   readonly pageKeysMax: number
   /** A whole range is refused beyond so many bytes. */
   readonly wholeBytesMax: number
+  /** What one transaction may read. It is read in one iteration of the event loop. */
+  readonly txnReadBytesMax: number
   /** etcd's `--max-txn-ops` and `--max-request-bytes`. */
   readonly txnOperationsMax: number
   readonly requestBytesMax: number
@@ -153,7 +155,7 @@ export class KeyValueOperations {
       else answer(bytes)
     } else if (isReadOnly(request)) {
       this.#replica.read(options?.isSerializable ?? false, answer, () =>
-        readTxn(this.#replica.machine.state.mvcc, request, this.#limits.wholeBytesMax),
+        readTxn(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax),
       )
     } else {
       this.#replica.propose(
@@ -174,6 +176,7 @@ export class KeyValueOperations {
     const bytes = encodeTxn(request)
     checkRequestSize(bytes.length, requestBytesMax)
     if (hasPut(request)) this.#space.check(bytes.length)
+    if (!isReadOnly(request)) checkTxnReads(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax)
     return bytes
   }
 }

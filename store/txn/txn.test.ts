@@ -2,7 +2,7 @@ import t from 'tap'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import { readTxn } from './txn.ts'
+import { readTxn, checkTxnReads } from './txn.ts'
 import { decodeTxn, encodeTxn } from './txn-codec.ts'
 import { checkRequestSize, checkTxn, isReadOnly, requestBytesMax } from './validate.ts'
 
@@ -231,6 +231,10 @@ void t.test('all that a transaction reads counts against one bound', (t) => {
   const gets = (count: number) =>
     success(...Array.from({ length: count }, (): Operation => ({ type: 'range', key: bytes('a') })))
   t.equal(readTxn(mvcc, gets(2), 1000).results.length, 2)
-  t.throws(() => readTxn(mvcc, gets(3), 1000), { code: 'too-many-requests' })
+  const refusal = { code: 'invalid-argument', message: /reads more than 1000 bytes/ }
+  t.throws(() => readTxn(mvcc, gets(3), 1000), refusal)
+  const nested = (count: number): TxnRequest => ({ ...gets(0), success: [{ type: 'txn', request: gets(count) }] })
+  t.doesNotThrow(() => checkTxnReads(mvcc, nested(1), 1000))
+  t.throws(() => checkTxnReads(mvcc, nested(3), 1000), refusal)
   t.end()
 })

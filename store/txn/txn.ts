@@ -64,25 +64,56 @@ export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boo
 export function readTxn(mvcc: Mvcc, request: TxnRequest, bytesMax: number): TxnOutcome {
   const branch = chooseBranch(mvcc, request)
   checkBranch({ mvcc, leases: new Set() }, branch)
-  const results = readBranch(mvcc, branch, { bytesLeft: bytesMax })
+  const results = readBranch(mvcc, branch, new ReadBudget(bytesMax))
   return { revision: mvcc.revision, succeeded: branch.succeeded, results, hasChanged: false }
 }
 
-function readBranch(mvcc: Mvcc, branch: Branch, room: { bytesLeft: number }): readonly OperationOutcome[] {
+function readBranch(mvcc: Mvcc, branch: Branch, budget: ReadBudget): readonly OperationOutcome[] {
   let nested = 0
   return branch.operations.map((operation): OperationOutcome => {
     if (operation.type === 'txn') {
       const inner = defined(branch.nested[nested], 'branch of a nested transaction')
       nested += 1
-      return { type: 'txn', succeeded: inner.succeeded, results: readBranch(mvcc, inner, room) }
+      return { type: 'txn', succeeded: inner.succeeded, results: readBranch(mvcc, inner, budget) }
     }
     if (operation.type !== 'range') throw new Refusal('invalid-argument', 'a read-only transaction writes')
-    const range = readRange(mvcc, operation)
-    for (const record of range.records) room.bytesLeft -= record.length
-    if (room.bytesLeft < 0)
-      throw new Refusal('too-many-requests', 'the transaction reads too much: ask for less at a time')
-    return { type: 'range', revision: mvcc.revision, ...range }
+    return { type: 'range', revision: mvcc.revision, ...budget.read(mvcc, operation) }
   })
+}
+
+/**
+ * Applies the same limit to a transaction with writes, before it is proposed: once committed it cannot be refused.
+ * This is an estimate from the member's current state.
+ * @throws Refusal
+ */
+export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number): void {
+  const mayReadMuch = (one: Operation): boolean => one.type === 'txn' || (one.type === 'range' && !!one.rangeEnd?.length)
+  if (!request.success.some(mayReadMuch) && !request.failure.some(mayReadMuch)) return
+  const budget = new ReadBudget(bytesMax)
+  const visit = ({ operations, nested }: Branch): void => {
+    for (const operation of operations)
+      if (operation.type === 'range') budget.read(mvcc, { ...operation, revision: 0 })
+    nested.forEach(visit)
+  }
+  visit(chooseBranch(mvcc, request))
+}
+
+class ReadBudget {
+  readonly #bytesMax: number
+  #bytes = 0
+
+  constructor(bytesMax: number) {
+    this.#bytesMax = bytesMax
+  }
+
+  /** @throws Refusal */
+  read(mvcc: Mvcc, request: Extract<Operation, { type: 'range' }>): RangeResult {
+    const range = readRange(mvcc, request, this.#bytesMax - this.#bytes + 1)
+    for (const record of range.records) this.#bytes += record.length
+    const isTruncated = range.more && range.records.length !== request.limit
+    if (this.#bytes <= this.#bytesMax && !isTruncated) return range
+    throw new Refusal('invalid-argument', `the transaction reads more than ${this.#bytesMax} bytes; use smaller ranges or set a limit`)
+  }
 }
 
 /** Refuses what cannot be carried out, in the branches that will run. */

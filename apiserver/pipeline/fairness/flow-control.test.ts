@@ -187,9 +187,9 @@ void t.test('queues are served in turn by what they have had, not by what they a
 })
 
 void t.test('a hand is the same each time, without doubles, and rarely another flow’s', (t) => {
-  const hands = Array.from({ length: 200 }, (_, at) => dealHand(`flow ${at}`, 128, 6))
+  const hands = Array.from({ length: 200 }, (_, at) => [...dealHand(`flow ${at}`, 128, 6)])
   t.ok(hands.every((hand) => new Set(hand).size === 6 && hand.every((card) => card >= 0 && card < 128)))
-  t.same(dealHand('flow 0', 128, 6), hands[0])
+  t.same([...dealHand('flow 0', 128, 6)], hands[0])
   t.equal(new Set(hands.map((hand) => [...hand].sort().join())).size, 200)
   t.same([...dealHand('x', 3, 8)].sort(), [0, 1, 2])
   t.end()

@@ -17,9 +17,10 @@ import type { RequestInfo } from '../request-info.ts'
 import type { FlowConfig, LevelConfig } from './flow-config.ts'
 import { distinguisherOf, matchFlow } from './flow-match.ts'
 import type { FlowObserver, LevelState, RejectReason } from './flow-metrics.ts'
+import type { PacedRequest, Pacer } from './pacer.ts'
 import { QueueSet, type Waiting } from './queue-set.ts'
 import { RetryAdvice } from './retry-advice.ts'
-import { seatsOf } from './work-estimate.ts'
+import { seatsOf, costOf } from './work-estimate.ts'
 
 /** A request that has its seats. */
 export interface SeatReservation {
@@ -31,8 +32,16 @@ export interface SeatReservation {
 export interface Classified {
   /** What its response says of it. */
   readonly headers: Readonly<Record<string, string>>
-  /** Waits for its turn. @throws ApiError 429 */
-  enter(signal: AbortSignal): Promise<SeatReservation>
+  /** Waits for seats, then for the pacer. @throws ApiError 429 */
+  enter(signal: AbortSignal, request?: RequestDetails): Promise<SeatReservation>
+}
+
+interface RequestDetails {
+  /** Tells one user's programs apart, so that kubectl does not queue behind the same user's load test. */
+  readonly userAgent?: string | undefined
+  readonly bodyBytes?: number
+  /** Shortens the server's limit. */
+  readonly waitMsMax?: number
 }
 
 interface Ticket extends Waiting {
@@ -53,6 +62,8 @@ type Outcome = 'started' | 'waits' | RejectReason
 export interface FlowControlOptions {
   readonly clock: Clock
   readonly observer: FlowObserver
+  /** Without one, only seats limit requests. */
+  readonly pacer?: Pacer
   /** What holds now; the same object while nothing has changed. */
   readonly config: () => FlowConfig
   /** How many objects a resource has; undefined where that is not known. */
@@ -62,6 +73,12 @@ export interface FlowControlOptions {
 }
 
 const readVerbs = new Set(['get', 'list', 'watch', 'head', 'options'])
+/** How event recorders write. Under overload these requests are rejected first. */
+const eventVerbs = new Set(['create', 'patch'])
+
+/** Leases expire and nodes become NotReady if these levels fall behind. */
+const heartbeatLevels = new Set(['leader-election', 'node-high'])
+const heartbeatWeight = 8
 
 export class FlowControl {
   readonly #options: FlowControlOptions
@@ -79,20 +96,29 @@ export class FlowControl {
     const level = this.#levels.get(flow?.level ?? '')
     if (!flow || !level) throw new Error('flow control has no catch-all level')
     const schema = flow.schema.metadata.name ?? ''
-    const uids = { flowschema: flow.schema.metadata.uid ?? '', prioritylevel: level.config.uid }
+    const objects = this.#options.objectCount(info)
     const ticket = {
       schema,
       flow: `${schema}\n${distinguisherOf(flow.schema, info, user)}`,
       isReadOnly: readVerbs.has(info.verb),
-      seats: seatsOf(info, this.#options.objectCount(info), level.config),
+      seats: seatsOf(info, objects, level.config),
     }
+    const headers: Record<string, string> = {}
+    if (flow.schema.metadata.uid) headers['x-kubernetes-pf-flowschema-uid'] = flow.schema.metadata.uid
+    if (level.config.uid) headers['x-kubernetes-pf-prioritylevel-uid'] = level.config.uid
+    const isSheddable = info.resource === 'events' && eventVerbs.has(info.verb) && !level.config.isExempt
     return {
-      headers: Object.fromEntries(
-        Object.entries(uids)
-          .filter(([, uid]) => uid !== '')
-          .map(([kind, uid]) => [`x-kubernetes-pf-${kind}-uid`, uid]),
-      ),
-      enter: (signal) => this.#enter(level, ticket, signal),
+      headers,
+      enter: (signal, { userAgent = '', bodyBytes = 0, waitMsMax = Infinity } = {}) =>
+        this.#enter(level, ticket, {
+          lane: schema,
+          weight: heartbeatLevels.has(level.config.name) ? heartbeatWeight : 1,
+          client: `${user.name}\n${userAgent}`,
+          cost: costOf(info, objects, bodyBytes),
+          waitMsMax: Math.min(waitMsMax, this.#options.waitMsMax),
+          signal,
+          isSheddable,
+        }),
     }
   }
 
@@ -109,7 +135,37 @@ export class FlowControl {
     }))
   }
 
-  async #enter(level: Level, ticket: Omit<Ticket, 'start'>, signal: AbortSignal): Promise<SeatReservation> {
+  async #enter(
+    level: Level,
+    ticket: Omit<Ticket, 'start'>,
+    request: PacedRequest & { readonly isSheddable: boolean },
+  ): Promise<SeatReservation> {
+    const { clock, observer, pacer } = this.#options
+    const arrivedMs = clock.monotonicMs()
+    const rejection = (reason: RejectReason): unknown => {
+      const nowMs = clock.monotonicMs()
+      observer.rejected(level.config.name, ticket, { reason, waitedMs: nowMs - arrivedMs })
+      if (reason === 'cancelled') return request.signal.reason
+      return tooManyRequests(request.isSheddable ? 1 : level.advice.refused(nowMs, level.config.nominalSeats))
+    }
+    if (request.isSheddable && pacer?.isOverloaded) throw rejection('concurrency-limit')
+    const seats = await this.#reserveSeats(level, ticket, request)
+    if (typeof seats === 'string') throw rejection(seats)
+    if (!pacer) return seats
+    const paced = await pacer.enter(request)
+    if (typeof paced === 'string') {
+      seats.release()
+      throw rejection(paced)
+    }
+    return {
+      release: () => {
+        paced()
+        seats.release()
+      },
+    }
+  }
+
+  async #reserveSeats(level: Level, ticket: Omit<Ticket, 'start'>, request: PacedRequest): Promise<SeatReservation | RejectReason> {
     const { clock, observer } = this.#options
     const arrivedMs = clock.monotonicMs()
     let place: SeatReservation | undefined
@@ -123,25 +179,22 @@ export class FlowControl {
         wake()
       },
     }
-    let outcome: Outcome = signal.aborted ? 'cancelled' : this.#seat(level, waiting)
+    let outcome: Outcome = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
     if (outcome === 'waits')
-      outcome = await this.#turn(signal, (onTurn) => {
+      outcome = await this.#turn(request, (onTurn) => {
         wake = onTurn
       })
     if (place) return place
     level.queues?.remove(waiting)
-    const reason = outcome === 'started' ? 'cancelled' : outcome
-    observer.rejected(level.config.name, waiting, { reason, waitedMs: clock.monotonicMs() - arrivedMs })
-    if (reason === 'cancelled') throw signal.reason
-    throw tooManyRequests(level.advice.refused(clock.monotonicMs(), level.config.nominalSeats))
+    return outcome === 'started' ? 'cancelled' : outcome
   }
 
   /** Waits until the request starts, its time is up, or its client goes. */
   #turn(
-    signal: AbortSignal,
+    { signal, waitMsMax }: PacedRequest,
     follow: (onTurn: () => void) => void,
   ): Promise<'started' | 'time-out' | 'cancelled'> {
-    const { clock, waitMsMax } = this.#options
+    const { clock } = this.#options
     return new Promise((resolve) => {
       const finish = (how: 'started' | 'time-out' | 'cancelled') => {
         timer.cancel()

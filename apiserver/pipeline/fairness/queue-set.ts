@@ -27,7 +27,8 @@ export interface Waiting {
 interface Queue<W> {
   readonly number: number
   readonly waiting: W[]
-  seatsTaken: number
+  /** Seats of its waiting and executing requests. */
+  load: number
   tag: number
 }
 
@@ -62,12 +63,17 @@ export class QueueSet<W extends Waiting> {
    */
   add(request: W): number | undefined {
     const { queues, handSize, queueLengthMax } = this.#queuing
-    const hand = dealHand(request.flow, queues, handSize).map((number) => this.#queue(number))
-    const [shortest] = hand.sort((one, other) => loadOf(one) - loadOf(other))
+    let shortest: Queue<W> | undefined
+    for (const number of dealHand(request.flow, queues, handSize)) {
+      const queue = this.#queue(number)
+      if (!shortest || queue.load < shortest.load) shortest = queue
+      if (shortest.load === 0) break
+    }
     if (!shortest || shortest.waiting.length >= queueLengthMax) return undefined
     this.#queues.set(shortest.number, shortest)
     if (shortest.waiting.length === 0) shortest.tag = Math.max(shortest.tag, this.#now)
     shortest.waiting.push(request)
+    shortest.load += request.seats
     this.#length += 1
     return shortest.waiting.length
   }
@@ -78,6 +84,7 @@ export class QueueSet<W extends Waiting> {
       const at = queue.waiting.indexOf(request)
       if (at < 0) continue
       queue.waiting.splice(at, 1)
+      queue.load -= request.seats
       this.#length -= 1
       return
     }
@@ -85,7 +92,7 @@ export class QueueSet<W extends Waiting> {
 
   /** Whose turn it is. It stays in its queue. */
   peek(): W | undefined {
-    return this.#next()?.waiting[0]
+    return this.#length === 0 ? undefined : this.#next()?.waiting[0]
   }
 
   /** Takes the request whose turn it is. */
@@ -97,12 +104,11 @@ export class QueueSet<W extends Waiting> {
     this.#length -= 1
     this.#now = Math.max(this.#now, queue.tag)
     queue.tag += seats * expectedMs
-    queue.seatsTaken += seats
     return {
       request,
       ended: (tookMs) => {
         queue.tag += seats * (tookMs - expectedMs)
-        queue.seatsTaken -= seats
+        queue.load -= seats
       },
     }
   }
@@ -123,16 +129,12 @@ export class QueueSet<W extends Waiting> {
     for (const queue of this.#queues.values()) {
       if (queue.waiting.length > 0) {
         if (!next || queue.tag < next.tag) next = queue
-      } else if (queue.seatsTaken === 0 && queue.tag <= this.#now) this.#queues.delete(queue.number)
+      } else if (queue.load === 0 && queue.tag <= this.#now) this.#queues.delete(queue.number)
     }
     return next
   }
 
   #queue(number: number): Queue<W> {
-    return this.#queues.get(number) ?? { number, waiting: [], seatsTaken: 0, tag: this.#now }
+    return this.#queues.get(number) ?? { number, waiting: [], load: 0, tag: this.#now }
   }
-}
-
-function loadOf<W extends Waiting>(queue: Queue<W>): number {
-  return queue.waiting.reduce((sum, { seats }) => sum + seats, queue.seatsTaken)
 }

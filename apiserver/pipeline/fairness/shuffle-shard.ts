@@ -17,13 +17,14 @@ function hash(text: string, seed: number): number {
  * `handSize` different numbers below `deckSize` that depend on the flow alone; all of them where there are no
  * more.
  */
-export function dealHand(flow: string, deckSize: number, handSize: number): readonly number[] {
-  const hand: number[] = []
+export function* dealHand(flow: string, deckSize: number, handSize: number): Generator<number> {
+  const sorted: number[] = []
   for (let at = 0; at < Math.min(handSize, deckSize); at += 1) {
-    // One of the cards that are left: counted up past those that are dealt.
-    let card = hash(flow, at + 1) % (deckSize - at)
-    for (const dealt of [...hand].sort((one, other) => one - other)) if (card >= dealt) card += 1
-    hand.push(card)
+    // Pick among the remaining cards by skipping those already dealt.
+    const pick = hash(flow, at + 1) % (deckSize - at)
+    let skipped = 0
+    for (const dealt of sorted) if (pick + skipped >= dealt) skipped += 1
+    sorted.splice(skipped, 0, pick + skipped)
+    yield pick + skipped
   }
-  return hand
 }

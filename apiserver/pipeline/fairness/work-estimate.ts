@@ -1,28 +1,34 @@
 /**
- * How many seats a request takes: one, and a list or a watch that begins with all objects one per hundred
- * objects that it must look at. Pure. Source:
- * k8s.io/apiserver/pkg/util/flowcontrol/request/list_work_estimator.go.
+ * Estimates a request's work: one unit, or one per hundred objects for a list and for a watch with initial events.
+ * Source: k8s.io/apiserver/pkg/util/flowcontrol/request/list_work_estimator.go.
  */
 import { isTrue, type RequestInfo } from '../request-info.ts'
 
 const objectsPerSeat = 100
-/** No request takes more than this, … */
+const bodyBytesPerCost = 8 * 1024
 const seatsMax = 10
-/** … nor more than this part of its level's own seats. */
+/** The largest fraction of a level's nominal seats that one request takes. */
 const levelShareMax = 0.15
+/** Served from the watch cache's index. */
+const oneNodeSelector = /(?:^|,)spec\.nodeName==?[^,=]/
 
-/** `objects`: how many of the resource are stored; undefined where that is not known. */
+/** `objects`: how many objects of the resource are stored, if known. */
 export function seatsOf(
   info: RequestInfo,
   objects: number | undefined,
   level: { readonly nominalSeats: number },
 ): number {
-  const most = Math.max(1, Math.min(seatsMax, Math.ceil(level.nominalSeats * levelShareMax)))
-  return Math.max(1, Math.min(most, Math.ceil(objectsToRead(info, objects ?? 0) / objectsPerSeat)))
+  return Math.max(1, Math.min(Math.ceil(level.nominalSeats * levelShareMax), costOf(info, objects, 0)))
+}
+
+/** The request's cost for the pacer. */
+export function costOf(info: RequestInfo, objects: number | undefined, bodyBytes: number): number {
+  const reading = Math.min(seatsMax, Math.ceil(objectsToRead(info, objects ?? 0) / objectsPerSeat))
+  return Math.max(1, reading) + Math.floor(bodyBytes / bodyBytesPerCost)
 }
 
 function objectsToRead({ verb, name, query }: RequestInfo, stored: number): number {
-  if (name !== '') return 1
+  if (name !== '' || oneNodeSelector.test(query.get('fieldSelector') ?? '')) return 1
   if (verb === 'watch') return startsWithAll(query) ? stored : 1
   if (verb !== 'list') return 1
   const limit = Number(query.get('limit') ?? '')

@@ -28,6 +28,9 @@ import { serveHttp2Socket } from './serve-http2.ts'
 /** Idle client connections are kept this long; longer than our client keeps them, so that it closes first. */
 const keepAliveMs = 120_000
 
+/** Headers may be as large as Go's servers allow. The stream limit bounds the burst that one read can bring. */
+const limits = { streamsMax: 1_000, headerBytesMax: 1024 * 1024 } as const
+
 export function joinHeaders(headers: IncomingMessage['headers']): Record<string, string> {
   const joined: Record<string, string> = {}
   for (const [name, value] of Object.entries(headers)) {
@@ -241,14 +244,16 @@ export async function listenHttp(options: {
   readonly tls: TlsIdentity | undefined
   readonly handler: HttpHandler
   readonly gzipAboveBytes?: number | undefined
+  readonly onConnection?: () => void
   readonly onError: (error: unknown) => void
 }): Promise<Listener> {
   const { tls, gzipAboveBytes, onError } = options
   const handler =
     gzipAboveBytes === undefined ? options.handler : compressing(options.handler, gzipAboveBytes)
-  const http1 = createPlainServer({ noDelay: true })
+  const http1 = createPlainServer({ noDelay: true, maxHeaderSize: limits.headerBytesMax })
   attachHandler(http1, { handler, onError })
   const server = tls === undefined ? http1 : createSecureServer(tls, { http1, handler, onError })
+  if (options.onConnection) server.on('connection', options.onConnection)
   const sockets = trackSockets(server)
   const address = await listen(server, options.address)
   return { address, close: () => closeServer(server, sockets) }
@@ -285,6 +290,7 @@ function createSecureServer(
         http: handler,
         grpc: (call) => call.finish({ code: grpcCodes.unimplemented, message: 'this server speaks no gRPC' }),
         messageBytesMax: 0,
+        limits,
         onError,
         onClose: () => {},
       })

@@ -1,35 +1,36 @@
 /**
- * Requests as streams of one HTTP/2 connection for each server. A controller-manager opens a hundred watches
- * when it takes the lead; with a TLS handshake for each, its Lease would run out behind them on a busy
- * machine.
+ * Multiplexes requests over one HTTP/2 connection per server. A controller-manager opens a hundred watches when
+ * it becomes leader; with a TLS handshake for each, its Lease would expire behind them on a busy machine.
  *
- * A connection is given up when a request on it was aborted unanswered and a ping then gets no answer either.
+ * A connection is closed when a request on it was aborted without a response and a ping then times out.
  */
-import { type ClientHttp2Session, type ClientHttp2Stream, connect, constants } from 'node:http2'
 import { isIP } from 'node:net'
 import { type ConnectionOptions, connect as connectTls, type TLSSocket } from 'node:tls'
 import { messageOf } from '../../assert.ts'
-import { type HttpClient, type HttpClientResponse, NetworkError } from '../../network.ts'
+import { Http2Connection } from '../../http2/connection.ts'
+import { type HttpCall, sendHttpCall } from '../../http2/http-call.ts'
+import { type HttpClientResponse, NetworkError } from '../../network.ts'
+import { untilAborted } from '../../signals.ts'
 import { codeOf } from './bytes.ts'
-import { bodyOf, joinHeaders } from './http-server.ts'
+import { carry, transportOver } from './transport.ts'
 
-type Call = Parameters<HttpClient['request']>[0]
-
-/** No server allows fewer (RFC 9113 6.5.2); further requests get a further connection. */
+/** The least that a server should allow (RFC 9113 6.5.2). Further requests open another connection. */
 const streamsMax = 100
-/** Of a stream and of the connection: the default of 64 KiB would cost a large list a round trip for each. */
-const windowBytes = 4 * 1024 * 1024
 /** client-go's value. */
 const pingTimeoutMs = 15_000
+/**
+ * The connect timeout doubles after each timeout, up to this factor. Otherwise a crowd of reconnecting clients
+ * could keep a server busy with handshakes that they have already abandoned.
+ */
+const connectTimeoutFactorMax = 4
 
 interface Connection {
   readonly origin: string
   readonly socket: TLSSocket
-  /** Undefined when the server does not speak HTTP/2. */
-  readonly session: Promise<ClientHttp2Session | undefined>
+  readonly handshake: Promise<void>
+  /** Undefined during the handshake, and if the server does not support HTTP/2. */
+  session: Http2Connection | undefined
   streamCount: number
-  /** It takes no new streams. */
-  isDraining: boolean
   isPinging: boolean
 }
 
@@ -38,38 +39,27 @@ export class Http2Pool {
   readonly #connectTimeoutMs: number
   readonly #connections = new Set<Connection>()
   readonly #http1Origins = new Set<string>()
+  #connectTimeoutFactor = 1
 
   constructor(tls: ConnectionOptions, connectTimeoutMs: number) {
     this.#tls = tls
     this.#connectTimeoutMs = connectTimeoutMs
   }
 
-  /** As `HttpClient.request`; undefined, with nothing sent, when the server speaks HTTP/1.1 only. */
-  async request(call: Call): Promise<HttpClientResponse | undefined> {
+  /** Like `HttpClient.request`. Returns undefined, with nothing sent, if the server supports only HTTP/1.1. */
+  async request(call: HttpCall): Promise<HttpClientResponse | undefined> {
     const url = new URL(call.url)
     if (url.protocol !== 'https:' || this.#http1Origins.has(url.origin)) return undefined
     call.signal?.throwIfAborted()
     const connection = this.#take(url)
-    let stream: ClientHttp2Stream | undefined
+    const session = connection.session ?? (await established(connection, call))
+    if (session === undefined) return undefined
     try {
-      const session = await unlessAborted(connection.session, call.signal)
-      if (session === undefined) return undefined
-      stream = open(session, url, call)
-      stream.once('close', () => release(connection))
-      return await responseOf(stream, call.signal).catch((error: unknown) => {
-        if (call.signal?.aborted) checkAlive(connection, session)
-        throw error
-      })
+      return await sendHttpCall(session, url, call, () => release(connection))
     } catch (error) {
-      call.signal?.throwIfAborted()
-      throw new NetworkError({
-        code: stream === undefined ? codeOf(error) : 'ECONNRESET',
-        message: `${call.method} ${url.origin}: ${messageOf(error)}`,
-        maybeDelivered: stream !== undefined && stream.rstCode !== constants.NGHTTP2_REFUSED_STREAM,
-        cause: error,
-      })
-    } finally {
-      if (stream === undefined) release(connection)
+      if (!call.signal?.aborted) throw error
+      checkAlive(connection, session)
+      throw call.signal.reason
     }
   }
 
@@ -78,11 +68,11 @@ export class Http2Pool {
   }
 
   #take(url: URL): Connection {
-    const hasRoom = (one: Connection): boolean =>
-      one.origin === url.origin && one.streamCount < streamsMax && !one.isDraining && one.socket.writable
+    const hasRoom = ({ origin, streamCount, session, socket }: Connection): boolean =>
+      origin === url.origin && streamCount < streamsMax && session?.hasRoom !== false && socket.writable
     const connection = [...this.#connections].find(hasRoom) ?? this.#dial(url)
+    if (connection.streamCount === 0) connection.socket.ref()
     connection.streamCount += 1
-    connection.socket.ref()
     return connection
   }
 
@@ -94,28 +84,47 @@ export class Http2Pool {
       port: Number(port || 443),
       ...(isIP(host) ? {} : { servername: host }),
       ALPNProtocols: ['h2', 'http/1.1'],
+    }).setNoDelay(true)
+    const handshake = this.#secure(socket).then(() => {
+      this.#connectTimeoutFactor = 1
+      if (socket.alpnProtocol !== 'h2') {
+        this.#http1Origins.add(origin)
+        socket.destroy()
+        return
+      }
+      const transport = transportOver(socket)
+      connection.session = new Http2Connection({ role: { kind: 'client' }, transport, onClose: () => {} })
+      carry(socket, connection.session)
     })
-    const drain = (): void => {
-      connection.isDraining = true
-    }
-    const session = secured(socket, this.#connectTimeoutMs).then(() => {
-      if (socket.alpnProtocol === 'h2')
-        return sessionOver(socket, origin).on('goaway', drain).on('error', drain)
-      this.#http1Origins.add(origin)
-      socket.destroy()
-      return undefined
-    })
-    const connection: Connection = {
-      origin,
-      socket,
-      session,
-      streamCount: 0,
-      isDraining: false,
-      isPinging: false,
-    }
+    const connection: Connection = { origin, socket, handshake, session: undefined, streamCount: 0, isPinging: false }
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
     return connection
+  }
+
+  #secure(socket: TLSSocket): Promise<void> {
+    const timeoutMs = this.#connectTimeoutMs * this.#connectTimeoutFactor
+    const timer = setTimeout(() => {
+      this.#connectTimeoutFactor = Math.min(connectTimeoutFactorMax, this.#connectTimeoutFactor * 2)
+      socket.destroy(Object.assign(new Error(`no connection within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }))
+    }, timeoutMs)
+    return new Promise<void>((resolve, reject) => {
+      socket.once('secureConnect', resolve).on('error', reject)
+    }).finally(() => clearTimeout(timer))
+  }
+}
+
+/** Waits for the handshake. @throws NetworkError; the signal's reason */
+async function established(connection: Connection, { method, signal }: HttpCall): Promise<Http2Connection | undefined> {
+  try {
+    await untilAborted(connection.handshake, signal)
+    signal?.throwIfAborted()
+    return connection.session
+  } catch (error) {
+    release(connection)
+    signal?.throwIfAborted()
+    const message = `${method} ${connection.origin}: ${messageOf(error)}`
+    throw new NetworkError({ code: codeOf(error), message, maybeDelivered: false, cause: error })
   }
 }
 
@@ -125,85 +134,14 @@ function release(connection: Connection): void {
   if (connection.streamCount === 0) connection.socket.unref()
 }
 
-function secured(socket: TLSSocket, timeoutMs: number): Promise<void> {
-  const timer = setTimeout(() => {
-    socket.destroy(Object.assign(new Error(`no connection within ${timeoutMs} ms`), { code: 'ETIMEDOUT' }))
-  }, timeoutMs)
-  return new Promise<void>((resolve, reject) => {
-    socket.once('secureConnect', resolve).on('error', reject)
-  }).finally(() => clearTimeout(timer))
-}
-
-function sessionOver(socket: TLSSocket, origin: string): ClientHttp2Session {
-  const session = connect(origin, {
-    createConnection: () => socket,
-    settings: { enablePush: false, initialWindowSize: windowBytes },
-    // Megabytes of requests and answers under way; beyond the default of 10 Node resets streams.
-    maxSessionMemory: 512,
-  })
-  session.setLocalWindowSize(windowBytes)
-  return session
-}
-
-function open(session: ClientHttp2Session, url: URL, { method, headers, body }: Call): ClientHttp2Stream {
-  const stream = session.request(
-    {
-      ...headers,
-      ':method': method,
-      ':path': `${url.pathname}${url.search}`,
-      ...(body === undefined ? {} : { 'content-length': Buffer.byteLength(body) }),
-    },
-    { endStream: body === undefined },
-  )
-  if (body !== undefined) stream.end(body)
-  return stream
-}
-
-function responseOf(stream: ClientHttp2Stream, signal: AbortSignal | undefined): Promise<HttpClientResponse> {
-  const onAbort = (): void => void stream.destroy(new Error('aborted'))
-  signal?.addEventListener('abort', onAbort, { once: true })
-  return new Promise((resolve, reject) => {
-    let isAnswered = false
-    stream.on('error', reject)
-    stream.once('close', () => {
-      signal?.removeEventListener('abort', onAbort)
-      if (!isAnswered) reject(new Error('the stream ended without an answer'))
-    })
-    stream.once('response', ({ ':status': status = 0, ...headers }) => {
-      isAnswered = true
-      resolve({ status, headers: joinHeaders(headers), body: wholeBodyOf(stream) })
-    })
-  })
-}
-
-/** Node ends a stream whose connection was lost like one that is complete; only its code tells them apart. */
-function wholeBodyOf(stream: ClientHttp2Stream): HttpClientResponse['body'] {
-  const { read, cancel } = bodyOf(stream)
-  return {
-    cancel,
-    read: async () => {
-      const chunk = await read()
-      if (chunk !== undefined || stream.rstCode === constants.NGHTTP2_NO_ERROR) return chunk
-      throw new NetworkError({ code: 'ECONNRESET', message: 'the body was cut off', maybeDelivered: true })
-    },
-  }
-}
-
-function checkAlive(connection: Connection, session: ClientHttp2Session): void {
-  if (connection.isPinging || session.destroyed) return
+function checkAlive(connection: Connection, session: Http2Connection): void {
+  const { socket } = connection
+  if (connection.isPinging || socket.destroyed) return
   connection.isPinging = true
-  const giveUp = (): void => void connection.socket.destroy(new Error('the server answers no ping'))
-  const timer = setTimeout(giveUp, pingTimeoutMs).unref()
-  session.ping(() => {
+  const timer = setTimeout(() => socket.destroy(new Error('the HTTP/2 ping timed out')), pingTimeoutMs).unref()
+  socket.once('data', () => {
     connection.isPinging = false
     clearTimeout(timer)
   })
-}
-
-function unlessAborted<T>(promise: Promise<T>, signal: AbortSignal | undefined): Promise<T> {
-  return new Promise((resolve, reject) => {
-    const onAbort = (): void => reject(signal?.reason)
-    signal?.addEventListener('abort', onAbort, { once: true })
-    void promise.then(resolve, reject).finally(() => signal?.removeEventListener('abort', onAbort))
-  })
+  session.ping()
 }

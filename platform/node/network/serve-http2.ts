@@ -1,6 +1,6 @@
 /** One client's HTTP/2 connection over its socket. */
 import type { Socket } from 'node:net'
-import type { Http2Connection } from '../../http2/connection.ts'
+import type { Http2Connection, Http2Limits } from '../../http2/connection.ts'
 import { serveHttp2 } from '../../http2/grpc-server.ts'
 import type { GrpcHandler, GrpcObserver } from '../../grpc.ts'
 import type { HttpHandler } from '../../network.ts'
@@ -14,6 +14,7 @@ export function serveHttp2Socket(
     readonly http: HttpHandler
     readonly grpc: GrpcHandler
     readonly messageBytesMax: number
+    readonly limits?: Http2Limits
     readonly observer?: GrpcObserver | undefined
     readonly onError: (error: unknown) => void
     readonly onClose: () => void
