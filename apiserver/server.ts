@@ -160,7 +160,10 @@ function flowControlOf({ platform, config, cachers, kinds, pacer }: Parts): Flow
     waitMsMax: timeoutMsOf(config) / 4,
   })
   exposeLevels(metrics, flow)
-  const overloaded = metrics.gauge({ name: 'skedia_apiserver_overloaded', help: '1 while requests arrive faster than they are served.' })
+  const overloaded = metrics.gauge({
+    name: 'skedia_apiserver_overloaded',
+    help: '1 while requests arrive faster than they are served.',
+  })
   metrics.collect(() => overloaded.set(Number(pacer.isOverloaded)))
   return flow
 }
@@ -255,7 +258,9 @@ async function listenAll(
   const onConnection = (): void => pacer.noteConnection()
   try {
     for (const address of config.bindAddresses)
-      listeners.push(await platform.network.listenHttp({ address, tls, handler, gzipAboveBytes, onConnection }))
+      listeners.push(
+        await platform.network.listenHttp({ address, tls, handler, gzipAboveBytes, onConnection }),
+      )
     return listeners
   } catch (error) {
     await Promise.all(listeners.map((listener) => listener.close()))

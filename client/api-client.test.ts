@@ -115,7 +115,11 @@ t.test('after a 429 a client backs off as a whole, with jitter, but still renews
     return arrivalsMs.push(world.nowMs) <= 5 ? { type: 'refuse', error: tooManyRequests(2) } : undefined
   }
   const writes = Array.from({ length: 20 }, (_, n) => api.resource(configMaps).create(map(`m${n}`)))
-  await settle(api.resource(leases, 'default').create({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'l' } }))
+  await settle(
+    api
+      .resource(leases, 'default')
+      .create({ apiVersion: 'coordination.k8s.io/v1', kind: 'Lease', metadata: { name: 'l' } }),
+  )
   await world.run(1_500)
   t.equal(arrivalsMs.length, 5)
   await settle(Promise.all(writes))
@@ -134,5 +138,8 @@ t.test('after a 429 Normal events are dropped for a while, and Warnings are not'
   await world.run(15_000)
   recorder.event(map('a'), 'Normal', 'Later', '')
   await world.run(1_000)
-  t.same(cluster.all(events).map(({ reason }) => reason), ['Retried', 'Later'])
+  t.same(
+    cluster.all(events).map(({ reason }) => reason),
+    ['Retried', 'Later'],
+  )
 })

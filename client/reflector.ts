@@ -83,7 +83,8 @@ export async function runReflector<T>(
       if (isGone(error)) resourceVersion = undefined
       const report = error instanceof ApiError && !isGone(error) && error.code < 500 ? 'warn' : 'debug'
       platform.log[report]('watch interrupted', { resource: options.name, error: messageOf(error) })
-      const retryAfterMs = error instanceof ApiError ? (error.status.details?.retryAfterSeconds ?? 0) * 1000 : 0
+      const retryAfterMs =
+        error instanceof ApiError ? (error.status.details?.retryAfterSeconds ?? 0) * 1000 : 0
       await sleep(platform.clock, retryAfterMs + backoff.nextMs(), signal).catch(() => {})
     }
   }

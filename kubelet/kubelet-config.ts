@@ -5,6 +5,8 @@ import type { TlsIdentity } from '../platform/network.ts'
 export interface KubeletConfig {
   readonly nodeName: string
   readonly client: ApiClient
+  /** A new pod's Pending status is held back this long, so a pod that starts sooner costs one write. Default: 0. */
+  readonly pendingStatusDelayMs?: number | undefined
   /** The node's own directory. */
   readonly rootDir: string
   /** The node's IP: its InternalIP, its pods' hostIP, where the kubelet's server listens. */

@@ -39,6 +39,7 @@ import { MirrorPods } from './static/mirror-pods.ts'
 import { StaticPods } from './static/static-pods.ts'
 import { Stats } from './stats/stats.ts'
 import { startServer } from './streaming/server.ts'
+import { createConfigMapReader } from './volumes/config-map-reader.ts'
 import { NodeStorage } from './volumes/node-storage.ts'
 import type { WorkerContext } from './worker-context.ts'
 import type { KubeletPlatform } from './platform.ts'
@@ -110,7 +111,12 @@ class RunningKubelet implements Kubelet {
     this.#pods = this.#informers.for(pods, { fieldSelector: `spec.nodeName=${config.nodeName}` })
     this.#services = this.#informers.for(services)
     const own = this.#informers.for(nodes, { fieldSelector: `metadata.name=${config.nodeName}` })
-    this.#status = new StatusManager({ client, clock: platform.clock, log: platform.log })
+    this.#status = new StatusManager({
+      client,
+      clock: platform.clock,
+      log: platform.log,
+      pendingDelayMs: config.pendingStatusDelayMs,
+    })
     this.#mirrors = new MirrorPods({ platform, client, informer: this.#pods, status: this.#status })
     this.#agent = new NodeAgent({
       platform,
@@ -245,6 +251,7 @@ class RunningKubelet implements Kubelet {
       config,
       host,
       client: config.client,
+      readConfigMap: createConfigMapReader(platform.clock, config.client, this.#tasks.signal),
       storage: new NodeStorage({
         ...common,
         clock: platform.clock,

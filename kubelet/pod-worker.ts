@@ -105,6 +105,7 @@ export class PodWorker {
     this.#volumes = new PodVolumes({
       clock,
       client: context.client,
+      readConfigMap: context.readConfigMap,
       host: context.host.volumes,
       storage: context.storage,
       pod: () => this.#pod,

@@ -12,7 +12,7 @@ import { ApiError, isConflict, isNotFound } from '../api/meta/status.ts'
 import type { Pod, PodStatus } from '../api/types.ts'
 import type { ApiClient } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
-import { type Clock, sleep } from '../platform/clock.ts'
+import { type Clock, sleep, type Timer } from '../platform/clock.ts'
 import type { Log } from '../platform/log.ts'
 import { TaskGroup } from '../platform/tasks.ts'
 import { ownConditions } from './pod-status.ts'
@@ -25,6 +25,8 @@ interface Entry {
   written: PodStatus | undefined
   isDeleted: boolean
   isWriting: boolean
+  /** Runs while a new pod's Pending status is held back. */
+  hold: Timer | undefined
 }
 
 const retryMinMs = 200
@@ -35,11 +37,18 @@ export class StatusManager {
   readonly #client: ApiClient
   readonly #clock: Clock
   readonly #log: Log
+  readonly #pendingDelayMs: number
   readonly #tasks: TaskGroup
   readonly #entries = new Map<string, Entry>()
 
   /** Writes nothing before `set`. */
-  constructor(options: { readonly client: ApiClient; readonly clock: Clock; readonly log: Log }) {
+  constructor(options: {
+    readonly client: ApiClient
+    readonly clock: Clock
+    readonly log: Log
+    readonly pendingDelayMs?: number | undefined
+  }) {
+    this.#pendingDelayMs = options.pendingDelayMs ?? 0
     this.#client = options.client
     this.#clock = options.clock
     this.#log = options.log
@@ -60,6 +69,10 @@ export class StatusManager {
         written: undefined,
         isDeleted: false,
         isWriting: false,
+        hold:
+          this.#pendingDelayMs > 0
+            ? this.#clock.setTimer(this.#pendingDelayMs, () => this.#wake(uid))
+            : undefined,
       })
     } else {
       if (isNewer(pod, entry.pod)) {
@@ -71,7 +84,8 @@ export class StatusManager {
       entry.status = status
       entry.isFinished = isFinished
     }
-    this.#wake(uid)
+    const isHeld = this.#entries.get(uid)?.hold && status.phase === 'Pending' && !isFinished
+    if (!isHeld) this.#wake(uid)
   }
 
   /** The pod is gone from the API. */
@@ -85,7 +99,10 @@ export class StatusManager {
 
   #wake(uid: string): void {
     const entry = this.#entries.get(uid)
-    if (entry === undefined || entry.isWriting || !needsWork(entry)) return
+    if (entry === undefined) return
+    entry.hold?.cancel()
+    entry.hold = undefined
+    if (entry.isWriting || !needsWork(entry)) return
     entry.isWriting = true
     this.#tasks.run('write pod status', async (signal) => {
       try {

@@ -4,6 +4,7 @@ import type { ApiClient, EventRecorder } from '../client/index.ts'
 import type { PodFacts } from './environment.ts'
 import type { KubeletConfig } from './kubelet-config.ts'
 import type { NodeHost } from './node-host.ts'
+import type { ConfigMapReader } from './volumes/config-map-reader.ts'
 import type { NodeStorage } from './volumes/node-storage.ts'
 import type { DeviceManager } from './devices/device-manager.ts'
 import type { HugePagePool } from './huge-pages.ts'
@@ -15,6 +16,7 @@ export interface WorkerContext {
   readonly config: KubeletConfig
   readonly host: NodeHost
   readonly client: ApiClient
+  readonly readConfigMap: ConfigMapReader
   /** Claims, and the drivers behind them. */
   readonly storage: NodeStorage
   /** Undefined where containers are simulated. */

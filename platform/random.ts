@@ -84,6 +84,6 @@ export function seededRandom(seed: bigint): Random {
         throw new Error(`random.int: bound ${bound} is not in [1, 2^32]`)
       return Math.floor((uint32() / 0x1_0000_0000) * bound)
     },
-    bytes: (length) => Uint8Array.from({ length }, () => uint32() & 0xff),
+    bytes: (length) => new Uint8Array(length).map(uint32),
   }
 }

@@ -21,7 +21,7 @@ import { denyPrivileged } from './deny-privileged.ts'
 import { denyServiceExternalIPs } from './deny-service-external-ips.ts'
 import { limitRanger } from './limit-ranger.ts'
 import { equivalentsIn } from './matching/equivalents.ts'
-import { measuredPlugins } from './measured-plugins.ts'
+import { pluginTimer } from './measured-plugins.ts'
 import { namespaceLifecycle } from './namespace-lifecycle.ts'
 import { nodeRestriction } from './node-restriction.ts'
 import { objectWarnings } from './object-warnings.ts'
@@ -94,5 +94,5 @@ export function admissionPlugins(parts: AdmissionParts): readonly AdmissionPlugi
 
 /** The chain of all plugins that are on. */
 export function createAdmission(parts: AdmissionParts): Admission {
-  return admissionChain(measuredPlugins(admissionPlugins(parts), parts))
+  return admissionChain(admissionPlugins(parts), pluginTimer(parts))
 }

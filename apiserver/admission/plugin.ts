@@ -70,14 +70,29 @@ export interface Admission {
   validate(attributes: Attributes): Promise<void>
 }
 
+/** Starts timing a pass over the plugins. The result is called after each plugin. */
+export type PluginTimer = (
+  type: 'admit' | 'validate',
+  operation: Operation,
+) => (name: string, isRejected: boolean) => void
+
 /** Runs plugins in order. */
-export function admissionChain(plugins: readonly AdmissionPlugin[]): Admission {
-  const round = async (attributes: Attributes): Promise<KubeObject | undefined> => {
-    let object = attributes.object
-    for (const plugin of plugins) {
-      if (object && plugin.mutate) object = await plugin.mutate({ ...attributes, object }, object)
+export function admissionChain(plugins: readonly AdmissionPlugin[], timer?: PluginTimer): Admission {
+  const round = async (first: Attributes): Promise<KubeObject | undefined> => {
+    const lap = timer?.('admit', first.operation)
+    let attributes = first
+    for (const { name, mutate } of plugins) {
+      if (!attributes.object || !mutate) continue
+      try {
+        const object = await mutate(attributes, attributes.object)
+        if (object !== attributes.object) attributes = { ...attributes, object }
+      } catch (error) {
+        lap?.(name, true)
+        throw error
+      }
+      lap?.(name, false)
     }
-    return object
+    return attributes.object
   }
   return {
     async mutate(attributes) {
@@ -86,7 +101,17 @@ export function admissionChain(plugins: readonly AdmissionPlugin[]): Admission {
       return rounds.isAnotherAsked ? await round({ ...attributes, object, rounds }) : object
     },
     async validate(attributes) {
-      for (const plugin of plugins) await plugin.validate?.(attributes)
+      const lap = timer?.('validate', attributes.operation)
+      for (const { name, validate } of plugins) {
+        if (!validate) continue
+        try {
+          await validate(attributes)
+        } catch (error) {
+          lap?.(name, true)
+          throw error
+        }
+        lap?.(name, false)
+      }
     },
   }
 }

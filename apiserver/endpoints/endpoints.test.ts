@@ -2,7 +2,7 @@ import t from 'tap'
 import { createNodeMetrics } from '../../platform/node/metrics.ts'
 import { simIdentity, simTokenKey, SimWorld } from '../../platform/sim/index.ts'
 import { StoreError } from '../../store/client/store-client.ts'
-import { measuredPlugins } from '../admission/measured-plugins.ts'
+import { pluginTimer } from '../admission/measured-plugins.ts'
 import { admissionChain, type Attributes } from '../admission/plugin.ts'
 import { MemoryStore } from '../memory-store.fixture.ts'
 import { ServerWorld } from '../server.fixture.ts'
@@ -65,7 +65,7 @@ void t.test('requests to the store are counted by what they do and to what', asy
 void t.test('admission plugins are measured, and what they refuse', async (t) => {
   const metrics = createNodeMetrics()
   const refusing = { name: 'No', validate: () => Promise.reject(new Error('no')) }
-  const chain = admissionChain(measuredPlugins([refusing], { clock: clock(), metrics }))
+  const chain = admissionChain([refusing], pluginTimer({ clock: clock(), metrics }))
   const attributes: Pick<Attributes, 'operation'> = { operation: 'CREATE' }
   await t.rejects(chain.validate(Object.assign(Object.create(null), attributes)))
   t.match(

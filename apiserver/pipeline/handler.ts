@@ -129,14 +129,19 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
   arrived.audit?.impersonating(user)
   await authorize(parts.authorizer, info, user, annotations)
   const isWatch = info.verb === 'watch'
-  if (isLongRunning(info) && !isWatch) return await route({ info, user, warnings, annotations, http, signal: http.signal })
+  if (isLongRunning(info) && !isWatch)
+    return await route({ info, user, warnings, annotations, http, signal: http.signal })
   const flow = parts.flow.classify(info, user)
   Object.assign(headers, flow.headers)
   const timeoutMs = isWatch ? parts.requestTimeoutMs : requestTimeoutMs(info.query, parts.requestTimeoutMs)
   const userAgent = http.headers['user-agent']
   const execute = async (signal: AbortSignal, body?: Uint8Array): Promise<R> => {
     // As upstream, a request waits in a queue for at most a quarter of its timeout.
-    const seats = await flow.enter(signal, { userAgent, bodyBytes: body?.length ?? 0, waitMsMax: timeoutMs / 4 })
+    const seats = await flow.enter(signal, {
+      userAgent,
+      bodyBytes: body?.length ?? 0,
+      waitMsMax: timeoutMs / 4,
+    })
     try {
       const whole = body ? { ...http, body: sourceOf(body) } : http
       return await untilAborted(route({ info, user, warnings, annotations, http: whole, signal }), signal)
@@ -150,7 +155,9 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
   return await withDeadline(
     { clock: parts.clock, timeoutMs, attempted: `${http.method} ${info.path}`, parent: http.signal },
     (signal) =>
-      hasBody ? withBody(parts.bodies, arrived, { user, signal }, (body) => execute(signal, body)) : execute(signal),
+      hasBody
+        ? withBody(parts.bodies, arrived, { user, signal }, (body) => execute(signal, body))
+        : execute(signal),
   )
 }
 
@@ -161,7 +168,10 @@ function withBody<R>(
   { user, signal }: Pick<Exchange, 'user' | 'signal'>,
   execute: (body: Uint8Array) => Promise<R>,
 ): Promise<R> {
-  const announced = Math.max(0, Math.min(bodyBytesMax, Number.parseInt(http.headers['content-length'] ?? '', 10) || 0))
+  const announced = Math.max(
+    0,
+    Math.min(bodyBytesMax, Number.parseInt(http.headers['content-length'] ?? '', 10) || 0),
+  )
   return budget.hold(user.name, announced, async () => {
     const body = await untilAborted(readBody(http.body), signal)
     measured.received(body.length)

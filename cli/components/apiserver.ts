@@ -10,6 +10,7 @@ import {
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { readIdentity } from '../../cluster/pki.ts'
+import type { Problem } from '../../cluster/problem.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { openStore, readStoreTls, type StoreFlags } from '../../cluster/store-connection.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
@@ -159,6 +160,7 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
       const running = await startApiserver(platform, config)
       return {
         isReady: () => running.isReady(),
+        problems: () => (running.isOverloaded() ? [overloadProblem(nameOf(flags))] : []),
         detail: () => ({ store: describeStore(flags) }),
         close: async () => {
           await running.close()
@@ -280,4 +282,18 @@ function readCredentials(flags: ApiserverFlags) {
 
 function nameOf(flags: ApiserverFlags): string {
   return flags.name ?? defaultApiserverName(flags.securePort)
+}
+
+function overloadProblem(name: string): Problem {
+  return {
+    code: 'apiserver-overloaded',
+    severity: 'warning',
+    message: `${name} is overloaded: requests are queued, and events and excess requests get 429`,
+    fixes: [
+      {
+        command: 'kubectl get --raw /metrics | grep flowcontrol_dispatched',
+        why: 'shows which clients cause the load',
+      },
+    ],
+  }
 }

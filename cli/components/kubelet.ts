@@ -19,14 +19,21 @@ import {
   type NodeHost,
   startKubelet,
 } from '../../kubelet/index.ts'
+import { sleep } from '../../platform/clock.ts'
 import type { TlsIdentity } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import type { Component, Platform } from '../../platform/platform.ts'
+import { Semaphore } from '../../platform/semaphore.ts'
 import type { Subcommand } from '../subcommand.ts'
-import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-access.ts'
+import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addComponentFlags, type ComponentFlags, parsePort } from './component-flags.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
 import { runComponent, startError } from './run-component.ts'
+
+/** The defaults of upstream's kubeAPIQPS and kubeAPIBurst. */
+const rateLimit = { perSecond: 50, burst: 100 } as const
+/** Hundreds of simultaneous TLS handshakes in one process would all time out. */
+const fakeStartsMax = 32
 
 interface KubeletFlags extends ComponentFlags, ApiAccessFlags, DnsFlags, NodeSettings {
   readonly hostnameOverride: string
@@ -165,7 +172,7 @@ function runKubelet(shell: Shell, given: KubeletFlags): Promise<number> {
 }
 
 async function startOne(platform: Platform, flags: KubeletFlags, shell: Shell): Promise<Component> {
-  const client = await apiClientFrom(platform, flags, 'skedia-kubelet')
+  const client = clientOf(platform, { ...(await readApiAccess(flags)), rateLimit }, 'skedia-kubelet')
   const host = await hostOf(platform, flags, shell)
   const running = await startKubelet(
     platform,
@@ -244,41 +251,48 @@ async function hostOf(platform: Platform, flags: KubeletFlags, shell: Shell): Pr
   })
 }
 
-/** Every fake node with an identity, a machine and a client of its own, in one process. */
+/** Runs many fake nodes in one process, each with its own identity and connection. */
 async function startFakes(platform: Platform, flags: KubeletFlags): Promise<Component> {
-  const count = flags.fakeNodes ?? 0
+  const starting = new Semaphore(fakeStartsMax)
   const started = await Promise.all(
-    Array.from({ length: count }, async (_, index) => {
-      const nodeName = `fake-${index + 1}`
-      const pki = flags.kubeconfig
-      const client = await apiClientFrom(
-        platform,
-        { ...flags, kubeconfig: `${pki}/${nodeName}.kubeconfig` },
-        'skedia-kubelet',
-      )
-      const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
-      const running = await startKubelet(
-        platform,
-        {
-          ...configOf(flags),
-          nodeName,
-          podCidr,
-          rootDir: `${flags.rootDir}/${nodeName}`,
-          port: 0,
-          client,
-          serverTls: serverIdentity(flags, `${pki}/${nodeName}-server.crt`, `${pki}/${nodeName}-server.key`),
-        },
-        createFakeNodeHost(platform, { podCidr }),
-      )
-      return { running, client }
-    }),
+    Array.from({ length: flags.fakeNodes ?? 0 }, (_, index) =>
+      // With one random stream, all nodes would pick the same apiserver and retry in step.
+      starting.run(() =>
+        startFake({ ...platform, random: platform.random.fork(`node/${index}`) }, flags, index),
+      ),
+    ),
   )
   return {
     close: async () => {
-      await Promise.all(started.map(({ running }) => running.close()))
-      for (const { client } of started) client.close()
+      await Promise.all(started.map((node) => node.close()))
     },
   }
+}
+
+/** Resolves when the node has registered, or after two seconds. */
+async function startFake(platform: Platform, flags: KubeletFlags, index: number): Promise<Component> {
+  const nodeName = `fake-${index + 1}`
+  const prefix = `${flags.kubeconfig}/${nodeName}`
+  const access = await readApiAccess({ ...flags, kubeconfig: `${prefix}.kubeconfig` })
+  // The Lease renewal every 10 s already shows whether the apiserver is alive.
+  const client = clientOf(platform, access, 'skedia-kubelet', { inFlightMax: 1, probeAfterMs: 15_000 })
+  const podCidr = `10.${200 + Math.floor(index / 256)}.${index % 256}.0/24`
+  const running = await startKubelet(
+    platform,
+    {
+      ...configOf(flags),
+      nodeName,
+      podCidr,
+      rootDir: `${flags.rootDir}/${nodeName}`,
+      port: 0,
+      client,
+      pendingStatusDelayMs: 3_000,
+      serverTls: serverIdentity(flags, `${prefix}-server.crt`, `${prefix}-server.key`),
+    },
+    createFakeNodeHost(platform, { podCidr }),
+  )
+  for (let polls = 0; polls < 20 && !running.isRegistered(); polls += 1) await sleep(platform.clock, 100)
+  return { close: () => running.close().then(() => client.close()) }
 }
 
 function serverIdentity(

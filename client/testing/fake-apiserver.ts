@@ -280,7 +280,9 @@ export async function startFakeApiserver(
           if (!(error instanceof ApiError)) throw error
           const response = json(error.code, error.status)
           const seconds = error.status.details?.retryAfterSeconds
-          return seconds ? { ...response, headers: { ...response.headers, 'retry-after': `${seconds}` } } : response
+          return seconds
+            ? { ...response, headers: { ...response.headers, 'retry-after': `${seconds}` } }
+            : response
         }
       },
     },

@@ -9,7 +9,10 @@ export interface TestWorld {
   readonly cluster: FakeCluster
   readonly servers: readonly SimProcess[]
   /** A new process with a client of its own. */
-  client(name: string, config?: Partial<ApiClientConfig>): { readonly process: SimProcess; readonly client: ApiClient }
+  client(
+    name: string,
+    config?: Partial<ApiClientConfig>,
+  ): { readonly process: SimProcess; readonly client: ApiClient }
   /** Runs until `condition` holds. @throws when it does not in time, with the last log lines */
   until(condition: () => boolean, what: string, timeoutMs?: number): Promise<void>
   /** Awaits a promise while virtual time runs. */

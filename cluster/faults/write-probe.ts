@@ -28,7 +28,11 @@ export class WriteProbe {
   #isWriting = false
 
   /** `write` resolves when the write is acknowledged. */
-  constructor(clock: Clock, limits: ProbeLimits, write: (sequence: number, signal: AbortSignal) => Promise<void>) {
+  constructor(
+    clock: Clock,
+    limits: ProbeLimits,
+    write: (sequence: number, signal: AbortSignal) => Promise<void>,
+  ) {
     this.#clock = clock
     this.#limits = limits
     this.#write = write

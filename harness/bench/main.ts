@@ -5,6 +5,7 @@
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver } from './apiserver/apiserver.ts'
+import { benchCluster, type ClusterBenchOptions } from './cluster/cluster.ts'
 import { profile, profileScenarios, profileTools } from './profile/profile.ts'
 import { benchScheduler, type SchedulerBenchOptions, schedulerBenchParts } from './scheduler/scheduler.ts'
 import { runBareMember } from './store/bare-limit.ts'
@@ -47,6 +48,21 @@ program
   .action(async ({ runs, minutes, out }: { runs: number; minutes: number; out?: string }) => {
     await benchUp({ runs, minutes, outFile: out })
   })
+
+program
+  .command('cluster')
+  .description('idle cost, and time until Deployments are ready on fake nodes')
+  .option('--nodes <n>', 'fake nodes; 0 for the default cluster', parseNumber, 50)
+  .option('--pods <n>', 'pods, in Deployments of 100', parseNumber, 1000)
+  .option('--idle-seconds <s>', 'how long to settle, and then to measure idle CPU', parseNumber, 10)
+  .option('--timeout-seconds <s>', 'how long to wait for the pods', parseNumber, 600)
+  .option(
+    '--upstream <dir>',
+    'also measure the kube-apiserver, kube-controller-manager and kube-scheduler there',
+  )
+  .option('--faults', 'afterwards, kill the store leader and an apiserver (Skedia only)')
+  .option('--port <p>', 'first of 140 ports', parseNumber, 22_200)
+  .action((flags: ClusterBenchOptions) => withPorts(flags.port, 140, () => benchCluster(flags)))
 
 interface StoreFlags {
   readonly only: (typeof scenarioNames)[number][]

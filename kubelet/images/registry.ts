@@ -11,10 +11,10 @@ import { sleep, withDeadline } from '../../platform/clock.ts'
 import type { Crypto } from '../../platform/crypto.ts'
 import type { Files } from '../../platform/files.ts'
 import type { HttpClient, HttpClientResponse, Network } from '../../platform/network.ts'
+import { readAll } from '../../platform/read-all.ts'
 import { ImageError, type RegistryCredentials } from './image-service.ts'
 import { digestOf, type LayerArchive } from './blob.ts'
 import { downloadLayer } from './layer-download.ts'
-import { joined } from './layers.ts'
 import { type Descriptor, mediaTypes, parseManifest, pickPlatform } from './manifest.ts'
 import { type Environment, isLoopback, proxyFor } from './proxy-rules.ts'
 import type { ImageReference } from './reference.ts'
@@ -245,7 +245,7 @@ class Session {
   async #document(path: string, expected: string | undefined, accept = '*/*'): Promise<Uint8Array> {
     return await this.#withDeadline(`GET ${path}`, async (signal) => {
       const response = await this.#request(path, { accept, retryBudgetMs: documentRetryBudgetMs, signal })
-      const bytes = await readAll(response, documentBytesMax)
+      const bytes = await readDocument(response, documentBytesMax)
       const found = digestOf(this.#options.crypto, bytes)
       if (expected !== undefined && found !== expected) {
         throw new ImageError(
@@ -315,7 +315,7 @@ class Session {
       })
       const { status, headers } = response
       if (status === 200 || (status === 206 && position > 0)) return response
-      const body = new TextDecoder().decode(await readAll(response, 65_536))
+      const body = new TextDecoder().decode(await readDocument(response, 65_536))
       const challenge = headers['www-authenticate']
       const waitMs = this.#waitMs(headers['retry-after'], busyTries)
       const canRetry = busyTries < busyTriesMax && clock.monotonicMs() + waitMs < retryUntilMs
@@ -379,7 +379,7 @@ class Session {
       headers: basic === undefined ? {} : { authorization: basic },
       signal,
     })
-    const body = new TextDecoder().decode(await readAll(response, 65_536))
+    const body = new TextDecoder().decode(await readDocument(response, 65_536))
     const [, token] = /"(?:access_)?token"\s*:\s*"([^"]+)"/.exec(body) ?? []
     if (response.status !== 200 || token === undefined) {
       throw new ImageError(
@@ -404,16 +404,8 @@ function statusText(status: number, path: string, body: string): string {
   return `${path}: ${reason} (HTTP ${status}${message === undefined ? '' : `, ${message}`})`
 }
 
-async function readAll(response: HttpClientResponse, sizeMax: number): Promise<Uint8Array> {
-  const chunks: Uint8Array[] = []
-  let sizeBytes = 0
-  for (let chunk = await response.body.read(); chunk !== undefined; chunk = await response.body.read()) {
-    sizeBytes += chunk.length
-    if (sizeBytes > sizeMax) {
-      response.body.cancel()
-      throw new ImageError('ErrImagePull', `the registry's response exceeds ${sizeMax} bytes`)
-    }
-    chunks.push(chunk)
-  }
-  return joined(chunks)
+function readDocument({ body }: HttpClientResponse, sizeBytesMax: number): Promise<Uint8Array> {
+  const tooLarge = (): Error =>
+    new ImageError('ErrImagePull', `a registry document is larger than ${sizeBytesMax} bytes`)
+  return readAll(body, { sizeBytesMax, tooLarge })
 }

@@ -11,6 +11,7 @@ import type { Lease, Node } from '../../api/types.ts'
 import type { ApiClient } from '../../client/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { formatMicroTime, sleep } from '../../platform/clock.ts'
+import { jitter, type Random } from '../../platform/random.ts'
 import { withAnySignal } from '../../platform/signals.ts'
 import type { TaskGroup } from '../../platform/tasks.ts'
 import type { Pressure } from '../eviction/thresholds.ts'
@@ -29,6 +30,7 @@ import {
 const leaseNamespace = 'kube-node-lease'
 const leaseSeconds = 40
 const renewMs = 10_000
+const renewJitter = 0.04
 const statusMs = 10_000
 const reportMs = 300_000
 const retryMinMs = 100
@@ -51,16 +53,20 @@ export interface NodeAgentOptions {
 
 export class NodeAgent {
   readonly #options: NodeAgentOptions
+  readonly #random: Random
   #node: Node | undefined
   #lease: Lease | undefined
   /** Ends the wait for the next status. */
   #news = new AbortController()
   #reportedAtMs = 0
+  /** The last status as it was sent, and as it was stored. */
+  #reported: readonly unknown[] = []
   #isRegistered = false
 
   /** Does nothing before `start`. */
   constructor(options: NodeAgentOptions) {
     this.#options = options
+    this.#random = options.platform.random.fork(`node-agent/${options.config.nodeName}`)
   }
 
   /** The object as last seen, written or watched. */
@@ -106,7 +112,7 @@ export class NodeAgent {
     tasks.run('node lease', (signal) =>
       this.#repeat('node lease', signal, async () => {
         await this.#renew(signal)
-        await sleep(clock, renewMs, signal)
+        await sleep(clock, jitter(this.#random, renewMs, renewJitter), signal)
       }),
     )
   }
@@ -121,7 +127,7 @@ export class NodeAgent {
       } catch (error) {
         if (signal.aborted) return
         log.debug(`the ${what} could not be written; it is tried again`, { error: messageOf(error) })
-        await sleep(clock, retryMs, signal)
+        await sleep(clock, jitter(this.#random, retryMs, 0.4), signal)
         retryMs = Math.min(retryMs * 2, retryMaxMs)
       }
     }
@@ -134,7 +140,8 @@ export class NodeAgent {
     const known = this.node ?? (await this.#register(observation, signal))
     const next = withNodeStatus(known, observation)
     const nowMs = platform.clock.monotonicMs()
-    const isSame = deepEqual(comparableStatus(known), comparableStatus(next))
+    // The server drops empty fields, so what it stored never equals what was sent.
+    const isSame = deepEqual(this.#reported, [comparableStatus(next), comparableStatus(known)])
     if (this.#isRegistered && isSame && nowMs - this.#reportedAtMs < reportMs) return
     try {
       this.#node = await resource.updateStatus(next, { signal })
@@ -144,6 +151,7 @@ export class NodeAgent {
       throw error
     }
     this.#reportedAtMs = nowMs
+    this.#reported = [comparableStatus(next), comparableStatus(this.#node)]
     if (this.#isRegistered) return
     this.#isRegistered = true
     this.#options.onRegistered()

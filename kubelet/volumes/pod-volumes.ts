@@ -3,7 +3,6 @@
  * container. Content is fetched again on `refresh`, so changed ConfigMaps and Secrets arrive, and tokens
  * are renewed after 80 % of their life.
  */
-import { configMaps } from '../../api/core/config-map.ts'
 import { secrets } from '../../api/core/secret.ts'
 import { parseQuantity, toWhole } from '../../api/meta/quantity.ts'
 import { isNotFound } from '../../api/meta/status.ts'
@@ -15,6 +14,7 @@ import { NetworkError } from '../../platform/network.ts'
 import { ContainerConfigError, expand, type EnvVariable, type PodFacts } from '../environment.ts'
 import { allContainersOf } from '../pod-model.ts'
 import type { ContainerDevice, ContainerMount } from '../runtime/oci-runtime.ts'
+import type { ConfigMapReader } from './config-map-reader.ts'
 import type { NodeStorage } from './node-storage.ts'
 import { requestPodToken } from './pod-token.ts'
 import { VolumeError, volumeContent } from './volume-content.ts'
@@ -40,6 +40,7 @@ const propagations: Readonly<Record<string, 'rshared' | 'rslave'>> = {
 export class PodVolumes {
   readonly #clock: Clock
   readonly #client: ApiClient
+  readonly #readConfigMap: ConfigMapReader
   readonly #host: VolumeHost
   readonly #storage: NodeStorage
   readonly #currentPod: () => Pod
@@ -52,6 +53,7 @@ export class PodVolumes {
   constructor(options: {
     readonly clock: Clock
     readonly client: ApiClient
+    readonly readConfigMap: ConfigMapReader
     readonly host: VolumeHost
     readonly storage: NodeStorage
     /** As it is at the moment: downward API volumes follow its labels and annotations. */
@@ -59,6 +61,7 @@ export class PodVolumes {
   }) {
     this.#clock = options.clock
     this.#client = options.client
+    this.#readConfigMap = options.readConfigMap
     this.#host = options.host
     this.#storage = options.storage
     this.#currentPod = options.pod
@@ -80,7 +83,7 @@ export class PodVolumes {
     const namespace = this.#pod.metadata.namespace
     const [found, foundSecrets] = await Promise.all([
       this.#fetch(names.configMaps, this.#lastConfigMaps, (name) =>
-        this.#client.resource(configMaps, namespace).get(name, { signal }),
+        this.#readConfigMap(namespace, name, signal),
       ),
       this.#fetch(names.secrets, this.#lastSecrets, (name) =>
         this.#client.resource(secrets, namespace).get(name, { signal }),

@@ -349,7 +349,11 @@ export class Http2Connection implements StreamOwner {
   ): void {
     const { id, fields, isEnd } = head
     if (id % 2 === 0) throw new Http2Error(errorCodes.protocolError, `a client's stream has the id ${id}`)
-    if (this.#state !== 'open' || this.#streams.size >= this.#limits.streamsMax || this.#headBytes >= headBytesMax) {
+    if (
+      this.#state !== 'open' ||
+      this.#streams.size >= this.#limits.streamsMax ||
+      this.#headBytes >= headBytesMax
+    ) {
       this.#lastPeerId = this.#state === 'open' ? id : this.#lastPeerId
       this.sender.reset(id, errorCodes.refusedStream)
       return

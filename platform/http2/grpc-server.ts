@@ -224,7 +224,7 @@ export function serveHttp2(options: {
 }): Http2Connection {
   const context: CallContext = { ...options, prefixOf: createPrefixer() }
   return new Http2Connection({
-limits: options.limits,
+    limits: options.limits,
     transport: options.transport,
     onClose: options.onClose,
     role: {

@@ -34,7 +34,11 @@ export function sendHttpCall(
       if (!hasResponse) reject(error ?? errorOf({ message: 'the stream ended without a response' }))
     }
     const errorOf = ({ message, isUnprocessed }: Partial<StreamReset>): NetworkError =>
-      new NetworkError({ code: 'ECONNRESET', message: `${method} ${url.origin}: ${message}`, maybeDelivered: !isUnprocessed })
+      new NetworkError({
+        code: 'ECONNRESET',
+        message: `${method} ${url.origin}: ${message}`,
+        maybeDelivered: !isUnprocessed,
+      })
     const onAbort = (): void => end(errorOf({ message: 'aborted' }))
     const body = new PullSource({ onRead: (bytes) => stream.consume(bytes), onCancel: end })
     const stream = connection.openStream(fieldsOf(url, call, content), content === undefined, {
@@ -61,7 +65,11 @@ export function sendHttpCall(
   })
 }
 
-function fieldsOf(url: URL, { method, headers = {} }: HttpCall, content: Uint8Array | undefined): readonly HeaderField[] {
+function fieldsOf(
+  url: URL,
+  { method, headers = {} }: HttpCall,
+  content: Uint8Array | undefined,
+): readonly HeaderField[] {
   const fields = [
     onceField(':method', method),
     onceField(':scheme', 'https'),
@@ -69,7 +77,8 @@ function fieldsOf(url: URL, { method, headers = {} }: HttpCall, content: Uint8Ar
     onceField(':path', url.pathname + url.search),
   ]
   for (const [name, value] of Object.entries(headers))
-    for (const one of typeof value === 'string' ? [value] : value) fields.push(onceField(name.toLowerCase(), one))
+    for (const one of typeof value === 'string' ? [value] : value)
+      fields.push(onceField(name.toLowerCase(), one))
   if (content !== undefined) fields.push(onceField('content-length', String(content.length)))
   return fields
 }

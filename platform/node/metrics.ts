@@ -20,6 +20,8 @@ interface Family {
 
 /** Finds a series by the names and values of its labels in turn, so that labels are rendered only once. */
 interface LabelTrie {
+  /** The label whose values are the keys of `children`. Other labels are under the key `undefined`. */
+  name: string | undefined
   children: Map<string | undefined, LabelTrie> | undefined
   series: Series | undefined
 }
@@ -92,7 +94,7 @@ export function createNodeMetrics(): Metrics {
 }
 
 function emptyTrie(): LabelTrie {
-  return { children: undefined, series: undefined }
+  return { name: undefined, children: undefined, series: undefined }
 }
 
 function childOf(trie: LabelTrie, key: string | undefined): LabelTrie {
@@ -107,7 +109,12 @@ function childOf(trie: LabelTrie, key: string | undefined): LabelTrie {
 
 function seriesOf(family: Family, labels: Labels | undefined): Series {
   let { trie } = family
-  for (const name in labels) trie = childOf(childOf(trie, name), labels[name])
+  for (const name in labels) {
+    trie.name ??= name
+    // Callers nearly always give labels in one order, so the name is a level of its own only if it differs.
+    if (trie.name !== name) trie = childOf(childOf(trie, undefined), name)
+    trie = childOf(trie, labels[name] ?? '')
+  }
   trie.series ??= seriesByKey(family, renderLabels(labels ?? {}))
   return trie.series
 }

@@ -176,7 +176,8 @@ export class KeyValueOperations {
     const bytes = encodeTxn(request)
     checkRequestSize(bytes.length, requestBytesMax)
     if (hasPut(request)) this.#space.check(bytes.length)
-    if (!isReadOnly(request)) checkTxnReads(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax)
+    if (!isReadOnly(request))
+      checkTxnReads(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax)
     return bytes
   }
 }

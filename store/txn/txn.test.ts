@@ -233,7 +233,10 @@ void t.test('all that a transaction reads counts against one bound', (t) => {
   t.equal(readTxn(mvcc, gets(2), 1000).results.length, 2)
   const refusal = { code: 'invalid-argument', message: /reads more than 1000 bytes/ }
   t.throws(() => readTxn(mvcc, gets(3), 1000), refusal)
-  const nested = (count: number): TxnRequest => ({ ...gets(0), success: [{ type: 'txn', request: gets(count) }] })
+  const nested = (count: number): TxnRequest => ({
+    ...gets(0),
+    success: [{ type: 'txn', request: gets(count) }],
+  })
   t.doesNotThrow(() => checkTxnReads(mvcc, nested(1), 1000))
   t.throws(() => checkTxnReads(mvcc, nested(3), 1000), refusal)
   t.end()

@@ -87,7 +87,8 @@ function readBranch(mvcc: Mvcc, branch: Branch, budget: ReadBudget): readonly Op
  * @throws Refusal
  */
 export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number): void {
-  const mayReadMuch = (one: Operation): boolean => one.type === 'txn' || (one.type === 'range' && !!one.rangeEnd?.length)
+  const mayReadMuch = (one: Operation): boolean =>
+    one.type === 'txn' || (one.type === 'range' && !!one.rangeEnd?.length)
   if (!request.success.some(mayReadMuch) && !request.failure.some(mayReadMuch)) return
   const budget = new ReadBudget(bytesMax)
   const visit = ({ operations, nested }: Branch): void => {
@@ -112,7 +113,10 @@ class ReadBudget {
     for (const record of range.records) this.#bytes += record.length
     const isTruncated = range.more && range.records.length !== request.limit
     if (this.#bytes <= this.#bytesMax && !isTruncated) return range
-    throw new Refusal('invalid-argument', `the transaction reads more than ${this.#bytesMax} bytes; use smaller ranges or set a limit`)
+    throw new Refusal(
+      'invalid-argument',
+      `the transaction reads more than ${this.#bytesMax} bytes; use smaller ranges or set a limit`,
+    )
   }
 }
 

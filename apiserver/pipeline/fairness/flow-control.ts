@@ -165,7 +165,11 @@ export class FlowControl {
     }
   }
 
-  async #reserveSeats(level: Level, ticket: Omit<Ticket, 'start'>, request: PacedRequest): Promise<SeatReservation | RejectReason> {
+  async #reserveSeats(
+    level: Level,
+    ticket: Omit<Ticket, 'start'>,
+    request: PacedRequest,
+  ): Promise<SeatReservation | RejectReason> {
     const { clock, observer } = this.#options
     const arrivedMs = clock.monotonicMs()
     let place: SeatReservation | undefined

@@ -15,7 +15,10 @@ const capacityPerSecond = (costPerIteration * 1000) / iterationMs
 function modelServer() {
   const world = new SimWorld(1n)
   const base = world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock
-  const clock: Clock = { ...base, setTimer: (delayMs, callback) => base.setTimer(delayMs || iterationMs, callback) }
+  const clock: Clock = {
+    ...base,
+    setTimer: (delayMs, callback) => base.setTimer(delayMs || iterationMs, callback),
+  }
   const pacer = new Pacer(clock)
   const flow = flowOf(clock, { pacer })
   /** A client of user `name`, who is in the group of the same name. */
@@ -26,7 +29,9 @@ function modelServer() {
     const sendOne = async () => {
       const startMs = world.nowMs
       seen.sent += 1
-      const seats = await flow.classify(parseRequestInfo(method, url), user).enter(new AbortController().signal, { userAgent })
+      const seats = await flow
+        .classify(parseRequestInfo(method, url), user)
+        .enter(new AbortController().signal, { userAgent })
       seen.served += 1
       seen.slowestMs = Math.max(seen.slowestMs, world.nowMs - startMs)
       if (!isStuck) seats.release()
@@ -64,7 +69,8 @@ for (const flooder of ['system:masters', 'system:nodes', 'jane'])
     recorder.send()
     await world.run(20_000)
     t.match(recorder.rejections, [{ code: 429 }], 'events are rejected first')
-    for (const { sent, served, slowestMs } of others) t.same([served, slowestMs <= 2 * iterationMs], [sent, true])
+    for (const { sent, served, slowestMs } of others)
+      t.same([served, slowestMs <= 2 * iterationMs], [sent, true])
     t.equal(flood.served + flood.rejections.length, flood.sent)
     t.notOk(pacer.isOverloaded, 'the server recovers by itself')
   })

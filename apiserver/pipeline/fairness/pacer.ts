@@ -99,7 +99,8 @@ export class Pacer {
   #enqueue(lane: Lane, request: PacedRequest): PacerResult | Promise<PacerResult> {
     const { clients } = lane
     const queue = clients.get(request.client) ?? { name: request.client, waiters: [], cost: 0 }
-    if (queue.cost * clients.size >= queuedCostPerLane || clients.size >= clientsPerLaneMax) return 'queue-full'
+    if (queue.cost * clients.size >= queuedCostPerLane || clients.size >= clientsPerLaneMax)
+      return 'queue-full'
     const arrivedMs = this.#clock.monotonicMs()
     if (!this.hasBacklog) this.#backlogSinceMs = arrivedMs
     clients.set(queue.name, queue)

@@ -98,9 +98,16 @@ t.test('a server without HTTP/2 is asked by HTTP/1.1', async (t) => {
 })
 
 t.test('a 100 KB query is accepted over both versions of HTTP', async (t) => {
-  const { client, url } = await serve(t, async (request) => ({ status: 200, headers: {}, body: `${request.url.length}` }))
+  const { client, url } = await serve(t, async (request) => ({
+    status: 200,
+    headers: {},
+    body: `${request.url.length}`,
+  }))
   const http1 = createHttpClient({ tls, connectTimeoutMs: 60_000 })
   t.teardown(() => http1.close())
   for (const one of [client, http1])
-    t.equal(await textOf((await one.request({ method: 'GET', url: `${url}?${'x'.repeat(100_000)}` })).body), '100002')
+    t.equal(
+      await textOf((await one.request({ method: 'GET', url: `${url}?${'x'.repeat(100_000)}` })).body),
+      '100002',
+    )
 })

@@ -96,7 +96,14 @@ export class Http2Pool {
       connection.session = new Http2Connection({ role: { kind: 'client' }, transport, onClose: () => {} })
       carry(socket, connection.session)
     })
-    const connection: Connection = { origin, socket, handshake, session: undefined, streamCount: 0, isPinging: false }
+    const connection: Connection = {
+      origin,
+      socket,
+      handshake,
+      session: undefined,
+      streamCount: 0,
+      isPinging: false,
+    }
     this.#connections.add(connection)
     socket.once('close', () => this.#connections.delete(connection))
     return connection
@@ -115,7 +122,10 @@ export class Http2Pool {
 }
 
 /** Waits for the handshake. @throws NetworkError; the signal's reason */
-async function established(connection: Connection, { method, signal }: HttpCall): Promise<Http2Connection | undefined> {
+async function established(
+  connection: Connection,
+  { method, signal }: HttpCall,
+): Promise<Http2Connection | undefined> {
   try {
     await untilAborted(connection.handshake, signal)
     signal?.throwIfAborted()
@@ -138,7 +148,10 @@ function checkAlive(connection: Connection, session: Http2Connection): void {
   const { socket } = connection
   if (connection.isPinging || socket.destroyed) return
   connection.isPinging = true
-  const timer = setTimeout(() => socket.destroy(new Error('the HTTP/2 ping timed out')), pingTimeoutMs).unref()
+  const timer = setTimeout(
+    () => socket.destroy(new Error('the HTTP/2 ping timed out')),
+    pingTimeoutMs,
+  ).unref()
   socket.once('data', () => {
     connection.isPinging = false
     clearTimeout(timer)

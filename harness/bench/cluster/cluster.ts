@@ -1,0 +1,173 @@
+/**
+ * `npm run bench -- cluster`: the same fake nodes and Deployments on a cluster started by `skedia up`, and then
+ * on Kubernetes' own control plane.
+ */
+import { existsSync, readFileSync } from 'node:fs'
+import { setTimeout as delay } from 'node:timers/promises'
+import { E2eCluster, parsed } from '../../e2e/cluster.ts'
+import { cpuMicroseconds, until } from '../../processes/children.ts'
+import { memoryOf } from '../memory.ts'
+import { etcdVersion } from '../store/etcd-cluster.ts'
+import { UpstreamPlane, upstreamPrograms } from './upstream-plane.ts'
+import { Workload } from './workload.ts'
+
+export interface ClusterBenchOptions {
+  /** 0: the default cluster, with its one real node. */
+  readonly nodes: number
+  readonly pods: number
+  readonly idleSeconds: number
+  readonly timeoutSeconds: number
+  readonly upstream?: string
+  readonly faults?: true
+  readonly port: number
+}
+
+type Pids = ReadonlyMap<string, number>
+
+const pollMs = 2_000
+const groups = {
+  store: /^m\d/,
+  apiservers: /^a\d/,
+  controllers: /^c\d/,
+  schedulers: /^s\d/,
+  'fake nodes': /^fake/,
+}
+
+export async function benchCluster(options: ClusterBenchOptions): Promise<void> {
+  checkOptions(options)
+  const { nodes, upstream } = options
+  const cluster = new E2eCluster('bench-cluster', options.port + 20)
+  const shape = nodes === 0 ? [] : ['--runtime=fake', '--nodes=0', `--fake-nodes=${nodes}`]
+  try {
+    const { readyMs } = await cluster.create(...shape, '--timeout=110')
+    process.stdout.write('Skedia\n')
+    report('start to Ready', `${(readyMs / 1000).toFixed(1)} s`)
+    const pids = await pidsOf(cluster)
+    await measure(new Workload(cluster), pids, options)
+    if (options.faults) await injectFaults(cluster)
+    if (upstream === undefined) return
+    const fakeNodesCommand = readFileSync(`/proc/${pids.get('fake')}/cmdline`, 'utf8')
+      .split('\0')
+      .slice(0, -1)
+    await cluster.mustSkedia('down')
+    const plane = new UpstreamPlane({
+      binaries: upstream,
+      dir: cluster.dir,
+      fakeNodesCommand,
+      etcdPort: options.port,
+    })
+    await measureUpstream(cluster, plane, options).finally(() => plane.close())
+  } finally {
+    await cluster.purge()
+  }
+}
+
+function checkOptions({ upstream, nodes }: ClusterBenchOptions): void {
+  if (upstream === undefined) return
+  if (nodes === 0) throw new Error('--upstream needs fake nodes: set --nodes to 1 or more')
+  const missing = upstreamPrograms.filter((name) => !existsSync(`${upstream}/${name}`))
+  if (missing.length > 0) throw new Error(`${upstream} does not contain ${missing.join(', ')}`)
+  if (etcdVersion() === undefined) throw new Error('--upstream needs etcd on the PATH')
+}
+
+async function measureUpstream(
+  cluster: E2eCluster,
+  plane: UpstreamPlane,
+  options: ClusterBenchOptions,
+): Promise<void> {
+  const workload = new Workload(cluster, plane.servers[0])
+  const startMs = performance.now()
+  await plane.start()
+  const isReady = async (): Promise<boolean> => {
+    await workload.leaderLeases()
+    return (await workload.nodesReadySince(Infinity)) === options.nodes
+  }
+  await until('upstream is Ready', () => isReady().catch(() => false), { timeoutMs: 180_000, everyMs: 1_000 })
+  process.stdout.write('\nKubernetes\n')
+  report('start to Ready', secondsSince(startMs))
+  await measure(workload, plane.pids(), options)
+}
+
+async function measure(workload: Workload, pids: Pids, options: ClusterBenchOptions): Promise<void> {
+  const { pods, idleSeconds } = options
+  const sinceMs = Date.now()
+  if (idleSeconds > 0) {
+    await delay(idleSeconds * 1000) // lets the work of the start finish
+    const idleCpu = cpuMeter(pids)
+    await delay(idleSeconds * 1000)
+    report('idle CPU', breakdown(idleCpu(idleSeconds * 10_000), '% of a core'))
+    report('idle memory', memory(pids))
+  }
+  if (pods === 0) return
+  const cpu = cpuMeter(pids)
+  const startMs = performance.now()
+  await workload.deploy(pods)
+  let ready = 0
+  let slowestMs = 0
+  while (ready < pods && performance.now() - startMs < options.timeoutSeconds * 1000) {
+    await delay(pollMs)
+    slowestMs = Math.max(slowestMs, await workload.responseMs().catch(() => Infinity))
+    ready = await workload.readyPods().catch(() => ready)
+  }
+  report('pods ready', `${ready} of ${pods} after ${secondsSince(startMs)}`)
+  report('slowest new connection', slowestMs === Infinity ? 'failed' : `${Math.round(slowestMs)} ms`)
+  const exited = [...pids].filter(([, pid]) => !existsSync(`/proc/${pid}`)).map(([name]) => name)
+  if (exited.length > 0) report('processes that exited', exited.join(', '))
+  else {
+    if (ready > 0) report('CPU per ready pod', breakdown(cpu(ready * 1000), 'ms'))
+    report('memory', memory(pids))
+  }
+  await reportHealth(workload, sinceMs)
+}
+
+async function injectFaults(cluster: E2eCluster): Promise<void> {
+  const sinceMs = Date.now()
+  for (const target of ['leader', 'a1']) {
+    const { apiFailoverMs, lost }: Record<string, number> = parsed(
+      await cluster.mustSkedia('kill', target, '--json'),
+    )
+    report(`kill ${target}`, `API writes resumed after ${apiFailoverMs} ms, ${lost} lost`)
+  }
+  await delay(60_000) // longer than the grace period for node heartbeats
+  await reportHealth(new Workload(cluster), sinceMs)
+}
+
+async function reportHealth(workload: Workload, sinceMs: number): Promise<void> {
+  report('nodes Ready throughout', `${await workload.nodesReadySince(sinceMs)}`)
+  report('leader Lease changes', `${(await workload.leaderLeases()).transitions}`)
+}
+
+async function pidsOf(cluster: E2eCluster): Promise<Pids> {
+  const { members, processes } = await cluster.status()
+  const supervisor: { pid: number } = parsed(readFileSync(`${cluster.dir}/run/supervisor.json`, 'utf8'))
+  const rows = [...members, ...processes, { name: 'supervisor', pid: supervisor.pid }]
+  return new Map(rows.flatMap(({ name, pid }) => (pid === null ? [] : [[name, pid] as const])))
+}
+
+/** The result gives each process's CPU time since this call, in units of `unitUs`. */
+function cpuMeter(pids: Pids): (unitUs: number) => ReadonlyMap<string, number> {
+  const before = [...pids].map(([name, pid]) => ({ name, pid, usedUs: cpuMicroseconds(pid) }))
+  return (unitUs) =>
+    new Map(before.map(({ name, pid, usedUs }) => [name, (cpuMicroseconds(pid) - usedUs) / unitUs]))
+}
+
+function memory(pids: Pids): string {
+  return breakdown(new Map([...pids].map(([name, pid]) => [name, memoryOf(pid).pssMb])), 'MB')
+}
+
+function breakdown(byProcess: ReadonlyMap<string, number>, unit: string): string {
+  const total = (pattern: RegExp): number =>
+    Number(
+      [...byProcess].reduce((sum, [name, value]) => sum + (pattern.test(name) ? value : 0), 0).toPrecision(3),
+    )
+  const parts = Object.entries(groups).map(([group, pattern]) => `${group} ${total(pattern)}`)
+  return `${total(/./)} ${unit} (${parts.join(', ')})`
+}
+
+function secondsSince(startMs: number): string {
+  return `${((performance.now() - startMs) / 1000).toFixed(1)} s`
+}
+
+function report(label: string, value: string): void {
+  process.stdout.write(`  ${label.padEnd(24)}${value}\n`)
+}

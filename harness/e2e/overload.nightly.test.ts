@@ -1,0 +1,64 @@
+/** Needs two otherwise idle cores. */
+import t, { type Test } from 'tap'
+import { sleep } from '../../platform/clock.ts'
+import { Workload } from '../bench/cluster/workload.ts'
+import { memoryOf } from '../bench/memory.ts'
+import { E2eCluster } from './cluster.ts'
+import { Flood, reportsOverload } from './flood.ts'
+
+const [nodes, pods] = [500, 10_000]
+const options = { timeout: 900_000 }
+t.setTimeout(3 * options.timeout)
+
+const cluster = new E2eCluster('overload-large', 22_600)
+const { clock } = cluster.platform
+t.teardown(() => cluster.purge())
+await cluster.create('--nodes=0', '--runtime=fake', `--fake-nodes=${nodes}`, '--timeout=110')
+const workload = new Workload(cluster)
+const readySinceMs = clock.wallMs()
+
+async function staysAvailable(
+  t: Test,
+  isDone: (elapsedMs: number) => Promise<boolean> | boolean,
+): Promise<void> {
+  const startMs = clock.monotonicMs()
+  let slowestMs = 0
+  do {
+    slowestMs = Math.max(slowestMs, await workload.responseMs())
+    await sleep(clock, 1_000)
+  } while (!(await isDone(clock.monotonicMs() - startMs)))
+  t.ok(slowestMs < 2_000, `the slowest new connection took ${Math.round(slowestMs)} ms`)
+  t.equal((await workload.leaderLeases()).transitions, 0, 'no leader lost its Lease')
+  t.equal(await workload.nodesReadySince(readySinceMs), nodes, 'no node was ever NotReady')
+  for (const { name, pid } of (await cluster.status()).processes)
+    if (pid !== null && /^a\d/.test(name))
+      t.ok(memoryOf(pid).pssMb < 1_000, `the memory of ${name} is bounded`)
+}
+
+t.test('the control plane stays available while all pods start at once', options, async (t) => {
+  await workload.deploy(pods)
+  await staysAvailable(t, async () => (await workload.readyPods()) === pods)
+})
+
+t.test('a flood and the loss of an apiserver stop neither heartbeats nor work', options, async (t) => {
+  const flood = new Flood(cluster)
+  t.teardown(() => flood.stop())
+  const rateOver = async (durationMs: number): Promise<number> => {
+    const [before, startMs] = [flood.created, clock.monotonicMs()]
+    await staysAvailable(t, (elapsedMs) => elapsedMs > durationMs)
+    return Math.round((1000 * (flood.created - before)) / (clock.monotonicMs() - startMs))
+  }
+  flood.raiseTo(200)
+  const peak = await rateOver(10_000)
+  flood.raiseTo(6_000)
+  await cluster.waitFor('status to report overload', 60_000, () => reportsOverload(cluster))
+  const overloaded = await rateOver(15_000)
+  t.ok(overloaded > 0.6 * peak, `${overloaded} creates per second under overload, ${peak} at the peak`)
+
+  await cluster.mustSkedia('kill', 'a1', '--no-measure')
+  t.ok((await rateOver(55_000)) > 0, 'all clients reconnect within the grace period of nodes')
+  t.ok(flood.rejected > 0, 'the excess gets 429 with Retry-After')
+  await flood.stop()
+  await cluster.waitFor('the overload to end', 60_000, async () => !(await reportsOverload(cluster)))
+  t.equal(await workload.readyPods(), pods)
+})
