@@ -1,8 +1,8 @@
 /**
- * Clients that act as ServiceAccounts, so that each part of a process has the rights of that part alone. A
- * token is asked for when its client is first used, again when four fifths of its life are over, and when a
- * server refuses it (its account was deleted and made anew). All clients share one pool of connections, which
- * presents no certificate: a certificate would count before the token.
+ * Clients that authenticate as ServiceAccounts, so that each controller has only its own permissions. A token
+ * is requested on first use, after 80 % of its lifetime, and after a 401 (the account may have been
+ * recreated). All clients share one connection pool without a client certificate, which would take precedence
+ * over the token.
  *
  * Source: client-go's SAControllerClientBuilder; Kubernetes API, TokenRequest.
  */
@@ -19,18 +19,18 @@ const inFlightMax = 32
 const connectTimeoutMs = 3_000
 
 export interface AccountClients {
-  /** The client of an account, which is made when it is missing. One per name. */
+  /** The client for a ServiceAccount, which is created if it does not exist. */
   for(account: string): ApiClient
-  /** Aborts what is under way. Idempotent. */
+  /** Aborts requests in flight. Idempotent. */
   close(): void
 }
 
 export interface AccountClientsOptions {
-  /** Who may create ServiceAccounts and their tokens. */
+  /** A client that may create ServiceAccounts and tokens. */
   readonly root: ApiClient
   readonly namespace: string
   readonly servers: readonly string[]
-  /** PEM of who issues the servers' certificates; undefined for plain HTTP. */
+  /** The servers' CA certificate in PEM. Undefined for plain HTTP. */
   readonly certificateAuthority: string | undefined
   readonly userAgent: string
 }
@@ -96,9 +96,9 @@ class AccountToken {
   }
 
   async #fetch(): Promise<string> {
-    const askedMs = this.#clock.monotonicMs()
+    const requestedMs = this.#clock.monotonicMs()
     const text = await this.#request()
-    this.#known = { text, renewAtMs: askedMs + tokenSeconds * 1000 * renewAfterShare }
+    this.#known = { text, renewAtMs: requestedMs + tokenSeconds * 1000 * renewAfterShare }
     return text
   }
 
@@ -124,8 +124,8 @@ class AccountToken {
   }
 }
 
-function tokenOf(answer: unknown): string {
-  const token = fieldOf(fieldOf(answer, 'status'), 'token')
+function tokenOf(response: unknown): string {
+  const token = fieldOf(fieldOf(response, 'status'), 'token')
   if (typeof token === 'string' && token !== '') return token
-  throw internalError('the API server answered a token request without a token')
+  throw internalError('the TokenRequest response contains no token')
 }

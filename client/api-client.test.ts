@@ -25,7 +25,7 @@ t.test('create, get, update, patch and delete reach the server and errors keep t
   t.ok(await settle(maps.get('a').then(() => false, isNotFound)))
 })
 
-t.test('a dead server costs one attempt and the next one answers', async (t) => {
+t.test('a request fails over from a dead server after one attempt', async (t) => {
   const { world, client, servers, settle } = await testWorld(2n)
   const [first] = servers
   if (first) world.kill(first)
@@ -37,7 +37,7 @@ t.test('a dead server costs one attempt and the next one answers', async (t) => 
   t.ok(world.nowMs < 2000)
 })
 
-t.test('a write whose answer was lost is not sent again', async (t) => {
+t.test('a write whose response was lost is not retried', async (t) => {
   const { cluster, client, settle } = await testWorld(3n)
   cluster.intercept = () => ({ type: 'lose-answer' })
   const maps = client('k').client.resource(configMaps, 'default')
@@ -51,7 +51,7 @@ t.test('a write whose answer was lost is not sent again', async (t) => {
   t.same(cluster.writes, ['POST configmaps'])
 })
 
-t.test('reads go on at the other server while one link is cut in silence', async (t) => {
+t.test('reads fail over to the other server during a partition', async (t) => {
   const { world, client, servers, cluster, settle } = await testWorld(4n)
   const { client: api } = client('k')
   cluster.set(configMaps, map('a'))
@@ -63,7 +63,7 @@ t.test('reads go on at the other server while one link is cut in silence', async
   }
 })
 
-t.test('a watch on a link that falls silent fails within ten seconds', async (t) => {
+t.test('a watch fails within ten seconds of a partition', async (t) => {
   const { world, client, servers, cluster, settle } = await testWorld(5n, 1)
   const { client: api } = client('k')
   const stream = await settle(

@@ -1,11 +1,13 @@
 /**
- * The REST client that every component speaks through: client-go's role, in one interface.
+ * The REST client that all components use, the equivalent of client-go.
  *
- * Promised: each request has a deadline; connection failures are tried on the next server; a write that
- * may have been delivered is never sent twice on its own (the caller decides, with what it knows about
- * idempotence); every HTTP error is an `ApiError`, every connection failure a `NetworkError`.
- * Not promised: that two reads go to the same apiserver. Reads without a resourceVersion are consistent
- * all the same, watches resume anywhere.
+ * Guarantees:
+ * - Each attempt has a deadline, and a connection failure is retried on the next server.
+ * - A write that may have been delivered is never retried: only the caller knows whether it is idempotent.
+ * - HTTP errors are thrown as `ApiError`, connection failures as `NetworkError`.
+ *
+ * Consecutive reads may reach different apiservers. Reads without a resourceVersion are still consistent, and
+ * watches can resume on any server.
  *
  * Source: Kubernetes API concepts (verbs, list, watch); client-go `rest.Request`.
  */
@@ -15,14 +17,14 @@ import type { ObjectMeta } from '../api/types.ts'
 import type { ByteSource, HttpClient, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 
-/** What all objects share. */
+/** Fields common to all API objects. */
 export interface ApiObject {
   readonly apiVersion: string
   readonly kind: string
   readonly metadata: ObjectMeta
 }
 
-/** Deadline and end of one call. `timeoutMs` bounds each attempt (default 10 s). */
+/** `timeoutMs` limits each attempt (default 10 s). */
 export interface CallOptions {
   readonly signal?: AbortSignal | undefined
   readonly timeoutMs?: number | undefined
@@ -72,9 +74,7 @@ export interface WatchOptions extends SelectorOptions {
   readonly resourceVersionMatch?: 'NotOlderThan' | undefined
   readonly allowWatchBookmarks?: boolean | undefined
   readonly sendInitialEvents?: boolean | undefined
-  /**
-   * The server ends the watch after this long; the stream fails when that passes without an end. Default 30.
-   */
+  /** The server ends the watch after this long. If it does not, the stream fails. Default: 30. */
   readonly timeoutSeconds?: number | undefined
   readonly signal?: AbortSignal | undefined
 }
@@ -86,7 +86,7 @@ export interface ListResult<T> {
   readonly items: readonly T[]
 }
 
-/** What a watch tells. An ERROR event is not one of these: `read` throws it as an `ApiError`. */
+/** ERROR events are not included: `read` throws them as `ApiError`. */
 export type WatchEvent<T> =
   | { readonly type: 'ADDED' | 'MODIFIED' | 'DELETED'; readonly object: T }
   | { readonly type: 'BOOKMARK'; readonly resourceVersion: string; readonly isInitialEventsEnd: boolean }
@@ -136,38 +136,38 @@ export interface RawRequest extends CallOptions {
 export interface RawResponse {
   readonly status: number
   readonly headers: Readonly<Record<string, string>>
-  /** The caller reads or cancels it. Only the head is under the deadline. */
+  /** The caller must read or cancel it. The deadline covers only the headers. */
   readonly body: ByteSource
 }
 
 export interface ApiClient {
   /** `namespace` undefined: all namespaces, or cluster scope. */
   resource<T extends ApiObject>(resource: Resource<T>, namespace?: string): ResourceClient<T, Persisted<T>>
-  /** GET of any path (and query), from the root: the JSON that is there. @throws ApiError, NetworkError */
+  /** GETs any path, with its query, and parses the JSON response. @throws ApiError, NetworkError */
   read(path: string, options?: CallOptions & { readonly accept?: string }): Promise<unknown>
   /** Any request; HTTP errors come back as responses. @throws NetworkError */
   raw(request: RawRequest): Promise<RawResponse>
-  /** Aborts what is under way. Idempotent. */
+  /** Aborts requests in flight. Idempotent. */
   close(): void
 }
 
 export type ClientPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'metrics' | 'log'>
 
 export interface ApiClientConfig {
-  /** `https://host:port`, tried in turn on connection failure; the start is drawn. */
+  /** `https://host:port` URLs. The client starts with a random one and rotates on connection failure. */
   readonly servers: readonly string[]
   readonly tls?: Partial<TlsIdentity> | undefined
-  /** Connections to share with other clients, instead of `tls`; whoever made them closes them. */
+  /** A shared connection pool, used instead of `tls`. Its creator closes it. */
   readonly http?: HttpClient | undefined
-  /** Asked for every request, so that rotated tokens are seen. @throws what the request then fails with */
+  /** Called for every request, so tokens can rotate. If it throws, the request fails. */
   readonly bearerToken?: (() => string | Promise<string>) | undefined
-  /** A server did not take the token. The request has failed; the next one asks for the token again. */
+  /** Called on a 401, to invalidate a cached token. The request is not retried. */
   readonly onUnauthorized?: (() => void) | undefined
   readonly userAgent: string
   /** Further requests wait in the client. Watches, Leases and Events do not count. Default: unlimited. */
   readonly inFlightMax?: number | undefined
   /** A server with open watches is probed after this long without data. Default: 5 s. */
   readonly probeAfterMs?: number | undefined
-  /** Requests per second and burst (watches are free); absent: unlimited. */
+  /** Does not apply to watches, Leases and Events. Default: unlimited. */
   readonly rateLimit?: { readonly perSecond: number; readonly burst: number } | undefined
 }

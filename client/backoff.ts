@@ -1,4 +1,4 @@
-/** Exponential back-off with jitter, reset after a quiet time (client-go's wait.Backoff). */
+/** Exponential backoff with jitter (client-go's wait.Backoff). */
 import type { Random } from '../platform/random.ts'
 
 export interface BackoffOptions {

@@ -19,7 +19,7 @@ async function recorderWorld(seed: bigint) {
   }
 }
 
-t.test('the same event again counts up and moves its last time', async (t) => {
+t.test('a repeated event increments count and updates lastTimestamp', async (t) => {
   const { cluster, world, recorder } = await recorderWorld(1n)
   recorder.event(pod, 'Warning', 'BackOff', 'Back-off restarting')
   await world.run(3000)
@@ -39,7 +39,7 @@ t.test('the same event again counts up and moves its last time', async (t) => {
   await recorder.close()
 })
 
-t.test('a repeated event that has expired at the server is made anew', async (t) => {
+t.test('a repeated event is recreated if it has expired on the server', async (t) => {
   const { cluster, world, recorder } = await recorderWorld(2n)
   recorder.event(pod, 'Normal', 'A', 'a')
   await world.run(1000)
@@ -60,7 +60,7 @@ t.test('more than ten different messages of one reason are combined, and a flood
   await recorder.close()
 })
 
-t.test('an unreachable server holds up nobody and the event arrives later', async (t) => {
+t.test('an unreachable server does not block the caller, and the event arrives later', async (t) => {
   const { cluster, world, recorder } = await recorderWorld(4n)
   for (const server of ['a1', 'a2']) world.network.links.cut('k', server)
   recorder.event(pod, 'Normal', 'Late', 'late')

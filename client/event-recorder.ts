@@ -1,7 +1,7 @@
 /**
- * Records Events (core/v1) as upstream does: the same event again only counts up; a flood of similar ones is
- * combined; an object that makes too many is muted for a while. Never waits, never fails its caller: what
- * cannot be written in time is dropped, for events are hints, not state.
+ * Records core/v1 Events as upstream does: repeats increment a count, similar events are combined, and each
+ * object is rate limited. Recording never blocks or throws. Events are best effort, so those that cannot be
+ * written are dropped.
  *
  * Source: client-go `tools/record/events_cache.go`.
  */
@@ -20,7 +20,7 @@ import { TokenBucket } from './token-bucket.ts'
 export interface EventRecorder {
   /** Records an event about `object`. Returns at once. */
   event(object: ApiObject, type: 'Normal' | 'Warning', reason: string, message: string): void
-  /** The same for a bare reference (with a fieldPath, say), and with annotations for programs to read. */
+  /** Like `event`, for a reference (which may have a fieldPath), with optional annotations. */
   eventFor(
     reference: ObjectReference,
     type: 'Normal' | 'Warning',
@@ -214,7 +214,7 @@ export class EventCorrelator {
     this.#shedUntilMs = this.#clock.monotonicMs() + shedMs
   }
 
-  /** Undefined: drop it. */
+  /** Returns undefined if the event should be dropped. */
   correlate(event: Event): EventDecision | undefined {
     const combined = this.#combine(event)
     if (!this.#mayPass(event)) return undefined
@@ -229,7 +229,7 @@ export class EventCorrelator {
     return { key, event: repeated, repeats: last.name }
   }
 
-  /** Remembers what the server has, to count up from. */
+  /** Records the stored event, so that a repeat can increment its count. */
   written(key: string, { metadata, count, firstTimestamp }: Event): void {
     bounded(this.#last, key, { name: metadata.name, count, firstTimestamp })
   }
@@ -241,7 +241,7 @@ export class EventCorrelator {
     return bucket.tryTake()
   }
 
-  /** Beyond ten different messages of one reason in ten minutes, one event stands for all. */
+  /** Combines events once a reason has had more than ten different messages in ten minutes. */
   #combine(event: Event): Event {
     const key = eventKey(event, '')
     const nowMs = this.#clock.monotonicMs()
@@ -268,7 +268,7 @@ function eventKey(event: Event, message: string): string {
   return [sourceKey(event), event.involvedObject.fieldPath, event.type, event.reason, message].join('|')
 }
 
-/** Sets and forgets the oldest beyond `cacheEntriesMax`. */
+/** Sets an entry, evicting the oldest if the map is full. */
 function bounded<V>(map: Map<string, V>, key: string, value: V): void {
   map.delete(key)
   map.set(key, value)

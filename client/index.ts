@@ -1,4 +1,4 @@
-/** The front door of the client: what components use to speak to the API. */
+/** The entry point of the API client. */
 export {
   type AccountClients,
   type AccountClientsOptions,

@@ -33,7 +33,7 @@ function recorded(cache: Cache<ApiObject>): string[] {
   return seen
 }
 
-t.test('a list after a gap is seen as the difference, removals first', (t) => {
+t.test('a relist delivers the difference, deletions first', (t) => {
   const cache = new Cache<ApiObject>()
   const seen = recorded(cache)
   cache.replace([object('a', 1), object('b', 2)], '2')
@@ -42,7 +42,7 @@ t.test('a list after a gap is seen as the difference, removals first', (t) => {
   t.end()
 })
 
-t.test('an object with nothing new is not delivered again', (t) => {
+t.test('an unchanged object is not delivered again', (t) => {
   const cache = new Cache<ApiObject>()
   const seen = recorded(cache)
   cache.replace([object('a', 1)], '1')
@@ -60,14 +60,14 @@ t.test('another object of the same name is a delete and an add', (t) => {
   t.end()
 })
 
-t.test('a late joiner is told of all that is there before onChange returns', (t) => {
+t.test('a new handler receives all cached objects before onChange returns', (t) => {
   const cache = new Cache<ApiObject>()
   cache.replace([object('a', 1), object('b', 2)], '2')
   t.same(recorded(cache), ['add a 1', 'add b 2'])
   t.end()
 })
 
-t.test('an index follows changes and serves objects that came before it', (t) => {
+t.test('an index tracks changes and includes objects cached earlier', (t) => {
   const cache = new Cache<ApiObject>()
   cache.replace([object('a', 1, { labels: { app: 'x' } }), object('b', 2, { labels: { app: 'y' } })], '2')
   cache.addIndex('app', ({ metadata }) => [metadata.labels?.app ?? ''])
@@ -93,7 +93,7 @@ t.test('handlers see the cache as it is after the change', (t) => {
   t.end()
 })
 
-t.test('a handler that throws does not keep the others from hearing', (t) => {
+t.test('a handler that throws does not affect other handlers', (t) => {
   const errors: unknown[] = []
   const cache = new Cache<ApiObject>({ onHandlerError: (error) => errors.push(error) })
   cache.onChange({

@@ -1,20 +1,18 @@
 /**
- * A shared, indexed, read-only cache of one collection, with handlers.
+ * A shared, indexed, read-only cache of one collection, with event handlers.
  *
- * Data sheet
- * - Objects are shared and must never be changed. Two reads give the same object until it has changed.
- * - The cache is updated before handlers are called; handlers of one change run in the order of their
- *   registration, synchronously, and must neither throw nor wait: they enqueue keys.
- * - Order: changes of one object arrive in the server's order. Changes of different objects of one informer
- *   too, except after a relist (then: removals first, then the new list's order). Nothing is promised
- *   between two informers.
- * - Skipped states: after a gap in the connection, intermediate states may be missing. A deletion is never
- *   missing. An object replaced by another of the same name (other uid) is seen as a delete and an add.
- * - An update with nothing new (equal resourceVersion) is not delivered.
- * - Late joiners: `onChange` on a filled cache calls `add` for each object at once, before it returns.
- * - Staleness: the cache is behind the server by the time of flight, or by as long as the link is cut. It
- *   never goes back.
- * - Iteration order is insertion order: the same in a replay, otherwise not promised.
+ * Contract:
+ * - Objects are shared and must not be mutated. Reads return the same object until it changes.
+ * - The cache is updated before handlers run. Handlers run synchronously in registration order, and should
+ *   only enqueue keys.
+ * - Changes arrive in the server's order, except after a relist: then deletions come first, followed by the
+ *   new list. There is no ordering between informers.
+ * - Intermediate states may be skipped after a disconnection, but deletions never are. An object replaced by
+ *   one with the same name and another uid appears as a delete and an add.
+ * - An update with an unchanged resourceVersion is not delivered.
+ * - `onChange` calls `add` for each cached object before it returns.
+ * - The cache can be stale for as long as the server is unreachable, but never goes back in time.
+ * - Iteration order is deterministic in a replay, and otherwise unspecified.
  */
 import type { ApiObject, WatchEvent } from './api-client.ts'
 
@@ -24,7 +22,7 @@ export interface InformerHandler<T> {
   delete?(object: T): void
 }
 
-/** Values under which an object is found; sorted or not, duplicates are fine. */
+/** Returns an object's index keys, in any order. Duplicates are allowed. */
 export type IndexFunction<T> = (object: T) => readonly string[]
 
 export interface Informer<T> {
@@ -32,11 +30,11 @@ export interface Informer<T> {
   list(namespace?: string): readonly T[]
   /** Objects with `value` under `index`. @throws when the index was never added */
   byIndex(index: string, value: string): readonly T[]
-  /** Adds an index, also over what is cached already. A second one of the same name is ignored. */
+  /** Adds an index, including already cached objects. Does nothing if the name exists. */
   addIndex(name: string, valuesOf: IndexFunction<T>): void
   /** True once the first list is in the cache. */
   hasSynced(): boolean
-  /** Registers a handler; the result takes it off. */
+  /** Registers a handler. Returns a function that removes it. */
   onChange(handler: InformerHandler<T>): () => void
   /** The last resourceVersion seen, for diagnosis. */
   resourceVersion(): string | undefined
@@ -75,10 +73,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
   readonly #onSynced: () => void
   readonly #onHandlerError: (error: unknown) => void
 
-  /**
-   * `onHandlerError` hears what a handler threw, which is a bug there; the other handlers are called all the
-   * same.
-   */
+  /** `onHandlerError` receives errors thrown by handlers. The remaining handlers still run. */
   constructor(
     options: {
       readonly onSynced?: () => void
@@ -127,7 +122,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     }
   }
 
-  /** Takes a whole list: what is not in it is gone. */
+  /** Replaces the contents with a full list. */
   replace(items: readonly T[], resourceVersion: string): void {
     const keys = new Set(items.map(keyOf))
     for (const [key, object] of [...this.#objects]) if (!keys.has(key)) this.#remove(key, object)
@@ -138,7 +133,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     this.#onSynced()
   }
 
-  /** Takes one event of a watch. */
+  /** Applies one watch event. */
   apply(event: WatchEvent<T>): void {
     if (event.type === 'BOOKMARK') {
       this.#resourceVersion = event.resourceVersion
@@ -153,7 +148,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     }
   }
 
-  #tell(call: (handler: InformerHandler<T>) => void): void {
+  #notify(call: (handler: InformerHandler<T>) => void): void {
     for (const handler of this.#handlers) {
       try {
         call(handler)
@@ -177,18 +172,18 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     const previous = this.#objects.get(key)
     if (previous === undefined) {
       this.#store(key, object)
-      this.#tell((handler) => handler.add?.(object))
+      this.#notify((handler) => handler.add?.(object))
     } else if (previous.metadata.uid !== object.metadata.uid) {
       this.#remove(key, previous)
       this.#put(object)
     } else if (previous.metadata.resourceVersion !== object.metadata.resourceVersion) {
       this.#unindex(key, previous)
       this.#store(key, object)
-      this.#tell((handler) => handler.update?.(previous, object))
+      this.#notify((handler) => handler.update?.(previous, object))
     }
   }
 
-  /** `last` is the state that handlers see: the deletion's own where it was seen, else the cached one. */
+  /** `last` is passed to handlers: the object from the DELETED event, or else the cached one. */
   #remove(key: string, last: T): void {
     const cached = this.#objects.get(key)
     if (cached === undefined) return
@@ -198,7 +193,7 @@ export class Cache<T extends ApiObject> implements Informer<T> {
     const keys = this.#namespaces.get(namespace)
     keys?.delete(key)
     if (keys?.size === 0) this.#namespaces.delete(namespace)
-    this.#tell((handler) => handler.delete?.(last))
+    this.#notify((handler) => handler.delete?.(last))
   }
 
   #store(key: string, object: T): void {

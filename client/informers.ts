@@ -1,4 +1,4 @@
-/** One informer per collection and selector, shared by all that ask (client-go's SharedInformerFactory). */
+/** One shared informer per collection and selector (client-go's SharedInformerFactory). */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -15,11 +15,11 @@ export interface InformerScope extends SelectorOptions {
 export interface Informers {
   /** The shared informer of this collection; made on first use, running once `start` was called. */
   for<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
-  /** Starts every informer, and each that is asked for later. */
+  /** Starts all informers, including those created later. */
   start(): void
-  /** Resolves when every informer asked for so far has its first list. @throws the signal's reason */
+  /** Resolves when all existing informers have synced. @throws the signal's reason */
   waitForSync(signal?: AbortSignal): Promise<void>
-  /** Names of the informers that have no list yet: what a start is waiting for. */
+  /** Names of the informers that have not synced yet. */
   missing(): readonly string[]
 }
 
@@ -91,8 +91,7 @@ export function createInformers(
 }
 
 /**
- * Resolves when `isReady`, which is asked again whenever the waiters are called.
- * @throws the signal's reason
+ * Resolves once `isReady` is true, rechecking whenever the waiters are called. @throws the signal's reason
  */
 function waitUntil(isReady: () => boolean, waiters: Set<() => void>, signal?: AbortSignal): Promise<void> {
   if (isReady()) return Promise.resolve()

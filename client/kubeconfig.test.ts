@@ -3,7 +3,7 @@ import { formatKubeconfig, KubeconfigError, parseKubeconfig } from './kubeconfig
 
 const tls = { certificateAuthority: 'CA\n', certificate: 'CERT\n', privateKey: 'KEY\n' }
 
-t.test('what is formatted is parsed again', async (t) => {
+t.test('formatting and parsing round-trip', async (t) => {
   const text = await formatKubeconfig({
     clusterName: 'skedia',
     userName: 'admin',
@@ -19,7 +19,7 @@ t.test('what is formatted is parsed again', async (t) => {
   })
 })
 
-t.test('files and another context are read through what the caller hands in', async (t) => {
+t.test('the caller can choose the context and supply referenced files', async (t) => {
   const text = `
 contexts:
 - {name: one, context: {cluster: c, user: u, namespace: team}}
@@ -36,7 +36,7 @@ users:
   })
 })
 
-t.test('each problem is named with where it is', async (t) => {
+t.test('each error names its location', async (t) => {
   const problems: readonly (readonly [string, RegExp])[] = [
     ['{', /not YAML/],
     ['a list', /must be a mapping/],

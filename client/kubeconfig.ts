@@ -20,7 +20,7 @@ export interface KubeconfigContext {
   readonly token?: string | undefined
 }
 
-/** The text is no kubeconfig, or lacks something. The message says what and where. */
+/** The kubeconfig is invalid or incomplete. */
 export class KubeconfigError extends Error {
   readonly code = 'E_KUBECONFIG'
   constructor(message: string) {
@@ -124,7 +124,7 @@ async function parseText(text: string): Promise<unknown> {
     try {
       return JSON.parse(text)
     } catch {
-      // YAML has braces too
+      // It may be a YAML flow mapping.
     }
   }
   const { parseYaml } = await import('../api/meta/yaml.ts')
@@ -144,7 +144,7 @@ function fieldsOf(value: unknown, what: string): Fields {
 function textOf(fields: Fields, field: string): string | undefined {
   const value = fields[field]
   if (value === undefined || value === null || value === '') return undefined
-  if (typeof value !== 'string') throw new KubeconfigError(`${field} must be a text, found ${typeof value}`)
+  if (typeof value !== 'string') throw new KubeconfigError(`${field} must be a string, found ${typeof value}`)
   return value
 }
 

@@ -5,7 +5,6 @@ import { seededRandom } from '../platform/random.ts'
 import { type LeaderElection, runLeaderElection } from './leader-election.ts'
 import { testWorld, type TestWorld } from './testing/world.ts'
 
-// Real seconds for the whole file, on a machine that is busy with other tests.
 t.setTimeout(240_000)
 
 interface Candidate {
@@ -40,7 +39,7 @@ function candidate(world: TestWorld, name: string): Candidate {
 const holder = (world: TestWorld) => world.cluster.get(leases, 'kube-system', 'test')?.spec?.holderIdentity
 
 t.test(
-  'one of two leads, and the other follows when it closes without waiting for the lease to run out',
+  'one of two candidates leads, and the other takes over as soon as it releases the Lease',
   async (t) => {
     const world = await testWorld(1n)
     const candidates = [candidate(world, 'c1'), candidate(world, 'c2')]
@@ -57,7 +56,7 @@ t.test(
   },
 )
 
-t.test('a killed leader is followed after the lease duration, not before', async (t) => {
+t.test('a killed leader is replaced after the lease duration, not before', async (t) => {
   const world = await testWorld(2n)
   const first = candidate(world, 'c1')
   await world.until(() => first.isActing, 'a leader')
@@ -90,7 +89,7 @@ t.test('a leader that is cut off stops before another may lead', async (t) => {
 })
 
 for (const seed of [21n, 22n, 23n, 24n, 25n, 26n, 27n, 28n]) {
-  t.test(`never two act at once under cuts and kills, and one acts in the end, seed ${seed}`, async (t) => {
+  t.test(`partitions and kills never give two leaders, and one leads in the end, seed ${seed}`, async (t) => {
     const world = await testWorld(seed)
     const random = seededRandom(seed)
     const candidates = ['c1', 'c2', 'c3'].map((name) => candidate(world, name))

@@ -1,4 +1,4 @@
-/** Lists of any length, a page at a time. */
+/** Paginated lists. */
 import { isGone } from '../api/meta/status.ts'
 import type { ListOptions, ListResult, ResourceClient } from './api-client.ts'
 
@@ -6,8 +6,8 @@ import type { ListOptions, ListResult, ResourceClient } from './api-client.ts'
 export const pageLimit = 500
 
 /**
- * All objects, as of one resourceVersion. When a continue token has expired half-way the whole list is
- * asked for at once, as client-go's pager does, so that the result is never of two moments.
+ * Lists all objects at one resourceVersion. If a continue token expires, it falls back to an unpaginated
+ * list, as client-go's pager does, so the result is always consistent.
  */
 export async function listAll<T>(
   client: Pick<ResourceClient<unknown, T>, 'list'>,

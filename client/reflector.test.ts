@@ -27,7 +27,7 @@ const names = (
   objects: readonly { metadata: { name?: string | undefined; resourceVersion?: string | undefined } }[],
 ) => objects.map(({ metadata }) => `${metadata.name} ${metadata.resourceVersion}`).sort()
 
-t.test('the cache follows the server through the end of watches', async (t) => {
+t.test('the cache stays in sync across watch timeouts', async (t) => {
   const world = await testWorld(1n)
   put(world, 'a', 1)
   const { informer, informers } = start(world, 'k')
@@ -40,7 +40,7 @@ t.test('the cache follows the server through the end of watches', async (t) => {
   await world.until(() => informer.list().length === 6, 'all objects')
 })
 
-t.test('after a compaction the list is asked for again and deletions are not missed', async (t) => {
+t.test('a compaction causes a relist, and no deletion is missed', async (t) => {
   const world = await testWorld(2n, 1)
   put(world, 'a', 1)
   put(world, 'b', 1)

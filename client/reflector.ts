@@ -1,14 +1,14 @@
 /**
- * Keeps a local picture of a collection equal to the server's: list once, then watch for ever.
+ * Keeps a local copy of a collection in sync with the server: lists once, then watches.
  *
  *   list ──► replace(items, rv) ──► watch from rv ──► apply(event) …
- *    ▲                                 │  ended, cut, silent, 5xx: watch again from the last rv
+ *    ▲                                 │  end, disconnect, timeout, 5xx: watch again from the last rv
  *    └──────────── 410 ────────────────┘
  *
- * Promised: `replace` comes first; events come in the server's order, none twice, none missing between two
- * `replace`s; the picture never goes back in time (lists are consistent, watches resume at the last seen
- * resourceVersion). A silent cut is noticed by the client's probe or, at the latest, by the end of the watch.
- * Not promised: every intermediate state. After a relist only the difference is seen.
+ * `replace` is called first. Between two `replace` calls, every event is delivered once, in the server's
+ * order. The copy never goes back in time, because lists are consistent and watches resume from the last
+ * resourceVersion. A relist skips intermediate states. A partition is detected by the client's probe, or at
+ * the latest by the watch timeout.
  *
  * Source: client-go `tools/cache/reflector.go`.
  */
@@ -34,12 +34,12 @@ export interface ReflectorOptions<T> {
 }
 
 const backoffOptions = { baseMs: 100, maxMs: 3000, jitterFactor: 1 } as const
-/** Watches last between this and twice this; the draw keeps many clients from renewing in one moment. */
+/** As in client-go, watches last a random 5 to 10 minutes, so that clients do not reconnect together. */
 const watchSecondsMin = 300
-/** A watch that ends sooner counts as a failure, so that a server that ends each at once is not hammered. */
+/** A shorter watch counts as a failure and triggers backoff. */
 const watchMsMin = 1000
 
-/** Runs until `signal` aborts; never rejects for the world's errors. */
+/** Runs until `signal` aborts. API and network errors are retried. */
 export async function runReflector<T>(
   platform: Pick<ClientPlatform, 'clock' | 'random' | 'log'>,
   options: ReflectorOptions<T>,
@@ -67,7 +67,7 @@ export async function runReflector<T>(
     } finally {
       stream.cancel()
     }
-    if (platform.clock.monotonicMs() - startMs < watchMsMin) throw new Error('the watch ended at once')
+    if (platform.clock.monotonicMs() - startMs < watchMsMin) throw new Error('the watch ended immediately')
     backoff.reset()
   }
   while (!signal.aborted) {

@@ -1,4 +1,4 @@
-/** The verbs of one resource as HTTP: paths, queries, bodies. */
+/** Maps the verbs of one resource to HTTP requests. */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import { defined } from '../platform/assert.ts'
@@ -48,7 +48,7 @@ export function resourcePath(
 
 type Query = Readonly<Record<string, string | number | boolean | undefined>>
 
-/** `?a=b&c=d` of what is defined, in the given order. */
+/** Formats the defined parameters as `?a=b&c=d`, in order. */
 export function formatQuery(query: Query): string {
   const pairs = Object.entries(query)
     .filter(([, value]) => value !== undefined)
@@ -99,7 +99,7 @@ async function listPage<T extends ApiObject>(
     limit: options.limit,
     continue: options.continue,
   })
-  const answer = trusted<{
+  const response = trusted<{
     metadata?: { resourceVersion?: string; continue?: string }
     items?: readonly Persisted<T>[] | null
   }>(
@@ -111,9 +111,9 @@ async function listPage<T extends ApiObject>(
     }),
   )
   return {
-    resourceVersion: answer.metadata?.resourceVersion ?? '',
-    continue: answer.metadata?.continue || undefined,
-    items: (answer.items ?? []).map((item) => withType(resource, item)),
+    resourceVersion: response.metadata?.resourceVersion ?? '',
+    continue: response.metadata?.continue || undefined,
+    items: (response.items ?? []).map((item) => withType(resource, item)),
   }
 }
 

@@ -1,11 +1,10 @@
 /**
- * Which apiserver to talk to, and how a silent one is noticed.
+ * Chooses an apiserver and detects unresponsive ones.
  *
- * A cut link says nothing: no reset, no end. So while streams (watches) are open to a server that has not
- * been heard for `silenceMs`, it is asked for `/livez` with a short deadline, as client-go does with HTTP/2
- * pings (ReadIdleTimeout, PingTimeout). No answer of any kind: every stream on that server is failed, and
- * the next server is preferred. Behind one address that spreads connections a probe may reach another
- * apiserver than the watch did; the watch's own end (`timeoutSeconds`) bounds the silence there.
+ * A partition causes no error on an idle connection. So a server with open watches that has sent nothing for
+ * `silenceMs` is probed with `/livez`, much as client-go uses HTTP/2 pings. If the probe gets no response,
+ * all its streams fail and the next server is preferred. Behind a load balancer the probe may reach a
+ * different apiserver than the watch; there the watch's `timeoutSeconds` is the bound.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
 import { NetworkError } from '../platform/network.ts'
@@ -19,12 +18,12 @@ export class ServerPool {
   readonly #silenceMs: number
   readonly #probe: (server: string) => Promise<void>
   readonly #streams = new Map<string, Set<(error: NetworkError) => void>>()
-  readonly #heardMs = new Map<string, number>()
+  readonly #lastActivityMs = new Map<string, number>()
   readonly #timers = new Map<string, Timer>()
   #preferred: number
   #isClosed = false
 
-  /** `probe` rejects when the server gave no answer at all. */
+  /** `probe` rejects if the server does not respond at all. */
   constructor(options: {
     servers: readonly string[]
     first: number
@@ -45,12 +44,12 @@ export class ServerPool {
     return this.servers[this.#preferred] ?? ''
   }
 
-  /** Bytes came from `server`. */
-  heard(server: string): void {
-    this.#heardMs.set(server, this.#clock.monotonicMs())
+  /** Records that data arrived from `server`. */
+  noteActivity(server: string): void {
+    this.#lastActivityMs.set(server, this.#clock.monotonicMs())
   }
 
-  /** A request to `server` failed in the connection: its streams end, another is preferred from now on. */
+  /** Records a connection failure: fails the server's streams and moves on to the next server. */
   failed(server: string, error: NetworkError): void {
     if (server === this.current()) this.#preferred = (this.#preferred + 1) % this.servers.length
     const streams = this.#streams.get(server)
@@ -58,12 +57,12 @@ export class ServerPool {
     for (const fail of streams ?? []) fail(error)
   }
 
-  /** Registers an open stream; `fail` is called at most once. The result takes it off again. */
+  /** Registers an open stream. `fail` is called at most once. Returns a function that unregisters it. */
   addStream(server: string, fail: (error: NetworkError) => void): () => void {
     const streams = this.#streams.get(server) ?? new Set()
     this.#streams.set(server, streams)
     streams.add(fail)
-    this.heard(server)
+    this.noteActivity(server)
     this.#watchSilence(server)
     return () => {
       streams.delete(fail)
@@ -85,7 +84,7 @@ export class ServerPool {
 
   #watchSilence(server: string): void {
     if (this.#timers.has(server) || this.#isClosed) return
-    const quietMs = this.#clock.monotonicMs() - (this.#heardMs.get(server) ?? 0)
+    const quietMs = this.#clock.monotonicMs() - (this.#lastActivityMs.get(server) ?? 0)
     const timer = this.#clock.setTimer(Math.max(this.#silenceMs - quietMs, 1), () => {
       this.#timers.delete(server)
       this.#checkSilence(server)
@@ -95,14 +94,14 @@ export class ServerPool {
 
   #checkSilence(server: string): void {
     if (this.#isClosed || !this.#streams.has(server)) return
-    const quietMs = this.#clock.monotonicMs() - (this.#heardMs.get(server) ?? 0)
+    const quietMs = this.#clock.monotonicMs() - (this.#lastActivityMs.get(server) ?? 0)
     if (quietMs < this.#silenceMs) {
       this.#watchSilence(server)
       return
     }
     this.#probe(server).then(
       () => {
-        this.heard(server)
+        this.noteActivity(server)
         if (this.#streams.has(server)) this.#watchSilence(server)
       },
       (error: unknown) => this.failed(server, asNetworkError(error, `probe ${server}`)),
@@ -110,7 +109,7 @@ export class ServerPool {
   }
 }
 
-/** Whatever a request threw, as a NetworkError: deadlines and unknown failures may have been delivered. */
+/** Converts to a NetworkError. After a timeout or an unknown error, the request may have been delivered. */
 export function asNetworkError(error: unknown, attempted: string): NetworkError {
   if (error instanceof NetworkError) return error
   const message = error instanceof Error ? error.message : String(error)

@@ -6,7 +6,7 @@ export interface RateLimit {
   readonly burst: number
 }
 
-/** Counts by the monotonic clock. Waiters are served in the order in which they came. */
+/** Waiters are served in order of arrival. */
 export class TokenBucket {
   readonly #clock: Clock
   readonly #limit: RateLimit
@@ -28,7 +28,7 @@ export class TokenBucket {
     return true
   }
 
-  /** Takes a token, in debt if need be, and waits until the debt is paid. @throws the signal's reason */
+  /** Reserves a token and waits until it is available. @throws the signal's reason */
   async take(signal?: AbortSignal): Promise<void> {
     this.#fill()
     this.#tokens -= 1

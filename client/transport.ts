@@ -1,11 +1,11 @@
 /**
- * One request, several servers: attempts, deadlines, retries, errors.
+ * Sends requests to a set of servers, with deadlines, retries and failover.
  *
- *   attempt ── answered ── 2xx ──────────────► the body
- *      │           ├────── 429 + Retry-After ─► wait, same server (nothing was done there)
- *      │           └────── other ────────────► ApiError
- *      └─ NetworkError or deadline ──┬ nothing delivered, or a read ─► next server after a short pause
- *                                    └ a write that may be delivered ─► NetworkError to the caller
+ *   attempt ── response ── 2xx ───────────────► the body
+ *      │           ├────── 429 + Retry-After ─► wait with jitter, then retry
+ *      │           └────── other ─────────────► ApiError
+ *      └─ NetworkError or timeout ──┬ not delivered, or a read ──► next server after a short pause
+ *                                   └ a possibly delivered write ► NetworkError to the caller
  *
  * Source: client-go `rest/with_retry.go`; Kubernetes API conventions (Status).
  */
@@ -21,7 +21,7 @@ import type { ApiClientConfig, ClientPlatform, RawRequest, RawResponse } from '.
 import { asNetworkError, ServerPool } from './server-pool.ts'
 import { TokenBucket } from './token-bucket.ts'
 
-/** Each attempt's deadline where the caller names none. */
+/** Applies to each attempt. */
 export const requestTimeoutMsDefault = 10_000
 /** A body beyond this is refused (a page of 500 large objects fits). */
 export const responseBytesMax = 256 * 1024 * 1024
@@ -47,10 +47,9 @@ export interface TransportRequest {
   readonly timeoutMs?: number | undefined
 }
 
-/** An open stream: its bytes, and the server's failure as a signal. */
 export interface TransportStream {
   readonly body: ByteSource
-  /** Ends the stream and forgets it. Idempotent. */
+  /** Cancels and unregisters the stream. Idempotent. */
   close(): void
 }
 
@@ -81,7 +80,7 @@ export class Transport {
     })
     this.#seconds = platform.metrics.histogram({
       name: 'rest_client_request_duration_seconds',
-      help: 'Time from a request to the head of its answer, by verb and host.',
+      help: 'Time until the response headers, by verb and host.',
       labels: ['verb', 'host'],
       buckets: [0.005, 0.025, 0.1, 0.25, 0.5, 1, 2, 4, 8, 15, 30, 60],
     })
@@ -94,7 +93,7 @@ export class Transport {
     })
   }
 
-  /** Sends a request and gives its JSON answer. @throws ApiError, NetworkError, the signal's reason */
+  /** Sends a request and parses the JSON response. @throws ApiError, NetworkError, the signal's reason */
   async json(request: TransportRequest): Promise<unknown> {
     const { method, path, signal } = request
     if (leasePath.test(path)) return await this.#json(request, tooManyRequestsRetriesMax)
@@ -125,13 +124,13 @@ export class Transport {
     return sleep(this.platform.clock, delayMs * (1 + this.#jitter.float()), signal)
   }
 
-  /** Sends a request and gives the open answer, whatever its status. */
+  /** Sends a request and returns the unread response, whatever its status. */
   async raw(request: RawRequest): Promise<RawResponse> {
     await this.#bucket?.take(request.signal)
     return this.#attempts(request, (response) => Promise.resolve(response))
   }
 
-  /** Opens a stream (a watch). @throws ApiError when the answer is an error, NetworkError */
+  /** Opens a watch stream. @throws ApiError, NetworkError */
   async stream(request: TransportRequest, onFail: (error: NetworkError) => void): Promise<TransportStream> {
     const opened = await this.#attempts(request, async (response, signal, server) => {
       if (response.status < 400) return { response, server }
@@ -148,7 +147,7 @@ export class Transport {
       body: {
         read: async () => {
           const chunk = await response.body.read()
-          if (chunk) this.#pool.heard(server)
+          if (chunk) this.#pool.noteActivity(server)
           return chunk
         },
         cancel: () => response.body.cancel(),
@@ -166,7 +165,7 @@ export class Transport {
     if (this.#config.http === undefined) this.#http.close()
   }
 
-  /** Tries the servers in turn until one answers; `use` runs under the attempt's deadline. */
+  /** Tries the servers in turn until one responds. `use` runs within the attempt's deadline. */
   async #attempts<R>(
     request: TransportRequest,
     use: (response: HttpClientResponse, signal: AbortSignal, server: string) => Promise<R>,
@@ -209,7 +208,7 @@ export class Transport {
           ...bodyOf(request.body),
           signal,
         })
-        this.#pool.heard(server)
+        this.#pool.noteActivity(server)
         if (response.status === 401) this.#config.onUnauthorized?.()
         const seconds = (this.platform.clock.monotonicMs() - startMs) / 1000
         this.#seconds.observe(seconds, { verb: request.method, host: server })
@@ -229,7 +228,7 @@ export class Transport {
     return headers
   }
 
-  /** Any answer will do: the server lives. */
+  /** Any response shows that the server is alive. */
   async #probe(server: string): Promise<void> {
     await withDeadline(
       { clock: this.platform.clock, timeoutMs: probeTimeoutMs, attempted: `GET ${server}/livez` },
@@ -264,11 +263,11 @@ function parseJson(text: string, attempted: string): unknown {
   try {
     return parseJsonText(text)
   } catch {
-    throw internalError(`${attempted}: the answer is not JSON but "${text.slice(0, 80)}"`)
+    throw internalError(`${attempted}: the response is not JSON: "${text.slice(0, 80)}"`)
   }
 }
 
-/** The Status that an error answer carries, or one made from its code when the body is something else. */
+/** Uses the Status in the body, or derives one from the HTTP code. */
 function errorOf(code: number, text: string, attempted: string): ApiError {
   const status = statusIn(text)
   if (status) return statusToError({ ...status, code: status.code ?? code })
@@ -279,7 +278,7 @@ function errorOf(code: number, text: string, attempted: string): ApiError {
     status: 'Failure',
     code,
     reason: reasonByCode.get(code) ?? 'InternalError',
-    message: `${attempted}: the server answered ${code}: ${text.slice(0, 200)}`,
+    message: `${attempted}: the server responded with ${code}: ${text.slice(0, 200)}`,
   })
 }
 

@@ -4,7 +4,7 @@ import { ApiError } from '../api/meta/status.ts'
 import { runs } from '../platform/testing/runs.ts'
 import { LineSplitter, parseWatchLine } from './watch-stream.ts'
 
-t.test('lines come out whole however the bytes are cut into chunks', (t) => {
+t.test('lines are reassembled for any chunk boundaries', (t) => {
   fc.assert(
     fc.property(
       fc.array(
@@ -56,7 +56,7 @@ t.test('an ERROR event is thrown as the ApiError that it carries', (t) => {
   t.end()
 })
 
-t.test('the bookmark that ends the initial events is told apart', (t) => {
+t.test('the initial-events-end bookmark is recognized', (t) => {
   const metadata = { resourceVersion: '7', annotations: { 'k8s.io/initial-events-end': 'true' } }
   const event = parseWatchLine(JSON.stringify({ type: 'BOOKMARK', object: { metadata } }))
   t.same(event, { type: 'BOOKMARK', resourceVersion: '7', isInitialEventsEnd: true })

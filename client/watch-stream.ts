@@ -1,8 +1,8 @@
 /**
- * A watch: newline-delimited JSON events out of chunks that end anywhere.
+ * Decodes a watch response: newline-delimited JSON events, split across arbitrary chunks.
  *
- * Ends in one of four ways: undefined (the server closed it in order, or `cancel`), ApiError (an ERROR
- * event), NetworkError (cut, or the server's own timeout plus a grace has passed in silence).
+ * `read` returns undefined after a normal end or `cancel`. It throws ApiError for an ERROR event, and
+ * NetworkError if the connection fails or the watch outlasts its timeout.
  */
 import { parseJsonText } from '../api/meta/json-text.ts'
 import { type ApiError, internalError, isStatus, statusToError } from '../api/meta/status.ts'
@@ -16,14 +16,14 @@ import { trusted } from '../api/meta/json.ts'
 
 /** An event line beyond this ends the watch (objects are at most 1.5 MiB). */
 export const eventBytesMax = 16 * 1024 * 1024
-/** How long after its own `timeoutSeconds` a watch may still end by itself. */
+/** How long after `timeoutSeconds` the client still waits for the server to end a watch. */
 export const watchGraceMs = 5000
 
 const initialEventsEnd = 'k8s.io/initial-events-end'
 const newline = 10
 const decoder = new TextDecoder()
 
-/** Splits chunks into lines. Pure but for its buffer; at most `lineBytesMax` are held. */
+/** Splits chunks into lines, buffering at most `lineBytesMax`. */
 export class LineSplitter {
   readonly #lineBytesMax: number
   #pending: Uint8Array[] = []
@@ -71,7 +71,7 @@ export class LineSplitter {
   }
 }
 
-/** Parses one line. @throws ApiError for an ERROR event and for what is no event */
+/** @throws ApiError for an ERROR event or a malformed line */
 export function parseWatchLine<T>(line: string): WatchEvent<T> {
   const event: unknown = parseLine(line)
   if (typeof event !== 'object' || event === null || !('type' in event) || !('object' in event)) {
@@ -109,10 +109,10 @@ function notAnEvent(line: string): ApiError {
   return internalError(`watch: expected an event per line, found "${line.slice(0, 120)}"`)
 }
 
-/** Reads events from an open stream; `deadlineMs` from now it fails, so that silence has an end. */
+/** Reads events from an open stream, and fails after `deadlineMs`. */
 export function watchStream<T>(options: {
   stream: TransportStream
-  /** Aborts with the failure of the server, or when the caller wants an end. */
+  /** Aborts when the server fails or the caller cancels. */
   controller: AbortController
   clock: Clock
   deadlineMs: number
@@ -123,7 +123,7 @@ export function watchStream<T>(options: {
   const lines: string[] = []
   let isCancelled = false
   const timer = clock.setTimer(deadlineMs, () => {
-    const message = `${attempted}: silent for more than its ${deadlineMs} ms`
+    const message = `${attempted}: the server did not end the watch within ${deadlineMs} ms`
     controller.abort(new NetworkError({ code: 'ETIMEDOUT', message, maybeDelivered: true }))
   })
   const finish = () => {

@@ -16,7 +16,7 @@ t.test('a key added many times before it is taken comes out once', async (t) => 
   t.equal(queue.length, 0)
 })
 
-t.test('a key added while in work comes out again only after done', async (t) => {
+t.test('a key added during processing is requeued only after done', async (t) => {
   const { queue } = newQueue()
   queue.add('a')
   t.equal(await queue.next(), 'a')
@@ -29,7 +29,7 @@ t.test('a key added while in work comes out again only after done', async (t) =>
   t.ok(queue.isIdle)
 })
 
-t.test('waiting takers are served in the order in which they came', async (t) => {
+t.test('waiting workers are served in order of arrival', async (t) => {
   const { queue } = newQueue()
   const first = queue.next()
   const second = queue.next()
@@ -38,7 +38,7 @@ t.test('waiting takers are served in the order in which they came', async (t) =>
   t.same(await Promise.all([first, second]), ['a', 'b'])
 })
 
-t.test('a delayed key comes at its earliest moment, once', async (t) => {
+t.test('a delayed key is added once, at its earliest time', async (t) => {
   const { world, queue } = newQueue()
   queue.addAfter('a', 500)
   queue.addAfter('a', 100)
@@ -73,7 +73,7 @@ t.test('each failure doubles the back-off until it is forgotten', async (t) => {
   t.equal(waits.length, 5)
 })
 
-t.test('after close takers get undefined and nothing is taken any more', async (t) => {
+t.test('after close, workers get undefined and adds are ignored', async (t) => {
   const { world, queue } = newQueue()
   const taker = queue.next()
   queue.addAfter('late', 10)

@@ -1,13 +1,12 @@
 /**
- * A queue of keys to reconcile.
+ * A queue of keys to reconcile (client-go `util/workqueue`).
  *
- * Data sheet (client-go `util/workqueue`)
- * - Fair: keys come out in the order in which they were first added.
- * - Stingy: a key that is added many times before it is taken comes out once.
- * - No key is worked on twice at once: added while in work, it comes out again after `done`.
- * - Delayed: `addAfter` keeps the earliest moment of each key. `addRateLimited` waits base * 2^failures.
- * - After `close` nothing more is taken; `next` gives undefined.
- * - Bound: one place per key; keys are objects' names, so as long as the cluster has objects.
+ * - Keys are returned in the order in which they were first added.
+ * - A key that is added several times before it is taken is returned once.
+ * - A key is never processed concurrently. If it is added during processing, it is requeued after `done`.
+ * - `addAfter` keeps the earliest time for each key. `addRateLimited` waits base * 2^failures.
+ * - After `close`, adds are ignored and `next` returns undefined.
+ * - Each key appears once, so the length is bounded by the number of objects.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
 import { type Counter, type Gauge, type Histogram, type Metrics, silentMetrics } from '../platform/metrics.ts'
@@ -51,18 +50,18 @@ function instruments(metrics: Metrics): Instruments {
     }),
     working: metrics.histogram({
       name: 'workqueue_work_duration_seconds',
-      help: 'How long a key is worked on.',
+      help: 'How long processing a key takes.',
       labels,
       buckets: durationBuckets,
     }),
     unfinished: metrics.gauge({
       name: 'workqueue_unfinished_work_seconds',
-      help: 'Time that keys in work have been worked on, all together.',
+      help: 'Total age of the work in progress.',
       labels,
     }),
     longest: metrics.gauge({
       name: 'workqueue_longest_running_processor_seconds',
-      help: 'Time that the key has been worked on that has been for the longest.',
+      help: 'Age of the oldest work in progress.',
       labels,
     }),
   }
@@ -76,9 +75,9 @@ export class WorkQueue<K extends string = string> {
   readonly #maxDelayMs: number
   /** Waiting keys and when they were added, oldest first. */
   readonly #waiting = new Map<K, number>()
-  /** Keys in work and when they were taken. */
+  /** Keys being processed, with their start times. */
   readonly #working = new Map<K, number>()
-  /** Keys that were added while in work. */
+  /** Keys that were added during processing. */
   readonly #again = new Set<K>()
   readonly #delayed = new Map<K, { readonly atMs: number; readonly timer: Timer }>()
   readonly #failures = new Map<K, number>()
@@ -96,12 +95,12 @@ export class WorkQueue<K extends string = string> {
     this.#maxDelayMs = options.maxDelayMs ?? 1_000_000
   }
 
-  /** Keys waiting, without those delayed or in work. */
+  /** Excludes keys that are delayed or being processed. */
   get length(): number {
     return this.#waiting.size
   }
 
-  /** True when nothing waits, is delayed or is in work. */
+  /** True if no key is queued, delayed or being processed. */
   get isIdle(): boolean {
     return this.#waiting.size + this.#working.size + this.#delayed.size + this.#again.size === 0
   }
@@ -119,7 +118,7 @@ export class WorkQueue<K extends string = string> {
     this.#takers.shift()?.(this.#take())
   }
 
-  /** Adds `key` in `delayMs`, or earlier when an earlier moment is already set. */
+  /** Adds `key` after `delayMs`, unless it is already due sooner. */
   addAfter(key: K, delayMs: number): void {
     if (this.#isClosed) return
     if (delayMs <= 0) {
@@ -150,12 +149,12 @@ export class WorkQueue<K extends string = string> {
     return this.#failures.get(key) ?? 0
   }
 
-  /** Ends the back-off of `key`. */
+  /** Resets the backoff of `key`. */
   forget(key: K): void {
     this.#failures.delete(key)
   }
 
-  /** The next key, which is then in work until `done`. Undefined once closed. */
+  /** The next key. Call `done` after processing it. Undefined once the queue is closed. */
   next(): Promise<K | undefined> {
     if (this.#isClosed) return Promise.resolve(undefined)
     if (this.#waiting.size > 0) return Promise.resolve(this.#take())
@@ -164,7 +163,7 @@ export class WorkQueue<K extends string = string> {
     })
   }
 
-  /** Ends the work on `key`; it waits again when it was added meanwhile. */
+  /** Finishes processing `key`, and requeues it if it was added meanwhile. */
   done(key: K): void {
     const sinceMs = this.#working.get(key)
     if (sinceMs === undefined) return
@@ -173,7 +172,7 @@ export class WorkQueue<K extends string = string> {
     if (this.#again.delete(key)) this.add(key)
   }
 
-  /** Drops what waits and wakes every taker. Idempotent. */
+  /** Drops queued keys and wakes all workers. Idempotent. */
   close(): void {
     this.#isClosed = true
     this.#stopMeasuring()

@@ -1,9 +1,9 @@
 /**
- * Assertions are for bugs, never for the world's errors. They are always on. What a failed one does
- * is decided by whoever built the room: it is thrown here and carried to the `fatal` handler there.
+ * Assertions detect bugs, never external failures, and are always enabled. A failed assertion throws, and the
+ * component passes the error to its `fatal` handler.
  */
 
-/** A bug in Skedia: something that must not be, was. */
+/** An internal invariant was violated. */
 export class AssertionFailed extends Error {
   readonly code = 'E_ASSERTION'
   constructor(message: string) {
@@ -23,8 +23,7 @@ export function unreachable(value: never): never {
 }
 
 /**
- * `value`, asserted to be there. `what`, and `which` of them, name it in the message, which is made only
- * then.
+ * Asserts that `value` is defined. `what` and `which` name it in the message, which is built only on failure.
  */
 export function defined<T>(value: T | undefined | null, what: string, which?: number): T {
   if (value !== undefined && value !== null) return value

@@ -1,7 +1,6 @@
 /**
- * AES and NaCl's secretbox, with a key that both sides hold: the same on real machines and on simulated ones,
- * for it draws nothing itself. The whole message is one `Uint8Array`: the nonce, then the ciphertext with its
- * tag.
+ * Symmetric encryption with AES and NaCl's secretbox. The caller supplies the randomness, so simulations use
+ * the same code. A message is the nonce followed by the ciphertext and its tag.
  */
 import { createCipheriv, createDecipheriv, createHmac } from 'node:crypto'
 import { xsalsa20poly1305 } from '@noble/ciphers/salsa.js'

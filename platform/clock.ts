@@ -1,9 +1,8 @@
 /**
- * Time, as a power. Nothing above `platform/` reads a clock or starts a timer except through this
- * interface, so a simulation can run a day in a second and replay it from a seed.
+ * The clock interface. All code outside `platform/` reads time and starts timers through it, so a simulation
+ * can run in virtual time and be replayed from a seed.
  *
- * Two times, never to be mixed: `monotonicMs` measures durations and drives every timeout; `wallMs`
- * only stamps what people and certificates read, and may jump.
+ * Use `monotonicMs` for durations and timeouts. Use `wallMs` only for timestamps, because it can jump.
  */
 
 /** A pending timer. `cancel` is idempotent and may be called after the timer has fired. */
@@ -12,7 +11,7 @@ export interface Timer {
 }
 
 export interface Clock {
-  /** Milliseconds since the Unix epoch, as this node believes. May jump in both directions. */
+  /** Milliseconds since the Unix epoch. May jump in either direction. */
   wallMs(): number
   /** Milliseconds since an arbitrary start. Never decreases; may stand still while the process is paused. */
   monotonicMs(): number
@@ -30,7 +29,7 @@ export function formatMicroTime(wallMs: number): string {
   return `${new Date(wallMs).toISOString().slice(0, 23)}000Z`
 }
 
-/** Milliseconds since the epoch of an RFC 3339 text, or undefined when it is not one. */
+/** Parses an RFC 3339 timestamp to epoch milliseconds. Returns undefined if it is invalid. */
 export function parseTime(text: string): number | undefined {
   const ms = Date.parse(text)
   return Number.isNaN(ms) ? undefined : ms
@@ -62,7 +61,7 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 export class DeadlineExceeded extends Error {
   readonly code = 'E_DEADLINE_EXCEEDED'
   constructor(attempted: string, timeoutMs: number) {
-    super(`${attempted}: no answer within ${timeoutMs} ms`)
+    super(`${attempted}: timed out after ${timeoutMs} ms`)
     this.name = 'DeadlineExceeded'
   }
 }

@@ -11,7 +11,7 @@ t.test('gives the checksums of RFC 3720 appendix B.4', (t) => {
   t.end()
 })
 
-t.test('continues from the checksum of what comes before, wherever the cut is', (t) => {
+t.test('can be computed incrementally, at any split', (t) => {
   const bytes = Uint8Array.from({ length: 67 }, (_, i) => (i * 31) & 0xff)
   const whole = crc32c(bytes)
   for (let cut = 0; cut <= bytes.length; cut += 1) {
@@ -20,7 +20,7 @@ t.test('continues from the checksum of what comes before, wherever the cut is', 
   t.end()
 })
 
-t.test('takes any number of bytes, and leaves out what is before the start', (t) => {
+t.test('handles any length and start offset', (t) => {
   const bytes = Uint8Array.from({ length: 150_000 }, (_, i) => (i * 31) >> 3)
   const pieces = Array.from({ length: 150 }, (_, i) => bytes.subarray(i * 1_000, (i + 1) * 1_000))
   const whole = pieces.reduce((sum, piece) => crc32c(piece, sum), 5)

@@ -1,11 +1,11 @@
 /**
- * Cryptography on the request path, as a power: synchronous but for passwords, so that it adds no order of
- * its own to a simulated run. Certificates are made at set-up, by `platform/node/certificates`, not here.
+ * The interface for cryptography on the request path. It is synchronous except for passwords, so it does not
+ * affect event order in a simulation. Certificates are created in `platform/node/certificates.ts`.
  */
 export interface Crypto {
   /** SHA-256. */
   digest(bytes: Uint8Array | string): Uint8Array
-  /** SHA-256 of what comes piece by piece. */
+  /** Incremental SHA-256. */
   hasher(): Hasher
   /**
    * `privateKey` is PEM; with HMAC the secret in base64.
@@ -17,37 +17,29 @@ export interface Crypto {
     by: { readonly method: SignMethod; readonly publicKey: string },
     signed: { readonly bytes: Uint8Array; readonly signature: Uint8Array },
   ): boolean
-  /** Whether a public key is one that `method` takes. @throws on a malformed key */
+  /** Whether the public key's type suits `method`. @throws on a malformed key */
   isKeyOf(by: { readonly method: SignMethod; readonly publicKey: string }): boolean
   /** The PEM public key (SPKI) of a PEM private key or certificate. */
   publicKeyOf(pem: string): string
   /** The PEM public key (SPKI) of a JSON Web Key (RFC 7517). @throws on one that is malformed or symmetric */
   publicKeyOfJwk(jwk: Readonly<Record<string, unknown>>): string
-  /**
-   * The message begins with a nonce of its own.
-   * @throws on a key of a length that the cipher does not take
-   */
+  /** The result starts with a fresh nonce. @throws on an invalid key length */
   encrypt(by: CipherKey, bytes: Uint8Array): Uint8Array
   /**
-   * What `encrypt` was given; undefined for another key or a changed message (`aes-cbc` notices most, not
-   * all).
+   * Returns undefined for a wrong key or a modified message. `aes-cbc` does not detect every modification.
    */
   decrypt(by: CipherKey, message: Uint8Array): Uint8Array | undefined
-  /** Bytes that nobody can guess, for secrets (`Random` can be predicted by who sees enough of it). */
+  /** Cryptographically secure bytes. Use these for secrets, because `Random` is predictable. */
   randomBytes(length: number): Uint8Array
   /**
-   * bcrypt with a salt of its own, in the usual text form. With the default cost of 10 it takes some 80 ms of
-   * a processor, twice as much with each more, never of the caller's thread. `done` comes as an event of its
-   * own; with an error when too many are waiting.
+   * Hashes with bcrypt and a fresh salt, on another thread. The default cost of 10 takes about 80 ms, and
+   * each increment doubles that. `done` is called asynchronously, with an error if the queue is full.
    */
   hashPassword(
     options: { readonly password: string; readonly cost?: number },
     done: (result: string | PasswordError) => void,
   ): void
-  /**
-   * Whether `password` is the one of a bcrypt hash (`$2a$`, `$2b$`, `$2y$`); false for what is no hash. As
-   * above.
-   */
+  /** Verifies against a bcrypt hash (`$2a$`, `$2b$`, `$2y$`), asynchronously. False for a malformed hash. */
   verifyPassword(
     options: { readonly password: string; readonly hash: string },
     done: (result: boolean | PasswordError) => void,
@@ -73,8 +65,8 @@ export const signMethods = [
 export type SignMethod = (typeof signMethods)[number]
 
 /**
- * A key (AES: 16, 24 or 32 bytes; secretbox: 32), and how it is used. `authenticated` has to be the same when
- * the message is read.
+ * A cipher and its key (AES: 16, 24 or 32 bytes; secretbox: 32). `authenticated` is additional data that must
+ * match on decryption.
  */
 export type CipherKey =
   | { readonly cipher: 'aes-gcm'; readonly key: Uint8Array; readonly authenticated: Uint8Array }
@@ -83,14 +75,14 @@ export type CipherKey =
 
 export interface Hasher {
   update(bytes: Uint8Array): void
-  /** Once, at the end. */
+  /** Call once, after the last update. */
   digest(): Uint8Array
 }
 
-/** Hashes under way at most; each waits its turn of about 80 ms. */
+/** The limit on queued password operations. */
 export const passwordsMax = 100
 
-/** A password could not be looked at now. */
+/** A password could not be hashed or verified. */
 export class PasswordError extends Error {
   readonly code: 'busy' | 'failed'
   constructor(code: PasswordError['code'], message: string) {
@@ -100,19 +92,18 @@ export class PasswordError extends Error {
   }
 }
 
-/** What a signed certificate shall be besides what its request says. */
 export interface CertificateOptions {
   /** A certificate request (PKCS #10) as PEM. Subject, alternative names and public key are taken from it. */
   readonly request: string
-  /** By Kubernetes' names: `client auth`, `digital signature`… */
+  /** Kubernetes key usages, such as `client auth` and `digital signature`. */
   readonly usages: readonly string[]
   readonly notBeforeMs: number
-  /** Cut to the end of the authority itself. */
+  /** Capped at the CA's expiry. */
   readonly notAfterMs: number
 }
 
-/** An authority that signs certificate requests. */
+/** A CA that signs certificate requests. */
 export interface CertificateSigner {
-  /** The certificate as PEM. @throws when the asker does not hold the key that the request is for */
+  /** Returns the certificate as PEM. @throws if the request's signature is invalid */
   sign(options: CertificateOptions): Promise<string>
 }

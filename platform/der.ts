@@ -1,6 +1,6 @@
 /**
- * Reads ASN.1 in its distinguished encoding (X.690): what keys and certificate requests are made of. Bounds
- * are checked at every step, for the bytes are a client's. Pure.
+ * Parses ASN.1 DER (X.690), the encoding of keys and certificate requests. The input is untrusted, so every
+ * length is checked.
  */
 
 /** One element; `contents` are its bytes without tag and length, `bytes` all of them. */
@@ -20,7 +20,7 @@ export const derTags = {
   set: 0x31,
 } as const
 
-/** Bytes that are not what they were said to be. */
+/** The input is not valid DER of the expected type. */
 export class DerError extends Error {
   constructor(message: string) {
     super(message)
@@ -28,7 +28,7 @@ export class DerError extends Error {
   }
 }
 
-/** All elements that lie one after the other in `bytes`. @throws DerError */
+/** Parses consecutive elements. @throws DerError */
 export function derElements(bytes: Uint8Array): readonly DerElement[] {
   const elements: DerElement[] = []
   for (let at = 0; at < bytes.length; ) {
@@ -39,12 +39,12 @@ export function derElements(bytes: Uint8Array): readonly DerElement[] {
   return elements
 }
 
-/** The elements inside of one that has to have this tag. @throws DerError */
+/** Checks an element's tag and returns its children. @throws DerError */
 export function derInside(element: DerElement | undefined, tag: number): readonly DerElement[] {
   return derElements(derContents(element, tag))
 }
 
-/** The bytes of an element that has to have this tag. @throws DerError */
+/** Checks an element's tag and returns its contents. @throws DerError */
 export function derContents(element: DerElement | undefined, tag: number): Uint8Array {
   if (!element) throw new DerError('an element is missing')
   if (element.tag !== tag)
@@ -71,15 +71,15 @@ export function objectIdText(element: DerElement | undefined): string {
 function elementAt(bytes: Uint8Array, at: number): DerElement {
   const tag = bytes[at]
   const first = bytes[at + 1]
-  if (tag === undefined || first === undefined) throw new DerError('it ends in the middle of an element')
-  if ((tag & 0x1f) === 0x1f) throw new DerError('tags of several bytes are not known')
+  if (tag === undefined || first === undefined) throw new DerError('truncated element')
+  if ((tag & 0x1f) === 0x1f) throw new DerError('multi-byte tags are not supported')
   const { length, start } = first < 0x80 ? { length: first, start: at + 2 } : longLength(bytes, at + 2, first)
-  if (start + length > bytes.length) throw new DerError('an element is longer than what it lies in')
+  if (start + length > bytes.length) throw new DerError('an element is longer than its container')
   const end = start + length
   return { tag, contents: bytes.subarray(start, end), bytes: bytes.subarray(at, end) }
 }
 
-/** Lengths of 128 and more: the number of their bytes, then the bytes. Each length has one form only. */
+/** The long form, for lengths from 128: a byte count, then the bytes. DER requires the shortest encoding. */
 function longLength(bytes: Uint8Array, at: number, first: number): { length: number; start: number } {
   const count = first & 0x7f
   if (count === 0 || count > 4) throw new DerError('a length is not in the distinguished form')

@@ -1,4 +1,4 @@
-/** What every `Disk` body must do; run by the tests of each body. */
+/** Conformance tests for every `Disk` implementation. */
 import t from 'tap'
 import { type Disk, DiskError } from './disk.ts'
 
@@ -23,7 +23,7 @@ function codeOf(work: () => unknown): string | undefined {
 }
 
 export function diskConformance(name: string, create: () => DiskUnderTest): void {
-  t.test(`${name}: a file gives back what was written at each position`, async (t) => {
+  t.test(`${name}: reads return what was written at each position`, async (t) => {
     const { disk, directory } = create()
     const file = disk.open(`${directory}/a`, { create: true })
     file.write(bytes('hello world'), 0)
@@ -38,20 +38,20 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     t.equal(text(disk.readFile(`${directory}/a`)), 'hello')
   })
 
-  t.test(`${name}: sync calls back in an event of its own`, async (t) => {
+  t.test(`${name}: sync calls back asynchronously`, async (t) => {
     const { disk, directory, settle } = create()
     const file = disk.open(`${directory}/a`, { create: true })
     file.write(bytes('x'), 0)
     const calls: unknown[] = []
     file.sync((error) => calls.push(error))
     file.sync((error) => calls.push(error), { isBrief: true })
-    t.same(calls, [], 'not inside the call that asked')
+    t.same(calls, [], 'not called synchronously')
     await settle()
     t.same(calls, [undefined, undefined])
     file.close()
   })
 
-  t.test(`${name}: preallocation gives zeros of the whole size`, async (t) => {
+  t.test(`${name}: a preallocated file is filled with zeros`, async (t) => {
     const { disk, directory } = create()
     const file = disk.open(`${directory}/a`, { create: true, preallocateBytes: 5000 })
     t.equal(file.sizeBytes(), 5000)
@@ -59,7 +59,7 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     file.close()
   })
 
-  t.test(`${name}: missing and existing files are told apart by their codes`, async (t) => {
+  t.test(`${name}: error codes distinguish missing and existing files`, async (t) => {
     const { disk, directory } = create()
     t.equal(
       codeOf(() => disk.open(`${directory}/none`)),
@@ -97,30 +97,27 @@ export function diskConformance(name: string, create: () => DiskUnderTest): void
     t.notOk(disk.exists(`${directory}/e`))
   })
 
-  t.test(
-    `${name}: names change without holding up the caller, who hears of it, and of what fails`,
-    async (t) => {
-      const { disk, directory, settle } = create()
-      const outcomes: (string | undefined)[] = []
-      const done = (error: DiskError | undefined) => outcomes.push(error?.code)
-      const until = async (count: number) => {
-        while (outcomes.length < count) await settle()
-      }
-      disk.replaceFile(`${directory}/a`, bytes('a'))
-      disk.renameSoon(`${directory}/a`, `${directory}/b`, done)
-      t.same(outcomes, [], 'not inside the call that asked')
-      await until(1)
-      t.same(disk.list(directory), ['b'])
-      disk.removeSoon(`${directory}/b`, done)
-      await until(2)
-      t.same(disk.list(directory), [])
-      disk.renameSoon(`${directory}/none`, `${directory}/c`, done)
-      await until(3)
-      disk.removeSoon(`${directory}/none`, done)
-      await until(4)
-      t.same(outcomes, [undefined, undefined, 'ENOENT', 'ENOENT'])
-    },
-  )
+  t.test(`${name}: asynchronous rename and remove report success and failure`, async (t) => {
+    const { disk, directory, settle } = create()
+    const outcomes: (string | undefined)[] = []
+    const done = (error: DiskError | undefined) => outcomes.push(error?.code)
+    const until = async (count: number) => {
+      while (outcomes.length < count) await settle()
+    }
+    disk.replaceFile(`${directory}/a`, bytes('a'))
+    disk.renameSoon(`${directory}/a`, `${directory}/b`, done)
+    t.same(outcomes, [], 'not called synchronously')
+    await until(1)
+    t.same(disk.list(directory), ['b'])
+    disk.removeSoon(`${directory}/b`, done)
+    await until(2)
+    t.same(disk.list(directory), [])
+    disk.renameSoon(`${directory}/none`, `${directory}/c`, done)
+    await until(3)
+    disk.removeSoon(`${directory}/none`, done)
+    await until(4)
+    t.same(outcomes, [undefined, undefined, 'ENOENT', 'ENOENT'])
+  })
 
   t.test(`${name}: a locked directory can be locked again after its release`, async (t) => {
     const { disk, directory } = create()

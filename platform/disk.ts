@@ -1,11 +1,9 @@
 /**
- * A durable disk, as a power, for code whose correctness depends on what survives a power cut: the
- * WAL, snapshots, identity files. Paths are absolute. Callbacks run as events of their own, never
- * inside the call that asked. Raft decides by these callbacks; nothing here returns a promise.
+ * The disk interface for data that must survive a power loss: the WAL, snapshots and identity files. Paths
+ * are absolute. It uses callbacks, not promises, and never calls them synchronously.
  *
- * What is promised: bytes appended before a `sync` that reported no error survive a power cut. A
- * created, renamed or removed name survives once `syncDirectory` of its parent has reported success.
- * Everything else may be lost, torn at any byte, or lost from the middle.
+ * Bytes written before a successful `sync` are durable. A create, rename or remove is durable after a
+ * successful `syncDirectory` of the parent. Any other write may be lost, in whole or in any part.
  */
 export class DiskError extends Error {
   /** The operating system's code: ENOENT, ENOSPC, EIO, EACCES, EEXIST… */
@@ -24,9 +22,9 @@ export interface DiskFile {
   /** Writes at `position` (bytes from the start); returns when the bytes are in the OS. @throws DiskError */
   write(bytes: Uint8Array, position: number): void
   /**
-   * fdatasync. `done(undefined)` means that every byte written before this call is durable. `isBrief`: the
-   * caller has seen that it takes but a moment, and has nothing else to do: it may be done on the calling
-   * thread, which spares two hand-overs between threads. `done` is an event of its own all the same.
+   * fdatasync. `done(undefined)` means that all bytes written before this call are durable. Set `isBrief` if
+   * syncs have been fast and the caller is idle: the sync may then run on the calling thread, which saves two
+   * thread handoffs. `done` is still called asynchronously.
    */
   sync(done: (error: DiskError | undefined) => void, options?: { readonly isBrief: boolean }): void
   /** Reads at most `length` bytes at `position`; shorter at the end of the file. @throws DiskError */
@@ -46,29 +44,23 @@ export interface Disk {
   open(path: string, options?: { create?: boolean; preallocateBytes?: number }): DiskFile
   /** The whole file. @throws DiskError with ENOENT when there is none */
   readFile(path: string): Uint8Array
-  /**
-   * Replaces a whole small file so that a reader sees the old or the new one: temporary, fsync, rename,
-   * directory fsync.
-   */
+  /** Atomically replaces a small file: temporary file, fsync, rename, directory fsync. */
   replaceFile(path: string, bytes: Uint8Array): void
   /** Names in a directory, sorted; empty when it does not exist. */
   list(directory: string): readonly string[]
   exists(path: string): boolean
   makeDirectory(directory: string): void
   rename(from: string, to: string): void
-  /** Removes a file or a directory with all in it; nothing happens when there is none. */
+  /** Removes a file or directory recursively. A missing path is ignored. */
   remove(path: string): void
   syncDirectory(directory: string): void
-  /**
-   * `rename`, then `syncDirectory` where `to` lies, without holding up the caller. `done` is an event of its
-   * own.
-   */
+  /** Asynchronously renames, then syncs the directory of `to`. */
   renameSoon(from: string, to: string, done: (error: DiskError | undefined) => void): void
-  /** Removes a file without holding up the caller. `done` is an event of its own. */
+  /** Asynchronously removes a file. */
   removeSoon(path: string, done: (error: DiskError | undefined) => void): void
   /**
-   * Takes the directory for this process until `release`.
-   * @throws DiskError with code ELOCKED when another holder lives; the message names it.
+   * Locks the directory for this process until `release`.
+   * @throws DiskError ELOCKED, naming the holder, if a running process has the lock
    */
   lock(directory: string): { release(): void }
 }

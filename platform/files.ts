@@ -1,7 +1,6 @@
 /**
- * Ordinary files, as a power: configuration, certificates, pod volumes. Synchronous and without any
- * promise of durability beyond the operating system's; what must survive a power cut goes through `Disk`.
- * Paths are absolute.
+ * The interface for ordinary files: configuration, certificates and pod volumes. It is synchronous and does
+ * not guarantee durability; use `Disk` for that. Paths are absolute.
  */
 export interface FileStat {
   readonly type: 'file' | 'directory' | 'symlink' | 'other'
@@ -11,7 +10,7 @@ export interface FileStat {
   readonly uid: number
   readonly gid: number
   readonly modifiedMs: number
-  /** Tells one file from another at the same path. */
+  /** Distinguishes successive files at the same path. */
   readonly inode: number
 }
 
@@ -27,17 +26,17 @@ export interface Files {
     content: Uint8Array | string,
     options?: { readonly mode?: number; readonly append?: boolean },
   ): void
-  /** With parents; nothing happens when it exists. */
+  /** Like `mkdir -p`. */
   makeDirectory(path: string, options?: { readonly mode?: number }): void
   /** Names only, sorted. */
   list(path: string): readonly string[]
-  /** Of the link itself, not its target; undefined when there is nothing. */
+  /** Does not follow a symbolic link. Undefined if the path does not exist. */
   stat(path: string): FileStat | undefined
   exists(path: string): boolean
   /** Creates or replaces (by rename) a symbolic link at `path` to `target`. */
   symlink(target: string, path: string): void
   readLink(path: string): string
-  /** Another name for the same file (hard link). */
+  /** Creates a hard link. */
   link(existing: string, path: string): void
   rename(from: string, to: string): void
   /** Removes recursively; a missing path is ignored. Refuses (EBUSY) a tree that contains a mount point. */

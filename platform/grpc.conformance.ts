@@ -1,7 +1,4 @@
-/**
- * What every `Network` body must do with gRPC and with one port for all clients; run by the tests of each
- * body.
- */
+/** Conformance tests of gRPC and the multi-protocol client port, for every `Network` implementation. */
 import t from 'tap'
 import { deferred } from './deferred.ts'
 import { type GrpcChannel, GrpcError, type GrpcHandler, type GrpcServerCall, grpcCodes } from './grpc.ts'
@@ -85,7 +82,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     await close()
   })
 
-  t.test(`${name}: messages of no byte and of a million go through whole, many at once`, async (t) => {
+  t.test(`${name}: concurrent empty and 1 MB messages arrive intact`, async (t) => {
     const under = await create()
     const { channel, close } = await serve(under, { isPlain: true })
     const sizes = [0, 1, 16_379, 16_380, 100_000, messageBytesMax, 3]
@@ -115,7 +112,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     await close()
   })
 
-  t.test(`${name}: a message above the limit is refused in grpc-go's words`, async (t) => {
+  t.test(`${name}: an oversized message is rejected with grpc-go's error`, async (t) => {
     const under = await create()
     const { channel, close } = await serve(under, { grpc: () => {} })
     const error = await under.settle(failure(channel.unary('/a.B/C', new Uint8Array(messageBytesMax + 1))))
@@ -124,7 +121,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     await close()
   })
 
-  t.test(`${name}: what a handler throws ends its call alone`, async (t) => {
+  t.test(`${name}: a handler that throws fails only its own call`, async (t) => {
     const under = await create()
     const { channel, close } = await serve(under, {
       grpc: (call) => {
@@ -138,7 +135,7 @@ function unaryCalls(name: string, create: () => Promise<NetworkUnderTest>): void
     await close()
   })
 
-  t.test(`${name}: a call that is not answered in time ends at both sides`, async (t) => {
+  t.test(`${name}: a call that times out ends on both sides`, async (t) => {
     const under = await create()
     const cancelled = deferred<void>()
     const { channel, close } = await serve(under, {
@@ -198,36 +195,33 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     await close()
   })
 
-  t.test(
-    `${name}: a client that cancels is heard once, and what is sent to it after that is dropped`,
-    async (t) => {
-      const under = await create()
-      let cancels = 0
-      const cancelled = deferred<void>()
-      const { channel, close } = await serve(under, {
-        grpc: (call) => {
-          if (call.path === '/a.B/Echo') echo(call)
-          else call.onMessage = () => call.send(encode('first'))
-          call.onCancel = () => {
-            cancels += 1
-            call.send(encode('late'))
-            call.finish({ code: grpcCodes.ok, message: '' })
-            cancelled.resolve()
-          }
-        },
-      })
-      const stream = channel.stream('/a.B/C')
-      stream.onMessage = () => stream.cancel()
-      stream.onEnd = () => t.fail('an own cancel is not told to oneself')
-      stream.send(encode('go'))
-      await under.settle(cancelled.promise)
-      await under.settle(channel.unary('/a.B/Echo', encode('all of it has arrived')))
-      t.equal(cancels, 1)
-      await close()
-    },
-  )
+  t.test(`${name}: a cancellation is reported once, and later messages are dropped`, async (t) => {
+    const under = await create()
+    let cancels = 0
+    const cancelled = deferred<void>()
+    const { channel, close } = await serve(under, {
+      grpc: (call) => {
+        if (call.path === '/a.B/Echo') echo(call)
+        else call.onMessage = () => call.send(encode('first'))
+        call.onCancel = () => {
+          cancels += 1
+          call.send(encode('late'))
+          call.finish({ code: grpcCodes.ok, message: '' })
+          cancelled.resolve()
+        }
+      },
+    })
+    const stream = channel.stream('/a.B/C')
+    stream.onMessage = () => stream.cancel()
+    stream.onEnd = () => t.fail('a local cancel does not call onEnd')
+    stream.send(encode('go'))
+    await under.settle(cancelled.promise)
+    await under.settle(channel.unary('/a.B/Echo', encode('all of it has arrived')))
+    t.equal(cancels, 1)
+    await close()
+  })
 
-  t.test(`${name}: a call that is cancelled before it has left never reaches the server`, async (t) => {
+  t.test(`${name}: a call cancelled before it is sent never reaches the server`, async (t) => {
     const under = await create()
     const paths: string[] = []
     const { channel, close } = await serve(under, {
@@ -243,79 +237,73 @@ function streams(name: string, create: () => Promise<NetworkUnderTest>): void {
     await close()
   })
 
-  t.test(
-    `${name}: what a slow reader has no window for waits at the sender, who hears when it has left`,
-    async (t) => {
-      const under = await create()
-      const drained = deferred<number>()
-      const big = new Uint8Array(900_000)
-      const { channel, close } = await serve(under, {
-        isPlain: true,
-        grpc: (call) => {
-          call.onMessage = () => {
-            call.send(big)
-            call.send(big)
-            call.send(big)
-            const waiting = call.bufferedBytes()
-            call.onDrain = () => {
-              drained.resolve(waiting)
-              call.finish({ code: grpcCodes.ok, message: '' })
-            }
+  t.test(`${name}: a slow reader causes buffering at the sender, and then onDrain`, async (t) => {
+    const under = await create()
+    const drained = deferred<number>()
+    const big = new Uint8Array(900_000)
+    const { channel, close } = await serve(under, {
+      isPlain: true,
+      grpc: (call) => {
+        call.onMessage = () => {
+          call.send(big)
+          call.send(big)
+          call.send(big)
+          const waiting = call.bufferedBytes()
+          call.onDrain = () => {
+            drained.resolve(waiting)
+            call.finish({ code: grpcCodes.ok, message: '' })
           }
-        },
-      })
-      const stream = channel.stream('/a.B/C')
-      let bytes = 0
-      const ended = deferred<void>()
-      stream.onMessage = (message) => (bytes += message.length)
-      stream.onEnd = () => ended.resolve()
-      stream.send(encode('go'))
-      t.ok((await under.settle(drained.promise)) > 900_000)
-      await under.settle(ended.promise)
-      t.equal(bytes, 2_700_000)
-      await close()
-    },
-  )
+        }
+      },
+    })
+    const stream = channel.stream('/a.B/C')
+    let bytes = 0
+    const ended = deferred<void>()
+    stream.onMessage = (message) => (bytes += message.length)
+    stream.onEnd = () => ended.resolve()
+    stream.send(encode('go'))
+    t.ok((await under.settle(drained.promise)) > 900_000)
+    await under.settle(ended.promise)
+    t.equal(bytes, 2_700_000)
+    await close()
+  })
 }
 
 function connections(name: string, create: () => Promise<NetworkUnderTest>): void {
-  t.test(
-    `${name}: a channel dials again after its server was away, and says what surely was not delivered`,
-    async (t) => {
-      const under = await create()
-      const { listener, channel, open, close } = await serve(under, {})
-      await under.settle(channel.unary('/a.B/C', encode('x')))
-      const held: GrpcServerCall[] = []
-      await under.settle(listener.close())
-      const refused = await under.settle(failure(channel.unary('/a.B/C', encode('x'))))
-      t.equal(refused.code, grpcCodes.unavailable)
-      t.notOk(refused.maybeDelivered)
-      const again = await under.server.listenClients({
-        address: listener.address,
-        tls: { ...under.identity, clientCertificates: 'required' },
-        frameBytesMax,
-        onFrames: () => {},
-        http: refuseHttp,
-        grpc: (call) => {
-          if (call.path === '/a.B/Hold') held.push(call)
-          else echo(call)
-        },
-        messageBytesMax,
-      })
-      t.equal(decode(await under.settle(channel.unary('/a.B/C', encode('back')))), 'back')
-      const other = open()
-      const lost = failure(other.unary('/a.B/Hold', encode('x')))
-      await under.settle(other.unary('/a.B/C', encode('x')))
-      other.close()
-      const error = await under.settle(lost)
-      t.equal(error.code, grpcCodes.unavailable)
-      t.ok(error.maybeDelivered)
-      t.equal(held.length, 1)
-      channel.close()
-      await under.settle(again.close())
-      await close()
-    },
-  )
+  t.test(`${name}: a channel reconnects after an outage, and reports undelivered calls`, async (t) => {
+    const under = await create()
+    const { listener, channel, open, close } = await serve(under, {})
+    await under.settle(channel.unary('/a.B/C', encode('x')))
+    const held: GrpcServerCall[] = []
+    await under.settle(listener.close())
+    const refused = await under.settle(failure(channel.unary('/a.B/C', encode('x'))))
+    t.equal(refused.code, grpcCodes.unavailable)
+    t.notOk(refused.maybeDelivered)
+    const again = await under.server.listenClients({
+      address: listener.address,
+      tls: { ...under.identity, clientCertificates: 'required' },
+      frameBytesMax,
+      onFrames: () => {},
+      http: refuseHttp,
+      grpc: (call) => {
+        if (call.path === '/a.B/Hold') held.push(call)
+        else echo(call)
+      },
+      messageBytesMax,
+    })
+    t.equal(decode(await under.settle(channel.unary('/a.B/C', encode('back')))), 'back')
+    const other = open()
+    const lost = failure(other.unary('/a.B/Hold', encode('x')))
+    await under.settle(other.unary('/a.B/C', encode('x')))
+    other.close()
+    const error = await under.settle(lost)
+    t.equal(error.code, grpcCodes.unavailable)
+    t.ok(error.maybeDelivered)
+    t.equal(held.length, 1)
+    channel.close()
+    await under.settle(again.close())
+    await close()
+  })
 
   t.test(`${name}: a server that closes lets an open call end`, async (t) => {
     const under = await create()
@@ -361,7 +349,7 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
   })
 
   t.test(
-    `${name}: who presents no certificate is nobody where it is optional, and cut off where it is required`,
+    `${name}: a client without a certificate is anonymous if it is optional, and rejected if required`,
     async (t) => {
       for (const clientCertificates of ['optional', 'required'] as const) {
         const under = await create()
@@ -387,32 +375,29 @@ function connections(name: string, create: () => Promise<NetworkUnderTest>): voi
     },
   )
 
-  t.test(
-    `${name}: a server of another authority, and one that speaks no TLS, are not talked to`,
-    async (t) => {
-      const under = await create()
-      const { client, stranger, identity, settle } = under
-      const secure = await serve(under, { clientCertificates: 'ignored' })
-      const plain = await serve(under, { isPlain: true })
-      for (const [served, tls] of [
-        [secure, { certificateAuthority: stranger.certificateAuthority }],
-        [plain, identity],
-      ] as const) {
-        const channel = client.grpcChannel({
-          address: served.listener.address,
-          tls,
-          connectTimeoutMs: 1000,
-          messageBytesMax,
-        })
-        const error = await settle(failure(channel.unary('/a.B/C', encode('x'))))
-        t.equal(error.code, grpcCodes.unavailable)
-        t.notOk(error.maybeDelivered)
-        channel.close()
-      }
-      await secure.close()
-      await plain.close()
-    },
-  )
+  t.test(`${name}: a server with an untrusted CA or without TLS is rejected`, async (t) => {
+    const under = await create()
+    const { client, stranger, identity, settle } = under
+    const secure = await serve(under, { clientCertificates: 'ignored' })
+    const plain = await serve(under, { isPlain: true })
+    for (const [served, tls] of [
+      [secure, { certificateAuthority: stranger.certificateAuthority }],
+      [plain, identity],
+    ] as const) {
+      const channel = client.grpcChannel({
+        address: served.listener.address,
+        tls,
+        connectTimeoutMs: 1000,
+        messageBytesMax,
+      })
+      const error = await settle(failure(channel.unary('/a.B/C', encode('x'))))
+      t.equal(error.code, grpcCodes.unavailable)
+      t.notOk(error.maybeDelivered)
+      channel.close()
+    }
+    await secure.close()
+    await plain.close()
+  })
 }
 
 export function grpcConformance(name: string, create: () => Promise<NetworkUnderTest>): void {

@@ -1,6 +1,6 @@
 /**
- * gRPC, as a part of the network power: calls over HTTP/2 whose messages are bytes (protobuf is the
- * caller's). Both bodies run the same protocol code (`http2/`) over their own byte streams.
+ * The gRPC part of the network interface. Messages are bytes; the caller handles protobuf. The real and the
+ * simulated network share the protocol code in `http2/`.
  *
  * Source: gRPC over HTTP/2 (grpc/doc/PROTOCOL-HTTP2.md), RFC 9113.
  */
@@ -30,13 +30,12 @@ export const grpcCodes = {
 export interface GrpcStatus {
   /** One of `grpcCodes`. */
   readonly code: number
-  /** Any text; it travels percent-encoded. */
+  /** Percent-encoded on the wire. */
   readonly message: string
 }
 
 /**
- * One call, of any of the four kinds. The handler sets the handlers that it needs before it returns;
- * messages arrive afterwards. All of it happens by callbacks, in the order of the wire.
+ * A unary or streaming call. The handler must set its callbacks before it returns. They run in wire order.
  */
 export interface GrpcServerCall {
   /** `/etcdserverpb.KV/Range`. */
@@ -45,21 +44,21 @@ export interface GrpcServerCall {
   readonly metadata: Readonly<Record<string, string>>
   readonly peer: PeerIdentity | undefined
   readonly remote: Address
-  /** What the client gave it (`grpc-timeout`). Nobody here acts on it: a client cancels by itself. */
+  /** From `grpc-timeout`. The server does not enforce it; the client cancels. */
   readonly timeoutMs: number | undefined
   /** The bytes may be kept: they are not overwritten. */
   onMessage: (message: Uint8Array) => void
   /** The client has half-closed: no more messages. */
   onEnd: () => void
-  /** The client went away or cancelled; at most once, never after `finish` or `reply`. */
+  /** The client disconnected or cancelled. Called at most once, never after `finish` or `reply`. */
   onCancel: () => void
-  /** `bufferedBytes` fell low again after it was high. */
+  /** The send buffer has drained. */
   onDrain: () => void
-  /** One message of the answer. No-op after the end. The bytes belong to the connection from here on. */
+  /** Sends a response message, and takes ownership of the bytes. No-op after the call has ended. */
   send(message: Uint8Array): void
-  /** Bytes sent and not yet handed to the OS: the brake for streams. */
+  /** Bytes not yet handed to the OS. Use it for backpressure. */
   bufferedBytes(): number
-  /** Ends the call. Idempotent: the first end counts. */
+  /** Ends the call. Later calls are ignored. */
   finish(status: GrpcStatus, trailers?: Readonly<Record<string, string>>): void
   /** One message and OK in one write: the unary fast path. */
   reply(message: Uint8Array): void
@@ -67,16 +66,16 @@ export interface GrpcServerCall {
 
 export type GrpcHandler = (call: GrpcServerCall) => void
 
-/** Hears of every call of a server, for metrics. Sizes are those of messages. */
+/** Observes a server's calls, for metrics. Sizes are message sizes. */
 export interface GrpcObserver {
   onStart(path: string): void
   onReceive(path: string, sizeBytes: number): void
   onSend(path: string, sizeBytes: number): void
-  /** `code` as told to the client; `cancelled` when it went away before. */
+  /** `code` is the status sent, or `cancelled` if the client disconnected first. */
   onEnd(path: string, code: number): void
 }
 
-/** A call that did not end in OK, or did not get that far. */
+/** A call failed or could not be sent. */
 export class GrpcError extends Error {
   /** One of `grpcCodes`. */
   readonly code: number
@@ -101,19 +100,18 @@ export class GrpcError extends Error {
 /** A call with any number of messages both ways. Set the handlers before the current event ends. */
 export interface GrpcClientStream {
   onMessage: (message: Uint8Array) => void
-  /** Once, after the last message; not after an own `cancel`. A lost connection is UNAVAILABLE. */
+  /** Called once, after the last message, unless `cancel` was called. A lost connection is UNAVAILABLE. */
   onEnd: (status: GrpcStatus) => void
-  /** Queued until the connection stands. No-op after the end. */
+  /** Buffered until the connection is established. No-op after the call has ended. */
   send(message: Uint8Array): void
-  /** Half-closes: no more messages from here. */
+  /** Half-closes the stream. */
   end(): void
   cancel(): void
   bufferedBytes(): number
 }
 
 /**
- * One HTTP/2 connection to one address. It is dialled by the first call, and again by the first call after
- * it was lost: retries and their pace are the caller's.
+ * One HTTP/2 connection to one address, opened on demand. The caller is responsible for retries and backoff.
  */
 export interface GrpcChannel {
   /** @throws GrpcError; the signal's reason when aborted */
@@ -122,7 +120,7 @@ export interface GrpcChannel {
     message: Uint8Array,
     options?: {
       readonly metadata?: Readonly<Record<string, string>> | undefined
-      /** Told to the server, and kept here: DEADLINE_EXCEEDED. */
+      /** Sent to the server, and enforced locally with DEADLINE_EXCEEDED. */
       readonly timeoutMs?: number | undefined
       readonly signal?: AbortSignal | undefined
     },
@@ -131,6 +129,6 @@ export interface GrpcChannel {
     path: string,
     options?: { readonly metadata?: Readonly<Record<string, string>> | undefined },
   ): GrpcClientStream
-  /** Cancels what is under way (UNAVAILABLE) and closes the connection. Idempotent. */
+  /** Fails calls in flight with UNAVAILABLE and closes the connection. Idempotent. */
   close(): void
 }

@@ -1,4 +1,4 @@
-/** SHA-256 of bytes that come piece by piece: the same on real machines and on simulated ones. */
+/** Incremental SHA-256, shared by the real and the simulated platform. */
 import { createHash } from 'node:crypto'
 import type { Hasher } from './crypto.ts'
 

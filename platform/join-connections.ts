@@ -1,7 +1,7 @@
-/** Two connections as one pipe, for whoever passes an upgraded request on. */
+/** Pipes two connections into each other, to proxy an upgraded request. */
 import type { ByteConnection } from './network.ts'
 
-/** Copies both ways until either side is done with both. */
+/** Copies in both directions until the connections end. */
 export async function joinConnections(client: ByteConnection, server: ByteConnection): Promise<void> {
   await Promise.all([copy(client, server), copy(server, client)])
 }

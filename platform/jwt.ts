@@ -1,17 +1,14 @@
-/**
- * JSON Web Tokens (RFC 7515, 7519): writing, reading, and checking the signature. What the claims mean is the
- * caller's.
- */
+/** Signs, parses and verifies JSON Web Tokens (RFC 7515, 7519). The caller validates the claims. */
 import { type Crypto, type SignMethod, signMethods } from './crypto.ts'
 
 const encoder = new TextEncoder()
 
 export type Claims = Readonly<Record<string, unknown>>
 
-/** A token as it reads; nothing of it is believed yet. */
+/** A parsed, unverified token. */
 export interface Jwt {
   readonly method: SignMethod
-  /** '' where the token does not say which key signed it. */
+  /** Empty if the header has no `kid`. */
   readonly keyId: string
   readonly claims: Claims
   readonly signed: { readonly bytes: Uint8Array; readonly signature: Uint8Array }
@@ -25,8 +22,8 @@ export function keyIdOf(crypto: Pick<Crypto, 'digest'>, publicKey: string): stri
 }
 
 /**
- * A signed token. Its header names the key where it has an id, as Kubernetes' do, and else the type, as
- * etcd's do.
+ * Signs a token. The header has `kid` if the key has an id, as in Kubernetes, and otherwise `typ`, as in
+ * etcd.
  */
 export function signJwt(
   crypto: Pick<Crypto, 'sign'>,
@@ -42,7 +39,7 @@ export function signJwt(
   return `${header}.${payload}.${Buffer.from(signature).toString('base64url')}`
 }
 
-/** Reads a token; undefined for any other text. */
+/** Returns undefined for a malformed token. */
 export function parseJwt(token: string): Jwt | undefined {
   const [header, payload, signature, ...more] = token.split('.')
   if (!header || !payload || !signature || more.length > 0) return undefined
@@ -63,8 +60,7 @@ export function parseJwt(token: string): Jwt | undefined {
 }
 
 /**
- * The claims of a token that one of the keys has signed; else undefined. The caller names the method, never
- * the token.
+ * Returns the claims if one of the keys signed the token. The caller chooses the algorithm, never the token.
  */
 export function verifyJwt(
   crypto: Pick<Crypto, 'verify'>,

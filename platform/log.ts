@@ -1,4 +1,4 @@
-/** The log, as a power. One line per event: a plain sentence, then the facts as fields. */
+/** The logging interface. Each entry is a plain message with structured fields. */
 export interface Log {
   /** A log whose lines carry these fields too. */
   child(fields: Readonly<Record<string, unknown>>): Log
@@ -8,7 +8,7 @@ export interface Log {
   error(message: string, fields?: Readonly<Record<string, unknown>>): void
 }
 
-/** A log that keeps nothing. */
+/** Discards all entries. */
 export const silentLog: Log = {
   child: () => silentLog,
   debug: () => {},

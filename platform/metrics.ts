@@ -1,4 +1,4 @@
-/** Metrics, as a power, in Prometheus' terms. Asking twice for one name gives the same instrument. */
+/** The Prometheus metrics interface. Requesting a name twice returns the same instrument. */
 export type Labels = Readonly<Record<string, string>>
 
 export interface Counter {
@@ -7,7 +7,7 @@ export interface Counter {
 
 export interface Gauge {
   set(value: number, labels?: Labels): void
-  /** Forgets all values: before those of things that may have gone are set anew. */
+  /** Removes all series, so that those of deleted objects disappear. */
   clear(): void
 }
 
@@ -25,15 +25,15 @@ export interface Metrics {
   counter(instrument: Instrument): Counter
   gauge(instrument: Instrument): Gauge
   histogram(instrument: Instrument & { readonly buckets: readonly number[] }): Histogram
-  /** `refresh` runs before each exposition, for what is counted elsewhere, until the result is called. */
+  /** Runs `refresh` before each scrape. Returns a function that unregisters it. */
   collect(refresh: () => void): () => void
   /** The text exposition format, version 0.0.4. */
   expose(): Promise<string>
-  /** An empty registry of the same kind, with an exposition of its own. */
+  /** Creates a separate, empty registry. */
   another(): Metrics
 }
 
-/** Metrics that keep nothing. */
+/** Discards all values. */
 export const silentMetrics: Metrics = {
   counter: () => ({ add: () => {} }),
   gauge: () => ({ set: () => {}, clear: () => {} }),

@@ -1,7 +1,7 @@
 import t from 'tap'
 import { createPackr, showValue } from './msgpack.ts'
 
-/** Lists of two, both of which are the list below: 2^depth values in some 13 bytes each. */
+/** Nested pairs of references: 2^depth values in about 13 bytes per level. */
 function folded(depth: number): Buffer {
   const reference = (type: 'i' | 'p', id: number) => {
     const bytes = Buffer.from([0xd6, type.charCodeAt(0), 0, 0, 0, 0])
@@ -19,7 +19,7 @@ void t.test('references are refused', (t) => {
   t.end()
 })
 
-void t.test('a value is shown for what it is, whatever it holds', (t) => {
+void t.test('any decoded value can be described safely', (t) => {
   const hostile = { toString: 1, valueOf: 1 }
   const all = ['text', 7, true, null, undefined, [hostile], hostile].map(showValue)
   t.same(all, ['text', '7', 'true', 'null', 'undefined', 'a list', 'object'])

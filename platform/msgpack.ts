@@ -1,6 +1,6 @@
 /**
- * Msgpack as all frames, commands and stored states use it: plain values, each written out. The references
- * that msgpackr also reads are refused, for a few hundred bytes of them can stand for gigabytes.
+ * The msgpack settings for frames, commands and stored state. msgpackr's references are rejected, because a
+ * few hundred bytes of them can expand to gigabytes.
  */
 import { Packr } from 'msgpackr'
 
@@ -9,8 +9,8 @@ export function createPackr(): Packr {
 }
 
 /**
- * A decoded value for a message. Of anything but short texts, numbers and flags it tells only the kind: what
- * came from outside may have a `toString` of its own, or no end.
+ * Describes a decoded value for an error message. Anything but a short string, number or boolean is shown
+ * only by type, because untrusted input may be huge or override `toString`.
  */
 export function showValue(value: unknown): string {
   if (typeof value === 'string') return value.slice(0, 50)

@@ -1,4 +1,4 @@
-/** What every `Network` body must do; run by the tests of each body. */
+/** Conformance tests for every `Network` implementation. */
 import t from 'tap'
 import { deferred } from './deferred.ts'
 import type { Address, ByteSource, DatagramPort, HttpHandler, Network, TlsIdentity } from './network.ts'
@@ -9,9 +9,9 @@ export interface NetworkUnderTest {
   readonly client: Network
   readonly host: string
   readonly identity: TlsIdentity
-  /** Of another authority. */
+  /** Issued by a different CA. */
   readonly stranger: TlsIdentity
-  /** Lets the world go on until `promise` settles. */
+  /** Advances time until `promise` settles. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>
 }
 
@@ -52,7 +52,7 @@ async function failure(promise: Promise<unknown>): Promise<NetworkError> {
 const any = (host: string): Address => ({ host, port: 0 })
 
 function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
-  t.test(`${name}: frames arrive whole and in order, and each side knows the other`, async (t) => {
+  t.test(`${name}: frames arrive intact and in order, and both sides are authenticated`, async (t) => {
     const { server, client, host, identity, settle } = await create()
     const peers: unknown[] = []
     const listener = await server.listenFrames({
@@ -84,7 +84,7 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
     await settle(listener.close())
   })
 
-  t.test(`${name}: the other side hears once that a frame connection was closed`, async (t) => {
+  t.test(`${name}: closing a frame connection notifies the peer once`, async (t) => {
     const { server, client, host, identity, settle } = await create()
     const closed = deferred<string>()
     const listener = await server.listenFrames({
@@ -98,13 +98,13 @@ function frames(name: string, create: () => Promise<NetworkUnderTest>): void {
     const connection = await settle(
       client.dialFrames({ address: listener.address, tls: identity, frameBytesMax, timeoutMs }),
     )
-    connection.onClose = () => t.fail('an own close is not told to oneself')
+    connection.onClose = () => t.fail('a local close does not call onClose')
     connection.close()
     t.type(await settle(closed.promise), 'string')
     await settle(listener.close())
   })
 
-  t.test(`${name}: nobody listening and strangers are refused`, async (t) => {
+  t.test(`${name}: dialing fails for a closed port and for an untrusted certificate`, async (t) => {
     const { server, client, host, identity, stranger, settle } = await create()
     const listener = await server.listenFrames({
       address: any(host),
@@ -165,7 +165,7 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
     await close()
   })
 
-  t.test(`${name}: repeated headers are joined, and there one by one as well`, async (t) => {
+  t.test(`${name}: repeated headers are available both joined and separately`, async (t) => {
     const under = await create()
     const { client, url, close } = await serve(under, {
       request: ({ headers, repeated }) =>
@@ -182,7 +182,7 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
     await close()
   })
 
-  t.test(`${name}: a client without a certificate is served, and known as nobody`, async (t) => {
+  t.test(`${name}: a client without a certificate is served anonymously`, async (t) => {
     const under = await create()
     const { url, close } = await serve(under, {
       request: (request) => Promise.resolve({ status: 200, headers: {}, body: String(request.peer) }),
@@ -211,7 +211,7 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
     await close()
   })
 
-  t.test(`${name}: a client that goes away ends the handler's stream and signal`, async (t) => {
+  t.test(`${name}: a client disconnect cancels the handler's stream and signal`, async (t) => {
     const under = await create()
     const gone = deferred<void>()
     const cancelled = deferred<void>()
@@ -260,7 +260,7 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
   )
 
   t.test(
-    `${name}: an upgraded connection carries bytes both ways, a refused upgrade a plain answer`,
+    `${name}: an upgraded connection carries bytes both ways, and a refused upgrade returns a response`,
     async (t) => {
       const under = await create()
       const { client, url, close } = await serve(under, {
@@ -293,7 +293,7 @@ function http(name: string, create: () => Promise<NetworkUnderTest>): void {
 }
 
 function pipes(name: string, create: () => Promise<NetworkUnderTest>): void {
-  t.test(`${name}: a byte pipe carries both directions and ends each by itself`, async (t) => {
+  t.test(`${name}: a byte connection is bidirectional and supports half-close`, async (t) => {
     const { server, client, host, settle } = await create()
     const listener = await server.listenBytes({
       address: any(host),
@@ -315,7 +315,7 @@ function pipes(name: string, create: () => Promise<NetworkUnderTest>): void {
 }
 
 function datagrams(name: string, create: () => Promise<NetworkUnderTest>): void {
-  t.test(`${name}: of those that share a UDP address the last to come answers, until it goes`, async (t) => {
+  t.test(`${name}: the newest socket on a shared UDP address receives until it closes`, async (t) => {
     const { server, client, host, settle } = await create()
     const answerAs = async (text: string, address: Address) => {
       const port: DatagramPort = await settle(
@@ -327,14 +327,14 @@ function datagrams(name: string, create: () => Promise<NetworkUnderTest>): void 
       )
       return port
     }
-    let heard: (text: string) => void = () => {}
+    let notifications: (text: string) => void = () => {}
     const asker = await settle(
-      client.openDatagrams({ address: any(host), onDatagram: (bytes) => heard(decode(bytes)) }),
+      client.openDatagrams({ address: any(host), onDatagram: (bytes) => notifications(decode(bytes)) }),
     )
     const ask = (to: Address) =>
       settle(
         new Promise<string>((resolve) => {
-          heard = resolve
+          notifications = resolve
           asker.send(encode('x'), to)
         }),
       )
@@ -345,7 +345,7 @@ function datagrams(name: string, create: () => Promise<NetworkUnderTest>): void 
     await settle(second.close())
     t.equal(await ask(first.address), 'first got x')
     const alone = settle(server.openDatagrams({ address: first.address, onDatagram: () => {} }))
-    t.equal((await failure(alone)).code, 'EADDRINUSE', 'who does not share does not get it')
+    t.equal((await failure(alone)).code, 'EADDRINUSE', 'an unshared socket cannot bind the address')
     await settle(Promise.all([first.close(), asker.close()]))
   })
 }

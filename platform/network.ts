@@ -1,8 +1,7 @@
 /**
- * The network, as a power: framed messages between Skedia's own parts (raft peers, the store's native
- * protocol), HTTP for the Kubernetes API, plain byte pipes for the front and for upgraded connections, and
- * datagrams for DNS. On real machines ws, https, net and dgram; in a simulation directed links that carry
- * bytes.
+ * The network interface: framed messages for Raft and the store's native protocol, HTTP for the Kubernetes
+ * API, byte streams for the load balancer and upgraded connections, and datagrams for DNS. It is implemented
+ * with ws, https, net and dgram, and by simulated links.
  */
 import type { GrpcChannel, GrpcHandler, GrpcObserver } from './grpc.ts'
 import type { Address, PeerIdentity } from './peer.ts'
@@ -12,16 +11,13 @@ export type { Address, PeerIdentity }
 
 export type TlsVersion = 'TLSv1.2' | 'TLSv1.3'
 
-/**
- * What connections must fulfil besides valid certificates, on either side. Nothing of it holds in a
- * simulation.
- */
+/** Additional TLS requirements, for clients and servers. Ignored in simulations. */
 export interface TlsRules {
   readonly minVersion?: TlsVersion
   readonly maxVersion?: TlsVersion
-  /** OpenSSL's names with colons between them, those of TLS 1.3 too: a version without any is not spoken. */
+  /** Colon-separated OpenSSL cipher names, including TLS 1.3. A version with no listed cipher is disabled. */
   readonly ciphers?: string
-  /** Certificates that no longer count. May be a getter, as the texts of an identity may. */
+  /** Revoked certificates. May be a getter, like the fields of `TlsIdentity`. */
   readonly revocations?: Revocations
   /** The other side's certificate must have one of these common names. */
   readonly commonNames?: readonly string[]
@@ -30,26 +26,25 @@ export interface TlsRules {
 }
 
 /**
- * PEM texts. The fields may be getters that follow files: each new connection takes what they say then, and
- * where that is unusable, what was taken last. In a simulation `certificate` names the identity and nothing
- * is verified but its issuer.
+ * PEM strings. The fields may be getters that reload files: each new connection uses the current values, or
+ * the last valid ones. In a simulation `certificate` names the identity, and only its issuer is checked.
  */
 export interface TlsIdentity {
   readonly certificateAuthority: string
   readonly certificate: string
   readonly privateKey: string
-  /** Encryption alone: frame connections and HTTP clients ask the other side for no proof of who it is. */
+  /** Encrypt without verifying the peer's certificate (frame connections and HTTP clients). */
   readonly isUnverified?: boolean
   readonly rules?: TlsRules
 }
 
-/** A server's identity, and what it wants of its clients' certificates. */
+/** A server's identity and client certificate policy. */
 export interface ServerTls extends TlsIdentity {
-  /** `required`: who presents none of the authority's is cut off. `optional`: it is then nobody. */
+  /** A client without a valid certificate is rejected if `required`, and anonymous if `optional`. */
   readonly clientCertificates: 'ignored' | 'optional' | 'required'
 }
 
-/** Whether the fields of `identity` are texts or follow files, those of the result do the same. */
+/** Preserves getters, so the result reloads whenever `identity` does. */
 export function asServerTls(
   identity: TlsIdentity,
   clientCertificates: ServerTls['clientCertificates'],
@@ -69,7 +64,7 @@ export function asServerTls(
   }
 }
 
-/** The path of a Unix socket, or undefined where the address is one of IP. */
+/** The path of a Unix socket, or undefined for an IP address. */
 export function socketPathOf({ host }: Address): string | undefined {
   return host.startsWith('/') ? host : undefined
 }
@@ -95,25 +90,25 @@ export class NetworkError extends Error {
 }
 
 /**
- * A connection of whole frames, ordered, at most once. Set the two handlers before the current event
- * ends. A cut is seen as silence, not as `onClose`: only a closed socket calls it.
+ * Delivers complete frames in order, at most once. Set both handlers synchronously. A partition does not call
+ * `onClose`; only a closed socket does.
  */
 export interface FrameConnection {
   readonly peer: PeerIdentity | undefined
   readonly remote: Address
   onFrame: (frame: Uint8Array) => void
-  /** Called once, after the last frame; not after an own `close`. */
+  /** Called once, after the last frame, unless `close` was called locally. */
   onClose: (reason: string) => void
-  /** Queues a frame. The bytes belong to the connection from here on. No-op after close. */
+  /** Queues a frame, and takes ownership of the bytes. No-op after close. */
   send(frame: Uint8Array): void
-  /** Bytes queued and not yet handed to the OS: the sender's brake. */
+  /** Bytes not yet handed to the OS. Use it for backpressure. */
   bufferedBytes(): number
   close(): void
 }
 
 export interface Listener {
   readonly address: Address
-  /** Its socket, for `SpawnOptions.descriptors`. Absent where no other process can take connections of it. */
+  /** The socket's file descriptor, for `SpawnOptions.descriptors`. Absent if it cannot be shared. */
   readonly descriptor?: number | undefined
   close(): Promise<void>
 }
@@ -122,20 +117,20 @@ export interface Listener {
 export interface ByteSource {
   /** The next chunk; undefined at the end. @throws NetworkError when it was cut off */
   read(): Promise<Uint8Array | undefined>
-  /** Ends the stream early and frees what feeds it. Idempotent. */
+  /** Ends the stream early and releases its resources. Idempotent. */
   cancel(): void
 }
 
 /** Both directions of a raw connection (an upgraded HTTP connection, or a TCP pipe). */
 export interface ByteConnection extends ByteSource {
   readonly remote: Address
-  /** Resolves when the bytes are taken; waits while the other side does not read. @throws NetworkError */
+  /** Resolves when the bytes are accepted, which applies backpressure. @throws NetworkError */
   write(bytes: Uint8Array): Promise<void>
-  /** No more bytes from here; reading goes on. */
+  /** Half-closes the connection. */
   end(): void
 }
 
-/** An open UDP port. What is sent may arrive late, twice, out of order or not at all, and nobody is told. */
+/** A UDP socket. Datagrams may be delayed, duplicated, reordered or lost without notice. */
 export interface DatagramPort {
   readonly address: Address
   send(bytes: Uint8Array, to: Address): void
@@ -148,7 +143,7 @@ export interface HttpRequest {
   readonly url: string
   /** Names in lower case. Repeated headers are joined by ", ". */
   readonly headers: Readonly<Record<string, string>>
-  /** The values of those that came more than once, each by itself; absent where none did. */
+  /** The separate values of repeated headers. Absent if there are none. */
   readonly repeated?: Readonly<Record<string, readonly string[]>> | undefined
   readonly body: ByteSource
   readonly peer: PeerIdentity | undefined
@@ -157,7 +152,7 @@ export interface HttpRequest {
    */
   readonly peerError?: string | undefined
   readonly remote: Address
-  /** Aborts when the client goes away. */
+  /** Aborts when the client disconnects. */
   readonly signal: AbortSignal
 }
 
@@ -172,8 +167,8 @@ export interface HttpHandler {
   /** A thrown error is a bug: it becomes a bare 500 and goes to the log. */
   request(request: HttpRequest): Promise<HttpResponse>
   /**
-   * An `Upgrade` request. Answer with a response to refuse it, or with a function that takes the raw
-   * connection after the `101` with `headers` has been sent.
+   * Handles an `Upgrade` request. Return a response to refuse it, or a function that receives the raw
+   * connection after the 101 has been sent.
    */
   upgrade?(request: HttpRequest): Promise<HttpResponse | HttpUpgrade>
 }
@@ -192,7 +187,7 @@ export interface HttpClientResponse {
 
 export interface HttpClient {
   /**
-   * Resolves when the response's head has arrived. The caller reads or cancels `body`.
+   * Resolves when the response headers have arrived. The caller reads or cancels `body`.
    * @throws NetworkError; the signal's reason when aborted
    */
   request(request: {
@@ -238,7 +233,7 @@ export interface Network {
   /** @throws NetworkError EADDRINUSE, EACCES, … with the address in the message */
   listenFrames(options: {
     readonly address: Address
-    /** Both sides prove who they are. `undefined`: plain WebSocket. */
+    /** Mutual TLS. If undefined, plain WebSocket. */
     readonly tls: TlsIdentity | undefined
     /** Frames larger than this close the connection. */
     readonly frameBytesMax: number
@@ -247,19 +242,18 @@ export interface Network {
   /** @throws NetworkError when the connection is not open within `timeoutMs` */
   dialFrames(options: {
     readonly address: Address
-    /** Without a certificate of its own: only where the server demands none. `undefined`: plain WebSocket. */
+    /** The client certificate may be omitted if the server requires none. If undefined, plain WebSocket. */
     readonly tls: Partial<TlsIdentity> | undefined
     readonly frameBytesMax: number
     readonly timeoutMs: number
     readonly signal?: AbortSignal | undefined
   }): Promise<FrameConnection>
   /**
-   * One port for all of a server's clients: framed connections (WebSocket upgrades), HTTP/1.1, HTTP/2, and
-   * gRPC (`platform/grpc.ts`). With TLS the client names its protocol by ALPN, without it by its first bytes.
-   * `close` lets calls that are open end for a moment.
+   * Serves framed connections (WebSocket), HTTP/1.1, HTTP/2 and gRPC on one port. The protocol is chosen by
+   * ALPN, or else detected from the first bytes. `close` gives open calls a short grace period.
    */
   listenClients(options: ClientListenOptions): Promise<Listener>
-  /** Never throws: a dial that fails fails the calls that wait for it. */
+  /** Never throws. A connection error fails the waiting calls. */
   grpcChannel(options: {
     readonly address: Address
     /** The server's name must be in its certificate. `undefined`: plain HTTP/2. */
@@ -267,16 +261,12 @@ export interface Network {
     readonly connectTimeoutMs: number
     /** Larger messages fail their call with RESOURCE_EXHAUSTED. */
     readonly messageBytesMax: number
-    /**
-     * Silence, with calls open, after which the server is asked; after as long again it is given up. Default
-     * 10,000.
-     */
+    /** With open calls, ping after this much idle time and close after twice as much. Default: 10,000. */
     readonly keepAliveMs?: number
   }): GrpcChannel
   /**
-   * `tls` undefined: plain HTTP/1.1; else HTTP/2 as well. A client certificate is asked for, verified when
-   * given, not demanded. Answers above `gzipAboveBytes` are compressed for who takes that; in a simulation
-   * none are.
+   * Serves HTTP/1.1, and with `tls` also HTTP/2. Client certificates are optional, and verified if present.
+   * Responses above `gzipAboveBytes` are compressed if the client accepts gzip, except in simulations.
    */
   listenHttp(options: {
     readonly address: Address
@@ -286,10 +276,7 @@ export interface Network {
     /** Called for each accepted connection, before its TLS handshake. Never called in a simulation. */
     readonly onConnection?: () => void
   }): Promise<Listener>
-  /**
-   * A client with its own connection pool. `tls` undefined: the client presents nothing and trusts `http:`
-   * only.
-   */
+  /** A client with its own connection pool. Without `tls` it has no client certificate and no custom CA. */
   httpClient(options: {
     readonly tls?: Partial<TlsIdentity> | undefined
     readonly connectTimeoutMs: number
@@ -298,7 +285,7 @@ export interface Network {
     /** Chooses the HTTP proxy for a request, if any. Disables HTTP/2. Ignored in simulations. */
     readonly proxyFor?: (url: URL) => URL | undefined
   }): HttpClient
-  /** Plain TCP. `descriptor`: a socket that this process was given and that listens at `address` already. */
+  /** Plain TCP. `descriptor` is an inherited socket that already listens at `address`. */
   listenBytes(options: {
     readonly address: Address
     readonly descriptor?: number | undefined
@@ -313,8 +300,7 @@ export interface Network {
   openDatagrams(options: {
     readonly address: Address
     /**
-     * Others that say so too may hold the address as well: whoever came last gets all that arrives, until it
-     * goes.
+     * Lets other shared sockets bind the same address. The newest one receives all datagrams until it closes.
      */
     readonly isShared?: boolean
     readonly onDatagram: (bytes: Uint8Array, from: Address) => void

@@ -1,6 +1,6 @@
 /**
- * All powers that a component is built from, in one place. A room takes what it needs by constructor
- * argument and keeps no module state, so that two clusters, or two thousand seeds, live in one process.
+ * All interfaces through which a component reaches the outside world. Modules receive them as arguments and
+ * keep no global state, so many clusters or simulations can run in one process.
  */
 import type { Clock } from './clock.ts'
 import type { Crypto } from './crypto.ts'
@@ -23,18 +23,17 @@ export interface Platform {
   readonly log: Log
   readonly metrics: Metrics
   /**
-   * Called with a bug or an unbearable error (failed assertion, failed fsync). In a process it logs and
-   * exits with 70; in the harness it fails the run; in `startCluster()` it rejects the cluster. The
-   * component must do nothing more after it.
+   * Reports a bug or an unrecoverable error, such as a failed fsync. A process logs it and exits with 70, the
+   * harness fails the run, and `startCluster()` rejects. The component must do nothing further.
    */
   readonly fatal: (error: Error) => void
 }
 
-/** What every component's front door gives back once it serves. */
+/** A running component. */
 export interface Component {
   /**
-   * Stops in order, releasing what it holds (Leases, sockets, locks). Idempotent; resolves when all tasks
-   * have ended.
+   * Shuts down gracefully, releasing Leases, sockets and locks. Idempotent. Resolves when all tasks have
+   * ended.
    */
   close(): Promise<void>
 }

@@ -1,7 +1,7 @@
-/** A pulled stream fed by pushes: a body of a request or a response, a byte pipe. */
+/** Adapts pushed chunks to a `ByteSource`, for HTTP bodies and byte connections. */
 import { type ByteSource, NetworkError } from './network.ts'
 
-/** Chunks that may be under way before the sender waits for the reader. */
+/** Chunks in flight before the sender must wait. */
 const windowChunks = 16
 
 export class PullSource implements ByteSource {
@@ -11,9 +11,7 @@ export class PullSource implements ByteSource {
   readonly #onRead: (bytes: number) => void
   readonly #onCancel: () => void
 
-  /**
-   * `onRead` is called with the length of each chunk that the reader takes, `onCancel` when it wants no more.
-   */
+  /** `onRead` receives the length of each chunk that is read. `onCancel` is called if the reader cancels. */
   constructor(options: { onRead?: (bytes: number) => void; onCancel?: () => void } = {}) {
     this.#onRead = options.onRead ?? (() => {})
     this.#onCancel = options.onCancel ?? (() => {})
@@ -59,7 +57,7 @@ export class PullSource implements ByteSource {
   }
 }
 
-/** Lets a sender go on while the reader keeps up. */
+/** Applies backpressure to a sender. */
 export class SendWindow {
   #inFlight = 0
   #isClosed = false

@@ -1,7 +1,4 @@
-/**
- * A bounded first-in-first-out queue between one kind of producer and one consumer. What happens at the
- * bound is the producer's decision: `push` says no and the producer must act on it.
- */
+/** A bounded FIFO queue with one consumer. When it is full, `push` returns false and the producer decides. */
 export class BoundedQueue<T> {
   readonly lengthMax: number
   #items: T[] = []
@@ -41,7 +38,7 @@ export class BoundedQueue<T> {
     })
   }
 
-  /** What is queued can still be read; nothing more is taken. Idempotent. */
+  /** Rejects further pushes. Queued items can still be read. Idempotent. */
   close(): void {
     this.#isClosed = true
     this.#waiting?.(undefined)

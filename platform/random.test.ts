@@ -55,6 +55,6 @@ t.test('a uuid is version 4 and differs from the next', async (t) => {
   t.not(first, uuid(random))
 })
 
-t.test('picking from nothing is refused', async (t) => {
+t.test('picking from an empty list throws', async (t) => {
   t.throws(() => pick(seededRandom(1n), []), /nothing to pick/)
 })

@@ -1,7 +1,7 @@
 /**
- * Randomness, as a power. A `Random` is a stream of draws from a seed; `fork(label)` gives an
- * independent stream whose draws depend only on the parent's seed and the label, never on how many
- * draws others have made. That keeps a simulated run stable while a schedule is shrunk.
+ * Seeded randomness. `fork(label)` returns an independent stream that depends only on the parent's seed and
+ * the label, not on how many numbers others have drawn. This keeps a simulation stable while its fault
+ * schedule is shrunk.
  */
 import { toHex } from './hex.ts'
 export interface Random {
@@ -29,7 +29,7 @@ export function jitter(random: Random, baseMs: number, factor: number): number {
   return baseMs * (1 + random.float() * factor)
 }
 
-/** One of `items`, evenly. @throws when `items` is empty. */
+/** A uniformly random item. @throws if `items` is empty */
 export function pick<T>(random: Random, items: readonly T[]): T {
   if (items.length === 0) throw new Error('pick: nothing to pick from')
   return items[random.int(items.length)] as T // unsafe: the index is in range

@@ -3,8 +3,8 @@ import t from 'tap'
 import { RecentMap } from './recent-map.ts'
 import { runs } from './testing/runs.ts'
 
-void t.test('it holds what a Map would, however long some stay', (t) => {
-  // Steps of up to 3,000 keys, so that the slots are gone through several times.
+void t.test('it behaves like a Map, however long entries live', (t) => {
+  // Steps of up to 3,000 keys, so that the slots wrap around several times.
   const step = fc.record({ skipped: fc.nat(3000), ends: fc.option(fc.nat(20)) })
   fc.assert(
     fc.property(fc.array(step, { maxLength: 60 }), (steps) => {

@@ -1,19 +1,18 @@
 /**
- * Values by whole numbers that rise, most of which are done with soon: requests under way by their ids. Does
- * what a `Map` does, without making tables: a `Map` that takes and gives without end makes a new one every
- * few thousand changes, and each old one leads to the next. Once V8 has moved one of them out of its young
- * generation, all that were ever in later ones stay until the whole heap is marked.
+ * A map for increasing integer keys with mostly short-lived entries, such as requests in flight.
  *
- *   slot = key mod slots; whoever is still there when another needs the slot moves to a Map, or, when half of
- *   the slots are taken, there are twice as many
+ * A `Map` under constant churn allocates a new table every few thousand changes, and each old table points to
+ * the next. Once V8 has promoted one table, the entries of all later ones survive until a full collection.
+ * This class uses an array instead, indexed by key modulo length. On a collision the array doubles if it is
+ * half full; otherwise the older entry moves to an overflow `Map`.
  */
-const slotsAtFirst = 16
+const initialSlots = 16
 const slotsMax = 4096
 
 export class RecentMap<Value> {
-  #keys = emptySlots(slotsAtFirst, -1)
-  #values = emptySlots<Value | undefined>(slotsAtFirst, undefined)
-  /** Those that stayed longer than a round of slots. */
+  #keys = emptySlots(initialSlots, -1)
+  #values = emptySlots<Value | undefined>(initialSlots, undefined)
+  /** Entries displaced by a collision. */
   readonly #old = new Map<number, Value>()
   #size = 0
 
@@ -21,7 +20,7 @@ export class RecentMap<Value> {
     return this.#size
   }
 
-  /** The key, 0 or more, must be new. */
+  /** The key must be new and non-negative. */
   add(key: number, value: Value): void {
     let slot = key % this.#keys.length
     while (this.#values[slot] !== undefined && this.#mayGrow) {
@@ -39,7 +38,7 @@ export class RecentMap<Value> {
     return this.#size * 2 >= this.#keys.length && this.#keys.length < slotsMax
   }
 
-  /** Twice the slots: no two that are held meet in one of them that did not before. */
+  /** Doubles the slots, which cannot cause new collisions. */
   #grow(): void {
     const [keys, values] = [this.#keys, this.#values]
     this.#keys = emptySlots(2 * keys.length, -1)
@@ -58,7 +57,7 @@ export class RecentMap<Value> {
     return this.#old.size > 0 ? this.#old.get(key) : undefined
   }
 
-  /** Whether it was there. */
+  /** Returns whether the key existed. */
   delete(key: number): boolean {
     const slot = key % this.#keys.length
     const isRecent = this.#keys[slot] === key && this.#values[slot] !== undefined
@@ -68,7 +67,7 @@ export class RecentMap<Value> {
     return true
   }
 
-  /** All, as they are now, in no order that means anything. */
+  /** A snapshot of the values, in no particular order. */
   values(): Value[] {
     const recent = this.#values.filter((value) => value !== undefined)
     return [...this.#old.values(), ...recent]

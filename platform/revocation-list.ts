@@ -1,12 +1,11 @@
 /**
- * Reads certificate revocation lists (RFC 5280, 5.1). As in etcd, a list is trusted because the operator
- * named its file: neither its signature nor its dates are looked at, so a list that has run out locks nobody
- * out.
+ * Parses certificate revocation lists (RFC 5280, 5.1). As in etcd, a list is trusted because the operator
+ * configured it. Its signature and dates are not checked, so an expired list does not reject all clients.
  */
 import { type DerElement, DerError, derContents, derElements, derInside, derTags } from './der.ts'
 import { toHex } from './hex.ts'
 
-/** By revoked serial number, the names of the authorities that revoked it. Both are the hex of their DER. */
+/** Maps a revoked serial number to the names of the CAs that revoked it. Both are DER in hex. */
 export type Revocations = ReadonlyMap<string, readonly string[]>
 
 const tags = { ...derTags, utcTime: 0x17, generalizedTime: 0x18, version: 0xa0 } as const
@@ -33,9 +32,10 @@ export function parseRevocations(file: Uint8Array): Revocations {
 }
 
 /**
- * Whether a certificate or one of its authorities is revoked. `chain` is DER, the certificate first. That one
- * is found by its serial number alone, as in etcd. An authority must be on its own issuer's list: authorities
- * that count from 1 share serial numbers with what they issue. @throws Error when a certificate is not DER
+ * Whether any certificate in `chain` (DER, leaf first) is revoked. As in etcd, the leaf matches by serial
+ * number alone. A CA must also match by issuer, because CAs that count from 1 share serial numbers with their
+ * leaves.
+ * @throws Error if a certificate is not DER
  */
 export function isRevoked(revocations: Revocations, chain: readonly Uint8Array[]): boolean {
   return chain.some((certificate, depth) => {
@@ -47,7 +47,7 @@ export function isRevoked(revocations: Revocations, chain: readonly Uint8Array[]
   })
 }
 
-/** The fields of what a list or a certificate signs. */
+/** The fields of the signed part of a list or certificate. */
 function signedFields(der: Uint8Array): readonly DerElement[] {
   return childrenOf(childrenOf(derElements(der)[0])[0])
 }

@@ -1,7 +1,6 @@
 /**
- * Small files that people may read and that decide much: JSON with a CRC-32C of itself as its last field. Any
- * flipped bit is met with an error instead of another number or another name. A file without the field was
- * written by release 0.1.0, which made none and ignores ours.
+ * Small, critical, human-readable files: JSON whose last field is its own CRC-32C, so corruption causes an
+ * error instead of a wrong value. Release 0.1.0 wrote no checksum and ignores the field.
  */
 import { crc32c } from './crc32c.ts'
 
@@ -13,13 +12,13 @@ function checksumOf(value: object): string {
     .padStart(8, '0')
 }
 
-/** The bytes of a file that holds `value`; one line, or indented for many fields. */
+/** Serializes `value` with its checksum. */
 export function sealJson(value: object, options: { readonly isIndented?: boolean } = {}): Uint8Array {
   const sealed = { ...value, [field]: checksumOf(value) }
   return new TextEncoder().encode(`${JSON.stringify(sealed, undefined, options.isIndented ? 2 : 0)}\n`)
 }
 
-/** What a file holds, without the checksum. @throws Error that says what is wrong with it */
+/** Verifies and parses a file, and removes the checksum. @throws Error if the file is corrupt */
 export function openSealedJson(bytes: Uint8Array): unknown {
   const parsed: unknown = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes))
   if (typeof parsed !== 'object' || parsed === null || !(field in parsed)) return parsed

@@ -3,7 +3,7 @@ import { getEventListeners } from 'node:events'
 import { withAnySignal } from './signals.ts'
 
 t.test(
-  'the joined signal aborts with the reason of the first source, also of one that aborted before',
+  'the combined signal aborts with the first reason, even if a source has already aborted',
   async (t) => {
     const [first, second] = [new AbortController(), new AbortController()]
     await withAnySignal([first.signal, second.signal], async (signal) => {
@@ -16,7 +16,7 @@ t.test(
   },
 )
 
-t.test('a long-lived source keeps nothing of work that has ended', async (t) => {
+t.test('no listener remains on a source after the work has ended', async (t) => {
   const { signal } = new AbortController()
   await withAnySignal([signal], async () => {})
   await t.rejects(withAnySignal([signal], () => Promise.reject(new Error('failed'))))

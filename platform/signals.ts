@@ -1,13 +1,10 @@
 /**
- * Joins abort signals for the length of one piece of work. `AbortSignal.any` is not used anywhere: on Node 20
- * a long-lived signal keeps a record of every signal that was ever derived from it.
+ * Functions for abort signals. Do not use `AbortSignal.any`: on Node 20 a long-lived signal retains every
+ * signal derived from it.
  */
 import { setMaxListeners } from 'node:events'
 
-/**
- * Runs `work` with a signal that aborts when the first of `sources` does, and lets go of them when `work`
- * settles.
- */
+/** Runs `work` with a signal that aborts when any of `sources` does. Unsubscribes when `work` settles. */
 export async function withAnySignal<T>(
   sources: readonly AbortSignal[],
   work: (signal: AbortSignal) => Promise<T>,
@@ -19,7 +16,7 @@ export async function withAnySignal<T>(
   }
   follow()
   for (const source of sources) {
-    // Any number of pieces of work may share a source.
+    // Any number of operations may share a source.
     setMaxListeners(0, source)
     source.addEventListener('abort', follow)
   }

@@ -42,10 +42,10 @@ t.test('a deadline aborts its work and says what was attempted', async (t) => {
   await simulated.run(2)
   const error = await outcome
   t.ok(error instanceof DeadlineExceeded)
-  t.match((error as Error).message, 'asking m1: no answer within 100 ms')
+  t.match((error as Error).message, 'asking m1: timed out after 100 ms')
 })
 
-t.test('a bounded queue refuses what exceeds its bound and hands on in order', async (t) => {
+t.test('a bounded queue rejects items when full, and preserves order', async (t) => {
   const queue = new BoundedQueue<number>(2)
   t.ok(queue.push(1))
   t.ok(queue.push(2))

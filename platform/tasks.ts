@@ -1,6 +1,6 @@
 /**
- * A group of background tasks with one end. No promise floats: it is awaited, or it is given to a
- * group, which reports what fails and, on `close`, aborts all and waits for each.
+ * Background tasks with a shared lifetime. Every promise is either awaited or run in a group, which reports
+ * failures, and on `close` aborts its tasks and waits for them.
  */
 import { setMaxListeners } from 'node:events'
 
@@ -9,10 +9,10 @@ export class TaskGroup {
   readonly #running = new Set<Promise<void>>()
   readonly #onError: (error: Error, name: string) => void
 
-  /** `onError` hears each task's failure, except an abort after `close`. */
+  /** `onError` receives each task's failure until the group is closed. */
   constructor(onError: (error: Error, name: string) => void) {
     this.#onError = onError
-    // Every wait of every task listens to the one signal: Node's warning of a leak at eleven does not apply.
+    // All tasks listen to this signal, so Node's listener leak warning does not apply.
     setMaxListeners(0, this.#controller.signal)
   }
 

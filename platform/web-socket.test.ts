@@ -11,28 +11,25 @@ function receiving(chunks: Uint8Array[], sent: number[] = []): WebSocket {
   })
 }
 
-void t.test('the handshake answers as RFC 6455 shows it', async (t) => {
+void t.test('the handshake matches the example in RFC 6455', async (t) => {
   t.equal(
     acceptHeaders('dGhlIHNhbXBsZSBub25jZQ==', '')['sec-websocket-accept'],
     's3pPLMBiTxaQ9kYGzzhZRbK+xOo=',
   )
 })
 
-void t.test(
-  'a message in pieces is read whole, a ping is answered, and a closing frame is the end',
-  async (t) => {
-    const frame = (opcode: number, ...payload: number[]) =>
-      formatFrame(opcode, Uint8Array.from(payload), 'client')
-    const [message, sent] = [frame(2, 1, 2, 3), new Array<number>()]
-    const socket = receiving(
-      [frame(9, 7), message.subarray(0, 7), message.subarray(7), frame(8), frame(2, 4)],
-      sent,
-    )
-    t.same([...((await socket.read()) ?? [])], [1, 2, 3])
-    t.same(sent, [0x8a, 1, 7])
-    t.equal(await socket.read(), undefined)
-  },
-)
+void t.test('fragments are reassembled, a ping gets a pong, and a close frame ends the stream', async (t) => {
+  const frame = (opcode: number, ...payload: number[]) =>
+    formatFrame(opcode, Uint8Array.from(payload), 'client')
+  const [message, sent] = [frame(2, 1, 2, 3), new Array<number>()]
+  const socket = receiving(
+    [frame(9, 7), message.subarray(0, 7), message.subarray(7), frame(8), frame(2, 4)],
+    sent,
+  )
+  t.same([...((await socket.read()) ?? [])], [1, 2, 3])
+  t.same(sent, [0x8a, 1, 7])
+  t.equal(await socket.read(), undefined)
+})
 
 void t.test('a frame without a mask and a message above the bound are refused', async (t) => {
   await t.rejects(receiving([formatFrame(2, Uint8Array.of(1), 'server')]).read(), /MASK must be set/)

@@ -1,7 +1,6 @@
 /**
- * The server's side of a WebSocket (RFC 6455) over a connection that has been upgraded already. The frames
- * are read and made by `ws`, which touches no socket and no timer here, so both bodies of the network can
- * carry it.
+ * The server side of a WebSocket (RFC 6455) on an upgraded connection. It uses only the frame codec of `ws`,
+ * without sockets or timers, so it also runs in simulations.
  */
 import { createHash } from 'node:crypto'
 import type { Writable } from 'node:stream'
@@ -25,7 +24,7 @@ const opcodes = { text: 1, binary: 2, close: 8, pong: 10 } as const
 /** Status code 1000. */
 const normalClosure = Uint8Array.of(0x03, 0xe8)
 
-/** Headers of the `101` that takes a WebSocket with `protocol`; '' when the client asked for none. */
+/** The headers of the 101 response. `protocol` is empty if the client requested none. */
 export function acceptHeaders(key: string, protocol: string): Readonly<Record<string, string>> {
   return {
     connection: 'Upgrade',
@@ -43,7 +42,7 @@ export function formatFrame(opcode: number, payload: Uint8Array, from: 'client' 
 export class WebSocket {
   readonly #connection: ByteConnection
   readonly #receiver = new Receiver({ isServer: true, maxPayload: messageBytesMax })
-  /** What one chunk of the connection held; the next chunk is read only when this is empty. */
+  /** Messages from the last chunk. The next chunk is read only when this is empty. */
   readonly #received: { readonly isPing: boolean; readonly payload: Uint8Array }[] = []
   #hasPeerClosed = false
   #isClosed = false
@@ -60,9 +59,8 @@ export class WebSocket {
   }
 
   /**
-   * The next message; undefined when the other side is done or gone. One read at a time. Pings are answered
-   * here.
-   * @throws RangeError on a bad frame or a message above the bound; the connection is cut then
+   * The next message, or undefined after the peer has closed. One read at a time. Also responds to pings.
+   * @throws RangeError for an invalid frame or an oversized message, and closes the connection
    */
   async read(): Promise<Uint8Array | undefined> {
     for (;;) {
@@ -99,13 +97,13 @@ export class WebSocket {
     try {
       await this.#send(opcodes.close, normalClosure)
     } catch {
-      // The other side was faster.
+      // The peer has already closed.
     }
     this.#isClosed = true
     this.#connection.end()
   }
 
-  /** Cuts the connection. */
+  /** Closes without a close frame. */
   cancel(): void {
     this.#isClosed = true
     this.#connection.cancel()

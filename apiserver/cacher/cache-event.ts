@@ -1,10 +1,10 @@
-/** What the watch cache tells its watchers: one change of one key, with what was there before. */
+/** A watch cache event: one change to one key, with the previous state. */
 import type { StoredObject } from '../storage/stored-object.ts'
 import { nodeNameOf } from './node-index.ts'
 
 type WatchType = 'ADDED' | 'MODIFIED' | 'DELETED'
 
-/** One change. Immutable but for memorised encodings, which all watchers share. */
+/** Immutable except for memoized encodings, which all watchers share. */
 export class CacheEvent {
   readonly revision: number
   readonly key: string
@@ -42,7 +42,7 @@ export class CacheEvent {
     return this.#last
   }
 
-  /** Lets go of what was memorised: nobody is expected to read this change soon. */
+  /** Releases memoized data, once no watcher is expected to read this event soon. */
   forget(): void {
     this.#encoded = undefined
     this.#last = undefined
@@ -60,17 +60,17 @@ export class CacheEvent {
   }
 }
 
-/** What one watcher is to be told. */
+/** An event as it is delivered to one watcher. */
 export interface WatcherEvent {
   readonly type: WatchType
   readonly object: StoredObject
-  /** The cache's event, which memorises encodings; undefined for synthetic initial events. */
+  /** The cache event, which memoizes encodings. Undefined for synthetic initial events. */
   readonly source: CacheEvent | undefined
 }
 
 /**
- * The view of one watcher on a change: an object that enters its selection is ADDED, one that leaves it
- * is DELETED with its last selected state and the new resourceVersion.
+ * Applies a watcher's selector to a change. An object that starts to match is ADDED. One that stops matching
+ * is DELETED, with its last matching state and the new resourceVersion.
  */
 export function viewOf(
   event: CacheEvent,

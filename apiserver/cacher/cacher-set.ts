@@ -1,7 +1,6 @@
 /**
- * One watch cache per storage path, started when somebody first asks: a small cluster keeps a handful of
- * them, and an apiserver is ready before any resource is loaded. Kinds that share their storage (events)
- * share their cache.
+ * One watch cache per storage path, started on first use: a small cluster needs only a few, and an apiserver
+ * is ready before any resource is loaded. Kinds that share storage (events) share a cache.
  */
 import { type Clock, sleep } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
@@ -44,10 +43,7 @@ export class CacherSet {
     tasks.run('bookmarks', (signal) => this.#sendBookmarks(signal))
   }
 
-  /**
-   * The cache of a kind's storage path, started if need be. `resumeFrom`: load at this revision if it is the
-   * first.
-   */
+  /** Returns the cache for a kind, starting it if necessary. A new cache loads at `resumeFrom`. */
   for(kind: { readonly storagePath: string }, resumeFrom?: number): Cacher {
     const prefix = kindPrefix(kind)
     const known = this.#cachers.get(prefix)
@@ -68,7 +64,7 @@ export class CacherSet {
     return cacher
   }
 
-  /** Ends the cache of a kind that is no longer served, and its watches. */
+  /** Stops the cache of a kind that is no longer served, and ends its watches. */
   drop(kind: { readonly storagePath: string }): void {
     const prefix = kindPrefix(kind)
     this.#dropped.get(prefix)?.abort()
@@ -96,7 +92,7 @@ export class CacherSet {
     }
   }
 
-  /** Storage prefix and cache of each started one, in order of start. */
+  /** The running caches by storage prefix, in start order. */
   started(): ReadonlyMap<string, Cacher> {
     return this.#cachers
   }

@@ -80,7 +80,7 @@ const textOf = (item: WatchItem): string =>
     : `${item.type} ${item.object.key.slice(prefix.length)} ${item.object.revision}`
 
 void t.test(
-  'a watch from any revision in the window hears every later change once and in order',
+  'a watch from any revision in the window receives every later change once, in order',
   async () => {
     const op = fc.record({ name: fc.constantFrom('a', 'b', 'c', 'd'), remove: fc.boolean() })
     await fc.assert(
@@ -111,7 +111,7 @@ void t.test(
   },
 )
 
-void t.test('lists are the model at the cache revision, in key order', async () => {
+void t.test('lists match the model at the cache revision, in key order', async () => {
   const op = fc.record({
     ns: fc.constantFrom('x', 'y', 'x-1'),
     name: fc.constantFrom('a', 'b', 'aa'),
@@ -236,7 +236,7 @@ void t.test('a first watch from an old revision finds its history in the store',
   await closed
 })
 
-void t.test('a watcher that does not read is ended at its bound and the others go on', async (t) => {
+void t.test('a watcher that does not read is closed at its queue limit, and others continue', async (t) => {
   const store = new MemoryStore()
   const { cacher, settle, stop } = await running(store)
   const slow = cacher.watch(startOf())
@@ -265,7 +265,7 @@ void t.test('waiting for a revision asks the store for progress and gives up at 
   await stop()
 })
 
-void t.test('a sorted map gives one run of keys per prefix', (t) => {
+void t.test('a sorted map lists the keys with a prefix in order', (t) => {
   const map = new SortedMap<number>()
   for (const [at, key] of ['b/1', 'a/2', 'a/1', 'ab/1', 'a/3'].entries()) map.set(key, at)
   map.delete('a/3')

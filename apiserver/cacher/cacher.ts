@@ -1,13 +1,15 @@
 /**
- * The watch cache of one resource: its objects at one revision, kept current by one watch on the store,
- * and the window of recent changes. Lists, gets and watches of all clients are served from here.
+ * The watch cache of one resource: its objects at one revision, kept current by one watch on the store, and a
+ * window of recent changes. It serves the lists, gets and watches of all clients.
  *
  *     idle ──start──▶ loading ──list at R──▶ ready ──watch lost to compaction──▶ loading
  *
- * Promises. (1) `revision` only grows while ready; the objects are exactly the store's at that
- * revision. (2) A watcher hears every selected change after its start once, in revision order. (3) After
- * a reload every watcher is ended, for the gap cannot be told. Not promised: that the cache is fresh;
- * ask with `waitFor` a revision that the store gave.
+ * Guarantees:
+ * - While ready, `revision` never decreases, and the objects equal the store's at that revision.
+ * - A watcher receives every matching change after its start once, in revision order.
+ * - A reload closes all watchers, because the changes in between are unknown.
+ *
+ * The cache may be stale. For a fresh read, pass the store's current revision to `waitFor`.
  */
 import { type Clock, DeadlineExceeded, sleep } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -30,10 +32,10 @@ import { SortedMap } from './sorted-map.ts'
 import { Watcher, type WatchItem } from './watcher.ts'
 
 const reloadPauseMs = 100
-/** How often progress is asked for while somebody waits for a revision. */
-const progressAskMs = 20
-/** How long changes that are on their way are waited for where the store cannot tell progress. */
-const changesOnTheWayMs = 50
+/** Interval between progress requests while a caller waits for a revision. */
+const progressIntervalMs = 20
+/** How long to wait for events in flight if the store does not support progress requests. */
+const eventsInFlightMs = 50
 
 export interface CacherOptions {
   readonly clock: Clock
@@ -51,27 +53,24 @@ export interface WatchStart {
   readonly matches: (object: StoredObject) => boolean
   /** Set if `matches` accepts only pods on this node. */
   readonly nodeName?: string | undefined
-  /** Begin with the present objects as ADDED events. */
+  /** Start with the current objects as ADDED events. */
   readonly withInitial: boolean
-  /**
-   * The present objects, read from the store because the cache cannot catch up; undefined: the cache's own.
-   */
+  /** The current objects, if they were read from the store because the cache cannot catch up. */
   readonly present?: PresentObjects | undefined
-  /** After the initial events a bookmark that says so. */
+  /** Send a bookmark that marks the end of the initial events. */
   readonly withInitialEnd: boolean
   /** Resume after this revision; undefined: from now. */
   readonly afterRevision: number | undefined
   readonly wantsBookmarks: boolean
 }
 
-/**
- * The cache is behind and the store cannot tell it that nothing is missing: what must be fresh is read from
- * the store.
- */
+/** The cache is behind and the store does not report progress, so fresh reads must go to the store. */
 export class CannotCatchUp extends Error {
   readonly code = 'E_CANNOT_CATCH_UP'
   constructor(prefix: string, wanted: number, revision: number) {
-    super(`the cache of ${prefix} is at revision ${revision}, and the store cannot tell how far ${wanted} is`)
+    super(
+      `the cache of ${prefix} is at revision ${revision}, needs ${wanted}, and the store reports no progress`,
+    )
     this.name = 'CannotCatchUp'
   }
 }
@@ -100,15 +99,15 @@ export class Cacher {
   #changes = 0
   #watch: Watch | undefined
   #startHint: number | undefined
-  #askedAtMs = Number.NEGATIVE_INFINITY
-  #askedFor = 0
-  #canTell = true
+  #requestedAtMs = Number.NEGATIVE_INFINITY
+  #requestedFor = 0
+  #hasProgress = true
 
   constructor(options: CacherOptions) {
     this.#options = options
   }
 
-  /** Objects and window stand; false before the first load and during a reload. */
+  /** False before the first load and during a reload. */
   get isReady(): boolean {
     return this.#ring !== undefined
   }
@@ -117,7 +116,7 @@ export class Cacher {
     return this.#revision
   }
 
-  /** Grows with every change of any object: a key for what is derived from them. */
+  /** Increases whenever any object changes. Use it to invalidate derived data. */
   get changes(): number {
     return this.#changes
   }
@@ -135,7 +134,7 @@ export class Cacher {
     this.#startHint ??= revision
   }
 
-  /** Loads and follows until the signal aborts; then every watcher is ended. */
+  /** Loads and watches the store until the signal aborts, then closes all watchers. */
   async run(signal: AbortSignal): Promise<void> {
     const onAbort = () => this.#watch?.cancel()
     signal.addEventListener('abort', onAbort, { once: true })
@@ -172,8 +171,7 @@ export class Cacher {
 
   /**
    * Resolves when the cache is ready and has reached `revision`.
-   * @throws DeadlineExceeded after `timeoutMs`; CannotCatchUp soon, where the store does not tell progress;
-   *   the signal's reason
+   * @throws DeadlineExceeded; CannotCatchUp if the store does not report progress; the signal's reason
    */
   async waitFor(revision: number, timeoutMs: number, signal?: AbortSignal): Promise<void> {
     const { clock } = this.#options
@@ -187,10 +185,10 @@ export class Cacher {
           timeoutMs,
         )
       if (signal?.aborted) throw signal.reason
-      const canTell = this.#askProgress(revision)
-      if (!canTell && this.isReady && clock.monotonicMs() - startMs >= changesOnTheWayMs)
+      const hasProgress = this.#pollProgress(revision)
+      if (!hasProgress && this.isReady && clock.monotonicMs() - startMs >= eventsInFlightMs)
         throw new CannotCatchUp(this.#options.prefix, revision, this.#revision)
-      await this.#nextChange(Math.min(leftMs, progressAskMs), signal)
+      await this.#nextChange(Math.min(leftMs, progressIntervalMs), signal)
     }
   }
 
@@ -217,25 +215,26 @@ export class Cacher {
     return watcher
   }
 
-  /** Asks the store how far it has come; idle caches learn it this way. */
+  /** Requests a progress notification, which advances the revision of an idle cache. */
   requestProgress(): void {
     this.#watch?.requestProgress()
   }
 
   /**
-   * One question for each revision that somebody waits for, and again after `progressAskMs`.
-   * @returns whether an answer can come
+   * Sends one progress request per awaited revision, and repeats it at intervals.
+   * @returns whether the store supports progress requests
    */
-  #askProgress(wanted: number): boolean {
+  #pollProgress(wanted: number): boolean {
     const now = this.#options.clock.monotonicMs()
-    if (wanted <= this.#askedFor && now - this.#askedAtMs < progressAskMs) return this.#canTell
-    this.#askedAtMs = now
-    this.#askedFor = wanted
-    this.#canTell = this.#watch?.requestProgress() ?? true
-    return this.#canTell
+    if (wanted <= this.#requestedFor && now - this.#requestedAtMs < progressIntervalMs)
+      return this.#hasProgress
+    this.#requestedAtMs = now
+    this.#requestedFor = wanted
+    this.#hasProgress = this.#watch?.requestProgress() ?? true
+    return this.#hasProgress
   }
 
-  /** Tells every watcher that wants bookmarks how far the cache has come. */
+  /** Sends the current revision to every watcher that allows bookmarks. */
   sendBookmarks(): void {
     if (!this.isReady) return
     for (const watcher of this.#watchers.all()) watcher.bookmark(this.#revision)
@@ -272,7 +271,7 @@ export class Cacher {
       }
     } catch (error) {
       if (signal.aborted) return
-      this.#options.log.warn('watch cache reloads', {
+      this.#options.log.warn('reloading the watch cache', {
         prefix: this.#options.prefix,
         error: messageOf(error),
       })

@@ -16,7 +16,7 @@ export interface RingLimits {
 export const defaultRingLimits: RingLimits = { eventsMin: 100, eventsMax: 20_000, freshMs: 75_000 }
 
 /** The newest events keep their encodings and decoded states; watchers that keep up read no others. */
-const memorisedMax = 128
+const memoizedMax = 128
 
 export class EventRing {
   readonly #limits: RingLimits
@@ -42,7 +42,7 @@ export class EventRing {
   append(events: readonly CacheEvent[], nowMs: number): void {
     for (const event of events) {
       this.#events.push({ event, at: nowMs })
-      this.#events.at(-1 - memorisedMax)?.event.forget()
+      this.#events.at(-1 - memoizedMax)?.event.forget()
     }
     this.#trim(nowMs)
   }

@@ -1,6 +1,6 @@
 /**
- * Reads that may not be older than a revision, or than now: the watch cache once it has come that far, else
- * the store itself (the cache is still loading, is too far behind, or its store cannot tell progress).
+ * Reads that must be at least as new as a revision. They use the watch cache once it has caught up, and the
+ * store if the cache is loading, is too far behind, or receives no progress notifications.
  */
 import type { Kind } from '../../api/kind.ts'
 import { tooLargeResourceVersion } from '../../api/meta/status.ts'

@@ -20,13 +20,13 @@ export type WatchItem =
 export interface WatcherOptions {
   readonly prefix: string
   readonly matches: (object: StoredObject) => boolean
-  /** Changes at or below it are known to the watcher. */
+  /** Changes at or below this revision are skipped. */
   readonly afterRevision: number
   readonly wantsBookmarks: boolean
   readonly onClose: (watcher: Watcher) => void
 }
 
-/** `expired`: its time was up. `slow`: it did not keep up. `reset`: the cache was reloaded. */
+/** `expired`: the watch timed out. `slow`: the reader fell behind. `reset`: the cache was reloaded. */
 export type WatcherEnd = 'open' | 'cancelled' | 'expired' | 'slow' | 'reset'
 
 export class Watcher {
@@ -59,7 +59,7 @@ export class Watcher {
     if (view) this.#enqueue({ kind: 'event', ...view })
   }
 
-  /** Tells the client how far it has come. */
+  /** Queues a bookmark, if the client allows them. */
   bookmark(revision: number): void {
     if (this.#end !== 'open' || !this.#options.wantsBookmarks) return
     if (revision < this.#options.afterRevision) return

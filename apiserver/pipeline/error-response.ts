@@ -1,7 +1,4 @@
-/**
- * The one mapping from whatever went wrong to what the client hears: a metav1.Status with Kubernetes'
- * code and reason, and the headers that belong to it.
- */
+/** Maps any error to a metav1.Status with Kubernetes' code, reason and headers. */
 import { ApiError, internalError, serviceUnavailable, timeout } from '../../api/meta/status.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
@@ -12,7 +9,7 @@ import { OutcomeUnknown } from '../storage/object-storage.ts'
 
 const retrySeconds = 1
 
-/** The API error that stands for `error`. `isBug`: it must go to the log and the metrics. */
+/** Converts to an API error. `isBug` marks errors that must be logged. */
 export function toApiError(error: unknown): { readonly error: ApiError; readonly isBug: boolean } {
   if (error instanceof ApiError) return { error, isBug: false }
   if (error instanceof StoreError) return { error: fromStoreError(error), isBug: error.code === 'corrupt' }
@@ -23,7 +20,7 @@ export function toApiError(error: unknown): { readonly error: ApiError; readonly
   return { error: internalError(messageOf(error)), isBug: true }
 }
 
-/** The response of an error. Status bodies are JSON whatever was asked for. */
+/** Status bodies are always JSON, regardless of the Accept header. */
 export function errorResponse(error: ApiError, headers: HttpResponse['headers'] = {}): HttpResponse {
   const retryAfter = error.status.details?.retryAfterSeconds
   return {
@@ -41,8 +38,7 @@ function fromStoreError(error: StoreError): ApiError {
   switch (error.code) {
     case 'no-leader':
     case 'leader-changed':
-      // Without Retry-After: the store's client has waited for a leader already, and kubectl would ask ten
-      // times more.
+      // No Retry-After: the store client has already waited for a leader, and kubectl would retry ten times.
       return serviceUnavailable(`the store has no quorum, nothing was written, try again: ${error.message}`)
     case 'too-many-requests':
     case 'closed':
@@ -74,7 +70,7 @@ function fromStoreError(error: StoreError): ApiError {
         message: `the object is too large for the store: ${error.message}`,
       })
     default:
-      // Bugs of ours, harmed data, or a store that does not let the apiserver in.
+      // A bug, corrupt data, or a store that rejects the apiserver's credentials.
       return internalError(`store: ${error.message}`)
   }
 }

@@ -1,4 +1,4 @@
-/** One API request on its way through the server, after authentication. */
+/** An authenticated API request. */
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from './request-info.ts'
@@ -8,15 +8,15 @@ export interface Exchange {
   readonly http: HttpRequest
   readonly info: RequestInfo
   readonly user: User
-  /** Aborts when the client goes away or the request's time is up. */
+  /** Aborts when the client disconnects or the request times out. */
   readonly signal: AbortSignal
-  /** Texts for `Warning: 299` headers, collected on the way. */
+  /** Collects messages for `Warning: 299` headers. */
   readonly warnings: string[]
-  /** What the audit log will say of the request besides; absent: nothing is written down. */
+  /** Audit annotations. Absent if the request is not audited. */
   readonly annotations?: Record<string, string> | undefined
   /** Gives a request up that would hold the event loop for long; absent: it is served here all the same. */
   readonly weigh?: Weigh | undefined
 }
 
-/** Serves a request whose sender is known and may make it. @throws ApiError */
+/** Serves an authorized request. @throws ApiError */
 export type Route = (exchange: Exchange) => Promise<HttpResponse>

@@ -1,13 +1,13 @@
-/** Hears what a long response sends, and when it is over. */
+/** Observes the chunks and the end of a streaming response. */
 import type { ByteSource, HttpResponse, HttpUpgrade } from '../../platform/network.ts'
 
 export interface BodyFollower {
   readonly onChunk?: (chunk: Uint8Array) => void
-  /** Once: at the end, when the client goes, or when it fails. */
+  /** Called once, on completion, disconnection or failure. */
   readonly onEnd: () => void
 }
 
-/** The same response, followed. One whose body is there as a whole is over at once. */
+/** Wraps the response. For a buffered body, `onEnd` is called immediately. */
 export function followBody<R extends HttpResponse | HttpUpgrade>(response: R, follower: BodyFollower): R {
   let isOpen = true
   const end = () => {

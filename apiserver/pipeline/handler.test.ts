@@ -50,14 +50,14 @@ function setUp(parts: Partial<HandlerParts> = {}) {
   return { world, metrics, send }
 }
 
-void t.test('a client that promises bodies and sends none takes no place from others', async (t) => {
+void t.test('a client that never sends its bodies holds no seats', async (t) => {
   const { send } = setUp()
   const silent = Array.from({ length: 20 }, () => send('POST', '/api/v1/namespaces/x/configmaps', nothingYet))
   t.equal((await send('POST', '/api/v1/namespaces/x/configmaps')).status, 200)
   t.equal(silent.length, 20)
 })
 
-void t.test('a body that does not come within the time of its request is a 504', async (t) => {
+void t.test('a body that does not arrive before the deadline gives 504', async (t) => {
   const { world, send } = setUp()
   let answer: HttpResponse | undefined
   void send('POST', '/api/v1/namespaces/x/configmaps', nothingYet).then((response) => {
@@ -116,7 +116,7 @@ void t.test('events in protobuf are counted by their frames, whatever bytes they
   t.match(await metrics.expose(), /^apiserver_watch_events_total{.*} 2$/m)
 })
 
-void t.test('warnings are cut at 4,096 characters in all, and are bytes that a header can hold', (t) => {
+void t.test('warnings are limited to 4,096 characters in total, and encoded as valid header values', (t) => {
   const many = Array.from({ length: 45_000 }, (_, at) => `unknown field "f${at}"`)
   const sent = warningHeaders(many)['warning'] ?? []
   t.ok(sent.join('').length < 10_000)

@@ -1,11 +1,10 @@
 /**
- * The way of every request, top-down:
+ * The request pipeline:
  *
  *     request-info → authenticate → impersonate → authorize → body → flow-control → route
  *
- * Whatever is thrown on the way becomes one Status. A request that is not long-running has a deadline. Its
- * body is here before it takes a place among the requests under way, and nobody's is read who may not make
- * the request.
+ * Any error becomes a Status. Requests that are not long-running have a deadline. The body is read after
+ * authorization and before the request takes seats.
  */
 import { badRequest, forbidden } from '../../api/meta/status.ts'
 import { type Clock, sleep, withDeadline } from '../../platform/clock.ts'
@@ -44,7 +43,7 @@ export interface HandlerParts {
   readonly pacer?: Pick<Pacer, 'hasBacklog' | 'isOverloaded'>
   readonly bodies: BodyBudget
   readonly requestTimeoutMs: number
-  /** Whether a path names a resource that is served: only those are told apart in metrics. */
+  /** Whether the path names a served resource. Only those appear in metric labels. */
   readonly isInstalled: (info: RequestInfo) => boolean
   readonly route: (exchange: Exchange) => Promise<HttpResponse>
   readonly routeUpgrade: (exchange: Exchange) => Promise<HttpResponse | HttpUpgrade>
@@ -55,15 +54,15 @@ const rejectionDelayMs = 1_000
 
 type Route<R> = (exchange: Exchange) => Promise<R>
 
-/** A request on its way, and what its response will carry besides the answer. */
-interface Arrived {
+/** A request in progress, and what is collected for its response. */
+interface RequestState {
   readonly http: HttpRequest
   readonly info: RequestInfo
   readonly auditId: string
   readonly warnings: string[]
   readonly headers: Record<string, string>
   readonly measured: MeasuredRequest
-  /** Set once the sender is known, where the policy wants a record. */
+  /** Set after authentication if the audit policy matches. */
   audit: AuditRecord | undefined
 }
 
@@ -71,12 +70,12 @@ interface Arrived {
 export function createHandler(parts: HandlerParts): HttpHandler {
   const metrics = new RequestMetrics(parts.clock, parts.metrics, parts.isInstalled)
   return {
-    request: (http) => answer(parts, metrics, http, parts.route),
-    upgrade: (http) => answer(parts, metrics, http, parts.routeUpgrade),
+    request: (http) => respond(parts, metrics, http, parts.route),
+    upgrade: (http) => respond(parts, metrics, http, parts.routeUpgrade),
   }
 }
 
-async function answer<R extends HttpResponse | HttpUpgrade>(
+async function respond<R extends HttpResponse | HttpUpgrade>(
   parts: HandlerParts,
   metrics: RequestMetrics,
   http: HttpRequest,
@@ -92,23 +91,23 @@ async function answer<R extends HttpResponse | HttpUpgrade>(
     )
     return measured.finish({ ...refusal, headers: { ...general, ...headers } })
   }
-  const arrived: Arrived = { http, info, auditId, warnings: [], headers: {}, measured, audit: undefined }
+  const state: RequestState = { http, info, auditId, warnings: [], headers: {}, measured, audit: undefined }
   let response: R | HttpResponse
   try {
-    response = await admit(parts, arrived, route)
+    response = await admit(parts, state, route)
   } catch (thrown) {
     const { error, isBug } = toApiError(thrown)
     if (isBug && !http.signal.aborted)
       parts.log.error('a request failed', { method: http.method, url: http.url, error: thrown })
     response = errorResponse(error)
-    // Who could not be authenticated is written down, too.
-    arrived.audit ??= parts.auditor?.begin({ http, info, auditId, user: undefined })
+    // Failed authentication is audited too.
+    state.audit ??= parts.auditor?.begin({ http, info, auditId, user: undefined })
   }
   if (response.status === 429 && (parts.pacer?.hasBacklog || parts.pacer?.isOverloaded))
     await sleep(parts.clock, rejectionDelayMs)
-  const extra = { ...general, ...arrived.headers, ...warningHeaders(arrived.warnings) }
+  const extra = { ...general, ...state.headers, ...warningHeaders(state.warnings) }
   const whole = measured.finish({ ...response, headers: { ...extra, ...response.headers } })
-  return arrived.audit ? arrived.audit.responded(whole) : whole
+  return state.audit ? state.audit.responded(whole) : whole
 }
 
 function readInfo(http: HttpRequest): RequestInfo | undefined {
@@ -119,14 +118,14 @@ function readInfo(http: HttpRequest): RequestInfo | undefined {
   }
 }
 
-async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>): Promise<R> {
-  const { info, auditId, warnings, headers } = arrived
-  const authenticated = await parts.authenticator.authenticate(arrived.http)
-  const http = withoutWebSocketToken(arrived.http)
-  arrived.audit = parts.auditor?.begin({ http, info, auditId, user: authenticated })
-  const annotations = arrived.audit?.annotations
+async function admit<R>(parts: HandlerParts, state: RequestState, route: Route<R>): Promise<R> {
+  const { info, auditId, warnings, headers } = state
+  const authenticated = await parts.authenticator.authenticate(state.http)
+  const http = withoutWebSocketToken(state.http)
+  state.audit = parts.auditor?.begin({ http, info, auditId, user: authenticated })
+  const annotations = state.audit?.annotations
   const user = await impersonate(parts.authorizer, authenticated, http)
-  arrived.audit?.impersonating(user)
+  state.audit?.impersonating(user)
   await authorize(parts.authorizer, info, user, annotations)
   const isWatch = info.verb === 'watch'
   if (isLongRunning(info) && !isWatch)
@@ -156,7 +155,7 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
     { clock: parts.clock, timeoutMs, attempted: `${http.method} ${info.path}`, parent: http.signal },
     (signal) =>
       hasBody
-        ? withBody(parts.bodies, arrived, { user, signal }, (body) => execute(signal, body))
+        ? withBody(parts.bodies, state, { user, signal }, (body) => execute(signal, body))
         : execute(signal),
   )
 }
@@ -164,7 +163,7 @@ async function admit<R>(parts: HandlerParts, arrived: Arrived, route: Route<R>):
 /** The body is read before seats are taken, or a client that sends nothing would hold them. */
 function withBody<R>(
   budget: BodyBudget,
-  { http, measured, audit }: Arrived,
+  { http, measured, audit }: RequestState,
   { user, signal }: Pick<Exchange, 'user' | 'signal'>,
   execute: (body: Uint8Array) => Promise<R>,
 ): Promise<R> {
@@ -180,7 +179,6 @@ function withBody<R>(
   })
 }
 
-/** What a request asks permission for. */
 function accessOf(info: RequestInfo, user: User): AccessAttributes {
   return {
     user,
@@ -197,7 +195,7 @@ function accessOf(info: RequestInfo, user: User): AccessAttributes {
   }
 }
 
-/** Anyone may ask how the server is, also while RBAC is not loaded (upstream's always-allow paths). */
+/** Health checks need no authorization, so they work before RBAC is loaded (as upstream). */
 const alwaysAllowed = new Set(['/healthz', '/livez', '/readyz'])
 
 async function authorize(

@@ -1,6 +1,6 @@
 /**
- * `kubectl --as`: who may, acts as another user. Each thing impersonated is authorized as the verb
- * `impersonate` on users, groups, serviceaccounts, uids or userextras.
+ * Impersonation (`kubectl --as`). Each impersonated attribute is authorized as the verb `impersonate` on
+ * users, groups, serviceaccounts, uids or userextras.
  * Source: k8s.io/apiserver pkg/endpoints/filters/impersonation.go.
  */
 import { badRequest, forbidden } from '../../api/meta/status.ts'
@@ -10,7 +10,7 @@ import { type RequestHeaders, valuesOf } from '../header-values.ts'
 
 const extraPrefix = 'impersonate-extra-'
 
-interface Wanted {
+interface Target {
   readonly group: string
   readonly resource: string
   readonly subresource: string
@@ -33,7 +33,7 @@ export async function impersonate(
       throw badRequest('requested groups, uid or extra without impersonating a user: set Impersonate-User')
     return user
   }
-  for (const wanted of wantedOf(name, groups, uid, extra)) await demand(authorizer, user, wanted)
+  for (const target of targetsOf(name, groups, uid, extra)) await authorizeTarget(authorizer, user, target)
   const account = parseServiceAccountUserName(name)
   const own =
     groups.length > 0 || !account
@@ -44,12 +44,12 @@ export async function impersonate(
   return { name, uid, groups: own.includes(base) ? own : [...own, base], extra }
 }
 
-function wantedOf(
+function targetsOf(
   name: string,
   groups: readonly string[],
   uid: string,
   extra: Readonly<Record<string, readonly string[]>>,
-): readonly Wanted[] {
+): readonly Target[] {
   const core = { group: '', subresource: '', namespace: '' }
   const authentication = { group: 'authentication.k8s.io', namespace: '' }
   const account = parseServiceAccountUserName(name)
@@ -65,7 +65,7 @@ function wantedOf(
   ]
 }
 
-async function demand(authorizer: Authorizer, user: User, wanted: Wanted): Promise<void> {
+async function authorizeTarget(authorizer: Authorizer, user: User, target: Target): Promise<void> {
   if (user.groups.includes(mastersGroup)) return
   const attributes: AccessAttributes = {
     user,
@@ -73,14 +73,14 @@ async function demand(authorizer: Authorizer, user: User, wanted: Wanted): Promi
     isResource: true,
     version: 'v1',
     path: '',
-    ...wanted,
+    ...target,
   }
   const decision = await authorizer.authorize(attributes)
   if (decision.allowed) return
   throw forbidden(
-    { group: wanted.group, resource: wanted.resource },
-    wanted.name,
-    `User ${JSON.stringify(user.name)} cannot impersonate resource ${JSON.stringify(wanted.resource)} in API group ${JSON.stringify(wanted.group)}${wanted.namespace === '' ? ' at the cluster scope' : ` in the namespace ${JSON.stringify(wanted.namespace)}`}`,
+    { group: target.group, resource: target.resource },
+    target.name,
+    `User ${JSON.stringify(user.name)} cannot impersonate resource ${JSON.stringify(target.resource)} in API group ${JSON.stringify(target.group)}${target.namespace === '' ? ' at the cluster scope' : ` in the namespace ${JSON.stringify(target.namespace)}`}`,
   )
 }
 
@@ -91,7 +91,7 @@ function extraOf(request: RequestHeaders): Readonly<Record<string, readonly stri
   )
 }
 
-/** What is no percent-encoding is taken as it stands. */
+/** Invalid percent-encoding is left unchanged. */
 function unescaped(key: string): string {
   try {
     return decodeURIComponent(key)

@@ -1,4 +1,4 @@
-/** Requests that live long and have no deadline: watches, streams and proxies. */
+/** Long-running requests have no deadline: watches, streams and proxies. */
 import type { RequestInfo } from './request-info.ts'
 
 const longRunningSubresources = new Set(['exec', 'attach', 'portforward', 'proxy', 'log'])

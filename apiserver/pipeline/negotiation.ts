@@ -32,7 +32,7 @@ const served: readonly MediaType[] = [
 ]
 const transforms = new Set<string>(['Table', 'PartialObjectMetadata', 'PartialObjectMetadataList'])
 
-/** @throws ApiError 406 when nothing that is asked for can be served */
+/** @throws ApiError 406 if no accepted media type is supported */
 export function negotiate(
   accept: string | undefined,
   options: { readonly transforms: boolean; readonly hasProtobuf?: boolean },
@@ -41,7 +41,7 @@ export function negotiate(
     const mediaType = matchType(range.type)
     if (!mediaType) continue
     const as = range.parameters.get('as') ?? ''
-    // Tables and custom resources have no protobuf message; the metadata of anything has.
+    // Tables and custom resources have no protobuf encoding. PartialObjectMetadata always has one.
     const lacksMessage = as === 'Table' || (as === '' && options.hasProtobuf === false)
     if (mediaType === protobufMediaType && lacksMessage) continue
     if (as === '') return { mediaType, as: 'none', asVersion: '' }
@@ -53,7 +53,7 @@ export function negotiate(
   throw notAcceptable(served)
 }
 
-/** The ranges of an Accept header by falling q, stable. */
+/** The media ranges of an Accept header, stably sorted by descending q. */
 export function parseAccept(accept: string | undefined): readonly MediaRange[] {
   if (accept === undefined || accept.trim() === '') return [{ type: '*/*', parameters: new Map() }]
   const ranges = accept.split(',').map(parseRange)

@@ -56,14 +56,14 @@ void t.test('the first acceptable representation wins', (t) => {
   t.end()
 })
 
-void t.test('watches, streams and proxies live long', (t) => {
+void t.test('watches, streams and proxies are long-running', (t) => {
   for (const url of ['/api/v1/pods?watch=1', '/api/v1/namespaces/x/pods/a/log?follow=true'])
     t.ok(isLongRunning(parseRequestInfo('GET', url)), url)
   t.notOk(isLongRunning(parseRequestInfo('GET', '/api/v1/pods')))
   t.end()
 })
 
-void t.test('the old paths of watches mean the same as ?watch=true', (t) => {
+void t.test('legacy watch paths are equivalent to ?watch=true', (t) => {
   const all = parseRequestInfo('GET', '/api/v1/watch/namespaces/x/pods?timeoutSeconds=1')
   t.match(all, { verb: 'watch', namespace: 'x', resource: 'pods', name: '' })
   t.equal(all.query.toString(), 'timeoutSeconds=1&watch=true')

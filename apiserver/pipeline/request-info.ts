@@ -44,10 +44,10 @@ export function parseRequestInfo(method: string, url: string): RequestInfo {
     .split('/')
     .filter((segment) => segment !== '')
     .map(decodeURIComponent)
-  const place = placeOf(segments)
-  if (!place) return nonResource(method, path, query)
-  const isWatchPath = method === 'GET' && place.rest[0] === 'watch' && place.rest.length > 1
-  const named = resourceParts(isWatchPath ? place.rest.slice(1) : place.rest)
+  const groupVersion = groupVersionOf(segments)
+  if (!groupVersion) return nonResource(method, path, query)
+  const isWatchPath = method === 'GET' && groupVersion.rest[0] === 'watch' && groupVersion.rest.length > 1
+  const named = resourceParts(isWatchPath ? groupVersion.rest.slice(1) : groupVersion.rest)
   if (!named) return nonResource(method, path, query)
   const parts = isWatchPath ? asWatch(named, query) : named
   return {
@@ -55,8 +55,8 @@ export function parseRequestInfo(method: string, url: string): RequestInfo {
     verb: refineVerb(verbsByMethod[method] ?? method.toLowerCase(), parts.name, query),
     path,
     query,
-    group: place.group,
-    version: place.version,
+    group: groupVersion.group,
+    version: groupVersion.version,
     ...parts,
     name: parts.name === '' ? nameFromSelector(method, query) : parts.name,
   }
@@ -87,7 +87,7 @@ function nonResource(method: string, path: string, query: URLSearchParams): Requ
   }
 }
 
-function placeOf(
+function groupVersionOf(
   segments: readonly string[],
 ): { group: string; version: string; rest: readonly string[] } | undefined {
   const [root, first, second] = segments
@@ -127,10 +127,7 @@ function nameFromSelector(method: string, query: URLSearchParams): string {
   return match?.[1] ?? ''
 }
 
-/**
- * A boolean of a query, as upstream converts it: a parameter that is there is true, unless it says `false` or
- * `0`.
- */
+/** Parses a boolean query parameter as upstream does: any value other than `false` or `0` is true. */
 export function isTrue(text: string | null): boolean {
   return text !== null && !['0', 'false'].includes(text.toLowerCase())
 }

@@ -5,7 +5,7 @@
 import { badRequest } from '../../api/meta/status.ts'
 import { parseDuration } from '../../api/meta/time.ts'
 
-/** @throws ApiError 400 for what is no duration */
+/** @throws ApiError 400 for an invalid duration */
 export function requestTimeoutMs(query: URLSearchParams, maximumMs: number): number {
   const text = query.get('timeout') ?? ''
   if (text === '') return maximumMs

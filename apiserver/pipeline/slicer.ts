@@ -1,4 +1,4 @@
-/** Long work on many small things, cut into slices between which the event loop serves others. */
+/** Processes many items in time slices, yielding to the event loop in between. */
 import { type Clock, sleep } from '../../platform/clock.ts'
 
 const sliceMs = 10

@@ -1,4 +1,4 @@
-/** What is counted of watches, logs and connections while they are open, under upstream's names. */
+/** Metrics of open watches, logs and connections, with upstream's names. */
 import { protobufMediaType } from '../../api/meta/codec.ts'
 import type { Labels, Metrics } from '../../platform/metrics.ts'
 import type { HttpResponse, HttpUpgrade } from '../../platform/network.ts'
@@ -23,12 +23,12 @@ export class StreamMetrics {
     const labels = ['group', 'version', 'resource']
     this.#events = metrics.counter({
       name: 'apiserver_watch_events_total',
-      help: 'Events sent to clients that watch.',
+      help: 'Watch events sent to clients.',
       labels,
     })
     this.#sizes = metrics.histogram({
       name: 'apiserver_watch_events_sizes',
-      help: 'Bytes of these events.',
+      help: 'Watch event sizes, in bytes.',
       labels,
       buckets: [1, 2, 4, 8, 16, 32, 64, 128].map((size) => size * kilobyte),
     })
@@ -43,7 +43,7 @@ export class StreamMetrics {
     })
   }
 
-  /** The response, counted until its last byte. */
+  /** Wraps the response to track it until it ends. */
   follow<R extends HttpResponse | HttpUpgrade>(response: R, labels: Labels): R {
     const streams = this.#streamsOf(labels)
     streams.count += 1

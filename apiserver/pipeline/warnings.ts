@@ -1,14 +1,15 @@
 /**
- * `Warning: 299` headers (RFC 7234), bounded: clients refuse an answer whose headers are too large, and then
- * do not hear of a write that happened. Source: k8s.io/apiserver/pkg/endpoints/filters/warning.go.
+ * `Warning: 299` headers (RFC 7234). Their size is limited, because a client that rejects oversized headers
+ * would not learn that its write succeeded.
+ * Source: k8s.io/apiserver/pkg/endpoints/filters/warning.go.
  */
 
-/** Characters of all texts together. */
+/** The limit for all warnings together. */
 export const warningCharactersMax = 4096
-/** Characters of each text, once all of them are too many. */
+/** The limit for each warning, once the total is exceeded. */
 export const warningTextMax = 256
 
-/** The headers for collected texts, each text once; what does not fit is cut, then left out. */
+/** Deduplicates the warnings. If they do not fit, they are truncated, and the last ones are dropped. */
 export function warningHeaders(warnings: readonly string[]): Readonly<Record<string, readonly string[]>> {
   if (warnings.length === 0) return {}
   return { warning: bounded([...new Set(warnings)]).map((text) => `299 - ${quoted(text)}`) }
@@ -27,9 +28,7 @@ function bounded(texts: readonly string[]): readonly string[] {
   return kept
 }
 
-/**
- * A header carries bytes: UTF-8 is written one character per byte. Control characters have no place in it.
- */
+/** Header values are Latin-1 strings, so UTF-8 is written byte by byte. Control characters are replaced. */
 function quoted(text: string): string {
   const printable = text.replace(/\p{Cc}/gu, ' ').replace(/["\\]/g, '\\$&')
   return `"${Buffer.from(printable).toString('latin1')}"`

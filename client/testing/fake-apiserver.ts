@@ -43,12 +43,12 @@ interface Target {
   readonly subresource: string | undefined
 }
 
-/** What the test wants to happen to a request instead of, or after, its regular treatment. */
+/** Overrides how a request is handled. */
 export type Interception =
   | { readonly type: 'refuse'; readonly error: ApiError }
-  /** It happens, and the answer is lost. */
+  /** The write is applied, but the response is lost. */
   | { readonly type: 'lose-answer' }
-  /** Somebody else behind the server answers it (a kubelet, say). */
+  /** Responds with this body, as a proxied backend such as a kubelet would. */
   | { readonly type: 'answer'; readonly body: unknown }
 
 /** The objects and history that all replicas share. */
@@ -70,9 +70,9 @@ export class FakeCluster {
   }) => Interception | undefined = () => undefined
   /** Called on each create, before the object is stored (default labels and the like). */
   admit: (object: KubeObject) => KubeObject = (object) => object
-  /** What is served. Discovery names those beyond the catalogue. */
+  /** The served kinds. Discovery lists only those that are not built in. */
   kinds: readonly Kind[] = catalog
-  /** What GET gives for a path (and query) that no kind serves: other servers' APIs, say. */
+  /** Serves GETs of other paths, such as aggregated APIs. */
   serve: (path: string) => unknown = () => undefined
 
   constructor(platform: Pick<Platform, 'clock'>) {
@@ -126,7 +126,7 @@ export class FakeCluster {
     if (known) this.#drop(trusted<Kind>(kind), trusted<KubeObject>(known))
   }
 
-  /** Forgets the history: watches from before get 410. */
+  /** Discards the history, so watches from older versions get 410. */
   compact(): void {
     this.#history = []
     this.#compacted = this.#version
@@ -138,7 +138,7 @@ export class FakeCluster {
     return this.#store(kind, named, 'ADDED')
   }
 
-  /** PUT: `status` chooses which half counts. */
+  /** PUT. With `status`, only the status is updated; otherwise everything else. */
   update(kind: Kind, object: KubeObject, status: boolean): KubeObject {
     const known = this.#found(kind, object.metadata.namespace, object.metadata.name ?? '')
     const version = object.metadata.resourceVersion
@@ -192,7 +192,7 @@ export class FakeCluster {
     )
   }
 
-  /** Events after `version`, then each as it comes. The result ends it. @throws ApiError 410 */
+  /** Delivers past and future events after `version`. Returns a function that stops. @throws ApiError 410 */
   watch(version: number, onEvent: (event: StoredEvent) => void): () => void {
     if (version < this.#compacted) throw expired(`too old resource version: ${version} (${this.#compacted})`)
     for (const event of this.#history) if (event.version > version) onEvent(event)
@@ -257,7 +257,7 @@ export class FakeCluster {
   }
 }
 
-/** What keeps an object that is going away: its finalizers, and a namespace's own. */
+/** The finalizers that block deletion, including a namespace's `spec.finalizers`. */
 function holdersOf({ kind, metadata, spec }: KubeObject): readonly unknown[] {
   const own = kind === 'Namespace' ? fieldOf(spec, 'finalizers') : undefined
   return [...(metadata.finalizers ?? []), ...(isArray(own) ? own : [])]
@@ -422,7 +422,7 @@ function write(
       }
       return json(200, { kind: 'Status', apiVersion: 'v1', status: 'Success' })
     default:
-      throw badRequest(`the fake does not know ${method}`)
+      throw badRequest(`the fake apiserver does not support ${method}`)
   }
 }
 

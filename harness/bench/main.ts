@@ -1,7 +1,4 @@
-/**
- * `npm run bench -- up|store [flags]`: measures on real processes and prints a table. Numbers are what was
- * measured, also where they fall short of the goals.
- */
+/** `npm run bench -- <benchmark> [flags]`: benchmarks that run real processes. */
 import { Command, InvalidArgumentError, Option } from 'commander'
 import { withPorts } from '../processes/children.ts'
 import { type ApiserverBenchOptions, benchApiserver } from './apiserver/apiserver.ts'
@@ -24,27 +21,27 @@ function parseNumbers(text: string): readonly number[] {
   return text.split(',').map(parseNumber)
 }
 
-/** Some of `choices`, separated by commas. */
+/** Parses a comma-separated subset of `choices`. */
 function parseSomeOf<T extends string>(choices: readonly T[]): (text: string) => readonly T[] {
   return (text) =>
     text.split(',').map((each) => {
       const found = choices.find((choice) => choice === each)
       if (found !== undefined) return found
-      throw new InvalidArgumentError(`There is no ${each}; there are ${choices.join(', ')}.`)
+      throw new InvalidArgumentError(`Unknown value ${each}. Allowed: ${choices.join(', ')}.`)
     })
 }
 
 const program = new Command()
   .name('npm run bench --')
-  .description('measures on real processes')
+  .description('benchmarks that run real processes')
   .showHelpAfterError()
 
 program
   .command('up')
-  .description('from `skedia up` to a pod that runs, and back after faults')
-  .option('--runs <n>', 'how often to start, deploy and break', parseNumber, 5)
-  .option('--minutes <m>', 'of load before memory is read; the goal is stated for 10', parseNumber, 0)
-  .option('--out <file>', 'also write the JSON there')
+  .description('cluster start, pod start and failover times')
+  .option('--runs <n>', 'number of runs', parseNumber, 5)
+  .option('--minutes <m>', 'minutes of load before memory is measured', parseNumber, 0)
+  .option('--out <file>', 'also write the results to this JSON file')
   .action(async ({ runs, minutes, out }: { runs: number; minutes: number; out?: string }) => {
     await benchUp({ runs, minutes, outFile: out })
   })
@@ -82,22 +79,26 @@ interface StoreFlags {
 
 program
   .command('store')
-  .description('the store beside etcd, where that is installed')
+  .description('store performance, compared with etcd if it is installed')
   .addOption(
-    new Option('--only <list>', `of ${scenarioNames.join(',')}`)
+    new Option('--only <list>', `any of ${scenarioNames.join(',')}`)
       .argParser(parseSomeOf(scenarioNames))
       .default(defaultScenarios, 'all but soak'),
   )
-  .option('--subjects <list>', 'of native,skedia gRPC,etcd,bare: what the label contains (default: all)')
-  .option('--seconds <s>', 'of each measurement (default: 5)', parseNumber)
-  .option('--rounds <n>', 'of each row, in turns (default: 3)', parseNumber)
-  .option('--clients <list>', 'of puts', parseNumbers, [1, 10, 100, 1000])
-  .option('--restart-keys <n>', 'before the restart, 0 to leave it out (default: 1000000)', parseNumber)
-  .option('--minutes <m>', 'of soak', parseNumber, 10)
+  .option('--subjects <list>', 'label substrings, such as native,skedia gRPC,etcd,bare (default: all)')
+  .option('--seconds <s>', 'duration of each measurement (default: 5)', parseNumber)
+  .option('--rounds <n>', 'measurements per row (default: 3)', parseNumber)
+  .option('--clients <list>', 'concurrent writers', parseNumbers, [1, 10, 100, 1000])
+  .option(
+    '--restart-keys <n>',
+    'keys to write before the restart; 0 skips it (default: 1000000)',
+    parseNumber,
+  )
+  .option('--minutes <m>', 'duration of the soak test', parseNumber, 10)
   .option('--quick', '2 s, one round, no restart')
-  .option('--tls', 'mutual TLS on our side (etcd stays plain)')
-  .option('--no-grpc', "without etcd's API on our side")
-  .option('--markdown', 'the table for docs/performance.md')
+  .option('--tls', 'use mutual TLS for Skedia (not for etcd)')
+  .option('--no-grpc', "skip Skedia's gRPC API")
+  .option('--markdown', 'print the table as Markdown')
   .option('--port <p>', 'first of 300 ports', parseNumber, 26_000)
   .option('--out <file>', 'the JSON (default: bench-results/store-<time>.json)')
   .action(async (flags: StoreFlags) => {
@@ -123,27 +124,27 @@ program
 
 program
   .command('scheduler')
-  .description('what a decision costs as the cluster grows, and pods bound a second')
-  .option('--nodes <list>', 'sizes of the cluster', parseNumbers, [100, 1000, 5000])
-  .option('--pods <n>', 'of each measurement', parseNumber, 2000)
+  .description('CPU time per scheduling decision, and bindings per second')
+  .option('--nodes <list>', 'cluster sizes', parseNumbers, [100, 1000, 5000])
+  .option('--pods <n>', 'pods per measurement', parseNumber, 2000)
   .option(
     '--only <list>',
-    `of ${schedulerBenchParts.join(',')}`,
+    `any of ${schedulerBenchParts.join(',')}`,
     parseSomeOf(schedulerBenchParts),
     schedulerBenchParts,
   )
-  .option('--kube-scheduler <file>', "Kubernetes' own scheduler, measured in turns with ours")
+  .option('--kube-scheduler <file>', 'also measure this kube-scheduler binary')
   .option('--port <p>', 'first of 120 ports', parseNumber, 13_800)
   .action((flags: Omit<SchedulerBenchOptions, 'bin'>) => benchScheduler({ ...flags, bin }))
 
 program
   .command('apiserver')
   .description('creates, gets, patches, lists and watches of pods through one API server')
-  .option('--kube-apiserver <file>', "Kubernetes' own, on three members of etcd, measured in turns with ours")
-  .option('--seconds <s>', 'of each measurement', parseNumber, 3)
-  .option('--clients <list>', 'requests under way at once', parseNumbers, [1, 10, 100])
-  .option('--pods <n>', 'that are read and listed', parseNumber, 10_000)
-  .option('--watches <n>', 'that one event goes to', parseNumber, 300)
+  .option('--kube-apiserver <file>', 'also measure this kube-apiserver binary, on three etcd members')
+  .option('--seconds <s>', 'duration of each measurement', parseNumber, 3)
+  .option('--clients <list>', 'concurrent requests', parseNumbers, [1, 10, 100])
+  .option('--pods <n>', 'stored pods to read and list', parseNumber, 10_000)
+  .option('--watches <n>', 'watches that receive each event', parseNumber, 300)
   .option('--port <p>', 'first of 20 ports', parseNumber, 11_800)
   .action((flags: Omit<ApiserverBenchOptions, 'bin'>) =>
     withPorts(flags.port, 20, () => benchApiserver({ ...flags, bin })),
@@ -189,7 +190,7 @@ program
     await withPorts(port, 30, () => profile(options))
   })
 
-/** What the bare limit starts; ends with the bench. */
+/** A member process of the baseline. The benchmark starts and stops it. */
 program
   .command('bare-member <port> <peers> <directory>', { hidden: true })
   .action(async (port: string, peers: string, directory: string) => {

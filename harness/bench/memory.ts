@@ -2,12 +2,12 @@
 import { readFileSync } from 'node:fs'
 
 export interface Memory {
-  /** Pages shared with others count by their share: these sums are honest. */
+  /** Proportional set size: shared pages are divided between processes, so values can be summed. */
   readonly pssMb: number
   readonly rssMb: number
 }
 
-/** Of one process. @throws when it has ended */
+/** @throws if the process has exited */
 export function memoryOf(pid: number): Memory {
   const text = readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8')
   const megabytes = (field: string) =>

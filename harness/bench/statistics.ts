@@ -6,11 +6,11 @@ export function median(values: readonly number[]): number {
   const middle = Math.floor(sorted.length / 2)
   const upper = sorted[middle]
   const lower = sorted[sorted.length % 2 === 0 ? middle - 1 : middle]
-  if (upper === undefined || lower === undefined) throw new Error('a median of nothing')
+  if (upper === undefined || lower === undefined) throw new Error('cannot take the median of no values')
   return (lower + upper) / 2
 }
 
-/** Least, middle and greatest, rounded to whole numbers. */
+/** Minimum, median and maximum, rounded to integers. */
 export function spread(values: readonly number[]): {
   readonly min: number
   readonly median: number

@@ -26,7 +26,7 @@ interface Samples {
   readonly apiFailoverMs: Record<Fault, number[]>
 }
 
-const mend: Readonly<Record<Fault, string>> = { kill: 'start', pause: 'resume', cut: 'heal' }
+const recoveryCommands: Readonly<Record<Fault, string>> = { kill: 'start', pause: 'resume', cut: 'heal' }
 const faults: readonly Fault[] = ['kill', 'pause', 'cut']
 /** Processes that the memory goal is stated for: m*, a*, c*, s*. */
 const controlPlane = /^[macs]\d+$/
@@ -44,13 +44,13 @@ export async function benchUp(options: BenchUpOptions): Promise<void> {
   }
   try {
     const cold = await cluster.create()
-    say(`first start, certificates and all: Ready after ${cold.readyMs} ms`)
+    print(`first start, including certificates: Ready after ${cold.readyMs} ms`)
     for (let run = 1; run <= options.runs; run += 1) {
       await cluster.mustSkedia('down')
       samples.readyMs.push((await cluster.up()).readyMs)
       samples.runningMs.push(await deployToRunning(cluster, user, run))
       for (const fault of faults) await breakLeader(cluster, fault, samples)
-      say(`run ${run} of ${options.runs}: ${JSON.stringify(latest(samples))}`)
+      print(`run ${run} of ${options.runs}: ${JSON.stringify(latest(samples))}`)
     }
     const load = await loadFor(cluster, user, options.minutes)
     const memory = await memoryOfEach(cluster)
@@ -94,7 +94,7 @@ async function breakLeader(cluster: E2eCluster, fault: Fault, samples: Samples):
   if (measured.lost + measured.duplicated > 0) throw new Error(`${fault}: ${JSON.stringify(measured)}`)
   samples.failoverMs[fault].push(measured.failoverMs)
   samples.apiFailoverMs[fault].push(measured.apiFailoverMs)
-  await cluster.mustSkedia(mend[fault], measured.name)
+  await cluster.mustSkedia(recoveryCommands[fault], measured.name)
 }
 
 function latest(samples: Samples) {
@@ -111,7 +111,7 @@ interface LoadResult {
   readonly minutes: number
   readonly writes: number
   readonly failed: number
-  /** Elections that nobody asked for: how far the term moved under load. */
+  /** Unintended elections: the increase of the term under load. */
   readonly elections: number
 }
 
@@ -135,7 +135,7 @@ async function loadFor(cluster: E2eCluster, user: User, minutes: number): Promis
       await target.patch('bench-load', { data: { n: `${writes}` } }, { type: 'merge' })
       writes += 1
     } catch {
-      failed += 1 // counted and shown
+      failed += 1
     }
     await sleep(clock, Math.max(0, nextMs - clock.monotonicMs()))
   }
@@ -189,26 +189,27 @@ function report(options: BenchUpOptions, found: Report): void {
   }
   const row = (what: string, value: { min: number; median: number; max: number }, goal: string) =>
     `${what.padEnd(44)}${`${value.median}`.padStart(8)}${`${value.min}–${value.max}`.padStart(14)}   ${goal}`
-  say('')
-  say(`${''.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}   goal (ms)`)
-  say(row('up to Ready, warm', result.readyMs, '≤ 3000'))
-  say(row('kubectl create deployment to Running', result.deployToRunningMs, '≤ 500'))
-  for (const fault of faults) say(row(`${fault} leader to the next write`, result.failoverMs[fault], '≤ 500'))
+  print('')
+  print(`${''.padEnd(44)}${'median'.padStart(8)}${'spread'.padStart(14)}   goal (ms)`)
+  print(row('up to Ready, warm', result.readyMs, '≤ 3000'))
+  print(row('kubectl create deployment to Running', result.deployToRunningMs, '≤ 500'))
   for (const fault of faults)
-    say(row(`${fault} leader, through kubectl's address`, result.apiFailoverMs[fault], ''))
-  say('')
-  say(
+    print(row(`${fault} leader to the next write`, result.failoverMs[fault], '≤ 500'))
+  for (const fault of faults)
+    print(row(`${fault} leader, through kubectl's address`, result.apiFailoverMs[fault], ''))
+  print('')
+  print(
     `load: ${load.writes} writes in ${load.minutes} minutes, ${load.failed} failed, ${load.elections} elections (goal 0)`,
   )
-  say(`control plane: ${controlPlanePssMb} MB of proportional set size (goal ≤ 700)`)
+  print(`control plane: ${controlPlanePssMb} MB of proportional set size (goal ≤ 700)`)
   for (const { name, pssMb, rssMb } of result.memory)
-    say(`  ${name.padEnd(6)}${`${pssMb}`.padStart(6)} MB PSS${`${rssMb}`.padStart(6)} MB RSS`)
-  say('')
-  say(JSON.stringify(result))
+    print(`  ${name.padEnd(6)}${`${pssMb}`.padStart(6)} MB PSS${`${rssMb}`.padStart(6)} MB RSS`)
+  print('')
+  print(JSON.stringify(result))
   if (options.outFile !== undefined)
     writeFileSync(options.outFile, `${JSON.stringify(result, undefined, 2)}\n`)
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }

@@ -1,9 +1,9 @@
 /**
- * One HTTP/2 connection (RFC 9113), either role, over any byte stream: bytes in by `receive`, bytes out by
- * the transport. No I/O, no clock. Our own windows are wide and refilled by halves, so that a small call
- * costs no frame but its own.
+ * The client or server side of an HTTP/2 connection (RFC 9113), without I/O or timers: bytes come in through
+ * `receive` and go out through the transport. Receive windows are large and replenished when half used, so
+ * small calls need no WINDOW_UPDATE frames.
  *
- * Not here: server push, priorities (both are allowed to be absent), the upgrade from HTTP/1.1.
+ * Server push, priorities and the upgrade from HTTP/1.1 are not implemented.
  */
 import { RecentMap } from '../recent-map.ts'
 import { HpackDecoder, type HeaderField, headerListBytesMax } from './hpack.ts'
@@ -23,25 +23,25 @@ import { isRequestHead } from './request-head.ts'
 import { type ByteTransport, Http2Sender } from './sender.ts'
 import { Http2Stream, type StreamHandler, type StreamOwner, type StreamReset } from './stream.ts'
 
-/** What a peer may send before it hears that it was taken. */
+/** Receive windows. */
 const streamWindowBytes = 1024 * 1024
 const connectionWindowBytes = 8 * 1024 * 1024
 const defaultLimits: Http2Limits = { streamsMax: 16_384, headerBytesMax: headerListBytesMax }
-/** What the header fields of all calls of one connection may count; further calls are refused, too. */
+/** The total header size of a connection's open streams. Further streams are refused. */
 const headBytesMax = 32 * 1024 * 1024
-/** Larger frames than this are not sent, whatever the peer takes: streams take turns by frames. */
+/** The largest frame sent, whatever the peer allows, so that streams interleave. */
 const frameBytesMaxSent = 65_536
-/** What waits for a peer that sends and never reads (pongs, window updates, answers) before it is cut off. */
+/** A peer that sends but does not read is disconnected when this much output is buffered. */
 const unreadBytesMax = 32 * 1024 * 1024
 
-/** So many more calls begun and taken back than brought to an end are no use of a server (CVE-2023-44487). */
-const takenBackMax = 10_000
+/** Defends against rapid reset (CVE-2023-44487): the limit on reset streams minus completed ones. */
+const rapidResetsMax = 10_000
 
 export type Http2Role =
   | { readonly kind: 'client' }
   | {
       readonly kind: 'server'
-      /** A call has arrived: who hears what follows. Its own first fields are in `fields`. */
+      /** Called with a new stream's request headers. Returns the stream's handler. */
       readonly accept: (stream: Http2Stream, fields: readonly string[], isEnd: boolean) => StreamHandler
     }
 
@@ -56,9 +56,9 @@ export interface Http2ConnectionOptions {
   readonly limits?: Http2Limits | undefined
   readonly role: Http2Role
   readonly transport: ByteTransport
-  /** Once, when nothing more will come of it. */
+  /** Called once, when the connection has closed. */
   readonly onClose: (reason: string) => void
-  /** A client's: another stream may be opened, or no more at all. */
+  /** Client only: `hasRoom` or `isUsable` may have changed. */
   readonly onRoom?: () => void
 }
 
@@ -79,11 +79,11 @@ export class Http2Connection implements StreamOwner {
   #peerWindowBytes = defaultWindowBytes
   #unacknowledgedBytes = 0
   #headBytes = 0
-  /** What the peer had taken when too much waited the last time. */
+  /** The sender's count of drained bytes at the last queue overflow. */
   #takenBytes = 0
   /** Streams that the peer reset, less those that ended otherwise. */
-  #takenBack = 0
-  /** A header block whose CONTINUATION is to come. */
+  #rapidResets = 0
+  /** A header block that awaits a CONTINUATION frame. */
   #block:
     | { readonly id: number; readonly isEnd: boolean; readonly pieces: Buffer[]; bytes: number }
     | undefined
@@ -126,7 +126,7 @@ export class Http2Connection implements StreamOwner {
     return this.#state === 'open' && !this.#isPeerLeaving && this.#nextId < windowBytesMax
   }
 
-  /** A client's new stream; `hasRoom` must hold. */
+  /** Opens a client stream. Requires `hasRoom`. */
   openStream(fields: readonly HeaderField[], isEnd: boolean, handler: StreamHandler): Http2Stream {
     const stream = this.#newStream(this.#nextId)
     this.#nextId += 2
@@ -135,13 +135,13 @@ export class Http2Connection implements StreamOwner {
     return stream
   }
 
-  /** What the transport brought. Never throws: a peer that breaks the protocol loses the connection. */
+  /** Processes received bytes. A protocol error closes the connection instead of throwing. */
   receive(chunk: Uint8Array): void {
     if (this.#state === 'closed') return
     try {
       this.#gather(Buffer.from(chunk.buffer, chunk.byteOffset, chunk.byteLength))
       if (this.#transport.bufferedBytes() > unreadBytesMax)
-        throw new Http2Error(errorCodes.enhanceYourCalm, 'nothing of what was sent is being read')
+        throw new Http2Error(errorCodes.enhanceYourCalm, 'the peer is not reading')
     } catch (error) {
       if (!(error instanceof Http2Error)) throw error
       this.#fail(error)
@@ -156,13 +156,13 @@ export class Http2Connection implements StreamOwner {
     this.#close({ code: errorCodes.noError, message: reason, isUnprocessed: false })
   }
 
-  /** Asks the peer for a sign of life: any frame that it sends is one. */
+  /** Sends a PING. Callers treat any received frame as the response. */
   ping(): void {
     this.sender.ping(Buffer.alloc(8), false)
   }
 
-  /** Takes no more streams, and ends the connection when those that are open have ended. */
-  leave(): void {
+  /** Shuts down gracefully: sends GOAWAY, and closes when the open streams have ended. */
+  shutDown(): void {
     if (this.#state !== 'open') return
     this.#state = 'leaving'
     this.sender.goAway(this.#lastPeerId, errorCodes.noError, '')
@@ -182,7 +182,7 @@ export class Http2Connection implements StreamOwner {
     stream.isForgotten = true
     this.#streams.delete(stream.id)
     this.#headBytes -= stream.headBytes
-    this.#takenBack = Math.max(0, this.#takenBack - 1)
+    this.#rapidResets = Math.max(0, this.#rapidResets - 1)
     if (stream.queuedBytes > 0) this.sender.drop(stream)
     if (this.#state === 'leaving' || this.#isPeerLeaving) this.#endIfIdle()
     else this.#onRoom()
@@ -196,7 +196,7 @@ export class Http2Connection implements StreamOwner {
     stream.takenBytes = 0
   }
 
-  /** Puts the pieces of frames together and reads those that are whole. */
+  /** Buffers partial frames and processes complete ones. */
   #gather(arrived: Buffer): void {
     let chunk = arrived
     if (this.#pieceBytes > 0) {
@@ -217,14 +217,14 @@ export class Http2Connection implements StreamOwner {
     if (!this.#awaitsPreface) return 0
     const length = Math.min(chunk.length, preface.length)
     if (chunk.toString('latin1', 0, length) !== preface.slice(0, length))
-      throw new Http2Error(errorCodes.protocolError, 'this is not HTTP/2')
+      throw new Http2Error(errorCodes.protocolError, 'invalid HTTP/2 preface')
     this.#neededBytes = preface.length
     if (length < preface.length) return 0
     this.#awaitsPreface = false
     return length
   }
 
-  /** Reads whole frames from `start`; gives where the first one begins that is not whole. */
+  /** Processes complete frames from `start`. Returns the offset of the first incomplete one. */
   #readFrames(chunk: Buffer, start: number): number {
     let at = start
     while (!this.#awaitsPreface && this.#state !== 'closed') {
@@ -232,7 +232,7 @@ export class Http2Connection implements StreamOwner {
       if (chunk.length - at < frameHeaderBytes) return at
       const length = chunk.readUIntBE(at, 3)
       if (length > defaultFrameBytesMax)
-        throw new Http2Error(errorCodes.frameSizeError, `a frame of ${length} bytes`)
+        throw new Http2Error(errorCodes.frameSizeError, `frame too large: ${length} bytes`)
       this.#neededBytes = frameHeaderBytes + length
       if (chunk.length - at < this.#neededBytes) return at
       const payload = chunk.subarray(at + frameHeaderBytes, at + frameHeaderBytes + length)
@@ -270,7 +270,7 @@ export class Http2Connection implements StreamOwner {
       case frameTypes.windowUpdate:
         return this.#windowUpdate(frame)
       case frameTypes.pushPromise:
-        throw new Http2Error(errorCodes.protocolError, 'a push was not asked for')
+        throw new Http2Error(errorCodes.protocolError, 'unexpected PUSH_PROMISE')
       default: // PRIORITY and extensions: nothing to do
     }
   }
@@ -285,7 +285,7 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streamOf(frame.id)
     if (stream === undefined) return
     if (stream.isRemoteEnded) {
-      this.#breakStream(stream, errorCodes.streamClosed, 'data after the end')
+      this.#breakStream(stream, errorCodes.streamClosed, 'DATA after END_STREAM')
       return
     }
     stream.receiveWindow -= length
@@ -294,7 +294,7 @@ export class Http2Connection implements StreamOwner {
     const isEnd = (frame.flags & flags.endStream) !== 0
     stream.isRemoteEnded = isEnd
     const bytes = (frame.flags & flags.padded) === 0 ? frame.payload : unpadded(frame.payload)
-    if (stream.isReadByItself) this.acknowledge(stream, length)
+    if (stream.isAutoConsumed) this.acknowledge(stream, length)
     else if (bytes.length < length) this.acknowledge(stream, length - bytes.length)
     stream.handler.onData(bytes, isEnd)
     this.#forgetIfOver(stream)
@@ -312,7 +312,7 @@ export class Http2Connection implements StreamOwner {
   #continuation(frame: Frame): void {
     const block = this.#block
     if (block === undefined || block.id !== frame.id)
-      throw new Http2Error(errorCodes.protocolError, 'a continuation of nothing')
+      throw new Http2Error(errorCodes.protocolError, 'unexpected CONTINUATION')
     block.pieces.push(frame.payload)
     block.bytes += frame.payload.length
     if (block.bytes > this.#limits.headerBytesMax || block.pieces.length > 64)
@@ -335,7 +335,7 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streamOf(id)
     if (stream === undefined) return
     if (stream.isRemoteEnded) {
-      this.#breakStream(stream, errorCodes.streamClosed, 'fields after the end')
+      this.#breakStream(stream, errorCodes.streamClosed, 'HEADERS after END_STREAM')
       return
     }
     stream.isRemoteEnded = isEnd
@@ -348,7 +348,7 @@ export class Http2Connection implements StreamOwner {
     head: { readonly id: number; readonly fields: readonly string[]; readonly isEnd: boolean },
   ): void {
     const { id, fields, isEnd } = head
-    if (id % 2 === 0) throw new Http2Error(errorCodes.protocolError, `a client's stream has the id ${id}`)
+    if (id % 2 === 0) throw new Http2Error(errorCodes.protocolError, `invalid client stream id ${id}`)
     if (
       this.#state !== 'open' ||
       this.#streams.size >= this.#limits.streamsMax ||
@@ -377,7 +377,7 @@ export class Http2Connection implements StreamOwner {
     return stream
   }
 
-  /** The stream of a frame; undefined when it has ended. @throws Http2Error when there never was one */
+  /** Undefined for a closed stream. @throws Http2Error if the stream was never opened */
   #streamOf(id: number): Http2Stream | undefined {
     const stream = this.#streams.get(id)
     if (stream !== undefined) return stream
@@ -392,15 +392,15 @@ export class Http2Connection implements StreamOwner {
     const stream = this.#streamOf(frame.id)
     if (stream === undefined) return
     const code = frame.payload.readUInt32BE(0)
-    this.#takenBack += 2 // one of which `forget` takes off again
+    this.#rapidResets += 2 // `forget` subtracts one
     this.forget(stream)
     stream.handler.onReset({
       code,
       message: `the stream was reset (HTTP/2 error ${code})`,
       isUnprocessed: code === errorCodes.refusedStream,
     })
-    if (this.#takenBack > takenBackMax)
-      throw new Http2Error(errorCodes.enhanceYourCalm, `${takenBackMax} calls were begun and taken back`)
+    if (this.#rapidResets > rapidResetsMax)
+      throw new Http2Error(errorCodes.enhanceYourCalm, `more than ${rapidResetsMax} streams were reset`)
   }
 
   #breakStream(stream: Http2Stream, code: number, message: string): void {
@@ -411,7 +411,7 @@ export class Http2Connection implements StreamOwner {
   #settings(frame: Frame): void {
     if ((frame.flags & flags.ack) !== 0) return
     const { payload } = frame
-    if (payload.length % 6 !== 0) throw new Http2Error(errorCodes.frameSizeError, 'settings cut off')
+    if (payload.length % 6 !== 0) throw new Http2Error(errorCodes.frameSizeError, 'truncated SETTINGS frame')
     const windowBytes = this.#peerWindowBytes
     for (let at = 0; at < payload.length; at += 6)
       this.#setting(payload.readUInt16BE(at), payload.readUInt32BE(at + 2))
@@ -425,10 +425,11 @@ export class Http2Connection implements StreamOwner {
     else if (id === settings.maxConcurrentStreams) this.#peerStreamsMax = value
     else if (id === settings.maxFrameSize) {
       if (value < defaultFrameBytesMax || value >= 2 ** 24)
-        throw new Http2Error(errorCodes.protocolError, `a frame size of ${value}`)
+        throw new Http2Error(errorCodes.protocolError, `invalid maximum frame size ${value}`)
       this.sender.setFrameBytesMax(Math.min(value, frameBytesMaxSent))
     } else if (id === settings.initialWindowSize) {
-      if (value > windowBytesMax) throw new Http2Error(errorCodes.flowControlError, `a window of ${value}`)
+      if (value > windowBytesMax)
+        throw new Http2Error(errorCodes.flowControlError, `invalid window size ${value}`)
       this.#peerWindowBytes = value
     }
   }
@@ -461,7 +462,7 @@ export class Http2Connection implements StreamOwner {
       for (const stream of this.#streams.values()) {
         if (stream.id <= lastId) continue
         this.forget(stream)
-        const message = `the server is leaving${text === '' ? '' : `: ${text}`}`
+        const message = `the server sent GOAWAY${text === '' ? '' : `: ${text}`}`
         stream.handler.onReset({ code: errorCodes.refusedStream, message, isUnprocessed: true })
       }
       this.#onRoom()
@@ -479,16 +480,16 @@ export class Http2Connection implements StreamOwner {
     this.#transport.end()
   }
 
-  /** One call of a peer that reads is given up; one that has read nothing since the last was loses all. */
+  /** Resets the stream, or closes the connection if the peer has read nothing since the last overflow. */
   #endUnread(stream: Http2Stream): void {
     if (stream.isForgotten || this.#state === 'closed') return
     const { takenBytes } = this.sender
     if (takenBytes === this.#takenBytes) {
-      this.#fail(new Http2Error(errorCodes.enhanceYourCalm, 'nothing of what was sent is being read'))
+      this.#fail(new Http2Error(errorCodes.enhanceYourCalm, 'the peer is not reading'))
       return
     }
     this.#takenBytes = takenBytes
-    this.#breakStream(stream, errorCodes.enhanceYourCalm, 'too much of what was sent waits to be read')
+    this.#breakStream(stream, errorCodes.enhanceYourCalm, 'the send queue is full')
   }
 
   #fail(error: Http2Error): void {
@@ -530,6 +531,6 @@ function sizeIs(frame: Frame, bytes: number): void {
 function unpadded(payload: Buffer): Buffer {
   const padding = payload[0] ?? 0
   if (payload.length === 0 || padding >= payload.length)
-    throw new Http2Error(errorCodes.protocolError, 'more padding than frame')
+    throw new Http2Error(errorCodes.protocolError, 'padding exceeds the frame length')
   return payload.subarray(1, payload.length - padding)
 }

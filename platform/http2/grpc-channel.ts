@@ -1,7 +1,7 @@
 /**
- * The client's side of gRPC: one connection to one address, dialled when a call needs it. Calls wait for the
- * dial and for the server's limit of streams; what is lost with a connection is told to each call, with
- * whether its server may have seen it.
+ * The gRPC client: one connection to one address, opened on demand. Calls wait for the connection and for the
+ * server's stream limit. When the connection is lost, each call fails and reports whether it may have been
+ * delivered.
  */
 import type { Timer } from '../clock.ts'
 import { type GrpcChannel, type GrpcClientStream, grpcCodes, GrpcError, type GrpcStatus } from '../grpc.ts'
@@ -17,14 +17,14 @@ import {
   metadataFields,
   metadataOf,
 } from './grpc-message.ts'
-import { type HeaderField, knownField, onceField } from './hpack.ts'
+import { type HeaderField, indexedField, literalField } from './hpack.ts'
 import { errorCodes } from './protocol.ts'
 import type { ByteTransport } from './sender.ts'
 import type { Http2Stream, StreamHandler, StreamReset } from './stream.ts'
 
-/** Calls that wait for a connection or for room on it. */
+/** The limit on calls that wait for a connection or a free stream. */
 const waitingMax = 65_536
-/** Different paths that are remembered as header fields. */
+/** The limit on cached `:path` header fields. */
 const pathsMax = 256
 
 /** What a transport reports to its user. */
@@ -35,20 +35,17 @@ export interface TransportEvents {
 }
 
 export interface ChannelOptions {
-  /** Connects; calls exactly one of the two, later than this call. */
+  /** Connects, and asynchronously calls exactly one of the callbacks. */
   readonly dial: (options: {
     readonly onOpen: (transport: ByteTransport) => TransportEvents
     readonly onFailed: (error: NetworkError) => void
   }) => { abort(): void }
   readonly setTimer: (delayMs: number, callback: () => void) => Timer
   readonly isSecure: boolean
-  /** `host:port`, as the server is called. */
+  /** The `:authority` header: `host:port`. */
   readonly authority: string
   readonly messageBytesMax: number
-  /**
-   * A connection that says nothing for so long while calls are open is asked, and after as long again given
-   * up.
-   */
+  /** With open calls, an idle connection is pinged after this long and closed after twice as long. */
   readonly keepAliveMs: number
 }
 
@@ -69,7 +66,7 @@ const httpCodes: Readonly<Record<string, number>> = {
   504: grpcCodes.unavailable,
 }
 
-/** What a reset says of a call (gRPC over HTTP/2, "Errors"); any other is UNAVAILABLE. */
+/** Maps RST_STREAM codes to gRPC codes (gRPC over HTTP/2, "Errors"). All others are UNAVAILABLE. */
 const resetCodes: Readonly<Record<number, number>> = {
   [errorCodes.cancel]: grpcCodes.cancelled,
   [errorCodes.enhanceYourCalm]: grpcCodes.resourceExhausted,
@@ -82,7 +79,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
   readonly #channel: Channel
   readonly #fields: readonly HeaderField[]
   #stream: Http2Stream | undefined
-  /** What was sent before there was a connection. */
+  /** Messages sent before the stream was opened. */
   #early: Uint8Array[] = []
   #isEndedHere = false
   #isOver = false
@@ -132,7 +129,7 @@ class ClientCall implements GrpcClientStream, StreamHandler {
     return early + (this.#stream?.queuedBytes ?? 0)
   }
 
-  /** Ends the call with an error of this side. */
+  /** Fails the call with a local error. */
   fail(code: number, message: string, maybeDelivered: boolean): void {
     this.#finish({ status: { code, message }, metadata: {}, maybeDelivered })
   }
@@ -200,7 +197,7 @@ class Channel implements GrpcChannel {
   readonly messageBytesMax: number
   readonly prefixOf = createPrefixer()
   readonly #options: ChannelOptions
-  /** Pseudo-fields come before all others (RFC 9113, 8.3), so the path stands between these two. */
+  /** Pseudo-headers must come first (RFC 9113, 8.3), so `:path` goes between these two lists. */
   readonly #head: readonly HeaderField[]
   readonly #tail: readonly HeaderField[]
   readonly #paths = new Map<string, HeaderField>()
@@ -215,11 +212,11 @@ class Channel implements GrpcChannel {
     this.#options = options
     this.messageBytesMax = options.messageBytesMax
     this.#head = [
-      knownField(':method', 'POST'),
-      knownField(':scheme', options.isSecure ? 'https' : 'http'),
-      knownField(':authority', options.authority),
+      indexedField(':method', 'POST'),
+      indexedField(':scheme', options.isSecure ? 'https' : 'http'),
+      indexedField(':authority', options.authority),
     ]
-    this.#tail = [contentType, knownField('te', 'trailers'), knownField('user-agent', 'grpc-skedia/1')]
+    this.#tail = [contentType, indexedField('te', 'trailers'), indexedField('user-agent', 'grpc-skedia/1')]
   }
 
   unary(
@@ -246,7 +243,7 @@ class Channel implements GrpcChannel {
               signal?.removeEventListener('abort', onAbort)
               const maybeDelivered = !this.#waiting.has(call)
               call.cancel()
-              const text = `${path}: no answer within ${timeoutMs} ms`
+              const text = `${path}: timed out after ${timeoutMs} ms`
               reject(new GrpcError({ code: grpcCodes.deadlineExceeded, message: text, maybeDelivered }))
             })
       signal?.addEventListener('abort', onAbort, { once: true })
@@ -268,7 +265,7 @@ class Channel implements GrpcChannel {
 
   stream(path: string, options: Parameters<GrpcChannel['stream']>[1] = {}): GrpcClientStream {
     const call = this.#newCall(path, options)
-    // Later than this call, so that its handlers are set.
+    // Deferred, so that the caller can set its handlers.
     queueMicrotask(() => this.#start(call))
     return call
   }
@@ -296,7 +293,7 @@ class Channel implements GrpcChannel {
   ): ClientCall {
     const fields = [...this.#head, this.#pathField(path), ...this.#tail]
     if (options.timeoutMs !== undefined)
-      fields.push(onceField('grpc-timeout', formatTimeout(options.timeoutMs)))
+      fields.push(literalField('grpc-timeout', formatTimeout(options.timeoutMs)))
     if (options.metadata !== undefined) fields.push(...metadataFields(options.metadata))
     return new ClientCall(this, fields)
   }
@@ -304,8 +301,8 @@ class Channel implements GrpcChannel {
   #pathField(path: string): HeaderField {
     const known = this.#paths.get(path)
     if (known !== undefined) return known
-    if (this.#paths.size >= pathsMax) return onceField(':path', path)
-    const field = knownField(':path', path)
+    if (this.#paths.size >= pathsMax) return literalField(':path', path)
+    const field = indexedField(':path', path)
     this.#paths.set(path, field)
     return field
   }
@@ -343,7 +340,7 @@ class Channel implements GrpcChannel {
       onClose: (reason) => {
         if (this.#connection !== connection) return
         this.#connection = undefined
-        this.#failWaiting(reason) // and not another dial: its pace is the caller's
+        this.#failWaiting(reason) // the caller decides when to reconnect
       },
     })
     this.#connection = connection
@@ -363,7 +360,7 @@ class Channel implements GrpcChannel {
     const connection = this.#connection
     if (connection === undefined) return
     if (!connection.isUsable && this.#waiting.size > 0) {
-      this.#connection = undefined // its open calls go on; new ones take the next
+      this.#connection = undefined // open calls continue; new ones use a new connection
       this.#dial()
       return
     }
@@ -385,7 +382,7 @@ class Channel implements GrpcChannel {
       if (this.#connection !== connection) return
       if (this.#isHeard || connection.streamCount === 0) isAsked = false
       else if (isAsked) {
-        connection.destroy(`no sign of life within ${2 * this.#options.keepAliveMs} ms`)
+        connection.destroy(`keepalive timed out after ${2 * this.#options.keepAliveMs} ms`)
         return
       } else {
         isAsked = true

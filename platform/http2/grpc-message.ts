@@ -1,6 +1,6 @@
-/** What gRPC puts around a call: length-prefixed messages, percent-encoded texts, timeouts, header fields. */
+/** gRPC's wire format: length-prefixed messages, percent-encoded status messages, timeouts and metadata. */
 import { grpcCodes, GrpcError } from '../grpc.ts'
-import { type HeaderField, knownField, onceField } from './hpack.ts'
+import { type HeaderField, indexedField, literalField } from './hpack.ts'
 
 const prefixBytes = 5
 
@@ -14,9 +14,9 @@ const reservedNames = new Set([
   'grpc-encoding',
 ])
 
-export const contentType = knownField('content-type', 'application/grpc')
+export const contentType = indexedField('content-type', 'application/grpc')
 
-/** The five bytes before a message: not compressed, so long. The result is overwritten by the next call. */
+/** Builds the five-byte prefix of an uncompressed message. Each call overwrites the previous result. */
 export function createPrefixer(): (length: number) => Uint8Array {
   const prefix = Buffer.alloc(prefixBytes)
   return (length) => {
@@ -25,23 +25,20 @@ export function createPrefixer(): (length: number) => Uint8Array {
   }
 }
 
-/**
- * The only message of `data`, which is not compressed and of a size that is taken; undefined: it is not so
- * simple.
- */
+/** Returns the message if `data` is exactly one uncompressed message within the size limit. */
 export function soleMessage(data: Buffer, messageBytesMax: number): Buffer | undefined {
   const length = data.length - prefixBytes
   const isSole = length >= 0 && data[0] === 0 && data.readUInt32BE(1) === length && length <= messageBytesMax
   return isSole ? data.subarray(prefixBytes) : undefined
 }
 
-/** Takes messages out of a stream's data. */
+/** Splits a stream's data into messages. */
 export class MessageReader {
   readonly #messageBytesMax: number
   readonly #encoding: string
   #pieces: Buffer[] = []
   #bytes = 0
-  /** Bytes of the message that is being gathered, prefix included; 0: its prefix is not whole. */
+  /** The size of the incomplete message, including its prefix. 0 while the prefix is incomplete. */
   #neededBytes = 0
 
   constructor(options: { readonly messageBytesMax: number; readonly encoding: string | undefined }) {
@@ -49,12 +46,12 @@ export class MessageReader {
     this.#encoding = options.encoding ?? 'identity'
   }
 
-  /** Whether a message was begun and is not whole. */
-  get isBetween(): boolean {
+  /** Whether a message is incomplete. */
+  get hasPartialMessage(): boolean {
     return this.#bytes > 0
   }
 
-  /** Calls `onMessage` for each message that is whole now. @throws GrpcError with what grpc-go says */
+  /** Calls `onMessage` for each complete message. @throws GrpcError with grpc-go's messages */
   read(chunk: Buffer, onMessage: (message: Uint8Array) => void): void {
     let bytes = chunk
     if (this.#bytes > 0) {
@@ -103,7 +100,7 @@ export class MessageReader {
   }
 }
 
-/** `grpc-message`: what is not printable ASCII, and `%`, as %XX of its UTF-8 bytes. */
+/** Percent-encodes `%` and non-printable bytes for `grpc-message`. */
 export function encodeText(text: string): string {
   // oxlint-disable-next-line no-control-regex
   if (!/[^\x20-\x7e]|%/.test(text)) return text
@@ -115,7 +112,7 @@ export function encodeText(text: string): string {
   return encoded
 }
 
-/** The text back; a malformed escape stands for itself. */
+/** Reverses `encodeText`. Malformed escapes are left unchanged. */
 export function decodeText(encoded: string): string {
   if (!encoded.includes('%')) return encoded
   const bytes: number[] = []
@@ -131,7 +128,7 @@ export function decodeText(encoded: string): string {
 
 const unitMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000, m: 1, u: 1e-3, n: 1e-6 }
 
-/** Milliseconds of `grpc-timeout`; undefined when it is none. */
+/** Parses `grpc-timeout` to milliseconds. Undefined if it is invalid. */
 export function parseTimeout(text: string): number | undefined {
   const unit = unitMs[text.slice(-1)]
   const digits = text.slice(0, -1)
@@ -143,7 +140,7 @@ export function formatTimeout(timeoutMs: number): string {
   return ms < 100_000_000 ? `${ms}m` : `${Math.min(Math.ceil(ms / 1000), 99_999_999)}S`
 }
 
-/** The metadata in name, value, name, value …, without the protocol's own fields. */
+/** Converts a flat name/value list to a record, without pseudo-headers. */
 export function metadataOf(fields: readonly string[]): Readonly<Record<string, string>> {
   const metadata: Record<string, string> = {}
   for (let index = 0; index < fields.length; index += 2) {
@@ -161,7 +158,7 @@ export function metadataFields(
 ): readonly HeaderField[] {
   if (metadata === undefined) return []
   return Object.entries(metadata)
-    .map(([name, value]) => onceField(name.toLowerCase(), value))
+    .map(([name, value]) => literalField(name.toLowerCase(), value))
     .filter(({ name }) => !reservedNames.has(name) && !name.startsWith(':'))
 }
 

@@ -23,7 +23,7 @@ import {
   parseTimeout,
   soleMessage,
 } from './grpc-message.ts'
-import { type HeaderField, knownField, onceField } from './hpack.ts'
+import { type HeaderField, indexedField, literalField } from './hpack.ts'
 import { HttpExchange } from './http-exchange.ts'
 import type { ByteTransport } from './sender.ts'
 import type { Http2Stream, StreamHandler, StreamReset } from './stream.ts'
@@ -41,9 +41,9 @@ interface CallContext {
   readonly onError: (error: unknown) => void
 }
 
-const statusOk = knownField(':status', '200')
+const statusOk = indexedField(':status', '200')
 const responseHead: readonly HeaderField[] = [statusOk, contentType]
-const okTrailers: readonly HeaderField[] = [knownField('grpc-status', '0')]
+const okTrailers: readonly HeaderField[] = [indexedField('grpc-status', '0')]
 
 const ignore = (): void => {}
 
@@ -56,7 +56,7 @@ class ServerCall implements GrpcServerCall, StreamHandler {
   readonly #stream: Http2Stream
   readonly #fields: readonly string[]
   readonly #context: CallContext
-  /** Made when a message does not come alone and whole. */
+  /** Created only if a DATA frame is not exactly one message. */
   #reader: MessageReader | undefined
   #hasHead = false
   #isOver = false
@@ -85,14 +85,14 @@ class ServerCall implements GrpcServerCall, StreamHandler {
     return text === undefined ? undefined : parseTimeout(text)
   }
 
-  /** Hands the call to its handler; `isEnd`: not even one message follows. */
+  /** Passes the call to its handler. With `isEnd`, the request has no messages. */
   start(isEnd: boolean): void {
     this.#context.observer?.onStart(this.path)
     try {
       this.#context.grpc(this)
       if (isEnd && !this.#isOver) this.onEnd()
     } catch (error) {
-      this.#broke(error)
+      this.#handlerFailed(error)
     }
   }
 
@@ -122,8 +122,8 @@ class ServerCall implements GrpcServerCall, StreamHandler {
       return
     }
     const end = [
-      onceField('grpc-status', String(status.code)),
-      onceField('grpc-message', encodeText(status.message)),
+      literalField('grpc-status', String(status.code)),
+      literalField('grpc-message', encodeText(status.message)),
       ...metadataFields(trailers),
     ]
     if (this.#hasHead) this.#stream.end(end)
@@ -139,11 +139,11 @@ class ServerCall implements GrpcServerCall, StreamHandler {
     try {
       this.#read(bytes)
       if (!isEnd || this.#isOver) return
-      if (this.#reader?.isBetween === true)
+      if (this.#reader?.hasPartialMessage === true)
         this.finish({ code: grpcCodes.internal, message: 'unexpected EOF' })
       else this.onEnd()
     } catch (error) {
-      this.#broke(error)
+      this.#handlerFailed(error)
     }
   }
 
@@ -189,8 +189,8 @@ class ServerCall implements GrpcServerCall, StreamHandler {
     this.#stream.sendFields(responseHead, false)
   }
 
-  /** What a handler throws is a bug: the call ends with INTERNAL, and the log has it. */
-  #broke(error: unknown): void {
+  /** A handler that throws is a bug. The error is logged and the call ends with INTERNAL. */
+  #handlerFailed(error: unknown): void {
     if (error instanceof GrpcError) {
       this.finish({ code: error.code, message: error.message })
       return
@@ -202,13 +202,16 @@ class ServerCall implements GrpcServerCall, StreamHandler {
 
 /** Refuses a call before any handler has seen it. */
 function refuse(stream: Http2Stream, status: number, text: string): StreamHandler {
-  stream.sendFields([onceField(':status', String(status)), onceField('content-type', 'text/plain')], false)
+  stream.sendFields(
+    [literalField(':status', String(status)), literalField('content-type', 'text/plain')],
+    false,
+  )
   stream.sendData(undefined, Buffer.from(text))
   stream.end(undefined)
   return stream.handler
 }
 
-/** Serves one connection whose bytes are given to the result's `receive`. */
+/** Serves one connection. Pass incoming bytes to the result's `receive`. */
 export function serveHttp2(options: {
   readonly transport: ByteTransport
   readonly limits?: Http2Limits | undefined

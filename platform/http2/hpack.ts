@@ -1,6 +1,6 @@
 /**
- * HPACK (RFC 7541): header fields of HTTP/2 as bytes. The decoder is whole; the encoder sends each field
- * that it was told to know in full once and as one byte from then on, and never evicts.
+ * HPACK header compression (RFC 7541). The decoder is complete. The encoder indexes only fields that are
+ * marked for it, and never evicts.
  */
 import { decodeHuffman } from './huffman.ts'
 import { errorCodes, Http2Error } from './protocol.ts'
@@ -38,13 +38,11 @@ for (const [index, [name, value]] of staticTable.entries()) {
   if (value !== '') staticFields.set(`${name}\0${value}`, index)
 }
 
-/** What a table entry counts beyond its texts (RFC 7541, 4.1). */
+/** RFC 7541, 4.1. */
 const entryOverheadBytes = 32
-/** SETTINGS_HEADER_TABLE_SIZE where nothing else was said. */
+/** The default of SETTINGS_HEADER_TABLE_SIZE. */
 const defaultTableBytes = 4096
-/**
- * A header block that unfolds to more than this ends the connection. Told in SETTINGS_MAX_HEADER_LIST_SIZE.
- */
+/** The default limit on a decoded header list, advertised as SETTINGS_MAX_HEADER_LIST_SIZE. */
 export const headerListBytesMax = 64 * 1024
 
 function malformed(what: string): Http2Error {
@@ -53,7 +51,7 @@ function malformed(what: string): Http2Error {
 
 /** Reads the header blocks of one direction of one connection, in order. */
 export class HpackDecoder {
-  /** Newest last; entries before `#head` are evicted, and their texts are gone. */
+  /** Oldest first. Entries before `#head` have been evicted and cleared. */
   #names: string[] = []
   #values: string[] = []
   #head = 0
@@ -74,8 +72,7 @@ export class HpackDecoder {
   }
 
   /**
-   * The fields of a whole block as name, value, name, value …
-   * @throws Http2Error, after which the connection is lost
+   * Decodes a complete block to a flat name/value list. @throws Http2Error, which is fatal to the connection
    */
   decode(block: Buffer): string[] {
     const fields: string[] = []
@@ -173,7 +170,7 @@ export class HpackDecoder {
       value += (byte & 0x7f) * 2 ** shift
       if (byte < 0x80) return value
     }
-    throw malformed('an endless number')
+    throw malformed('integer overflow')
   }
 
   #text(): string {
@@ -181,47 +178,49 @@ export class HpackDecoder {
     const length = this.#integer(7)
     const start = this.#at
     const end = start + length
-    if (end > this.#block.length) throw malformed('a text that is cut off')
+    if (end > this.#block.length) throw malformed('truncated string')
     this.#at = end
     const text = isHuffman
       ? decodeHuffman(this.#block, start, end)
       : this.#block.toString('latin1', start, end)
-    if (text === undefined) throw malformed('a text that is no Huffman code')
+    if (text === undefined) throw malformed('invalid Huffman code')
     return text
   }
 }
 
-/** A field to send. One that is known (by identity) takes a byte from its second time on. */
+/**
+ * A header field to send. An indexed field is matched by object identity, and takes one byte when repeated.
+ */
 export interface HeaderField {
   readonly name: string
   readonly value: string
-  /** Worth a place in the table: it comes again with the same value. */
-  readonly isKnown: boolean
+  /** Add it to the dynamic table, because it will be sent again. */
+  readonly isIndexed: boolean
 }
 
-export function knownField(name: string, value: string): HeaderField {
-  return { name, value, isKnown: true }
+export function indexedField(name: string, value: string): HeaderField {
+  return { name, value, isIndexed: true }
 }
 
-export function onceField(name: string, value: string): HeaderField {
-  return { name, value, isKnown: false }
+export function literalField(name: string, value: string): HeaderField {
+  return { name, value, isIndexed: false }
 }
 
 /** Writes the header blocks of one direction of one connection, in the order in which they are sent. */
 export class HpackEncoder {
-  /** Place of each known field: 1 for the first that was inserted. */
-  readonly #places = new Map<HeaderField, number>()
+  /** Each indexed field's insertion number, from 1. Negative for the static table. */
+  readonly #positions = new Map<HeaderField, number>()
   #bytes = 0
   #bytesMax = defaultTableBytes
   #mustShrink = false
   #block: Buffer = Buffer.allocUnsafeSlow(1024)
   #length = 0
 
-  /** The peer's SETTINGS_HEADER_TABLE_SIZE: less than usual, and nothing is kept. */
+  /** Applies the peer's SETTINGS_HEADER_TABLE_SIZE. Less than the default disables the dynamic table. */
   setTableBytes(bytes: number): void {
     if (bytes >= defaultTableBytes || this.#bytesMax === 0) return
     this.#bytesMax = 0
-    this.#places.clear()
+    this.#positions.clear()
     this.#mustShrink = true
   }
 
@@ -233,21 +232,21 @@ export class HpackEncoder {
       this.#integer(0x20, 5, 0)
     }
     for (const field of fields) {
-      if (field.isKnown) this.#known(field)
+      if (field.isIndexed) this.#known(field)
       else this.#literal(field, { first: 0, prefixBits: 4 })
     }
     return this.#block.subarray(0, this.#length)
   }
 
   #known(field: HeaderField): void {
-    const place = this.#places.get(field)
-    if (place !== undefined) {
-      this.#integer(0x80, 7, place < 0 ? -place : staticCount + 1 + this.#dynamicCount - place)
+    const position = this.#positions.get(field)
+    if (position !== undefined) {
+      this.#integer(0x80, 7, position < 0 ? -position : staticCount + 1 + this.#dynamicCount - position)
       return
     }
     const inStatic = staticFields.get(`${field.name}\0${field.value}`)
     if (inStatic !== undefined) {
-      this.#places.set(field, -inStatic)
+      this.#positions.set(field, -inStatic)
       this.#integer(0x80, 7, inStatic)
       return
     }
@@ -259,7 +258,7 @@ export class HpackEncoder {
     this.#literal(field, { first: 0x40, prefixBits: 6 })
     this.#bytes += bytes
     this.#dynamicCount += 1
-    this.#places.set(field, this.#dynamicCount)
+    this.#positions.set(field, this.#dynamicCount)
   }
 
   #dynamicCount = 0

@@ -3,7 +3,7 @@ import { type HttpClient, type HttpClientResponse, NetworkError } from '../netwo
 import { PullSource } from '../pull-source.ts'
 import type { Http2Connection } from './connection.ts'
 import { fieldOf, metadataOf } from './grpc-message.ts'
-import { type HeaderField, onceField } from './hpack.ts'
+import { type HeaderField, literalField } from './hpack.ts'
 import { errorCodes } from './protocol.ts'
 import type { StreamReset } from './stream.ts'
 
@@ -58,7 +58,7 @@ export function sendHttpCall(
       onReset: (reset) => end(errorOf(reset)),
       onDrain: () => {},
     })
-    stream.isReadByItself = false
+    stream.isAutoConsumed = false
     signal?.addEventListener('abort', onAbort)
     if (content !== undefined && content.length > 0) stream.sendData(undefined, content)
     stream.end(undefined)
@@ -71,14 +71,14 @@ function fieldsOf(
   content: Uint8Array | undefined,
 ): readonly HeaderField[] {
   const fields = [
-    onceField(':method', method),
-    onceField(':scheme', 'https'),
-    onceField(':authority', url.host),
-    onceField(':path', url.pathname + url.search),
+    literalField(':method', method),
+    literalField(':scheme', 'https'),
+    literalField(':authority', url.host),
+    literalField(':path', url.pathname + url.search),
   ]
   for (const [name, value] of Object.entries(headers))
     for (const one of typeof value === 'string' ? [value] : value)
-      fields.push(onceField(name.toLowerCase(), one))
-  if (content !== undefined) fields.push(onceField('content-length', String(content.length)))
+      fields.push(literalField(name.toLowerCase(), one))
+  if (content !== undefined) fields.push(literalField('content-length', String(content.length)))
   return fields
 }

@@ -10,11 +10,11 @@ import {
 } from '../network.ts'
 import { PullSource } from '../pull-source.ts'
 import { fieldOf, metadataOf } from './grpc-message.ts'
-import { type HeaderField, onceField } from './hpack.ts'
+import { type HeaderField, literalField } from './hpack.ts'
 import { errorCodes } from './protocol.ts'
 import type { Http2Stream, StreamHandler, StreamReset } from './stream.ts'
 
-/** Fields that HTTP/2 has no room for (RFC 9113, 8.2.2). */
+/** Connection-specific headers, which HTTP/2 forbids (RFC 9113, 8.2.2). */
 const connectionFields = new Set([
   'connection',
   'keep-alive',
@@ -30,7 +30,7 @@ export class HttpExchange implements StreamHandler {
   readonly #onError: (error: unknown) => void
   readonly #controller = new AbortController()
   readonly #body: PullSource
-  #answerBody: ByteSource | undefined
+  #responseBody: ByteSource | undefined
   #wake: (() => void) | undefined
 
   constructor(
@@ -44,7 +44,7 @@ export class HttpExchange implements StreamHandler {
       readonly onError: (error: unknown) => void
     },
   ) {
-    stream.isReadByItself = false
+    stream.isAutoConsumed = false
     this.#stream = stream
     this.#handler = context.http
     this.#onError = context.onError
@@ -66,7 +66,7 @@ export class HttpExchange implements StreamHandler {
 
   start(isEnd: boolean): void {
     if (isEnd) this.#body.finish()
-    this.#answer().catch((error: unknown) => {
+    this.#respond().catch((error: unknown) => {
       this.#onError(error)
       this.#stream.reset(errorCodes.internalError)
     })
@@ -85,7 +85,7 @@ export class HttpExchange implements StreamHandler {
     const error = new NetworkError({ code: 'ECONNRESET', message: reset.message, maybeDelivered: true })
     this.#body.finish(error)
     this.#controller.abort(error)
-    this.#answerBody?.cancel()
+    this.#responseBody?.cancel()
     this.onDrain()
   }
 
@@ -94,7 +94,7 @@ export class HttpExchange implements StreamHandler {
     this.#wake = undefined
   }
 
-  async #answer(): Promise<void> {
+  async #respond(): Promise<void> {
     let response: HttpResponse
     try {
       response = await this.#handler.request(this.#request)
@@ -117,7 +117,7 @@ export class HttpExchange implements StreamHandler {
   }
 
   async #sendBody(body: ByteSource): Promise<void> {
-    this.#answerBody = body
+    this.#responseBody = body
     try {
       while (!this.#stream.isForgotten) {
         const chunk = await body.read()
@@ -126,7 +126,7 @@ export class HttpExchange implements StreamHandler {
         if (this.#stream.queuedBytes > 0) await this.#drained()
       }
     } catch {
-      this.#stream.reset(errorCodes.internalError) // the head is out: only a reset says that the body is not whole
+      this.#stream.reset(errorCodes.internalError) // after the headers, only a reset can signal failure
     } finally {
       body.cancel()
     }
@@ -140,16 +140,16 @@ export class HttpExchange implements StreamHandler {
 }
 
 function fieldsOf(response: HttpResponse): readonly HeaderField[] {
-  const fields = [onceField(':status', String(response.status))]
+  const fields = [literalField(':status', String(response.status))]
   for (const [name, value] of Object.entries(response.headers)) {
     const lower = name.toLowerCase()
     if (connectionFields.has(lower)) continue
-    for (const one of typeof value === 'string' ? [value] : value) fields.push(onceField(lower, one))
+    for (const one of typeof value === 'string' ? [value] : value) fields.push(literalField(lower, one))
   }
   return fields
 }
 
-/** Of fields as `name, value, name, value, …`. */
+/** `fields` is a flat name/value list. */
 function repeatedOf(
   fields: readonly string[],
   metadata: Readonly<Record<string, string>>,

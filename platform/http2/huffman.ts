@@ -1,10 +1,9 @@
 /**
- * HPACK's Huffman code (RFC 7541, appendix B), for reading: what is sent from here is never compressed,
- * because what matters here (paths, types) is indexed after its first use. The code is canonical: its lengths
- * say all.
+ * Decodes HPACK's Huffman code (RFC 7541, appendix B). The encoder does not use it. The code is canonical, so
+ * the code lengths define it.
  */
 
-/** Bits of the code of each byte; the last is the end of string, which must not occur. */
+/** The code length of each byte. The last entry is EOS, which must not occur. */
 const codeLengths: readonly number[] = [
   [13, 23, 28, 28, 28, 28, 28, 28, 28, 24, 30, 28, 28, 30, 28, 28],
   [28, 28, 28, 28, 28, 28, 30, 28, 28, 28, 28, 28, 28, 28, 28, 28],
@@ -27,7 +26,7 @@ const codeLengths: readonly number[] = [
 
 const endOfString = 256
 
-/** Two cells a node, one a bit: above 0 the next node, below 0 the symbol as -1 - symbol, 0 nothing. */
+/** Each node has one cell per bit: positive is the next node, negative is -1 - symbol, and 0 is invalid. */
 function buildTree(): Int16Array {
   const symbols = codeLengths.map((bits, symbol) => ({ bits, symbol }))
   symbols.sort((a, b) => a.bits - b.bits || a.symbol - b.symbol)
@@ -58,13 +57,10 @@ function buildTree(): Int16Array {
 const tree = buildTree()
 
 const shortestCodeBits = 5
-/**
- * Where a text is put together: strings that grow by a character take 32 bytes for each. As large as the
- * largest.
- */
+/** A scratch buffer that grows as needed. Appending to a string would cost 32 bytes per character. */
 let text = Buffer.allocUnsafeSlow(1024)
 
-/** The text that `bytes[start, end)` stand for, a character a byte; undefined when they are no such code. */
+/** Decodes `bytes[start, end)` to a Latin-1 string. Undefined if the code is invalid. */
 export function decodeHuffman(bytes: Uint8Array, start: number, end: number): string | undefined {
   const lengthMax = Math.floor(((end - start) * 8) / shortestCodeBits)
   if (text.length < lengthMax) text = Buffer.allocUnsafeSlow(lengthMax)
@@ -91,6 +87,6 @@ export function decodeHuffman(bytes: Uint8Array, start: number, end: number): st
       isPadding = true
     }
   }
-  // What is left over is at most seven bits, all 1 (RFC 7541, 5.2).
+  // Padding is at most seven 1 bits (RFC 7541, 5.2).
   return bitsOfSymbol <= 7 && isPadding ? text.toString('latin1', 0, length) : undefined
 }

@@ -1,18 +1,18 @@
 /**
- * Where frames are written: all that a turn of the event loop brings for one connection leaves in one write.
- * A piece of memory is handed out from front to back and never used twice, so the writer may keep it.
+ * Coalesces a connection's outgoing frames into one write. Buffer space is never reused, so the transport may
+ * keep what it is given.
  */
 
-const leastBytes = 2048
-const mostBytes = 64 * 1024
+const chunkBytesMin = 2048
+const chunkBytesMax = 64 * 1024
 
 export class FrameOutput {
-  /** Where `take` made room. */
+  /** The buffer that the offset from `take` refers to. */
   buffer: Buffer = Buffer.alloc(0)
   readonly #write: (bytes: Uint8Array) => void
   #start = 0
   #end = 0
-  #nextBytes = leastBytes
+  #nextBytes = chunkBytesMin
   #isScheduled = false
   #isClosed = false
 
@@ -20,7 +20,7 @@ export class FrameOutput {
     this.#write = write
   }
 
-  /** Offset in `buffer` of `bytes` bytes to be filled before anything else is asked. */
+  /** Reserves `bytes` bytes in `buffer` and returns their offset. Fill them before the next call. */
   take(bytes: number): number {
     if (this.#end + bytes > this.buffer.length) this.#renew(bytes)
     if (!this.#isScheduled) {
@@ -32,7 +32,7 @@ export class FrameOutput {
     return at
   }
 
-  /** Hands what was written to the transport now. */
+  /** Writes the buffered frames now. */
   flush(): void {
     const { buffer } = this
     const start = this.#start
@@ -40,7 +40,7 @@ export class FrameOutput {
     if (this.#end > start && !this.#isClosed) this.#write(buffer.subarray(start, this.#end))
   }
 
-  /** What is written from here on is dropped. */
+  /** Later output is discarded. */
   close(): void {
     this.#isClosed = true
     this.buffer = Buffer.alloc(0)
@@ -51,8 +51,8 @@ export class FrameOutput {
   readonly #flushSoon = (): void => {
     this.#isScheduled = false
     this.flush()
-    // An idle connection keeps no more than a little.
-    if (this.buffer.length - this.#end > leastBytes * 2 || this.#isClosed) return
+    // Release a buffer that is nearly used up.
+    if (this.buffer.length - this.#end > chunkBytesMin * 2 || this.#isClosed) return
     this.buffer = Buffer.alloc(0)
     this.#start = 0
     this.#end = 0
@@ -61,7 +61,7 @@ export class FrameOutput {
   #renew(bytes: number): void {
     const isOverflow = this.#end > this.#start
     this.flush()
-    if (isOverflow) this.#nextBytes = Math.min(this.#nextBytes * 2, mostBytes)
+    if (isOverflow) this.#nextBytes = Math.min(this.#nextBytes * 2, chunkBytesMax)
     this.buffer = Buffer.allocUnsafeSlow(Math.max(this.#nextBytes, bytes))
     this.#start = 0
     this.#end = 0

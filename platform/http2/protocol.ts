@@ -1,4 +1,4 @@
-/** The numbers of HTTP/2 (RFC 9113): frame types, flags, settings, error codes. */
+/** HTTP/2 constants (RFC 9113): frame types, flags, settings and error codes. */
 
 export const frameTypes = {
   data: 0,
@@ -37,15 +37,15 @@ export const errorCodes = {
   enhanceYourCalm: 11,
 } as const
 
-/** What a client sends first. */
+/** The client connection preface. */
 export const preface = 'PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n'
 export const frameHeaderBytes = 9
-/** SETTINGS_MAX_FRAME_SIZE and SETTINGS_INITIAL_WINDOW_SIZE where nothing else was said. */
+/** The defaults of SETTINGS_MAX_FRAME_SIZE and SETTINGS_INITIAL_WINDOW_SIZE. */
 export const defaultFrameBytesMax = 16_384
 export const defaultWindowBytes = 65_535
 export const windowBytesMax = 2 ** 31 - 1
 
-/** The peer broke the protocol in a way that costs the connection. */
+/** A connection error (RFC 9113, 5.4.1). */
 export class Http2Error extends Error {
   readonly code: number
   constructor(code: number, message: string) {

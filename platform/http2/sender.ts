@@ -1,6 +1,6 @@
 /**
- * The sending half of an HTTP/2 connection: writes frames, minds the peer's windows and frame size, and
- * keeps what must wait. Streams that wait take turns, a frame each.
+ * The sending half of an HTTP/2 connection. It respects the peer's flow control windows and frame size,
+ * queues the rest, and serves queued streams round-robin, one frame each.
  */
 import { type HeaderField, HpackEncoder } from './hpack.ts'
 import { FrameOutput } from './output.ts'
@@ -21,19 +21,16 @@ export interface ByteTransport {
   write(bytes: Uint8Array): void
   /** Bytes not yet handed to the OS. */
   bufferedBytes(): number
-  /** No more bytes from here; what was written still leaves. */
+  /** Half-closes after flushing. */
   end(): void
   destroy(): void
 }
 
-/** While the transport holds more than this, data waits in its stream, where its writer sees it. */
+/** Above this, data stays queued in its stream, so that the writer sees backpressure. */
 const transportBytesMax = 1024 * 1024
-/**
- * What may wait in the streams of a connection beside the one that is being written: beyond, that one is
- * given up.
- */
+/** A stream is reset on write if the connection's other streams have more than this queued. */
 const queuedBytesMax = 256 * 1024 * 1024
-/** What may wait in a stream whatever the others hold: small answers are not to pay for large ones. */
+/** A stream may always queue this much, so small responses are not reset because of large ones. */
 const queuedShareBytes = 16 * 1024
 
 function writeFrameHeader(
@@ -55,18 +52,18 @@ export class Http2Sender {
   readonly #isServer: boolean
   readonly #output: FrameOutput
   readonly #encoder = new HpackEncoder()
-  /** Streams that have something to send and whose own window is open, by their turns. */
+  /** Streams with queued data and an open window, in round-robin order. */
   readonly #ready = new Set<Http2Stream>()
   readonly #onUnread: (stream: Http2Stream) => void
   #window = defaultWindowBytes
   #frameBytesMax = defaultFrameBytesMax
   #takenBytes = 0
-  /** Of all streams that wait. */
+  /** The total over all streams. */
   #queuedBytes = 0
 
   /**
-   * `isServer`: a client that still sends when its answer is whole is told to stop (RFC 9113, 8.1).
-   * `onUnread`: with this stream more waits than may; within a call, so nothing may be ended at once.
+   * With `isServer`, a stream is reset if its response ends before its request (RFC 9113, 8.1). `onUnread`
+   * reports a queue overflow. It is called synchronously, so it must defer closing anything.
    */
   constructor(transport: ByteTransport, isServer: boolean, onUnread: (stream: Http2Stream) => void) {
     this.#transport = transport
@@ -75,7 +72,7 @@ export class Http2Sender {
     this.#output = new FrameOutput((bytes) => transport.write(bytes))
   }
 
-  /** Bytes as they are: the client's preface. */
+  /** Writes unframed bytes: the client preface. */
   raw(bytes: Uint8Array): void {
     const at = this.#output.take(bytes.length)
     this.#output.buffer.set(bytes, at)
@@ -100,12 +97,12 @@ export class Http2Sender {
     } while (sent < block.length)
   }
 
-  /** What the peer has ever taken of the data that waited. */
+  /** The total of queued bytes that have been sent. */
   get takenBytes(): number {
     return this.#takenBytes
   }
 
-  /** `onDrain` of no stream is called within: whoever sends on and on would call itself. */
+  /** Never calls `onDrain` synchronously, which would make a continuous sender recurse. */
   data(stream: Http2Stream, prefix: Uint8Array | undefined, bytes: Uint8Array): void {
     const prefixBytes = prefix === undefined ? 0 : prefix.length
     const length = prefixBytes + bytes.length
@@ -117,19 +114,19 @@ export class Http2Sender {
       stream.sendWindow -= length
       return
     }
-    if (prefix !== undefined) stream.queue.push(Buffer.from(prefix)) // its writer uses it again
+    if (prefix !== undefined) stream.queue.push(Buffer.from(prefix)) // the caller reuses it
     stream.queue.push(bytes)
     stream.queuedBytes += length
     this.#queuedBytes += length
-    // Behind others, or behind its own, it waits for its turn.
+    // Send immediately only if nothing else is queued.
     if (stream.queuedBytes === length && this.#ready.size === 0) while (this.#sendQueued(stream));
-    this.#lineUp(stream)
-    // One answer may be as large as it is; many that nobody reads may not.
+    this.#schedule(stream)
+    // A single response may have any size, but unread responses must not pile up.
     if (stream.queuedBytes > queuedShareBytes && this.#queuedBytes - stream.queuedBytes > queuedBytesMax)
       this.#onUnread(stream)
   }
 
-  /** Ends this side of the stream, with or without trailers, behind what is queued. */
+  /** Half-closes the stream after its queued data, with optional trailers. */
   end(stream: Http2Stream, trailers: readonly HeaderField[] | undefined): void {
     stream.ending = { trailers }
     if (stream.queuedBytes === 0) this.#finish(stream)
@@ -179,29 +176,23 @@ export class Http2Sender {
     this.#output.buffer.writeUInt32BE(bytes, at)
   }
 
-  /**
-   * The peer takes more, or less, of one stream, or of all together (`stream` undefined). `pump` then uses
-   * it.
-   */
+  /** Adjusts a stream's send window, or the connection's if `stream` is undefined. Call `pump` afterwards. */
   addWindow(stream: Http2Stream | undefined, bytes: number): void {
     if (stream === undefined) this.#window += bytes
     else stream.sendWindow += bytes
     if ((stream === undefined ? this.#window : stream.sendWindow) > windowBytesMax)
       throw new Http2Error(errorCodes.flowControlError, 'a window above 2^31-1')
     if (stream === undefined) return
-    if (stream.sendWindow > 0) this.#lineUp(stream)
+    if (stream.sendWindow > 0) this.#schedule(stream)
     else this.#ready.delete(stream)
   }
 
-  /**
-   * Sends what waits, a frame a turn, as long as the connection takes it: the peer or the transport can take
-   * more.
-   */
+  /** Sends queued data round-robin until the window or the transport is full. */
   pump(): void {
     for (const stream of this.#ready) {
       if (!this.#sendQueued(stream)) return
       this.#ready.delete(stream)
-      this.#lineUp(stream)
+      this.#schedule(stream)
       if (stream.queuedBytes > 0) continue
       if (stream.ending === undefined) stream.handler.onDrain()
       else this.#finish(stream)
@@ -216,7 +207,7 @@ export class Http2Sender {
     this.#encoder.setTableBytes(bytes)
   }
 
-  /** What is queued for a stream that is no more is dropped. */
+  /** Discards the queued data of a closed stream. */
   drop(stream: Http2Stream): void {
     this.#ready.delete(stream)
     this.#queuedBytes -= stream.queuedBytes
@@ -228,7 +219,7 @@ export class Http2Sender {
     this.#output.flush()
   }
 
-  /** Nothing leaves from here on. */
+  /** Discards all further output. */
   close(): void {
     this.#output.close()
     this.#ready.clear()
@@ -244,12 +235,12 @@ export class Http2Sender {
     return Math.min(this.#frameBytesMax, this.#window, stream.sendWindow)
   }
 
-  /** To the end of the line, if there is something to send and the stream's own window is open. */
-  #lineUp(stream: Http2Stream): void {
+  /** Schedules the stream if it has queued data and an open window. */
+  #schedule(stream: Http2Stream): void {
     if (stream.queuedBytes > 0 && stream.sendWindow > 0) this.#ready.add(stream)
   }
 
-  /** One frame of what is queued. False when there is nothing, or no room for it. */
+  /** Sends one queued frame. Returns false if there is no data or no window. */
   #sendQueued(stream: Http2Stream): boolean {
     const length = Math.min(this.#roomFor(stream), stream.queuedBytes)
     if (length <= 0) return false

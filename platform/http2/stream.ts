@@ -1,28 +1,28 @@
-/** One stream of an HTTP/2 connection: what is known of it, and what its user may do with it. */
+/** The state and operations of one HTTP/2 stream. */
 import type { HeaderField } from './hpack.ts'
 
-/** Why a stream ended before its time. */
+/** Why a stream was reset. */
 export interface StreamReset {
   /** RFC 9113, section 7. */
   readonly code: number
   readonly message: string
-  /** Certain that the other side did nothing with it. */
+  /** The peer is known not to have processed the stream. */
   readonly isUnprocessed: boolean
 }
 
-/** What the user of a stream hears, in the order of the wire. */
+/** A stream's callbacks, called in wire order. */
 export interface StreamHandler {
-  /** Name, value, name, value …: a client's answer, and trailers. */
+  /** Response headers or trailers, as a flat name/value list. */
   onFields(fields: readonly string[], isEnd: boolean): void
   /** `bytes` may be kept. */
   onData(bytes: Buffer, isEnd: boolean): void
-  /** Once, and nothing after it. Not after both sides have ended, nor after an own reset. */
+  /** The last callback. Not called after a normal end or a local reset. */
   onReset(reset: StreamReset): void
-  /** All that was queued has left, after something had to wait. */
+  /** The send queue has drained. */
   onDrain(): void
 }
 
-const deaf: StreamHandler = {
+const noopHandler: StreamHandler = {
   onFields: () => {},
   onData: () => {},
   onReset: () => {},
@@ -40,32 +40,31 @@ export interface StreamOwner {
   }
   /** Both sides have ended, or one was reset. */
   forget(stream: Http2Stream): void
-  /** The user has taken bytes of a stream that is not read by itself. */
+  /** Returns consumed bytes to the stream's receive window. */
   acknowledge(stream: Http2Stream, bytes: number): void
 }
 
 export class Http2Stream {
   readonly id: number
-  handler: StreamHandler = deaf
-  /** False: the user takes the bytes by `consume`, and the other side waits for it. */
-  isReadByItself = true
+  handler: StreamHandler = noopHandler
+  /** If false, the receive window is replenished only by `consume`, which gives backpressure. */
+  isAutoConsumed = true
 
-  // The rest is the connection's and the sender's own.
+  // The remaining fields are internal to the connection and the sender.
   readonly owner: StreamOwner
   sendWindow: number
-  /** What the other side may still send. */
   receiveWindow: number
-  /** Bytes taken, for which the window was not yet widened again. */
+  /** Consumed bytes for which no WINDOW_UPDATE has been sent yet. */
   takenBytes = 0
   isRemoteEnded = false
   isLocalEnded = false
   isForgotten = false
-  /** What its first fields count: they are kept as long as it is open. */
+  /** The size of the request headers, which are retained while the stream is open. */
   headBytes = 0
   /** Data that waits for a window. */
   queue: Uint8Array[] = []
   queuedBytes = 0
-  /** What follows the queue: fields, or nothing but the end. */
+  /** Set once the stream is to be ended after its queued data. */
   ending: { readonly trailers: readonly HeaderField[] | undefined } | undefined
 
   constructor(owner: StreamOwner, id: number, windows: { readonly send: number; readonly receive: number }) {
@@ -76,23 +75,23 @@ export class Http2Stream {
   }
 
   /** True when nothing can be sent any more. */
-  get isClosedHere(): boolean {
+  get isLocallyClosed(): boolean {
     return this.isLocalEnded || this.isForgotten || this.ending !== undefined
   }
 
   sendFields(fields: readonly HeaderField[], isEnd: boolean): void {
-    if (this.isClosedHere) return
+    if (this.isLocallyClosed) return
     this.owner.sender.fields(this.id, fields, isEnd)
     if (isEnd) this.owner.sender.ended(this)
   }
 
-  /** `prefix` and `bytes` in one. */
+  /** Sends `prefix` followed by `bytes`. */
   sendData(prefix: Uint8Array | undefined, bytes: Uint8Array): void {
-    if (!this.isClosedHere) this.owner.sender.data(this, prefix, bytes)
+    if (!this.isLocallyClosed) this.owner.sender.data(this, prefix, bytes)
   }
 
   end(trailers: readonly HeaderField[] | undefined): void {
-    if (!this.isClosedHere) this.owner.sender.end(this, trailers)
+    if (!this.isLocallyClosed) this.owner.sender.end(this, trailers)
   }
 
   /** Ends both directions at once. */
@@ -102,7 +101,7 @@ export class Http2Stream {
     this.owner.forget(this)
   }
 
-  /** Lets the other side send so many more bytes. */
+  /** Replenishes the receive window by `bytes`. */
   consume(bytes: number): void {
     if (!this.isForgotten) this.owner.acknowledge(this, bytes)
   }

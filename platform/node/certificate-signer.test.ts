@@ -22,35 +22,29 @@ const options = {
   notAfterMs: notBeforeMs + 3_600_000,
 }
 
-void t.test(
-  'the certificate has the names and the key of its request, and the usages that are wished',
-  async (t) => {
-    const authority = await createCa({ commonName: 'ca' })
-    const certificate = new X509Certificate(await createCertificateSigner(authority).sign(options))
-    t.ok(certificate.verify(new X509Certificate(authority.certificate).publicKey))
-    t.equal(certificate.subject, 'O=system:nodes\nCN=system:node:n1')
-    t.equal(
-      certificate.subjectAltName,
-      'DNS:n1, IP Address:10.0.0.1, IP Address:FD00:0:0:0:0:0:0:1, email:a@b.c',
-    )
-    t.same(certificate.keyUsage, ['1.3.6.1.5.5.7.3.2'])
-    t.notOk(certificate.ca)
-    t.equal(Date.parse(certificate.validTo), options.notAfterMs)
-  },
-)
+void t.test('the certificate has the requested names, key and usages', async (t) => {
+  const authority = await createCa({ commonName: 'ca' })
+  const certificate = new X509Certificate(await createCertificateSigner(authority).sign(options))
+  t.ok(certificate.verify(new X509Certificate(authority.certificate).publicKey))
+  t.equal(certificate.subject, 'O=system:nodes\nCN=system:node:n1')
+  t.equal(
+    certificate.subjectAltName,
+    'DNS:n1, IP Address:10.0.0.1, IP Address:FD00:0:0:0:0:0:0:1, email:a@b.c',
+  )
+  t.same(certificate.keyUsage, ['1.3.6.1.5.5.7.3.2'])
+  t.notOk(certificate.ca)
+  t.equal(Date.parse(certificate.validTo), options.notAfterMs)
+})
 
-void t.test(
-  'nothing is signed for a key that the asker does not hold, nor beyond the authority’s own end',
-  async (t) => {
-    const signer = createCertificateSigner(await createCa({ commonName: 'ca', days: 30 }))
-    const forged = request.replace('SdYw3NFihjUqSXD1YaU4P', 'SdYw3NFihjUqSXD1YaU4Q')
-    await t.rejects(
-      signer.sign({ ...options, request: forged }),
-      /unable to verify certificate request signature/,
-    )
-    const farMs = Date.UTC(2200, 0, 1)
-    const long = new X509Certificate(await signer.sign({ ...options, notAfterMs: farMs }))
-    t.ok(Date.parse(long.validTo) < farMs)
-    await t.rejects(signer.sign({ ...options, notBeforeMs: farMs }), /the signer has expired/)
-  },
-)
+void t.test('a bad request signature is rejected, and validity ends with the CA’s', async (t) => {
+  const signer = createCertificateSigner(await createCa({ commonName: 'ca', days: 30 }))
+  const forged = request.replace('SdYw3NFihjUqSXD1YaU4P', 'SdYw3NFihjUqSXD1YaU4Q')
+  await t.rejects(
+    signer.sign({ ...options, request: forged }),
+    /unable to verify certificate request signature/,
+  )
+  const farMs = Date.UTC(2200, 0, 1)
+  const long = new X509Certificate(await signer.sign({ ...options, notAfterMs: farMs }))
+  t.ok(Date.parse(long.validTo) < farMs)
+  await t.rejects(signer.sign({ ...options, notBeforeMs: farMs }), /the signer has expired/)
+})

@@ -1,4 +1,4 @@
-/** Signs certificate requests with an authority's key, by @peculiar/x509 (RFC 2986, RFC 5280). */
+/** Signs certificate requests with a CA's key, using @peculiar/x509 (RFC 2986, RFC 5280). */
 import 'reflect-metadata'
 import { createPrivateKey, type KeyObject, randomBytes, webcrypto } from 'node:crypto'
 import {
@@ -52,7 +52,7 @@ const curves: Readonly<Record<string, string>> = {
   secp521r1: 'P-521',
 }
 
-/** A signer with the authority's certificate and key (PEM; RSA, ECDSA or Ed25519). @throws on other keys */
+/** The CA's certificate and key are PEM. @throws unless the key is RSA, ECDSA or Ed25519 */
 export function createCertificateSigner(authority: CertificateAuthority): CertificateSigner {
   const issuer = new X509Certificate(authority.certificate)
   const key = createPrivateKey(authority.privateKey)
@@ -93,7 +93,7 @@ function algorithmOf(key: KeyObject): { name: string; hash: string; namedCurve?:
   if (type === 'ed25519') return { name: 'Ed25519', hash: 'SHA-512' }
   const namedCurve = curves[details?.namedCurve ?? '']
   if (type === 'ec' && namedCurve !== undefined) return { name: 'ECDSA', namedCurve, hash: 'SHA-256' }
-  throw new Error(`an authority's key has to be RSA, ECDSA or Ed25519, found ${type ?? 'another'}`)
+  throw new Error(`the CA key must be RSA, ECDSA or Ed25519, found ${type ?? 'an unknown type'}`)
 }
 
 function extensionsOf(

@@ -1,6 +1,6 @@
 /**
- * Certificates for a cluster, made at set-up: authorities of its own and leaf certificates for mutual TLS,
- * ECDSA P-256, by @peculiar/x509 (RFC 5280). Not on any request path: this module is asynchronous.
+ * Creates a cluster's CAs and leaf certificates for mutual TLS: ECDSA P-256, using @peculiar/x509 (RFC 5280).
+ * It is asynchronous and not used on any request path.
  */
 import 'reflect-metadata'
 import { createPrivateKey, createPublicKey, generateKeyPairSync, randomBytes, webcrypto } from 'node:crypto'
@@ -21,7 +21,7 @@ import {
 const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
 const dayMs = 86_400_000
 
-/** An authority: its certificate and key as PEM, and the key ready for signing. */
+/** A CA's certificate and key. */
 export interface CertificateAuthority {
   readonly certificate: string
   readonly privateKey: string
@@ -73,7 +73,7 @@ async function importKeys(privateKey: string): Promise<{ keys: CryptoKeyPairLike
 
 type CryptoKeyPairLike = webcrypto.CryptoKeyPair
 
-/** A self-signed authority that may sign leaves only. */
+/** Creates a self-signed CA that may sign only leaf certificates. */
 export async function createCa(options: {
   readonly commonName: string
   readonly days?: number
@@ -151,7 +151,7 @@ export async function issueCertificate(
   return { certificate: `${certificate.toString('pem')}\n`, privateKey }
 }
 
-/** A certificate that vouches for itself, for servers and clients alike. */
+/** Creates a self-signed certificate for both server and client use. */
 export async function createSelfSigned(options: {
   readonly commonName: string
   readonly dnsNames: readonly string[]
@@ -182,7 +182,7 @@ export async function createSelfSigned(options: {
   return { certificate: `${certificate.toString('pem')}\n`, privateKey }
 }
 
-/** Wall time at which a certificate runs out. */
+/** The certificate's expiry, in epoch milliseconds. */
 export function expiryMs(certificate: string): number {
   return new X509Certificate(certificate).notAfter.getTime()
 }

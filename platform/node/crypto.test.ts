@@ -16,7 +16,7 @@ function isRight(password: string, hash: string): Promise<boolean | PasswordErro
   return new Promise((resolve) => crypto.verifyPassword({ password, hash }, resolve))
 }
 
-void t.test('a password fits its own hash and no other, and two hashes of one password differ', async (t) => {
+void t.test('a password matches only its own hash, and hashes are salted', async (t) => {
   const [first, second] = await Promise.all([hashOf('secret'), hashOf('secret')])
   t.match(first, /^\$2b\$10\$/)
   t.not(first, second)
@@ -24,21 +24,21 @@ void t.test('a password fits its own hash and no other, and two hashes of one pa
   t.equal(await isRight('Secret', first), false)
 })
 
-void t.test('a hash is as dear as was asked for', (t) => {
+void t.test('a hash has the requested cost', (t) => {
   crypto.hashPassword({ password: 'secret', cost: 4 }, (result) => {
     t.match(result, /^\$2b\$04\$/)
     t.end()
   })
 })
 
-void t.test("etcd's hash of a password is understood; what is no hash fits nothing", async (t) => {
+void t.test("etcd's hashes verify, and malformed hashes match nothing", async (t) => {
   // Made by etcd 3.4 (golang.org/x/crypto/bcrypt) for "rootpw".
   t.equal(await isRight('rootpw', '$2a$10$rep9TLU6goWXVHWM/jVITuBqGLVdKpteYryAeC7von9wOJXHGOgkS'), true)
   t.equal(await isRight('', ''), false)
   t.equal(await isRight('x', '$2b$10$short'), false)
 })
 
-void t.test('hashing leaves the event loop free, and no more than a bound may wait', async (t) => {
+void t.test('hashing does not block the event loop, and its queue is bounded', async (t) => {
   let turns = 0
   let isOver = false
   const count = () => {
@@ -48,16 +48,16 @@ void t.test('hashing leaves the event loop free, and no more than a bound may wa
   setImmediate(count)
   await hashOf('secret')
   isOver = true
-  t.ok(turns > 50, `${turns} turns of the loop during one hash`)
+  t.ok(turns > 50, `${turns} event loop iterations during one hash`)
   const hash = await hashOf('secret')
-  // The first ones that are malformed are quick: they only fill the queue.
+  // Malformed hashes fail quickly, and only serve to fill the queue.
   const all = Array.from({ length: passwordsMax + 1 }, () => isRight('x', 'no hash'))
   const refused = (await Promise.all(all)).filter((result) => result instanceof PasswordError)
   t.match(refused, [{ code: 'busy' }])
   t.equal(await isRight('secret', hash), true)
 })
 
-void t.test('random bytes are as many as asked for', (t) => {
+void t.test('randomBytes returns the requested length', (t) => {
   t.equal(crypto.randomBytes(16).length, 16)
   t.end()
 })

@@ -1,4 +1,4 @@
-/** Cryptography by OpenSSL; passwords by bcrypt on a thread of their own. */
+/** Implements `Crypto` with OpenSSL, and with bcrypt on a worker thread. */
 import {
   createHash,
   createPrivateKey,

@@ -14,7 +14,7 @@ diskConformance('the real disk', () => ({
   settle: () => new Promise((resolve) => setTimeout(resolve, 50)),
 }))
 
-t.test('a directory that a living process holds is refused, naming the holder', async (t) => {
+t.test('a directory locked by a running process is refused, naming the holder', async (t) => {
   const directory = mkdtempSync(join(base, 'lock-'))
   const disk = createNodeDisk()
   const lock = disk.lock(directory)

@@ -1,7 +1,6 @@
 /**
- * The durable disk on `node:fs`. Writes go to the page cache synchronously; only `sync` runs on libuv's
- * pool. A directory lock is a file created with O_EXCL that names its holder by process id and start
- * time, so that a dead holder's lock is told from a living one's.
+ * Implements `Disk` with `node:fs`. Writes go to the page cache synchronously; `sync` runs on libuv's pool. A
+ * directory lock is an O_EXCL file with the holder's pid and start time, so stale locks can be detected.
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
@@ -51,7 +50,7 @@ function syncDirectory(directory: string): void {
 
 type Done = (error: DiskError | undefined) => void
 
-/** What `node:fs` calls back with, as a `DiskError` that says what was attempted. */
+/** Wraps a `node:fs` callback's error in a `DiskError`. */
 function reporting(attempted: string, path: string, done: Done): (error: Error | null) => void {
   return (error) =>
     done(error ? new DiskError({ code: codeOf(error), path, attempted, cause: error }) : undefined)
@@ -77,8 +76,8 @@ function renameSoon(from: string, to: string, done: Done): void {
   })
 }
 
-/** On this thread; the outcome comes with the event loop's next turn. */
-function syncHere(fd: number, report: (error: Error | null) => void): void {
+/** Syncs on this thread, and reports in the next event loop iteration. */
+function syncInline(fd: number, report: (error: Error | null) => void): void {
   let failure: Error | null = null
   try {
     fs.fdatasyncSync(fd)
@@ -101,7 +100,7 @@ function openFile(path: string, options: { create?: boolean; preallocateBytes?: 
     write: (bytes, position) => guarded('write', path, () => writeAll(fd, bytes, position)),
     sync: (done, options) => {
       const report = reporting('fdatasync', path, done)
-      if (options?.isBrief) syncHere(fd, report)
+      if (options?.isBrief) syncInline(fd, report)
       else fs.fdatasync(fd, report)
     },
     read: (position, length) =>
@@ -141,7 +140,7 @@ function holderOf(lockPath: string): { pid: number; startTicks: number } | undef
     const [pid, startTicks] = fs.readFileSync(lockPath, 'utf8').trim().split(' ').map(Number)
     return pid !== undefined && startTicks !== undefined ? { pid, startTicks } : undefined
   } catch {
-    return undefined // unreadable or gone: nobody who could be named holds it
+    return undefined // unreadable or missing: no known holder
   }
 }
 

@@ -96,7 +96,7 @@ export function createNodeFiles(): Files {
     watch: (path, onChange) =>
       guarded('watch', path, () => {
         const watcher = fs.watch(path, () => onChange())
-        watcher.on('error', () => onChange()) // gone or unreadable: the caller looks and sees
+        watcher.on('error', () => onChange()) // missing or unreadable: the caller finds out when it reads
         return { close: () => watcher.close() }
       }),
   }

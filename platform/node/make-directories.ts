@@ -1,6 +1,6 @@
 /**
- * `mkdir -p`, one level at a time. Node's own `recursive: true` never returns where a parent can be seen but
- * nothing can be made in it with ENOENT as the answer (/proc).
+ * `mkdir -p`, one level at a time. Node's `recursive: true` loops forever if a parent exists but mkdir in it
+ * fails with ENOENT, as in /proc.
  */
 import fs from 'node:fs'
 import { dirname } from 'node:path'
@@ -17,10 +17,10 @@ export function makeDirectories(path: string, mode: number): void {
     try {
       fs.mkdirSync(directory, { mode })
     } catch (error) {
-      // Somebody else may have made it meanwhile.
+      // Another process may have created it.
       if (!fs.statSync(directory, { throwIfNoEntry: false })?.isDirectory()) throw error
     }
   }
-  // A file in its place is an error of the same name as mkdir(2) gives.
+  // If the path is a file, let mkdir(2) produce the error.
   if (missing.length === 0 && !fs.statSync(path).isDirectory()) fs.mkdirSync(path, { mode })
 }

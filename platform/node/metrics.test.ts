@@ -2,7 +2,7 @@ import t from 'tap'
 import { createNodeMetrics } from './metrics.ts'
 import { measureProcess } from './process-metrics.ts'
 
-void t.test('counters and gauges are exposed with their labels, in any order of naming', async (t) => {
+void t.test('counters and gauges are exposed with their labels, regardless of label order', async (t) => {
   const metrics = createNodeMetrics()
   const requests = metrics.counter({ name: 'requests_total', help: 'Requests.', labels: ['verb', 'code'] })
   requests.add(1, { verb: 'GET', code: '200' })
@@ -29,7 +29,7 @@ void t.test('a histogram counts each observation in its bucket and all above', a
   ])
 })
 
-void t.test('asking twice for one name gives the same instrument', async (t) => {
+void t.test('requesting a name twice returns the same instrument', async (t) => {
   const metrics = createNodeMetrics()
   const instrument = { name: 'n', help: 'N.' }
   metrics.counter(instrument).add(1)
@@ -37,7 +37,7 @@ void t.test('asking twice for one name gives the same instrument', async (t) => 
   t.match(await metrics.expose(), /^n 2$/m)
 })
 
-void t.test('what has no labels is zero from the start, and odd texts are escaped', async (t) => {
+void t.test('unlabelled metrics start at zero, and special characters are escaped', async (t) => {
   const metrics = createNodeMetrics()
   metrics.counter({ name: 'zero', help: 'a\nb \\ c' })
   metrics.gauge({ name: 'odd', help: 'Odd.', labels: ['path'] }).set(Infinity, { path: 'a"b\\c\nd' })
@@ -47,27 +47,24 @@ void t.test('what has no labels is zero from the start, and odd texts are escape
   t.match(text, 'odd{path="a\\"b\\\\c\\nd"} +Inf\n')
 })
 
-void t.test(
-  'what is collected is set anew each time, until that ends; another registry knows none of it',
-  async (t) => {
-    const metrics = createNodeMetrics()
-    const gauge = metrics.gauge({ name: 'things', help: 'Things.', labels: ['name'] })
-    let names = ['a', 'b']
-    const stop = metrics.collect(() => {
-      gauge.clear()
-      for (const name of names) gauge.set(1, { name })
-    })
-    t.match(await metrics.expose(), /things{name="a"} 1\nthings{name="b"} 1/)
-    names = ['b']
-    t.notMatch(await metrics.expose(), 'name="a"')
-    stop()
-    names = ['c']
-    t.notMatch(await metrics.expose(), 'name="c"')
-    t.equal(await metrics.another().expose(), '')
-  },
-)
+void t.test('collectors run on each scrape until removed, and registries are independent', async (t) => {
+  const metrics = createNodeMetrics()
+  const gauge = metrics.gauge({ name: 'things', help: 'Things.', labels: ['name'] })
+  let names = ['a', 'b']
+  const stop = metrics.collect(() => {
+    gauge.clear()
+    for (const name of names) gauge.set(1, { name })
+  })
+  t.match(await metrics.expose(), /things{name="a"} 1\nthings{name="b"} 1/)
+  names = ['b']
+  t.notMatch(await metrics.expose(), 'name="a"')
+  stop()
+  names = ['c']
+  t.notMatch(await metrics.expose(), 'name="c"')
+  t.equal(await metrics.another().expose(), '')
+})
 
-void t.test('a process tells its memory, its processor time and its files', async (t) => {
+void t.test('a process reports its memory, CPU time and open files', async (t) => {
   const metrics = createNodeMetrics()
   measureProcess(metrics)
   const text = await metrics.expose()

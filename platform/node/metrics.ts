@@ -1,7 +1,6 @@
 /**
- * Metrics in memory, exposed in Prometheus' text format 0.0.4. Written here and not taken from prom-client:
- * thirteen processes start at once on two cores, and importing that library cost each of them 20 to 45 ms of
- * CPU before its first useful line (Node 20; the machine's load decides which).
+ * An in-memory metrics registry with Prometheus' text format 0.0.4. prom-client is not used because importing
+ * it costs each of a cluster's processes 20 to 45 ms of CPU time at startup.
  *
  * Source: Prometheus, "Exposition formats".
  */
@@ -33,7 +32,7 @@ interface Series {
   readonly inBucket: number[]
 }
 
-/** A registry of its own: no module state. */
+/** Creates an independent registry. */
 export function createNodeMetrics(): Metrics {
   const families = new Map<string, Family>()
   const refreshes = new Set<() => void>()
@@ -48,7 +47,7 @@ export function createNodeMetrics(): Metrics {
       trie: emptyTrie(),
     }
     families.set(instrument.name, made)
-    // What has no labels is there from the start: a reader can tell zero from absent.
+    // An unlabelled metric exists from the start, so that it reads as zero instead of absent.
     if (instrument.labels === undefined || instrument.labels.length === 0) seriesOf(made, undefined)
     return made
   }

@@ -1,4 +1,4 @@
-/** The child's side of `dieWithParent`: standard input ends when the parent is gone, however it went. */
+/** The child's side of `dieWithParent`: standard input closes when the parent exits for any reason. */
 
 /** Calls `onGone` once, when the process that spawned this one has ended. */
 export function watchParent(onGone: () => void): void {

@@ -1,6 +1,6 @@
 /**
- * bcrypt on a thread of its own: a hash takes some 80 ms of a processor, which would stall the event loop,
- * and on libuv's pool it would hold up fdatasync. One at a time, in order.
+ * Runs bcrypt on a worker thread, one task at a time. A hash takes about 80 ms, which would block the event
+ * loop, or delay fdatasync on libuv's pool.
  */
 import { PasswordError, passwordsMax } from '../crypto.ts'
 import { WorkerError, WorkerThread } from './worker-thread.ts'
@@ -9,17 +9,17 @@ import { WorkerError, WorkerThread } from './worker-thread.ts'
 export interface PasswordTask {
   readonly password: string
   readonly hash: string | undefined
-  /** Of a new hash. */
+  /** The cost of a new hash. */
   readonly cost?: number | undefined
 }
 
-/** A hash, or a verdict. */
-export type PasswordAnswer = string | boolean
+/** A hash, or the result of a verification. */
+export type PasswordResult = string | boolean
 
 type Done = (result: string | boolean | PasswordError) => void
 
 export class PasswordThread {
-  readonly #thread = new WorkerThread<PasswordTask, PasswordAnswer>({
+  readonly #thread = new WorkerThread<PasswordTask, PasswordResult>({
     module: new URL('./password-worker.js', import.meta.url),
   })
 
@@ -28,7 +28,11 @@ export class PasswordThread {
     done: (result: string | PasswordError) => void,
   ): void {
     this.#run({ password, cost, hash: undefined }, (result) => {
-      done(typeof result === 'boolean' ? new PasswordError('failed', 'a hash came to a verdict') : result)
+      done(
+        typeof result === 'boolean'
+          ? new PasswordError('failed', 'expected a hash, found a boolean')
+          : result,
+      )
     })
   }
 

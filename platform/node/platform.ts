@@ -1,4 +1,4 @@
-/** The powers of a real process. */
+/** The `Platform` of a real process. */
 import { randomBytes } from 'node:crypto'
 import type { Platform } from '../platform.ts'
 import { seededRandom } from '../random.ts'
@@ -12,13 +12,10 @@ import { createNodeNetwork } from './network/index.ts'
 import { measureProcess } from './process-metrics.ts'
 import { createNodeProcesses } from './processes.ts'
 
-/** Exit code of a process that met a bug of its own or an unbearable error. */
+/** The exit code after a bug or an unrecoverable error. */
 export const exitCodeFatal = 70
 
-/**
- * Builds every power of this process. `fatal` defaults to a log line and exit code 70; an unhandled
- * rejection or exception is fatal too: a process in an unknown state must not go on.
- */
+/** By default, `fatal` logs the error and exits with 70: a process in an unknown state must not continue. */
 export function createNodePlatform(options: {
   readonly component: string
   readonly logLevel?: LogLevel
@@ -28,7 +25,7 @@ export function createNodePlatform(options: {
   const fatal =
     options.fatal ??
     ((error: Error) => {
-      log.error('fatal: this process ends now', { error })
+      log.error('fatal error, exiting', { error })
       process.exit(exitCodeFatal)
     })
   const metrics = createNodeMetrics()

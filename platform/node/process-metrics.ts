@@ -1,4 +1,4 @@
-/** What Prometheus' own client libraries tell of a process, read when somebody asks. */
+/** The standard Prometheus process metrics, read at scrape time. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { monitorEventLoopDelay } from 'node:perf_hooks'
 import type { Metrics } from '../metrics.ts'
@@ -6,24 +6,18 @@ import type { Metrics } from '../metrics.ts'
 /** Adds `process_*` and `nodejs_eventloop_lag_*`. */
 export function measureProcess(metrics: Metrics): void {
   const gauge = (name: string, help: string) => metrics.gauge({ name, help })
-  const cpu = metrics.counter({ name: 'process_cpu_seconds_total', help: 'Processor time, user and system.' })
+  const cpu = metrics.counter({ name: 'process_cpu_seconds_total', help: 'Total user and system CPU time.' })
   const resident = gauge('process_resident_memory_bytes', 'Resident memory.')
-  const heap = gauge(
-    'nodejs_heap_size_used_bytes',
-    "What lives in V8's heap, and what it has not collected yet.",
-  )
+  const heap = gauge('nodejs_heap_size_used_bytes', 'Used V8 heap, including uncollected garbage.')
   const files = gauge('process_open_fds', 'Open file descriptors.')
-  const filesMax = gauge('process_max_fds', 'File descriptors that it may open.')
-  const lag = gauge(
-    'nodejs_eventloop_lag_max_seconds',
-    'The longest delay of the event loop since the last look.',
-  )
-  const lagP99 = gauge('nodejs_eventloop_lag_p99_seconds', 'Its 99th percentile.')
-  gauge('process_start_time_seconds', 'When it started, in seconds since the epoch.').set(
+  const filesMax = gauge('process_max_fds', 'Maximum number of open file descriptors.')
+  const lag = gauge('nodejs_eventloop_lag_max_seconds', 'Maximum event loop delay since the last scrape.')
+  const lagP99 = gauge('nodejs_eventloop_lag_p99_seconds', '99th percentile of the event loop delay.')
+  gauge('process_start_time_seconds', 'Start time of the process, in seconds since the epoch.').set(
     Math.round(performance.timeOrigin) / 1000,
   )
   let countedSeconds = 0
-  // Begun with the first look: most processes are never asked, and it wakes them every 10 ms.
+  // Started by the first scrape, because it wakes the process every 10 ms.
   let delays: ReturnType<typeof monitorEventLoopDelay> | undefined
   metrics.collect(() => {
     const { user, system } = process.cpuUsage()

@@ -3,8 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 
 /**
- * When the process started, in a unit that serves only to compare; undefined when there is none or it is a
- * zombie.
+ * The start time in an unspecified unit, for comparison only. Undefined for a missing process or a zombie.
  */
 export function processStartTicks(pid: number, platform: string = process.platform): number | undefined {
   return platform === 'linux' ? startByProc(pid) : startByPs(pid)

@@ -28,8 +28,7 @@ export function fits(method: SignMethod, { asymmetricKeyType, asymmetricKeyDetai
 }
 
 export function sign(method: SignMethod, key: KeyObject, bytes: Uint8Array): Uint8Array {
-  if (!fits(method, key))
-    throw new Error(`${method} does not sign with a key of kind ${key.asymmetricKeyType}`)
+  if (!fits(method, key)) throw new Error(`${method} cannot sign with a key of type ${key.asymmetricKeyType}`)
   const saltLength = constants.RSA_PSS_SALTLEN_DIGEST
   return new Uint8Array(signBytes(digestOf(method), bytes, { key, ...formOf(method, saltLength) }))
 }
@@ -39,7 +38,7 @@ export function verify(
   key: KeyObject,
   { bytes, signature }: { readonly bytes: Uint8Array; readonly signature: Uint8Array },
 ): boolean {
-  // Any length of salt: older releases of etcd take the longest that fits.
+  // Accept any salt length: older etcd releases use the maximum.
   const form = formOf(method, constants.RSA_PSS_SALTLEN_AUTO)
   return fits(method, key) && verifyBytes(digestOf(method), bytes, { key, ...form }, signature)
 }
@@ -58,7 +57,7 @@ export function verifyHmac(
   return expected.length === signature.length && timingSafeEqual(expected, signature)
 }
 
-/** `undefined`: the method has its own. */
+/** Undefined for EdDSA, which has a built-in digest. */
 function digestOf(method: SignMethod): string | undefined {
   return method === 'EdDSA' ? undefined : `sha${method.slice(2)}`
 }

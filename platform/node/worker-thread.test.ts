@@ -13,7 +13,7 @@ const module = new URL(
     })`)}`,
 )
 
-void t.test('a thread answers, says what was thrown, and after its end there is another', async (t) => {
+void t.test('a worker returns results and errors, and is restarted after it exits', async (t) => {
   const thread = new WorkerThread<string, unknown>({ module, data: 'd' })
   const run = (task: string) => new Promise((resolve) => thread.run(task, resolve))
   t.same(await Promise.all([run('a'), run('b')]), [
@@ -21,7 +21,7 @@ void t.test('a thread answers, says what was thrown, and after its end there is 
     ['d', 'b', 0],
   ])
   t.match(await run('fail'), { name: 'WorkerError', message: 'no' })
-  thread.run('wait', () => t.fail('a cancelled task has no answer')).cancel()
+  thread.run('wait', () => t.fail('a cancelled task gets no callback')).cancel()
   t.same(await run('c'), ['d', 'c', 1])
   t.ok((await run('exit')) instanceof WorkerError)
   t.same(await run('d'), ['d', 'd', 0])

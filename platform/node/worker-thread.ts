@@ -1,13 +1,13 @@
 /**
- * Work on a thread of its own, for what would stall the event loop or hold up fdatasync on libuv's pool. The
- * thread is made when it is first needed, does not keep the process alive while it has nothing to do, and
- * ends when it has had nothing to do for long.
+ * Runs tasks on a worker thread, for work that would block the event loop or delay fdatasync on libuv's pool.
+ * The thread starts on first use, does not keep the process alive while idle, and can exit when idle for
+ * long.
  *
- *     the caller                         the thread's module
+ *     the caller                         the worker module
  *     new WorkerThread({ module })       serveTasks((task) => …)
- *     thread.run(task, done)       ──▶   the answer, or what was thrown
+ *     thread.run(task, done)       ──▶   the result, or the error
  *
- * Tasks and answers are copied (structured clone); what a task's module promises about types is not checked.
+ * Tasks and results are copied by structured clone. Their types are not checked at runtime.
  */
 import { setMaxListeners } from 'node:events'
 import { parentPort, Worker, workerData } from 'node:worker_threads'
@@ -15,15 +15,15 @@ import { messageOf } from '../assert.ts'
 
 interface Request {
   readonly id: number
-  /** Undefined: the caller no longer waits for that task. */
+  /** Undefined for a cancellation. */
   readonly task: unknown
   readonly isCancel: boolean
 }
 
 interface Reply {
   readonly id: number
-  readonly answer: unknown
-  /** What was thrown. */
+  readonly result: unknown
+  /** The message of the thrown error. */
   readonly problem: string | undefined
 }
 
@@ -35,25 +35,25 @@ export class WorkerError extends Error {
   }
 }
 
-export class WorkerThread<Task, Answer> {
+export class WorkerThread<Task, Result> {
   readonly #options: { readonly module: URL; readonly data?: unknown; readonly idleMs?: number }
-  readonly #waiting = new Map<number, (outcome: Answer | WorkerError) => void>()
+  readonly #waiting = new Map<number, (outcome: Result | WorkerError) => void>()
   #worker: Worker | undefined
   #idle: NodeJS.Timeout | undefined
   #lastId = 0
 
-  /** `data`: what `workerDataOf` gives in the thread. Without `idleMs` it stays once it is made. */
+  /** The worker reads `data` with `workerDataOf`. Without `idleMs` it never exits on its own. */
   constructor(options: { readonly module: URL; readonly data?: unknown; readonly idleMs?: number }) {
     this.#options = options
   }
 
-  /** Tasks that have no answer yet. */
+  /** The number of unfinished tasks. */
   get pending(): number {
     return this.#waiting.size
   }
 
-  /** `done` is called once, as an event of its own, unless the task is cancelled before. */
-  run(task: Task, done: (outcome: Answer | WorkerError) => void): { cancel(): void } {
+  /** `done` is called once, asynchronously, unless the task is cancelled first. */
+  run(task: Task, done: (outcome: Result | WorkerError) => void): { cancel(): void } {
     this.#lastId += 1
     const id = this.#lastId
     this.#waiting.set(id, done)
@@ -70,7 +70,7 @@ export class WorkerThread<Task, Answer> {
     }
   }
 
-  /** Ends the thread; what is under way fails. */
+  /** Terminates the thread. Pending tasks fail. */
   async close(): Promise<void> {
     clearTimeout(this.#idle)
     await this.#worker?.terminate()
@@ -80,16 +80,16 @@ export class WorkerThread<Task, Answer> {
     const worker = new Worker(this.#options.module, { workerData: this.#options.data })
     this.#worker = worker
     let reason = 'the thread ended'
-    worker.on('message', ({ id, answer, problem }: Reply) => {
+    worker.on('message', ({ id, result, problem }: Reply) => {
       const done = this.#waiting.get(id)
       this.#waiting.delete(id)
       if (this.#worker === worker) this.#rest(worker)
-      done?.(problem === undefined ? (answer as Answer) : new WorkerError(problem)) // unsafe: the module's promise
+      done?.(problem === undefined ? (result as Result) : new WorkerError(problem)) // unsafe: see the header
     })
     worker.on('error', (error) => {
       reason = messageOf(error)
     })
-    // What was under way fails; the next task starts a new thread.
+    // Pending tasks fail, and the next task starts a new thread.
     worker.on('exit', () => {
       if (this.#worker !== worker) return // retired while idle: the waiting tasks are its successor's
       this.#worker = undefined
@@ -112,37 +112,34 @@ export class WorkerThread<Task, Answer> {
   }
 }
 
-/**
- * Called once by a thread's module: answers each task. `signal` aborts when nobody waits for the answer any
- * more.
- */
-export function serveTasks<Task, Answer>(
-  work: (task: Task, signal: AbortSignal) => Answer | Promise<Answer>,
+/** Called once by the worker module to handle tasks. `signal` aborts if the task is cancelled. */
+export function serveTasks<Task, Result>(
+  work: (task: Task, signal: AbortSignal) => Result | Promise<Result>,
 ): void {
   setMaxListeners(0) // as in the command itself (bin/skedia.js)
   const running = new Map<number, AbortController>()
   parentPort?.on('message', ({ id, task, isCancel }: Request) => {
     if (isCancel) {
-      running.get(id)?.abort(new WorkerError('nobody waits for it any more'))
+      running.get(id)?.abort(new WorkerError('the task was cancelled'))
       return
     }
     const controller = new AbortController()
     running.set(id, controller)
-    const reply = (answer: unknown, problem: string | undefined) => {
+    const reply = (result: unknown, problem: string | undefined) => {
       running.delete(id)
-      parentPort?.postMessage({ id, answer, problem } satisfies Reply)
+      parentPort?.postMessage({ id, result, problem } satisfies Reply)
     }
-    // In a promise, so that what is thrown at once is an answer, too.
-    new Promise<Answer>((resolve) => {
-      resolve(work(task as Task, controller.signal)) // unsafe: the caller's promise
+    // The promise also catches synchronous errors.
+    new Promise<Result>((resolve) => {
+      resolve(work(task as Task, controller.signal)) // unsafe: see the header
     }).then(
-      (answer) => reply(answer, undefined),
+      (result) => reply(result, undefined),
       (error: unknown) => reply(undefined, messageOf(error)),
     )
   })
 }
 
-/** What the caller gave the thread when it was made. */
+/** The `data` that was passed to `WorkerThread`. */
 export function workerDataOf<T>(): T {
-  return workerData as T // unsafe: the caller's promise
+  return workerData as T // unsafe: see the header
 }

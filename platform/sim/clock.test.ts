@@ -7,7 +7,7 @@ function start() {
   return { world, process, clock: process.platform.clock }
 }
 
-t.test('a timer keeps to a clock that slows down, and a jump moves only the wall clock', async (t) => {
+t.test('timers follow clock drift, and a jump affects only the wall clock', async (t) => {
   const { world, process, clock } = start()
   const seen: number[] = []
   clock.setTimer(100, () => seen.push(world.nowMs, clock.monotonicMs(), clock.wallMs()))

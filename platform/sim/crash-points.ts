@@ -1,23 +1,23 @@
 /**
- * Ends a run at its k-th effect. A scenario is run once to count its effects, then once more for each of
- * them: "the power fails just before effect k", for all k. What the dead process still does within the same
- * event does nothing any more, and no callback reaches it.
+ * Crashes a run at its k-th side effect. A scenario runs once to count its effects, and then once per effect
+ * with a power loss just before it. After the crash, the process's calls have no effect and it receives no
+ * callbacks.
  *
  *   const count = run(undefined)         for (k = 1 … count) run(k), recover, check
  *
- * `disk` makes the parts of `replaceFile` effects of their own: temporary file, rename, directory.
+ * `disk` counts the steps of `replaceFile` separately: temporary file, rename and directory sync.
  */
 import type { Disk, DiskFile } from '../disk.ts'
 
 export class CrashPoints {
-  /** What each effect was, in order. */
+  /** Descriptions of the effects, in order. */
   readonly effects: string[] = []
   readonly #crashAt: number | undefined
   readonly #cutPower: () => void
   #isDown = false
   #isArmed = false
 
-  /** `crashAt`: from 1 on; undefined: never, only count. `cutPower` loses what is not durable. */
+  /** `crashAt` counts from 1; if undefined, effects are only counted. `cutPower` discards unsynced data. */
   constructor(crashAt: number | undefined, cutPower: () => void) {
     this.#crashAt = crashAt
     this.#cutPower = cutPower
@@ -27,12 +27,12 @@ export class CrashPoints {
     return this.#isDown
   }
 
-  /** From here on effects count. */
+  /** Starts counting effects. */
   arm(): void {
     this.#isArmed = true
   }
 
-  /** Whether the effect `what` may happen; false when the power is gone, or goes now. */
+  /** Counts an effect. Returns false at and after the crash. */
   allows(what: string): boolean {
     if (this.#isDown) return false
     if (!this.#isArmed) return true
@@ -43,7 +43,7 @@ export class CrashPoints {
     return false
   }
 
-  /** The disk whose effects count. */
+  /** Wraps a disk so that its operations are counted. */
   disk(disk: Disk): Disk {
     const guard = (what: string, path: string, work: () => void) => {
       if (this.allows(`${what} ${path}`)) work()
@@ -100,7 +100,7 @@ export class CrashPoints {
   }
 }
 
-/** What a process gets that is dead already. */
+/** The inert file that a crashed process gets. */
 function deadFile(path: string): DiskFile {
   return {
     path,

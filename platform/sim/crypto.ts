@@ -1,4 +1,4 @@
-/** Deterministic cryptography: a signature is a digest that only a holder of the key's name can make. */
+/** Deterministic stand-ins for cryptography: a signature is a digest keyed by the key's name. */
 import { createHash } from 'node:crypto'
 import { decrypt, encrypt } from '../ciphers.ts'
 import type { Clock } from '../clock.ts'

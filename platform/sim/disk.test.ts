@@ -10,7 +10,7 @@ diskConformance('the simulated disk', () => {
   return { disk: process.platform.disk, directory: '/data', settle: () => world.run(100) }
 })
 
-t.test('a power cut keeps what was synced, and of the rest at most what was written', async (t) => {
+t.test('a power loss keeps synced data and a subset of unsynced writes', async (t) => {
   await fc.assert(
     fc.asyncProperty(
       fc.bigInt({ min: 1n, max: 1n << 40n }),

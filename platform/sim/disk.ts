@@ -1,8 +1,7 @@
 /**
- * A disk with a memory of what is durable. A process that dies leaves its writes behind (the OS has
- * them); a machine that loses power keeps what was synced and, of the rest, any subset of its sectors, torn
- * at any byte. Name changes (create, rename, remove) are journalled: a crash keeps a prefix of those not yet
- * synced.
+ * A simulated disk that tracks durability. A killed process's writes survive, as in the page cache. A power
+ * loss keeps synced data and any subset of the other sectors, torn at any byte. Creates, renames and removes
+ * are journalled, so a power loss keeps a prefix of the unsynced ones.
  */
 import { type Disk, DiskError, type DiskFile } from '../disk.ts'
 import type { Random } from '../random.ts'
@@ -13,7 +12,7 @@ interface PendingWrite {
   readonly bytes: Uint8Array
 }
 
-/** One inode: what a reader sees now, what a power cut leaves at least, and the writes between the two. */
+/** A file's current contents, its durable contents, and the pending writes between them. */
 class Inode {
   current: Uint8Array = new Uint8Array(0)
   sizeBytes = 0
@@ -47,7 +46,7 @@ class Inode {
     for (const write of this.pending.splice(0, count)) this.durable = applied(this.durable, write)
   }
 
-  /** What a power cut leaves. */
+  /** Applies a power loss. */
   crash(random: Random): void {
     let survived = this.durable
     for (const write of this.pending) {
@@ -93,11 +92,11 @@ function parentOf(path: string): string {
 }
 
 export interface SimDiskFaults {
-  /** How long a sync takes, microseconds: [least, most). */
+  /** The range of sync latency in microseconds: [min, max). */
   syncUs: readonly [number, number]
   /** Bytes that may still be written before ENOSPC; undefined: no bound. */
   freeBytes: number | undefined
-  /** Syncs fail. As on Linux, what they should have written stays readable, and no later sync writes it. */
+  /** Syncs fail. As on Linux, the data stays readable, but no later sync makes it durable. */
   failsSyncs: boolean
 }
 
@@ -136,9 +135,7 @@ export class SimDisk {
     this.#journal = []
   }
 
-  /**
-   * Flips one bit of a file, on the platter and in what readers see. Returns the function that flips it back.
-   */
+  /** Flips one bit in a file's durable and current contents. Returns a function that flips it back. */
   flipBit(path: string, position: number): () => void {
     const inode = this.#inode(path, 'flip a bit of')
     const mask = 1 << this.#random.int(8)
@@ -152,12 +149,12 @@ export class SimDisk {
     return flip
   }
 
-  /** What any power cut would leave of a file; undefined while its name is not durable. Not a copy. */
+  /** A file's durable contents, not copied. Undefined until its directory entry is durable. */
   durableBytes(path: string): Uint8Array | undefined {
     return this.#durableNames.get(path)?.durable
   }
 
-  /** Syncs and changes of names that were asked for so far. */
+  /** The number of syncs and directory operations requested so far. */
   get requestCount(): number {
     return this.#requestCount
   }
@@ -270,7 +267,7 @@ export class SimDisk {
     })
   }
 
-  /** After as long as a sync takes. */
+  /** Runs after the latency of a sync. */
   #soon(owner: EventOwner, run: () => void): void {
     this.#requestCount += 1
     const [leastUs, mostUs] = this.faults.syncUs
@@ -329,7 +326,7 @@ export class SimDisk {
 
   #syncDirectory(directory: string): void {
     this.#durableVersion += 1
-    // One journal: what came before a synced change is durable with it, as on a journalling file system.
+    // There is one journal, so syncing a change also makes all earlier ones durable.
     const last = this.#journal.findLastIndex((entry) => entry.directory === directory)
     for (const { change } of this.#journal.splice(0, last + 1)) change(this.#durableNames)
   }

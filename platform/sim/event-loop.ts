@@ -1,13 +1,14 @@
 /**
- * Virtual time: one heap of events, run one at a time, and every promise that one has settled
- * runs before the next starts. Nothing here waits for real time.
+ * The event loop of virtual time. Events run one at a time, and all microtasks finish before the next event.
  *
- * Order is by (time, sequence): two events of one instant run in the order in which they were scheduled.
- * Times are integer microseconds, so no rounding differs between machines.
+ * Events are ordered by time, then by scheduling order. Times are integer microseconds, so rounding is the
+ * same on every machine.
  */
 import { crc32 } from 'node:zlib'
 
-/** Whom an event belongs to. Its events are dropped once it is dead and held back while it is paused. */
+/**
+ * The process that an event belongs to. Events are dropped if it is dead, and deferred while it is paused.
+ */
 export interface EventOwner {
   readonly name: string
   isAlive: boolean
@@ -81,21 +82,17 @@ class EventHeap {
   }
 }
 
-/** A real process would do so many turns in no time at all only if it were caught in a loop. */
+/** More events than this at one instant indicate an infinite loop. */
 const eventsPerInstantMax = 200_000
 
-/**
- * Between so many events the real event loop gets a turn, for its timers, its I/O and unhandled rejections.
- */
+/** Yield to the real event loop this often, for its timers, I/O and unhandled rejections. */
 const eventsPerTurn = 256
 
 function realTurn(): Promise<void> {
   return new Promise((resolve) => setImmediate(resolve))
 }
 
-/**
- * A tick that a microtask asks for runs when no microtask is left. Unlike a turn, it costs no system call.
- */
+/** A nextTick scheduled from a microtask runs once the microtask queue is empty, without a system call. */
 function microtasksDone(): Promise<void> {
   return new Promise((resolve) => process.nextTick(resolve))
 }
@@ -115,10 +112,10 @@ export class EventLoop {
   #eventCount = 0
   #hash = 0
   #isStopped = false
-  /** Events in a row at the present time. */
+  /** The number of events at the current instant. */
   #eventsNow = 0
 
-  /** `onError` hears what an event threw. */
+  /** `onError` receives errors thrown by events. */
   constructor(onError: (error: unknown, owner: EventOwner | undefined, label: string) => void) {
     this.#onError = onError
   }
@@ -146,7 +143,7 @@ export class EventLoop {
   } {
     this.#sequence += 1
     const event: ScheduledEvent = {
-      // Upwards: a timer is never early, so that whoever waits for the rest of a deadline finds it over.
+      // Round up: a timer must never fire early, or a deadline could still appear unexpired.
       timeUs: this.#nowUs + Math.max(0, Math.ceil(options.delayUs)),
       sequence: this.#sequence,
       label: options.label,
@@ -174,14 +171,14 @@ export class EventLoop {
     this.#observers.push(observer)
   }
 
-  /** Ends `runUntil` after the present event. */
+  /** Stops `runUntil` after the current event. */
   stop(): void {
     this.#isStopped = true
   }
 
   /** Runs events up to and including `timeUs`, or until `stop`, and leaves the time there. */
   async runUntil(timeUs: number): Promise<void> {
-    await realTurn() // what was started before the first event settles first
+    await realTurn() // let pending promises settle before the first event
     while (!this.#isStopped) {
       const event = this.#heap.peek()
       if (event === undefined || event.timeUs > timeUs) break
@@ -191,11 +188,11 @@ export class EventLoop {
       if (this.#eventsNow > eventsPerInstantMax) {
         const { label, owner } = event
         throw new Error(
-          `virtual time stands still at ${event.timeUs} µs: ${eventsPerInstantMax} events there, the last ` +
-            `${label} of ${owner?.name ?? 'nobody'}: something starts a timer of no length again and again`,
+          `virtual time is stuck at ${event.timeUs} µs after ${eventsPerInstantMax} events, the last being ` +
+            `${label} of ${owner?.name ?? 'no process'}: a zero-delay timer keeps rescheduling itself`,
         )
       }
-      // An event that was held back lies in the past.
+      // A deferred event's time is in the past.
       this.#nowUs = Math.max(this.#nowUs, event.timeUs)
       if (event.owner?.isPaused) {
         const held = this.#held.get(event.owner)

@@ -1,4 +1,4 @@
-/** The front door of the simulated powers. */
+/** The entry point of the simulated platform. */
 export { CrashPoints } from './crash-points.ts'
 export { simTokenKey } from './crypto.ts'
 export type { SimDisk } from './disk.ts'

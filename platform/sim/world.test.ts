@@ -21,7 +21,7 @@ function simulated(): Promise<NetworkUnderTest> {
       const watched = promise.finally(() => {
         isSettled = true
       })
-      watched.catch(() => {}) // the caller awaits `promise` and hears of it there
+      watched.catch(() => {}) // the caller sees the error by awaiting `promise`
       if (!(await world.runUntil(() => isSettled, 60_000))) throw new Error('it never settled')
       return promise
     },
@@ -60,7 +60,7 @@ async function echoWorld(seed: bigint) {
 
 const frame = (text: string): Uint8Array => new TextEncoder().encode(text)
 
-t.test('a cut link is silence, and what was sent meanwhile arrives after it heals', async (t) => {
+t.test('a partitioned link holds messages and delivers them after healing', async (t) => {
   const { world, connection, received } = await echoWorld(1n)
   world.network.links.cut('a', 'b')
   connection.send(frame('x'))
@@ -71,7 +71,7 @@ t.test('a cut link is silence, and what was sent meanwhile arrives after it heal
   t.same(received, ['5100 x'])
 })
 
-t.test('a killed process closes its connections, a power cut tells nobody', async (t) => {
+t.test('a killed process closes its connections, but a power loss notifies no peer', async (t) => {
   const killed = await echoWorld(1n)
   killed.world.kill(killed.server)
   await killed.world.run(10)
@@ -122,7 +122,7 @@ t.test('timers of a dead process never fire', async (t) => {
   t.equal(fired, 1)
 })
 
-t.test('one seed gives one trace, another seed another', async (t) => {
+t.test('the trace is determined by the seed', async (t) => {
   const trace = async (seed: bigint): Promise<string> => {
     const { world, connection } = await echoWorld(seed)
     for (let index = 0; index < 20; index += 1) connection.send(frame(`frame ${index}`))
@@ -144,15 +144,15 @@ t.test('an error that an event throws is a violation that ends the run', async (
   t.match(world.violations[0]?.message, /boom/)
 })
 
-t.test('a timer of no length that starts itself again ends the run with its name, not never', async (t) => {
+t.test('a zero-delay timer loop fails the run and names the timer', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'p', machine: world.machine('m') }).platform
   const again = (): void => void clock.setTimer(0, again)
   again()
-  await t.rejects(world.run(10), { message: /virtual time stands still at \d+ µs: .* of p/ })
+  await t.rejects(world.run(10), { message: /virtual time is stuck at \d+ µs .* of p/ })
 })
 
-void t.test('who waits for the rest of a deadline finds it over, however little was left', async (t) => {
+void t.test('a deadline has expired after sleeping for its remainder, however small', async (t) => {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'a', machine: world.machine('a') }).platform
   const deadlineMs = clock.monotonicMs() + 5.0004

@@ -1,11 +1,11 @@
 /**
- * A simulated world: machines with disks, processes on them, a network between them, one virtual time and
- * one seed. The production code runs in it unchanged, because it touches nothing but its `Platform`.
+ * A simulated world: machines with disks, processes, a network, virtual time and one seed. Production code
+ * runs in it unchanged, because it uses only its `Platform`.
  *
  *     const world = new SimWorld(7n)
  *     const machine = world.machine('m1')
  *     const process = world.startProcess({ name: 'm1', machine })
- *     void startStoreMember(process.powers, …)
+ *     void startStoreMember(process.platform, …)
  *     await world.run(20_000)
  */
 import type { Log } from '../log.ts'
@@ -20,7 +20,7 @@ import { EventLoop, type EventOwner } from './event-loop.ts'
 import { SimFiles } from './files.ts'
 import { SimNetwork } from './network/index.ts'
 
-/** The wall clock of a world starts here unless it says else: 2026-01-01T00:00:00Z. */
+/** The default start of the wall clock: 2026-01-01T00:00:00Z. */
 const epochMs = 1_767_225_600_000
 /** Log lines kept for a report. */
 const logLinesMax = 5000
@@ -38,7 +38,7 @@ export interface SimProcess extends EventOwner {
   readonly platform: Platform
 }
 
-/** Something that must not happen, did. */
+/** A violated invariant. */
 export interface Violation {
   readonly atMs: number
   readonly message: string
@@ -106,11 +106,11 @@ export class SimWorld {
     return machine
   }
 
-  /** A new process on a machine, with powers that die with it. */
+  /** Starts a process on a machine. Its timers and connections end when it dies. */
   startProcess(options: {
     readonly name: string
     readonly machine: SimMachine
-    /** Hears of a fatal or uncaught error. Without it, such an error is a violation. */
+    /** Receives fatal and uncaught errors. Without it, they are violations. */
     readonly onCrash?: (error: unknown) => void
   }): SimProcess {
     const { name, machine, onCrash } = options
@@ -141,7 +141,7 @@ export class SimWorld {
     return process
   }
 
-  /** SIGKILL: nothing of the process runs any more; the machine and what the OS holds stay. */
+  /** SIGKILL: the process stops, but the machine and its page cache survive. */
   kill(process: SimProcess): void {
     if (!process.isAlive) return
     process.isAlive = false
@@ -150,7 +150,7 @@ export class SimWorld {
     this.log('world', 'fault', `kill ${process.name}`)
   }
 
-  /** A power cut: every process of the machine is gone in silence and un-synced writes are lost. */
+  /** A power loss: all processes stop without notifying peers, and unsynced writes are lost. */
   cutPower(machine: SimMachine): void {
     for (const process of this.#processes) {
       if (process.machine !== machine) continue
@@ -169,7 +169,7 @@ export class SimWorld {
     this.log('world', 'fault', `pause ${process.name}`)
   }
 
-  /** SIGCONT: what piled up meanwhile runs now. */
+  /** SIGCONT: deferred events run now. */
   resume(process: SimProcess): void {
     process.isPaused = false
     this.loop.release(process)

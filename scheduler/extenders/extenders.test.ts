@@ -90,7 +90,7 @@ void t.test('a failing extender holds the pod back with the reason, unless it is
     ['filterVerb: f', undefined, /^extender http:\/\/x:8888\/api\/f: .* 500/],
     ['filterVerb: f', { Error: 'not today' }, /not today/],
     ['filterVerb: f', { NodeNames: 3 }, /3 in place of a list/],
-    ['filterVerb: f, httpTimeout: 100ms', {}, /no answer within 100 ms/],
+    ['filterVerb: f, httpTimeout: 100ms', {}, /timed out after 100 ms/],
   ]
   for (const [fields, f, message] of failures) {
     for (const isIgnorable of [false, true]) {

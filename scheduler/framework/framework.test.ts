@@ -79,7 +79,7 @@ void t.test('a permit that takes too long is a rejection that names its plugin',
   clock.advance(500)
   t.match(await permitted, {
     plugin: 'slow',
-    reasons: [/permit pod default\/p \(slow\): no answer within 500 ms/],
+    reasons: [/permit pod default\/p \(slow\): timed out after 500 ms/],
   })
 })
 

@@ -1,10 +1,10 @@
 /**
- * From FlowSchemas and PriorityLevelConfigurations to what flow control works with: the schemas in the order
- * in which they are tried, and the seats of each level. Pure.
+ * Derives flow control's configuration from FlowSchemas and PriorityLevelConfigurations: the schemas in
+ * matching order, and the seats of each level.
  *
- *     nominal  a level's own: its share of all seats
- *     lower    what nobody can borrow of it
- *     upper    own and borrowed seats together
+ *     nominal  the level's share of all seats
+ *     lower    seats that it never lends
+ *     upper    nominal plus the seats that it may borrow
  *
  * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040.
  */
@@ -15,7 +15,6 @@ import {
   priorityLevelObjects,
 } from '../../../api/flowcontrol/bootstrap-objects.ts'
 
-/** Of a schema without one. */
 const precedenceDefault = 1000
 
 export interface Queuing {
@@ -27,12 +26,12 @@ export interface Queuing {
 export interface LevelConfig {
   readonly name: string
   readonly uid: string
-  /** Its requests never wait. */
+  /** Exempt requests never wait for seats. */
   readonly isExempt: boolean
   readonly nominalSeats: number
   readonly lowerSeats: number
   readonly upperSeats: number
-  /** Undefined: what finds no seat is refused. */
+  /** If undefined, a request without a free seat is rejected. */
   readonly queuing: Queuing | undefined
 }
 
@@ -47,7 +46,7 @@ export interface FlowConfig {
   readonly levels: ReadonlyMap<string, LevelConfig>
 }
 
-/** What stored objects mean. The mandatory objects are added where they are missing. */
+/** Missing mandatory objects are replaced by their defaults. */
 export function flowConfigOf(
   seats: number,
   stored: {

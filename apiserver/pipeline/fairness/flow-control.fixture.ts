@@ -6,7 +6,7 @@ import { flowConfigOf } from './flow-config.ts'
 import { FlowControl, type FlowControlOptions } from './flow-control.ts'
 import { observeFlows } from './flow-metrics.ts'
 
-/** `seats` of the whole server; 600 as in a cluster. */
+/** `seats` is the server's total, 600 by default. */
 export function flowOf(
   clock: Clock,
   options: Partial<FlowControlOptions> & { readonly seats?: number; readonly metrics?: Metrics } = {},

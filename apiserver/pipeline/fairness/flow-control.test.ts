@@ -35,19 +35,19 @@ function setUp(options: Parameters<typeof flowOf>[1] = {}) {
   return { world, flow: flowOf(platform.clock, options) }
 }
 
-/** Requests of one user, all at once; what has become of each is seen once the world has run. */
+/** Sends concurrent requests. The results fill in as the simulation runs. */
 function send(flow: FlowControl, who: User, count: number, signal?: AbortSignal) {
-  const places: SeatReservation[] = []
+  const reservations: SeatReservation[] = []
   const refused: unknown[] = []
   for (let i = 0; i < count; i += 1)
     void flow
       .classify(who === node ? lease : write, who)
       .enter(signal ?? new AbortController().signal)
       .then(
-        (place) => places.push(place),
+        (reservation) => reservations.push(reservation),
         (error: unknown) => refused.push(error),
       )
-  return { places, refused }
+  return { reservations, refused }
 }
 
 void t.test('each client belongs to the flow that Kubernetes gives it', (t) => {
@@ -75,7 +75,7 @@ void t.test('each client belongs to the flow that Kubernetes gives it', (t) => {
   t.end()
 })
 
-void t.test('levels have the seats of their shares, and keep what they do not lend', (t) => {
+void t.test('levels get seats in proportion to their shares, and reserve those they do not lend', (t) => {
   const { levels } = config(600)
   const seats = (name: string) => {
     const level = levels.get(name)
@@ -87,25 +87,25 @@ void t.test('levels have the seats of their shares, and keep what they do not le
   t.end()
 })
 
-void t.test('a user who floods the server keeps no node out', async (t) => {
+void t.test('a user who floods the server does not starve nodes', async (t) => {
   const { world, flow } = setUp()
   const flood = send(flow, jane, 1_000)
   await world.run(1)
-  t.ok(flood.places.length > 49, 'idle seats are borrowed')
-  t.ok(flood.places.length < 600, 'not all of them')
-  t.ok(flood.refused.length > 0, 'a hand of queues holds so many')
+  t.ok(flood.reservations.length > 49, 'idle seats are borrowed')
+  t.ok(flood.reservations.length < 600, 'not all of them')
+  t.ok(flood.refused.length > 0, 'queues are bounded')
   t.match(flood.refused[0], { code: 429, status: { details: { retryAfterSeconds: 1 } } })
   const nodes = send(flow, node, 98)
   const other = send(flow, user('eve'), 1)
   await world.run(1)
-  t.equal(nodes.places.length, 98, 'a node has its own seats, lent or not')
-  t.equal(other.places.length, 0)
-  for (const place of flood.places.splice(0)) place.release()
+  t.equal(nodes.reservations.length, 98, 'nodes get their nominal seats even if these were lent')
+  t.equal(other.reservations.length, 0)
+  for (const reservation of flood.reservations.splice(0)) reservation.release()
   await world.run(1)
-  t.equal(other.places.length, 1, 'another user has a turn before the rest of the flood')
+  t.equal(other.reservations.length, 1, 'another user has a turn before the rest of the flood')
 })
 
-void t.test('who waits too long is refused, and who goes away waits no longer', async (t) => {
+void t.test('a queued request is rejected on timeout and removed on cancellation', async (t) => {
   const { world, flow } = setUp({ seats: 12, waitMsMax: 1_000 })
   const controller = new AbortController()
   send(flow, jane, 100)
@@ -120,7 +120,7 @@ void t.test('who waits too long is refused, and who goes away waits no longer', 
   t.match(patient.refused, [{ code: 429 }])
 })
 
-void t.test('a level without queues refuses at once; one without limits never', async (t) => {
+void t.test('a level without queues rejects immediately, and an exempt level never rejects', async (t) => {
   const rejecting: readonly PriorityLevelConfiguration[] = priorityLevelObjects.map((level) =>
     level.metadata.name === 'global-default'
       ? {
@@ -141,24 +141,24 @@ void t.test('a level without queues refuses at once; one without limits never', 
   const users = send(flow, jane, 60)
   const admins = send(flow, user('admin', 'system:masters'), 2_000)
   await world.run(1)
-  t.same([users.places.length, users.refused.length], [49, 11])
-  t.equal(admins.places.length, 2_000)
+  t.same([users.reservations.length, users.refused.length], [49, 11])
+  t.equal(admins.reservations.length, 2_000)
 })
 
-void t.test('requests that wait stay when queues change, and when their level goes', async (t) => {
+void t.test('queued requests survive reconfiguration and deletion of their level', async (t) => {
   let current = config(12)
   const { world, flow } = setUp({ config: () => current })
   const waiting = send(flow, jane, 40)
   await world.run(1)
-  const first = waiting.places.splice(0)
+  const first = waiting.reservations.splice(0)
   t.ok(first.length < 40)
   current = config(12, priorityLevelObjects.slice(0, 2))
-  for (const place of first) place.release()
+  for (const reservation of first) reservation.release()
   for (let turn = 0; turn < 40; turn += 1) {
     await world.run(1)
-    for (const place of waiting.places) place.release()
+    for (const reservation of waiting.reservations) reservation.release()
   }
-  t.equal(first.length + waiting.places.length, 40)
+  t.equal(first.length + waiting.reservations.length, 40)
   t.same(waiting.refused, [])
   t.same(
     flow.describe().map(({ config: level }) => level.name),
@@ -166,7 +166,7 @@ void t.test('requests that wait stay when queues change, and when their level go
   )
 })
 
-void t.test('queues are served in turn by what they have had, not by what they ask for', (t) => {
+void t.test('queues are ordered by service received, not by demand', (t) => {
   const queues = new QueueSet<{ flow: string; seats: number; name: string }>({
     queues: 512,
     handSize: 1,
@@ -186,7 +186,7 @@ void t.test('queues are served in turn by what they have had, not by what they a
   t.end()
 })
 
-void t.test('a hand is the same each time, without doubles, and rarely another flow’s', (t) => {
+void t.test('a hand is deterministic, has no duplicates and rarely equals another flow’s', (t) => {
   const hands = Array.from({ length: 200 }, (_, at) => [...dealHand(`flow ${at}`, 128, 6)])
   t.ok(hands.every((hand) => new Set(hand).size === 6 && hand.every((card) => card >= 0 && card < 128)))
   t.same([...dealHand('flow 0', 128, 6)], hands[0])
@@ -195,7 +195,7 @@ void t.test('a hand is the same each time, without doubles, and rarely another f
   t.end()
 })
 
-void t.test('a list takes seats by the objects that it must look at', (t) => {
+void t.test('a list takes seats in proportion to the objects it examines', (t) => {
   const seats = (url: string, objects: number) =>
     seatsOf(parseRequestInfo('GET', url), objects, { nominalSeats: 245 })
   t.equal(seats('/api/v1/pods', 50), 1)
@@ -208,13 +208,13 @@ void t.test('a list takes seats by the objects that it must look at', (t) => {
   t.end()
 })
 
-void t.test('metrics have the names that dashboards ask for', async (t) => {
+void t.test('metrics use the upstream names', async (t) => {
   const metrics = createNodeMetrics()
   const { world, flow } = setUp({ metrics })
   exposeLevels(metrics, flow)
   const held = send(flow, jane, 3)
   await world.run(1)
-  held.places[0]?.release()
+  held.reservations[0]?.release()
   const text = await metrics.expose()
   const labels = '{flow_schema="global-default",priority_level="global-default"}'
   t.match(text, `apiserver_flowcontrol_dispatched_requests_total${labels} 3`)

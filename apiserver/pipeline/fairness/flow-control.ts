@@ -1,14 +1,14 @@
 /**
- * Priority and fairness: every request belongs to a priority level, which has seats of its own, and within it
- * to a flow, which has its turn beside the others. So no client can keep the others out, and none can keep
- * the nodes and the control plane out.
+ * API Priority and Fairness. Each request belongs to a priority level, which has its own seats, and to a
+ * flow, which is queued fairly within the level. No client can starve other clients, nodes or the control
+ * plane.
  *
- * Borrowing. A level that is busy takes seats that others leave free, up to its `upperSeats`, and never of
- * what they keep for themselves (`lowerSeats`). A lender takes its own seats back at once: its requests start
- * although the borrowed ones go on, so there may for a moment be more under way than the server has seats.
+ * A busy level borrows free seats up to its `upperSeats`, but never another level's `lowerSeats`. A lender
+ * can use its own seats immediately, even while they are lent, so the total may briefly exceed the server's
+ * limit.
  *
- * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040. Upstream moves seats between levels every
- * ten seconds; here they move with each request.
+ * Source: Kubernetes docs, "API Priority and Fairness"; KEP-1040. Upstream reassigns seats every ten seconds;
+ * Skedia does so on each request.
  */
 import { tooManyRequests } from '../../../api/meta/status.ts'
 import type { Clock } from '../../../platform/clock.ts'
@@ -22,15 +22,14 @@ import { QueueSet, type Waiting } from './queue-set.ts'
 import { RetryAdvice } from './retry-advice.ts'
 import { seatsOf, costOf } from './work-estimate.ts'
 
-/** A request that has its seats. */
 export interface SeatReservation {
-  /** Once, when the request has ended; a watch when it has begun. Idempotent. */
+  /** Call when the request ends, or when a watch has started. Idempotent. */
   release(): void
 }
 
-/** A request that knows its flow. */
+/** A request that has been assigned to a flow. */
 export interface Classified {
-  /** What its response says of it. */
+  /** Response headers that identify the FlowSchema and priority level. */
   readonly headers: Readonly<Record<string, string>>
   /** Waits for seats, then for the pacer. @throws ApiError 429 */
   enter(signal: AbortSignal, request?: RequestDetails): Promise<SeatReservation>
@@ -64,11 +63,11 @@ export interface FlowControlOptions {
   readonly observer: FlowObserver
   /** Without one, only seats limit requests. */
   readonly pacer?: Pacer
-  /** What holds now; the same object while nothing has changed. */
+  /** The current configuration. Returns the same object until it changes. */
   readonly config: () => FlowConfig
   /** How many objects a resource has; undefined where that is not known. */
   readonly objectCount: (info: RequestInfo) => number | undefined
-  /** How long a request waits for its turn. */
+  /** The longest time in a queue. */
   readonly waitMsMax: number
 }
 
@@ -89,7 +88,6 @@ export class FlowControl {
     this.#options = options
   }
 
-  /** Which flow a request belongs to. */
   classify(info: RequestInfo, user: User): Classified {
     const config = this.#refresh()
     const flow = matchFlow(config.flows, info, user) ?? config.flows.at(-1)
@@ -122,7 +120,7 @@ export class FlowControl {
     }
   }
 
-  /** Each level as it is now, for metrics and people. */
+  /** The current state of each level. */
   describe(): readonly LevelState[] {
     return [...this.#levels.values()].map((level) => ({
       config: level.config,
@@ -172,29 +170,29 @@ export class FlowControl {
   ): Promise<SeatReservation | RejectReason> {
     const { clock, observer } = this.#options
     const arrivedMs = clock.monotonicMs()
-    let place: SeatReservation | undefined
+    let reservation: SeatReservation | undefined
     let wake = () => {}
     const waiting: Ticket = {
       ...ticket,
       start: (onEnd) => {
         const startedMs = clock.monotonicMs()
         observer.started(level.config.name, waiting, startedMs - arrivedMs)
-        place = this.#placeOf(level, waiting, { startedMs, onEnd })
+        reservation = this.#reservationOf(level, waiting, { startedMs, onEnd })
         wake()
       },
     }
     let outcome: Outcome = request.signal.aborted ? 'cancelled' : this.#seat(level, waiting)
     if (outcome === 'waits')
-      outcome = await this.#turn(request, (onTurn) => {
+      outcome = await this.#waitInQueue(request, (onTurn) => {
         wake = onTurn
       })
-    if (place) return place
+    if (reservation) return reservation
     level.queues?.remove(waiting)
     return outcome === 'started' ? 'cancelled' : outcome
   }
 
-  /** Waits until the request starts, its time is up, or its client goes. */
-  #turn(
+  /** Waits until the request is dispatched, times out or is cancelled. */
+  #waitInQueue(
     { signal, waitMsMax }: PacedRequest,
     follow: (onTurn: () => void) => void,
   ): Promise<'started' | 'time-out' | 'cancelled'> {
@@ -212,7 +210,7 @@ export class FlowControl {
     })
   }
 
-  /** Starts a request, or lets it wait, or says why it can do neither. */
+  /** Starts, queues or rejects a request. */
   #seat(level: Level, ticket: Ticket): Outcome {
     const { queues, config } = level
     if (queues === undefined) {
@@ -230,7 +228,7 @@ export class FlowControl {
     return hasStarted ? 'started' : 'waits'
   }
 
-  /** Whoever can start does: first those whose level has seats of its own, then those who borrow. */
+  /** Starts all requests that fit: first within nominal seats, then with borrowed ones. */
   #dispatch(onStart: (ticket: Ticket) => void = () => {}): void {
     for (const from of ['own', 'borrow'] as const) {
       for (const level of this.#levels.values()) {
@@ -250,7 +248,7 @@ export class FlowControl {
     ticket.start(onEnd)
   }
 
-  #placeOf(
+  #reservationOf(
     level: Level,
     ticket: Ticket,
     { startedMs, onEnd }: { readonly startedMs: number; readonly onEnd: (tookMs: number) => void },
@@ -264,7 +262,7 @@ export class FlowControl {
         level.seatsInUse -= ticket.seats
         this.#options.observer.ended(level.config.name, ticket, tookMs)
         onEnd(tookMs)
-        this.#forgetUnwanted()
+        this.#removeDeletedLevels()
         this.#dispatch()
       },
     }
@@ -285,7 +283,7 @@ export class FlowControl {
     return kept
   }
 
-  /** Takes over what has changed. */
+  /** Applies configuration changes. */
   #refresh(): FlowConfig {
     const config = this.#options.config()
     if (config === this.#config) return config
@@ -295,12 +293,12 @@ export class FlowControl {
       if (level) reconfigure(level, wanted)
       else this.#levels.set(name, newLevel(wanted))
     }
-    this.#forgetUnwanted()
+    this.#removeDeletedLevels()
     return config
   }
 
-  /** A level that is no more keeps nothing for itself, and goes with its last request. */
-  #forgetUnwanted(): void {
+  /** A deleted level reserves no seats, and is removed when its last request ends. */
+  #removeDeletedLevels(): void {
     for (const [name, level] of this.#levels) {
       if (this.#config?.levels.has(name)) continue
       level.config = { ...level.config, lowerSeats: 0 }
@@ -314,12 +312,12 @@ function newLevel(config: LevelConfig): Level {
   return { config, queues, seatsInUse: 0, advice: new RetryAdvice() }
 }
 
-/** Requests that wait are dealt anew when the queues are others. */
+/** Redistributes queued requests if the queuing parameters have changed. */
 function reconfigure(level: Level, config: LevelConfig): void {
   const before = level.queues
   level.config = config
   if (JSON.stringify(before?.queuing) === JSON.stringify(config.queuing)) return
-  // Who waits goes on waiting, also where the level has no queues any more: these are its last.
+  // If queuing was turned off, keep the old queues for the requests in them.
   if (!config.queuing && before?.length) return
   level.queues = config.queuing && new QueueSet<Ticket>(config.queuing)
   for (const ticket of before?.drain() ?? []) level.queues?.add(ticket)

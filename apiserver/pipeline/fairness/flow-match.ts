@@ -14,7 +14,7 @@ import type { RequestInfo } from '../request-info.ts'
 
 const any = '*'
 
-/** The first schema that a request fits; they come in the order of their precedence. */
+/** The first matching schema. `flows` is sorted by precedence. */
 export function matchFlow<S extends { readonly schema: FlowSchema }>(
   flows: readonly S[],
   info: RequestInfo,
@@ -23,7 +23,7 @@ export function matchFlow<S extends { readonly schema: FlowSchema }>(
   return flows.find(({ schema }) => (schema.spec?.rules ?? []).some((rule) => matchesRule(rule, info, user)))
 }
 
-/** What tells the flows of one schema apart: the user, the namespace, or nothing. */
+/** The flow distinguisher: the user, the namespace or nothing. */
 export function distinguisherOf(schema: FlowSchema, info: RequestInfo, user: User): string {
   switch (schema.spec?.distinguisherMethod?.type) {
     case 'ByUser':

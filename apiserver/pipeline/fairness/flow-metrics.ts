@@ -1,18 +1,17 @@
-/** What flow control counts, under upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
+/** Flow control metrics, with upstream's names (k8s.io/apiserver/pkg/util/flowcontrol/metrics). */
 import type { Clock } from '../../../platform/clock.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
 import type { LevelConfig } from './flow-config.ts'
 
 export type RejectReason = 'queue-full' | 'concurrency-limit' | 'time-out' | 'cancelled'
 
-/** What is known of a request that is counted. */
 export interface ObservedRequest {
   readonly schema: string
   readonly seats: number
   readonly isReadOnly: boolean
 }
 
-/** Hears of every request on its way through a level. */
+/** Notified of each step of a request through a priority level. */
 export interface FlowObserver {
   queued(level: string, request: ObservedRequest, queueLength: number): void
   started(level: string, request: ObservedRequest, waitedMs: number): void
@@ -27,17 +26,16 @@ export interface FlowObserver {
 export interface LevelState {
   readonly config: LevelConfig
   readonly seatsInUse: number
-  /** What it could use now, with what it can borrow. */
+  /** The current limit, including seats that the level can borrow. */
   readonly seatsNow: number
   readonly waiting: number
 }
 
 const durationBuckets = [0, 0.005, 0.02, 0.05, 0.1, 0.2, 0.5, 1, 2, 5, 10, 15, 30]
 const both = ['priority_level', 'flow_schema']
-/** `apiserver_current_inflight_requests` is the most of this last time. */
+/** The window of `apiserver_current_inflight_requests`. */
 const peakMs = 1000
 
-/** An observer that counts into `metrics`. */
 export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
   const counter = (name: string, help: string, labels: readonly string[] = []) =>
     metrics.counter({ name: `apiserver_flowcontrol_${name}`, help, labels: [...both, ...labels] })
@@ -48,25 +46,27 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
     labels: readonly string[] = [],
   ) =>
     metrics.histogram({ name: `apiserver_flowcontrol_${name}`, help, buckets, labels: [...both, ...labels] })
-  const dispatched = counter('dispatched_requests_total', 'Requests that were carried out.')
-  const rejected = counter('rejected_requests_total', 'Requests that were refused, by reason.', ['reason'])
+  const dispatched = counter('dispatched_requests_total', 'Requests dispatched.')
+  const rejected = counter('rejected_requests_total', 'Requests rejected, by reason.', ['reason'])
   const lengths = histogram(
     'request_queue_length_after_enqueue',
-    'Length of a queue, as each request sees it when it comes.',
+    'Queue length after a request was enqueued.',
     [0, 10, 25, 50, 100, 250, 500, 1000],
   )
   const waits = histogram(
     'request_wait_duration_seconds',
-    'Time that requests waited for their turn.',
+    'Time that requests spent in a queue.',
     durationBuckets,
     ['execute'],
   )
-  const runs = histogram('request_execution_seconds', 'Time that requests took.', durationBuckets, ['type'])
-  const seats = histogram('work_estimated_seats', 'Seats that requests were thought to need.', [1, 2, 4, 10])
+  const runs = histogram('request_execution_seconds', 'Execution time of requests.', durationBuckets, [
+    'type',
+  ])
+  const seats = histogram('work_estimated_seats', 'Estimated seats per request.', [1, 2, 4, 10])
   const inFlight = { readOnly: new Peak(clock), mutating: new Peak(clock) }
   const current = metrics.gauge({
     name: 'apiserver_current_inflight_requests',
-    help: 'The most requests under way at once in the last second.',
+    help: 'Maximum number of requests in flight in the last second.',
     labels: ['request_kind'],
   })
   metrics.collect(() => {
@@ -100,12 +100,12 @@ export function observeFlows(clock: Clock, metrics: Metrics): FlowObserver {
 export function exposeLevels(metrics: Metrics, flow: { describe(): readonly LevelState[] }): void {
   const gauge = (name: string, help: string) =>
     metrics.gauge({ name: `apiserver_flowcontrol_${name}`, help, labels: ['priority_level'] })
-  const nominal = gauge('nominal_limit_seats', 'Seats of its own.')
-  const lower = gauge('lower_limit_seats', 'Seats that it does not lend.')
-  const upper = gauge('upper_limit_seats', 'Seats that it may use with what it borrows.')
-  const now = gauge('current_limit_seats', 'Seats that it could use now.')
+  const nominal = gauge('nominal_limit_seats', 'Nominal seats of the priority level.')
+  const lower = gauge('lower_limit_seats', 'Seats that the priority level never lends.')
+  const upper = gauge('upper_limit_seats', 'Maximum seats, including borrowed ones.')
+  const now = gauge('current_limit_seats', 'Seats currently available to the priority level.')
   const inUse = gauge('current_executing_seats', 'Seats in use.')
-  const waiting = gauge('current_inqueue_requests', 'Requests that wait.')
+  const waiting = gauge('current_inqueue_requests', 'Queued requests.')
   metrics.collect(() => {
     for (const { config, seatsInUse, seatsNow, waiting: queued } of flow.describe()) {
       const labels = { priority_level: config.name }
@@ -119,7 +119,7 @@ export function exposeLevels(metrics: Metrics, flow: { describe(): readonly Leve
   })
 }
 
-/** The highest value of the last second, roughly: of this window and the one before. */
+/** Tracks the maximum over the current and the previous one-second window. */
 class Peak {
   readonly #clock: Clock
   #value = 0

@@ -1,21 +1,20 @@
 /**
- * The waiting requests of one priority level, in fair queues. Pure but for its own state: no clock, no
- * timers.
+ * The fair queues of one priority level. Uses no clock or timers.
  *
- * Start-time fair queueing. Each queue has a tag: how much service it has had, in seat-milliseconds. The
- * queue with the lowest tag is served next, and its tag grows by what the request is expected to take; when
- * it has ended, by the difference to what it took. `now` is the tag that was served last: a queue that was
- * empty begins there, so nobody saves up service by being silent.
+ * Start-time fair queueing: each queue has a tag, the service it has received in seat-milliseconds. The queue
+ * with the lowest tag is served next. Its tag grows by the request's expected duration, and is corrected when
+ * the request ends. An empty queue restarts at `now`, the tag served last, so idle flows accumulate no
+ * credit.
  *
  *     tag   120   80   95          the second is served, now = 80
  *           ▇▇▇   ▇    ▇▇▇▇▇▇
  *
- * Source: Goyal, Vin, Cheng, "Start-time Fair Queueing" (SIGCOMM 1996); KEP-1040 for the roles of seats.
+ * Source: Goyal, Vin, Cheng, "Start-time Fair Queueing" (SIGCOMM 1996); KEP-1040 for seats.
  */
 import type { Queuing } from './flow-config.ts'
 import { dealHand } from './shuffle-shard.ts'
 
-/** What a request is expected to take, until it is known. */
+/** The assumed duration of a request that has not ended yet. */
 const expectedMs = 5
 
 export interface Waiting {
@@ -32,7 +31,7 @@ interface Queue<W> {
   tag: number
 }
 
-/** A request that has left its queue: to be told when it has ended. */
+/** A dispatched request. Call `ended` with its actual duration. */
 export interface Served<W> {
   readonly request: W
   readonly ended: (tookMs: number) => void
@@ -52,7 +51,7 @@ export class QueueSet<W extends Waiting> {
     return this.#queuing
   }
 
-  /** Requests that wait, over all queues. */
+  /** The total number of queued requests. */
   get length(): number {
     return this.#length
   }
@@ -78,7 +77,6 @@ export class QueueSet<W extends Waiting> {
     return shortest.waiting.length
   }
 
-  /** Takes a request out that waits no longer. */
   remove(request: W): void {
     for (const queue of this.#queues.values()) {
       const at = queue.waiting.indexOf(request)
@@ -90,12 +88,12 @@ export class QueueSet<W extends Waiting> {
     }
   }
 
-  /** Whose turn it is. It stays in its queue. */
+  /** The next request to dispatch, without removing it. */
   peek(): W | undefined {
     return this.#length === 0 ? undefined : this.#next()?.waiting[0]
   }
 
-  /** Takes the request whose turn it is. */
+  /** Dispatches the next request. */
   take(): Served<W> | undefined {
     const queue = this.#next()
     const request = queue?.waiting.shift()
@@ -120,10 +118,7 @@ export class QueueSet<W extends Waiting> {
     return all
   }
 
-  /**
-   * The queue with the lowest tag of those that have something to do; queues that are as if they had never
-   * been go.
-   */
+  /** The non-empty queue with the lowest tag. Also deletes idle queues that carry no state. */
   #next(): Queue<W> | undefined {
     let next: Queue<W> | undefined
     for (const queue of this.#queues.values()) {

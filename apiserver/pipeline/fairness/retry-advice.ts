@@ -1,6 +1,5 @@
 /**
- * What `Retry-After` says to whom there is no room for: one second, and more while many are refused, so that
- * they do not all come back at once. Pure but for its own state.
+ * Chooses `Retry-After`: one second, and longer while many requests are rejected, to spread out the retries.
  */
 
 /** Seconds. */
@@ -11,7 +10,9 @@ export class RetryAdvice {
   #sinceMs = Number.NEGATIVE_INFINITY
   #refused = 0
 
-  /** Notes one refusal. Doubles when more were refused in the time of one advice than the level has seats. */
+  /**
+   * Records a rejection. The delay doubles if rejections during the last delay exceeded the level's seats.
+   */
   refused(nowMs: number, seats: number): number {
     const isOver = nowMs - this.#sinceMs >= this.#seconds * 1000
     if (isOver) {

@@ -24,7 +24,7 @@ function schema(name: string, level: string) {
   }
 }
 
-void t.test('a FlowSchema of a user is obeyed, and says when its level is not there', async (t) => {
+void t.test('a custom FlowSchema is applied, and reports a missing priority level', async (t) => {
   const world = await started()
   const flowOf = async () => {
     const { headers } = await world.call('GET', '/api/v1/namespaces/default/pods', undefined, jane)
@@ -32,7 +32,7 @@ void t.test('a FlowSchema of a user is obeyed, and says when its level is not th
   }
   const uidOf = async (name: string) =>
     String((await world.call('GET', `${api}/flowschemas/${name}`)).json['metadata']?.['uid'])
-  t.notOk(await flowOf(), 'who is refused takes no place')
+  t.notOk(await flowOf(), 'a forbidden request is not classified')
   const allowed = { user: 'jane', groups: ['devs', 'system:masters'] }
   const admin = await world.call('GET', '/api/v1/pods', undefined, allowed)
   t.equal(admin.headers['x-kubernetes-pf-flowschema-uid'], await uidOf('exempt'))
@@ -53,7 +53,7 @@ void t.test('a FlowSchema of a user is obeyed, and says when its level is not th
   }
   t.equal((await world.call('POST', `${api}/flowschemas`, schema('mine', 'nowhere'))).status, 201)
   t.equal(await dangling(), 'True')
-  t.equal(await flowOf(), await uidOf('global-default'), 'a schema without a level takes nobody')
+  t.equal(await flowOf(), await uidOf('global-default'), 'a dangling schema matches nothing')
   const moved = await world.call('PUT', `${api}/flowschemas/mine`, schema('mine', 'workload-low'))
   t.equal(moved.status, 200)
   t.equal(await dangling(), 'False')
@@ -61,7 +61,7 @@ void t.test('a FlowSchema of a user is obeyed, and says when its level is not th
   await world.close()
 })
 
-void t.test('what flow control cannot do without comes back, and what is half said is refused', async (t) => {
+void t.test('mandatory objects are recreated, and incomplete rules are rejected', async (t) => {
   const world = await started()
   const before = (await world.call('GET', `${api}/flowschemas/catch-all`)).json['metadata']?.['uid']
   t.equal((await world.call('DELETE', `${api}/flowschemas/catch-all`)).status, 200)

@@ -1,6 +1,6 @@
 /**
- * Shuffle sharding: each flow is dealt a small hand of queues, always the same, and uses the shortest of
- * them. A flow that fills its hand spoils few others, for two hands are rarely alike.
+ * Shuffle sharding: each flow is dealt a small, fixed hand of queues and uses the shortest. Hands rarely
+ * coincide, so a flow that fills its queues affects few others.
  *
  * Source: AWS Builders' Library, "Workload isolation using shuffle-sharding";
  * k8s.io/apiserver/pkg/util/shufflesharding.
@@ -13,10 +13,7 @@ function hash(text: string, seed: number): number {
   return value
 }
 
-/**
- * `handSize` different numbers below `deckSize` that depend on the flow alone; all of them where there are no
- * more.
- */
+/** Yields up to `handSize` distinct numbers below `deckSize`, determined only by `flow`. */
 export function* dealHand(flow: string, deckSize: number, handSize: number): Generator<number> {
   const sorted: number[] = []
   for (let at = 0; at < Math.min(handSize, deckSize); at += 1) {

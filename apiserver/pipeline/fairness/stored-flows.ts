@@ -1,4 +1,4 @@
-/** Flow control's objects, as the watch caches have them. */
+/** Reads flow control's configuration from the watch caches. */
 import { flowSchemaObjects, priorityLevelObjects } from '../../../api/flowcontrol/bootstrap-objects.ts'
 import { flowSchemas } from '../../../api/flowcontrol/flow-schema.ts'
 import { priorityLevelConfigurations } from '../../../api/flowcontrol/priority-level-configuration.ts'
@@ -13,8 +13,8 @@ export const schemaKind = anyKind(flowSchemas)
 export const levelKind = anyKind(priorityLevelConfigurations)
 
 /**
- * What holds now: the same object while nothing has changed. Until the caches are loaded, the objects of a
- * fresh cluster; while they load anew, what held before.
+ * Returns a getter whose result is the same object until the configuration changes. It gives the defaults
+ * before the first load, and the previous configuration during a reload.
  */
 export function followFlowConfig(cachers: CacherSet, seats: number): () => FlowConfig {
   const caches = { schemas: cachers.for(schemaKind), levels: cachers.for(levelKind) }
@@ -33,7 +33,7 @@ export function followFlowConfig(cachers: CacherSet, seats: number): () => FlowC
   }
 }
 
-/** All objects of a kind, as its cache has them. */
+/** All cached objects of a kind. */
 export function objectsOf(cachers: CacherSet, kind: Kind): readonly KubeObject[] {
   return cachers
     .for(kind)

@@ -1,5 +1,6 @@
 /**
- * Estimates a request's work: one unit, or one per hundred objects for a list and for a watch with initial events.
+ * Estimates a request's work: one unit, or one per hundred objects for a list and for a watch with initial
+ * events.
  * Source: k8s.io/apiserver/pkg/util/flowcontrol/request/list_work_estimator.go.
  */
 import { isTrue, type RequestInfo } from '../request-info.ts'

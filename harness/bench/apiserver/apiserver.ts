@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- apiserver`: one API server over three store members, and, where one is named, a
- * kube-apiserver over three of etcd. Both run all the time and are measured in turns, row by row.
+ * `npm run bench -- apiserver`: one API server on three store members and, optionally, kube-apiserver on
+ * three etcd members. Both keep running and are measured alternately, row by row.
  */
 import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
@@ -39,9 +39,9 @@ const formats = [
   ['JSON', jsonMediaType],
   ['protobuf', protobufMediaType],
 ] as const
-/** Of a measurement that is made one request after the other. */
+/** Samples per sequential measurement. */
 const samples = 10
-/** kube-apiserver allows a connection no more. */
+/** kube-apiserver's limit per connection. */
 const streamsMax = 100
 
 export async function benchApiserver(options: ApiserverBenchOptions): Promise<void> {
@@ -141,7 +141,7 @@ async function underLoad(
     pids,
     request: (n) => work(client, n),
   })
-  if (perSecond === 0) return `no answer within ${load.seconds} s`
+  if (perSecond === 0) return `no response within ${load.seconds} s`
   return `${Math.round(perSecond)}/s, p99 ${p99Ms.toFixed(1)} ms, CPU ${Math.round(cpuUs['server'] ?? 0)} µs${failed > 0 ? `, ${failed} failed` : ''}`
 }
 

@@ -1,5 +1,5 @@
 /**
- * The load of the API server's benchmark: requests for pods over one HTTP/2 connection, whose answers are not
+ * Generates the apiserver benchmark's load: pod requests over one HTTP/2 connection. Responses are not
  * decoded.
  */
 import { once } from 'node:events'
@@ -29,7 +29,7 @@ export class PodClient {
     this.#mediaType = mediaType
   }
 
-  /** Without a name the server makes one up. */
+  /** Without a name, the server generates one. */
   create(namespace: string, name?: string): Promise<void> {
     const body = encode(
       {
@@ -48,7 +48,7 @@ export class PodClient {
     return finish(this.#open('GET', `default/pods${rest}`))
   }
 
-  /** Always a change. */
+  /** Never a no-op. */
   patch(name: string): Promise<void> {
     const body = JSON.stringify({ metadata: { annotations: { round: String(performance.now()) } } })
     return finish(
@@ -82,7 +82,7 @@ async function accepted(stream: ClientHttp2Stream): Promise<void> {
   const status = Number(fieldOf(headers, ':status'))
   if (status < 300) return
   stream.resume()
-  throw new Error(`${String(stream.sentHeaders[':path'])} was answered with ${status}`)
+  throw new Error(`${String(stream.sentHeaders[':path'])} returned ${status}`)
 }
 
 async function finish(stream: ClientHttp2Stream): Promise<void> {

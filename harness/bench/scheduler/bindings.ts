@@ -1,8 +1,8 @@
 /**
- * Pods bound a second by a scheduler process, through a real API server and store. Nodes are objects without
- * kubelets. All pods wait before the scheduler starts, and the time runs from the first binding that a watch
- * sees to the last. Processor time includes the start, because a scheduler decides about many pods before the
- * first binding is seen.
+ * Measures a scheduler process's bindings per second, through a real API server and store. Nodes have no
+ * kubelets. All pods are pending before the scheduler starts, and time runs from the first observed binding
+ * to the last. CPU time includes startup, because many pods are scheduled before the first binding is
+ * observed.
  */
 import { writeFileSync } from 'node:fs'
 import { nodes } from '../../../api/core/node.ts'
@@ -110,9 +110,7 @@ async function measure(
   return rate
 }
 
-/**
- * Counts by an informer, because a bare watch is given up when the flood of bindings stalls the API server.
- */
+/** Uses an informer, because a plain watch may be dropped under this load. */
 async function timeBindings(
   platform: Platform,
   client: ApiClient,

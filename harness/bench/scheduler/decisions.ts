@@ -1,7 +1,4 @@
-/**
- * What the scheduler's own work costs: its queue, cache and plugins in this process, with an API that is a
- * map.
- */
+/** Measures the scheduler's queue, cache and plugins in this process, against an in-memory API. */
 import { selectorFromLabels } from '../../../api/meta/selector.ts'
 import { SimWorld } from '../../../platform/sim/index.ts'
 import { FakeCluster } from '../../../scheduler/testing/fake-cluster.ts'
@@ -10,8 +7,8 @@ import { benchNode, benchPod, type Workload } from './workloads.ts'
 const runningPerNode = 10
 
 /**
- * Processor time per pod, in a cluster that runs ten pods of the workload on each node.
- * @throws unless all are bound
+ * CPU time per pod, in a cluster with ten pods of the workload per node.
+ * @throws unless all pods are bound
  */
 export async function decisionMicroseconds(
   workload: Workload,

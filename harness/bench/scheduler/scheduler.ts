@@ -15,7 +15,7 @@ export interface SchedulerBenchOptions extends BindingOptions {
 export async function benchScheduler(options: SchedulerBenchOptions): Promise<void> {
   const { nodes, pods, only } = options
   if (only.includes('decisions')) {
-    printHeading(['processor ms per pod', ...nodes.map((count) => `${count} nodes`)])
+    printHeading(['CPU ms per pod', ...nodes.map((count) => `${count} nodes`)])
     for (const workload of workloads) {
       await decisionMicroseconds(workload, { nodes: 100, pods }) // lets V8 compile the plugins
       const costs: number[] = []
@@ -24,7 +24,7 @@ export async function benchScheduler(options: SchedulerBenchOptions): Promise<vo
     }
   }
   if (only.includes('bindings')) {
-    printHeading(['nodes', 'scheduler', 'pods bound a second', 'its processor ms per pod'])
+    printHeading(['nodes', 'scheduler', 'bindings per second', 'scheduler CPU ms per pod'])
     for await (const row of measureBindings(options))
       printRow([`${row.nodes}`, row.scheduler, row.podsPerSecond.toFixed(0), row.cpuMsPerPod.toFixed(2)])
   }

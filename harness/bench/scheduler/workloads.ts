@@ -5,9 +5,9 @@ import { nodeOf, podOf } from '../../../scheduler/testing/objects.ts'
 
 export interface Workload {
   readonly name: string
-  /** What a pod asks for; `labelSelector` selects the replicas of its application. */
+  /** The pod's constraints. `labelSelector` selects the replicas of its application. */
   readonly spec?: (labelSelector: LabelSelector) => Partial<PodSpec>
-  /** Pods that wait behind a scheduling gate all the while, for each node. */
+  /** Pods per node that stay behind a scheduling gate. */
   readonly waitingPerNode?: number
 }
 
@@ -17,7 +17,7 @@ const zone = 'topology.kubernetes.io/zone'
 
 export const workloads: readonly Workload[] = [
   { name: 'replicas with default spreading' },
-  { name: 'the same beside a waiting pod per node', waitingPerNode: 1 },
+  { name: 'the same, with one gated pod per node', waitingPerNode: 1 },
   {
     name: 'required spreading over zones',
     spec: (labelSelector) => ({

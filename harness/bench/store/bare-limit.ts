@@ -1,10 +1,11 @@
 /**
- * The bare limit: the same bytes through ws, fdatasync on a majority and LevelDB, with no Raft, no revisions,
- * no index and no msgpack. Whatever is above this is what consensus and a store cost.
+ * The baseline ("bare limit"): the same bytes through ws, fdatasync on a majority and LevelDB, without Raft,
+ * revisions, an index or msgpack. Any cost above it is due to consensus and the store.
  *
- *   client ─ws─▶ leader ─ write, fdatasync ∥ ws ─▶ followers: write, fdatasync, ack ─▶ leader: LevelDB, answer
+ *   client ─ws─▶ leader ─ write, fdatasync ∥ ws ─▶ followers: write, fdatasync, ack ─▶ leader: LevelDB, reply
  *
- * A frame is a list of `u32 id · u32 length · bytes`. While one fdatasync runs, what arrives gathers.
+ * A frame is a list of `u32 id · u32 length · bytes`. Writes that arrive during an fdatasync form the next
+ * batch.
  */
 import type { ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
@@ -16,7 +17,7 @@ import { end, isListening, pidOf, start, until } from '../../processes/children.
 const fileBytes = 64 * 1024 * 1024
 const socketOptions = { perMessageDeflate: false, maxPayload: 64 * 1024 * 1024, generateMask: () => {} }
 
-/** A file of zeros that is written over in turns, so that fdatasync moves no metadata. */
+/** A preallocated file that is overwritten cyclically, so fdatasync writes no metadata. */
 class SyncedFile {
   readonly #fd: number
   #at = 0
@@ -106,8 +107,8 @@ class Database {
 }
 
 /**
- * A process of the bare limit: `peers` are the followers' ports, none for a follower. Listens once it has
- * them.
+ * Runs one member. `peers` are the followers' ports, empty for a follower. It listens once they are
+ * connected.
  */
 export async function runBareMember(options: {
   readonly port: number
@@ -144,7 +145,7 @@ function follow(file: SyncedFile, database: Database): Serve {
     })
 }
 
-/** Answers ids in the order of their frames, when the own disk and a follower have them. */
+/** Acknowledges frames in order, once the leader and one follower have synced them. */
 function lead(file: SyncedFile, database: Database, peers: readonly WebSocket[]): Serve {
   const acked = [0, 0]
   let synced = 0
@@ -186,7 +187,7 @@ function lead(file: SyncedFile, database: Database, peers: readonly WebSocket[])
   }
 }
 
-/** Frames that travelled together are answered together. */
+/** Frames of one batch are acknowledged together. */
 function mergeTail(
   frames: { readonly frame: Buffer; readonly answer: (frame: Buffer) => void }[],
   count: number,
@@ -213,7 +214,7 @@ function idsOf(frame: Buffer): Buffer {
   return answer
 }
 
-/** Its three processes, and a client. */
+/** The baseline's three processes and its client. */
 export class BareLimit {
   readonly pids = new Map<string, number>()
   readonly #directory: string

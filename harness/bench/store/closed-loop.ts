@@ -1,6 +1,6 @@
 /**
- * A closed loop: so many clients, each with one request under way. Measures for a while after a warm-up:
- * requests per second, latencies, and what each process spent on them.
+ * Closed-loop load: each client has one request in flight. After a warm-up it measures throughput, latency
+ * and CPU time per process.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMicroseconds } from '../../processes/children.ts'
@@ -10,7 +10,7 @@ export interface Load {
   readonly seconds: number
   /** One request of a client; `n` counts the requests of all clients. */
   readonly request: (n: number, client: number) => Promise<unknown>
-  /** Whose processor time counts, by name. The load's own process is added as `client`. */
+  /** The processes to measure, by name. This process is added as `client`. */
   readonly pids: ReadonlyMap<string, number>
 }
 
@@ -20,17 +20,17 @@ export interface LoadResult {
   readonly p99Ms: number
   readonly maxMs: number
   readonly failed: number
-  /** Microseconds of processor time per request, by process. */
+  /** CPU microseconds per request, by process. */
   readonly cpuUs: Readonly<Record<string, number>>
 }
 
 const warmUpMs = 400
 const latenciesMax = 2_000_000
 
-/** Runs the load. Failed requests count apart; the loop goes on. */
+/** Failed requests are counted separately and do not stop the load. */
 export async function closedLoop(load: Load): Promise<LoadResult> {
   const state = { isOver: false, isMeasuring: false, count: 0, failed: 0, next: 0 }
-  // Of its full size at once: an array that grows is copied again and again while the load runs.
+  // Preallocated, so that it is not copied during the measurement.
   const latencies = new Float64Array(latenciesMax)
   const one = async (client: number) => {
     while (!state.isOver) {
@@ -40,7 +40,7 @@ export async function closedLoop(load: Load): Promise<LoadResult> {
       try {
         await load.request(n, client)
       } catch {
-        state.failed += 1 // counted and shown
+        state.failed += 1
         continue
       }
       if (!state.isMeasuring) continue
@@ -90,7 +90,7 @@ function summary(run: {
   }
 }
 
-/** Of sorted values; 0 of none. */
+/** Returns 0 for an empty array. */
 export function quantile(sorted: ArrayLike<number>, q: number): number {
   return sorted[Math.min(sorted.length - 1, Math.floor(sorted.length * q))] ?? 0
 }

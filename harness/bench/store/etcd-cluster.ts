@@ -17,7 +17,7 @@ export function etcdVersion(): string | undefined {
 export class EtcdCluster implements Cluster {
   readonly name = 'etcd'
   readonly members: readonly (MemberProcess & { readonly peerPort: number })[]
-  /** Cutting links takes root. */
+  /** Partitioning etcd would need root. */
   readonly cut = undefined
   readonly heal = undefined
   readonly #directory: string

@@ -1,7 +1,7 @@
 /**
- * The load over etcd's v3 gRPC API: the same client for every server, the platform's own channel, which costs
- * a seventh of node:http2's and so leaves the two cores to the servers. Requests go to the first endpoint
- * that answers; a lost one is replaced by the next.
+ * Generates load over etcd's v3 gRPC API. All servers are driven by the platform's own channel, which uses a
+ * seventh of the CPU time of node:http2. Requests go to the first responsive endpoint and fail over to the
+ * next.
  */
 import type { GrpcChannel, GrpcClientStream } from '../../../platform/grpc.ts'
 import { createNodeNetwork } from '../../../platform/node/network/index.ts'
@@ -14,7 +14,7 @@ const toBytes = (text: string): Uint8Array => Buffer.from(text, 'latin1')
 const messageBytesMax = 1024 * 1024 * 1024
 const connectTimeoutMs = 5_000
 const watchesPerStream = 100
-/** A request that nobody answers is given up, so that another endpoint can be asked. */
+/** After this timeout the next endpoint is tried. */
 export const requestTimeoutMs = 150
 
 const network = createNodeNetwork((error) => {
@@ -45,14 +45,14 @@ export class GrpcDriver implements Driver {
     return network.grpcChannel({ address, connectTimeoutMs, messageBytesMax })
   }
 
-  /** Asks another endpoint from now on. */
+  /** Switches to the next endpoint. */
   next(): void {
     this.#channel.close()
     this.#current += 1
     this.#channel = this.#dial()
   }
 
-  /** One request, one answer. @throws GrpcError with the gRPC status, or when the connection is lost */
+  /** @throws GrpcError for an error status or a lost connection */
   unary(path: string, message: Uint8Array): Promise<Uint8Array> {
     return this.#channel.unary(path, message)
   }
@@ -79,7 +79,7 @@ export class GrpcDriver implements Driver {
       '/etcdserverpb.KV/Range',
       RangeRequest.encode({ key: toBytes(key), serializable: isSerializable }),
     )
-    if (bytesFields(answer, 2).length !== 1) throw new Error(`${key} is not there`)
+    if (bytesFields(answer, 2).length !== 1) throw new Error(`${key} was not found`)
   }
 
   async list(prefix: string, from: string, limit: number): Promise<number> {
@@ -99,7 +99,7 @@ export class GrpcDriver implements Driver {
     const { stream, waiting } = slot
     const watchers = this.#watchers.get(stream) ?? new Map<number, () => void>()
     this.#watchers.set(stream, watchers)
-    // Ids are given in order, from 0 on.
+    // Watch ids are assigned sequentially from 0.
     watchers.set(slot.count, onEvent)
     slot.count += 1
     return new Promise((resolve) => {
@@ -130,7 +130,7 @@ export class GrpcDriver implements Driver {
   }
 }
 
-/** Kubernetes' update: put if the modRevision still is this one, else read. */
+/** Kubernetes' update: put if the modRevision is unchanged, otherwise read. */
 function updateRequest(key: Uint8Array, value: Uint8Array, modRevision: number): Uint8Array {
   return TxnRequest.encode({
     compare: [{ key, target: 'MOD', result: 'EQUAL', modRevision }],

@@ -1,4 +1,4 @@
-/** The load over this store's own protocol, with the client that the apiserver uses. */
+/** Generates load over the store's native protocol, with the apiserver's client. */
 import { prefixEnd, type StoreClient } from '../../../store/client/index.ts'
 import type { Driver, KeyedValue } from './subject.ts'
 
@@ -39,7 +39,7 @@ export class NativeDriver implements Driver {
 
   async get(key: string, isSerializable: boolean): Promise<void> {
     const { kvs } = await this.#client.range({ key: toBytes(key), serializable: isSerializable })
-    if (kvs.length !== 1) throw new Error(`${key} is not there`)
+    if (kvs.length !== 1) throw new Error(`${key} was not found`)
   }
 
   async list(prefix: string, from: string, limit: number): Promise<number> {
@@ -58,7 +58,7 @@ export class NativeDriver implements Driver {
         for (let i = 0; i < batch.events.length; i += 1) onEvent()
       }
     }
-    // The first batch is the progress that was asked for: from then on nothing is missed.
+    // The first batch is the progress notification. No later event can be missed.
     await watch.read()
     void pump().catch(() => {})
   }

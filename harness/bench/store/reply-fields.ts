@@ -1,7 +1,4 @@
-/**
- * Picks single fields out of replies. Decoding a list of 500 keys whole would take the cores from the
- * servers.
- */
+/** Extracts single fields from responses. Decoding whole lists would take CPU time from the servers. */
 import { ProtoReader } from '../../../platform/protobuf/reader.ts'
 
 function fields<T>(message: Uint8Array, wanted: number, read: (reader: ProtoReader) => T): T[] {

@@ -1,4 +1,4 @@
-/** The bench's rows as a table for people, as Markdown for the docs, and as JSON for machines. */
+/** Formats results as a text table, Markdown or JSON. */
 import { cpus, totalmem } from 'node:os'
 import { median } from '../statistics.ts'
 

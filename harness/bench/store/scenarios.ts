@@ -1,6 +1,6 @@
 /**
- * What is measured of each subject. A scenario's rows are measured in turns: subject after subject, round
- * after round, so that whatever else the machine does falls on all of them alike.
+ * The store benchmark's scenarios. Subjects alternate in each round, so background noise affects them
+ * equally.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { cpuMicroseconds, until } from '../../processes/children.ts'
@@ -13,7 +13,7 @@ import type { Cluster, Driver, Subject } from './subject.ts'
 export const valueBytes = 1024
 /** Puts and transactions write over this many keys. */
 const writtenKeys = 10_000
-/** `/bench/list/…`: what is listed, and what memory is read with. */
+/** Keys under `/bench/list/`, for the list and memory scenarios. */
 export const listedKeys = 100_000
 const listPrefix = '/bench/list/'
 const fillKeysPerTxn = 100
@@ -24,7 +24,7 @@ function scattered(n: number, max: number): number {
   return (Math.imul(n, 2_654_435_761) >>> 0) % max
 }
 
-/** Bytes that no compression could shrink, and so many that two values seldom overlap. */
+/** Incompressible bytes, enough that values rarely overlap. */
 const noise = noiseOf(4 * 1024 * 1024)
 
 function noiseOf(length: number): Buffer {
@@ -40,14 +40,14 @@ function noiseOf(length: number): Buffer {
   return bytes
 }
 
-/** The value of put `n`: each another, as no store may live off seeing the same bytes again. */
+/** Each put has a different value, so that no store benefits from repetition. */
 function valueOf(n: number): Buffer {
   const at = scattered(n, noise.length - valueBytes)
   return noise.subarray(at, at + valueBytes)
 }
 
 export const writtenPrefix = '/bench/put/'
-/** Made once: the load should cost as little as it can. */
+/** Precomputed, to keep the load generator cheap. */
 const writtenKeyTexts = Array.from(
   { length: writtenKeys },
   (_, i) => `${writtenPrefix}${`${i}`.padStart(8, '0')}`,
@@ -95,7 +95,7 @@ async function requestOf(
   kind: LoadKind,
   clients: number,
 ): Promise<(n: number, client: number) => Promise<unknown>> {
-  // The connection stands and the leader is known before anything is measured.
+  // Connect and find the leader before measuring.
   await driver.put(writtenKey(0), valueOf(0))
   switch (kind) {
     case 'put':
@@ -144,7 +144,7 @@ export async function fill(subject: Subject, keyOf: (n: number) => string, count
         key: keyOf(first + i),
         value: valueOf(first + i),
       }))
-      await insist(() => driver.putMany(puts))
+      await withRetries(() => driver.putMany(puts))
     }
   }
   try {
@@ -154,8 +154,8 @@ export async function fill(subject: Subject, keyOf: (n: number) => string, count
   }
 }
 
-/** A refusal for want of room in a queue is no failure: ask again. */
-async function insist(work: () => Promise<void>): Promise<void> {
+/** Retries when the store's queues are full. */
+async function withRetries(work: () => Promise<void>): Promise<void> {
   for (let tries = 1; ; tries += 1) {
     try {
       await work()
@@ -175,14 +175,14 @@ export function residentMb(cluster: Cluster): readonly number[] {
 export interface FanOut {
   readonly p50Ms: number
   readonly p99Ms: number
-  /** Microseconds of the leader's processor time per event and watcher. */
+  /** The leader's CPU microseconds per event and watcher. */
   readonly leaderUs: number
 }
 
 const watchers = 1000
 const fanOutEvents = 20
 
-/** One event to 1,000 watchers of one key, several times over: from the put to each watcher. */
+/** Measures the latency from a put to each of 1,000 watchers of its key. */
 export async function fanOut(subject: Subject): Promise<FanOut> {
   const [writer, reader] = [await subject.connect(), await subject.connect()]
   const leader = await subject.cluster.leader()
@@ -211,7 +211,7 @@ export async function fanOut(subject: Subject): Promise<FanOut> {
 
 export type Fault = 'kill' | 'pause' | 'cut'
 
-/** Breaks the leader under a stream of writes: milliseconds from the fault to the next acknowledged write. */
+/** Injects a fault into the leader under load. Returns the milliseconds until the next acknowledged write. */
 export async function failover(subject: Subject, fault: Fault): Promise<number> {
   const { cluster } = subject
   const leader = await cluster.leader()
@@ -233,7 +233,7 @@ async function writeUntilAcknowledged(driver: Driver): Promise<void> {
   for (;;) {
     const put = driver.put('/bench/failover', valueOf(0))
     try {
-      // The native client routes and waits by itself; over gRPC silence moves the request elsewhere.
+      // The native client fails over by itself. The gRPC driver needs a timeout.
       await (driver instanceof GrpcDriver ? inTime(put) : put)
       return
     } catch {
@@ -244,9 +244,9 @@ async function writeUntilAcknowledged(driver: Driver): Promise<void> {
 }
 
 async function inTime(work: Promise<void>): Promise<void> {
-  work.catch(() => {}) // it may fail long after it was given up
+  work.catch(() => {}) // it may reject long after the timeout
   const timeout = delay(requestTimeoutMs).then(() => {
-    throw new Error(`no answer within ${requestTimeoutMs} ms`)
+    throw new Error(`no response within ${requestTimeoutMs} ms`)
   })
   await Promise.race([work, timeout])
 }

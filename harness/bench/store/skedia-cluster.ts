@@ -1,4 +1,4 @@
-/** Three members of ours as `skedia store` processes, with plain connections or mutual TLS. */
+/** Three `skedia store` processes, with or without mutual TLS. */
 import type { ChildProcess } from 'node:child_process'
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import type { Address, TlsIdentity } from '../../../platform/network.ts'
@@ -20,18 +20,18 @@ export interface SkediaClusterOptions {
   readonly isTls: boolean
   /** The clone's `bin/skedia.js`. */
   readonly bin: string
-  /** Flags of node for a member, as `--cpu-prof`. */
+  /** Node flags for a member, such as `--cpu-prof`. */
   readonly nodeFlags?: (name: string) => readonly string[]
-  /** Further flags of each member, and of its environment. */
+  /** Additional flags for each member. */
   readonly flags?: readonly string[]
   readonly env?: Readonly<Record<string, string>>
 }
 
-/** Of `/status`, what the bench looks at. */
+/** The fields of `/status` that the benchmark reads. */
 interface HealthStatus {
   readonly ready?: boolean
   readonly leading?: boolean
-  /** `changes`: of role, term or leader, with their reasons, the newest last. */
+  /** `changes`: changes of role, term or leader with their reasons, oldest first. */
   readonly detail?: { readonly changes?: readonly string[] }
 }
 
@@ -137,7 +137,7 @@ export class SkediaCluster implements Cluster {
     return (await this.status(member))?.ready === true
   }
 
-  /** What a member tells about itself; undefined when it does not answer. */
+  /** A member's status, or undefined if it does not respond. */
   async status(member: MemberProcess): Promise<HealthStatus | undefined> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     try {
@@ -149,7 +149,7 @@ export class SkediaCluster implements Cluster {
     }
   }
 
-  /** Requests that a member could not answer for so long since it started show a stall of its event loop. */
+  /** A member's Prometheus metrics. */
   async metrics(member: MemberProcess): Promise<string> {
     const port = this.members.find(({ name }) => name === member.name)?.healthPort ?? 0
     return (await fetch(`http://127.0.0.1:${port}/metrics`)).text()
@@ -199,7 +199,7 @@ export class SkediaCluster implements Cluster {
     }
   }
 
-  /** Asks all members to end, as an operator would; their profiles are then on the disk. */
+  /** Stops all members gracefully, so that they write their profiles. */
   async stop(): Promise<void> {
     await Promise.all([...this.#children.values()].map((child) => end(child, 'SIGTERM')))
   }

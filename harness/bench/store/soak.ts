@@ -1,7 +1,6 @@
 /**
- * Full load for many minutes, and what a short measurement does not show: elections, stalls of a member's
- * event loop, requests that fail, memory that grows. The history of a minute is kept: Kubernetes keeps five,
- * of far fewer writes.
+ * A soak test: full load for many minutes, to reveal elections, event-loop stalls, failed requests and memory
+ * growth. History is compacted after one minute; Kubernetes keeps five, but writes far less.
  */
 import { setTimeout as delay } from 'node:timers/promises'
 import { fileURLToPath } from 'node:url'
@@ -16,13 +15,13 @@ import { SkediaCluster, type SkediaClusterOptions } from './skedia-cluster.ts'
 const clients = 100
 const readers = 5
 const readPauseMs = 20
-/** Each event goes to so many, as to two apiservers. */
+/** Like two apiservers. */
 const watchers = 2
 const probe = new URL('../profile/delay-probe.js', import.meta.url).href
 const idleLoop = fileURLToPath(new URL('../profile/idle-loop.js', import.meta.url))
 
-/** Of a minute, or of half the time when that is shorter. */
-interface Stretch {
+/** The results of one minute, or of half the run if that is shorter. */
+interface Interval {
   readonly load: LoadResult
   readonly residentMb: readonly number[]
 }
@@ -41,32 +40,32 @@ export async function soak(options: SoakOptions): Promise<readonly Row[]> {
     await cluster.open()
     const idle = start({ path: process.execPath, args: [idleLoop], env, name: 'idle', directory })
     await untilCalm()
-    const news = newsOf(cluster)
+    const news = roleChangesOf(cluster)
     await news()
     let elections = 0
     const sinceMs = performance.timeOrigin + performance.now()
-    const others = beside(cluster.client())
-    const stretches: Stretch[] = []
+    const others = startBackgroundLoad(cluster.client())
+    const intervals: Interval[] = []
     const count = Math.max(2, Math.round(minutes))
     for (let n = 1; n <= count; n += 1) {
       const load = await loadSubject(cluster.native(), 'put', { clients, seconds: (minutes * 60) / count })
-      stretches.push({ load, residentMb: residentMb(cluster) })
+      intervals.push({ load, residentMb: residentMb(cluster) })
       say(`soak ${n} of ${count}: ${Math.round(load.perSecond)} puts per second, ${load.failed} failed`)
       for (const change of await news()) {
         say(`  ${change}`)
         if (change.includes(' leader: ')) elections += 1
       }
     }
-    const failed = stretches.reduce((sum, { load }) => sum + load.failed, await others.end())
-    // Members tell of their stalls as they end.
+    const failed = intervals.reduce((sum, { load }) => sum + load.failed, await others.end())
+    // Members report their stalls on exit.
     await cluster.stop()
     await end(idle, 'SIGTERM')
     const stallsOf = (name: string, pid: number) =>
       readDelays(directory, { name, pid }).stalls.filter(({ atMs }) => atMs >= sinceMs)
     const machine = stallsOf('the idle event loop', pidOf(idle))
     return [
-      ...stretchRows('first', stretches[0], minutes),
-      ...stretchRows('last', stretches.at(-1), minutes),
+      ...intervalRows('first', intervals[0], minutes),
+      ...intervalRows('last', intervals.at(-1), minutes),
       row('failed requests', 'skedia native', 'times', [failed]),
       row('elections after the first', 'skedia', 'times', [elections]),
       row('stalls over 50 ms', 'idle event loop', 'times', [machine.filter(isLong).length]),
@@ -82,7 +81,7 @@ function row(what: string, subject: string, unit: Row['unit'], rounds: readonly 
   return { what: `soak: ${what}`, subject, unit, rounds }
 }
 
-function stretchRows(which: string, stretch: Stretch | undefined, minutes: number): readonly Row[] {
+function intervalRows(which: string, stretch: Interval | undefined, minutes: number): readonly Row[] {
   if (stretch === undefined) return []
   const { load } = stretch
   const when = `${which} ${minutes < 2 ? 'half' : 'minute'}`
@@ -94,7 +93,7 @@ function stretchRows(which: string, stretch: Stretch | undefined, minutes: numbe
 }
 
 /**
- * What a member's stalls come to; the worst are told, with how much of each the machine itself stood still.
+ * Summarizes a member's stalls. The worst are printed, with their overlap with stalls of the whole machine.
  */
 function stallRows(
   name: string,
@@ -106,7 +105,7 @@ function stallRows(
   const worst = [...long].sort((one, other) => other.ms - one.ms).slice(0, 10)
   for (const stall of worst) {
     const shared = Math.round(sharedMs(stall, machine))
-    say(`${name} stalled for ${describeStall(stall)}, the idle event loop late too ${shared}`)
+    say(`${name} stalled for ${describeStall(stall)}; delay of the idle event loop: ${shared}`)
   }
   const own = stalls.map(ownMs)
   return [
@@ -121,11 +120,8 @@ function longest(stalls: readonly Stall[]): number {
   return Math.max(0, ...stalls.map(({ ms }) => ms))
 }
 
-/**
- * Changes of role, term or leader that the members tell of, with their reasons; each is given once. A member
- * remembers its last sixteen.
- */
-function newsOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
+/** Returns a function that fetches new changes of role, term or leader. A member keeps its last sixteen. */
+function roleChangesOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
   const known = new Set<string>()
   return async () => {
     const told = await Promise.all(
@@ -140,14 +136,11 @@ function newsOf(cluster: SkediaCluster): () => Promise<readonly string[]> {
   }
 }
 
-/**
- * What a cluster does beside writing: some reads, and watches of all that is written. `end` gives how often
- * one failed.
- */
-function beside(client: StoreClient): { end(): Promise<number> } {
+/** Runs background reads and watches. `end` returns the number of failures. */
+function startBackgroundLoad(client: StoreClient): { end(): Promise<number> } {
   const state = { isOver: false, failed: 0 }
   const prefix = Buffer.from(writtenPrefix)
-  const insist = async (work: () => Promise<unknown>) => {
+  const withRetries = async (work: () => Promise<unknown>) => {
     while (!state.isOver) {
       await work().catch(() => {
         if (!state.isOver) state.failed += 1
@@ -164,8 +157,8 @@ function beside(client: StoreClient): { end(): Promise<number> } {
     throw new Error('a watch has ended')
   }
   const all = [
-    ...Array.from({ length: readers }, (_, n) => insist(() => read(n))),
-    ...Array.from({ length: watchers }, () => insist(watch)),
+    ...Array.from({ length: readers }, (_, n) => withRetries(() => read(n))),
+    ...Array.from({ length: watchers }, () => withRetries(watch)),
   ]
   return {
     end: async () => {

@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- store`: three members of ours and three of etcd on the same disk, measured in turns.
- * Every write is acknowledged after a majority's fdatasync, on both sides, with each one's own defaults.
+ * `npm run bench -- store`: three Skedia members and three etcd members on the same disk, measured
+ * alternately. Both use their defaults, and acknowledge a write after fdatasync on a majority.
  */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -43,7 +43,7 @@ export type ScenarioName = (typeof scenarioNames)[number]
 
 export interface StoreBenchOptions {
   readonly only: readonly ScenarioName[]
-  /** Subjects by what their labels contain; empty: all. */
+  /** Label substrings that select subjects. Empty selects all. */
   readonly subjects: readonly string[]
   readonly seconds: number
   readonly rounds: number
@@ -71,7 +71,7 @@ interface Bench {
 export async function benchStore(options: StoreBenchOptions): Promise<void> {
   const version = etcdVersion()
   const root = `${tmpdir()}/skedia-bench-${process.pid}`
-  // The soak has a cluster of its own: nothing idles beside it.
+  // The soak test starts its own cluster, with no others running.
   const isSoakAlone = options.only.every((name) => name === 'soak')
   const wants = (label: string) =>
     !isSoakAlone && (options.subjects.length === 0 || options.subjects.some((each) => label.includes(each)))
@@ -181,10 +181,7 @@ async function benchLoad(
   }
 }
 
-/**
- * Loads until a request costs no less than before, twice in a row: code that has not run yet is compiled
- * while it runs, and a server that has been up for minutes is what is measured.
- */
+/** Warms up the JIT compiler: runs the load until the cost per request fails to drop twice in a row. */
 async function settle(load: () => Promise<LoadResult>): Promise<void> {
   let least = Number.POSITIVE_INFINITY
   let steady = 0
@@ -276,7 +273,7 @@ async function benchSoak(bench: Bench): Promise<void> {
   for (const row of rows) add(bench, row)
 }
 
-/** Rows are told as they come: a long run that is broken off has not been in vain. */
+/** Prints each row immediately, so that an interrupted run still gives results. */
 function add(bench: Bench, row: Row): void {
   bench.rows.push(row)
   const values = row.rounds.map((each) => Math.round(each * 100) / 100).join(' ')

@@ -1,6 +1,6 @@
 /**
- * What the store's bench compares: a cluster of three members, and clients that speak one protocol to it.
- * Both clusters run at the same time on the same disk; only one is loaded at a time.
+ * A benchmark subject: a three-member cluster and a client protocol. All clusters run at once on the same
+ * disk, but only one is under load at a time.
  */
 
 /** A process of a cluster. */
@@ -15,13 +15,13 @@ export interface Cluster {
   /** `skedia`, `etcd`. */
   readonly name: string
   readonly members: readonly MemberProcess[]
-  /** Resolves when one leads. */
+  /** Resolves once there is a leader. */
   leader(): Promise<MemberProcess>
-  /** Starts a member that has ended, with the data that it has; resolves when its process runs. */
+  /** Restarts a stopped member with its existing data. */
   restart(member: MemberProcess): void
-  /** Whether the member answers reads of its own state. */
+  /** Whether the member serves serializable reads. */
   isServing(member: MemberProcess): Promise<boolean>
-  /** Cuts a member's links so that bytes vanish; undefined where that cannot be done without root. */
+  /** Partitions a member. Undefined if that would need root. */
   readonly cut: ((member: MemberProcess) => Promise<void>) | undefined
   readonly heal: ((member: MemberProcess) => Promise<void>) | undefined
   /** Ends all processes and removes their data. */
@@ -33,7 +33,7 @@ export interface KeyedValue {
   readonly value: Uint8Array
 }
 
-/** What the load does, over one protocol. Every call is one request; it rejects when the request fails. */
+/** Store operations over one protocol. Each call is one request, and rejects if it fails. */
 export interface Driver {
   /** `native`, `gRPC`. */
   readonly protocol: string
@@ -41,12 +41,11 @@ export interface Driver {
   /** Up to 128 puts in one transaction. */
   putMany(puts: readonly KeyedValue[]): Promise<void>
   /**
-   * Kubernetes' optimistic write: put if the modRevision still is this one, else read. Resolves with the new
-   * one.
+   * Kubernetes' optimistic write: put if the modRevision is unchanged, otherwise read. Returns the new one.
    */
   update(key: string, value: Uint8Array, modRevision: number): Promise<number>
   get(key: string, isSerializable: boolean): Promise<void>
-  /** Keys with a prefix, from one on, as a list that is continued. Resolves with how many were given. */
+  /** Lists one page of keys with a prefix, starting at `from`. Returns their number. */
   list(prefix: string, from: string, limit: number): Promise<number>
   /** Watches a key; resolves when events will be seen. */
   watch(key: string, onEvent: () => void): Promise<void>

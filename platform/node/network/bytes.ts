@@ -99,15 +99,15 @@ export function listen(server: Server, address: Address, descriptor?: number): P
       ),
     )
     const path = socketPathOf(address)
-    const ownOffset = path === undefined ? { host: address.host, port: address.port } : { path }
-    server.listen(descriptor === undefined ? ownOffset : { fd: descriptor }, () => {
+    const ownAddress = path === undefined ? { host: address.host, port: address.port } : { path }
+    server.listen(descriptor === undefined ? ownAddress : { fd: descriptor }, () => {
       const bound = server.address()
       resolve({ host: address.host, port: typeof bound === 'object' && bound ? bound.port : address.port })
     })
   })
 }
 
-/** Stops listening and destroys what is open. */
+/** Stops listening and destroys open sockets. */
 export function closeServer(server: Server, sockets: ReadonlySet<Socket>): Promise<void> {
   return new Promise((resolve) => {
     server.close(() => resolve())
@@ -125,7 +125,7 @@ export function trackSockets(server: Server): ReadonlySet<Socket> {
   return sockets
 }
 
-/** Node has no name for it; without one nothing is lost but that another process can share the address. */
+/** Uses a Node internal. If that is unavailable, the socket just cannot be shared with another process. */
 function descriptorOf(server: Server): number | undefined {
   const { _handle: handle } = server as { _handle?: { fd?: unknown } } // unsafe: not in Node's types
   return typeof handle?.fd === 'number' && handle.fd >= 0 ? handle.fd : undefined
@@ -166,7 +166,7 @@ export function dialBytes(options: {
     }
     const onError = (error: Error) => fail(codeOf(error), error.message, error)
     const onAbort = () => fail('EABORTED', 'aborted', signal?.reason)
-    const timer = setTimeout(() => fail('ETIMEDOUT', `no answer within ${timeoutMs} ms`), timeoutMs)
+    const timer = setTimeout(() => fail('ETIMEDOUT', `timed out after ${timeoutMs} ms`), timeoutMs)
     const finish = () => {
       clearTimeout(timer)
       socket.off('error', onError)

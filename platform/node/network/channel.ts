@@ -5,7 +5,7 @@ import type { GrpcChannel } from '../../grpc.ts'
 import { createGrpcChannel } from '../../http2/grpc-channel.ts'
 import { type Address, formatAddress, NetworkError, socketPathOf, type TlsIdentity } from '../../network.ts'
 import { codeOf } from './bytes.ts'
-import { carry, transportOver } from './transport.ts'
+import { forwardEvents, transportOver } from './transport.ts'
 
 const defaultKeepAliveMs = 10_000
 
@@ -61,13 +61,13 @@ export function grpcChannel(options: {
       }
       const onError = (error: Error) => fail(codeOf(error), error.message, error)
       const timer = setTimeout(
-        () => fail('ETIMEDOUT', `no answer within ${connectTimeoutMs} ms`),
+        () => fail('ETIMEDOUT', `timed out after ${connectTimeoutMs} ms`),
         connectTimeoutMs,
       )
       socket.on('error', onError)
       socket.once(tls === undefined ? 'connect' : 'secureConnect', () => {
         finish()
-        carry(socket, onOpen(transportOver(socket)))
+        forwardEvents(socket, onOpen(transportOver(socket)))
       })
       return {
         abort: () => {

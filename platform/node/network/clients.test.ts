@@ -1,4 +1,4 @@
-/** The port for all clients, against clients that are slow, silent, many or old-fashioned. */
+/** Tests the multi-protocol client port with slow, idle, numerous and legacy clients. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { connect, createServer, type Socket } from 'node:net'
@@ -32,7 +32,7 @@ async function open(port: number): Promise<Socket> {
   return socket
 }
 
-t.test('clients leave a server the files that it needs: those beyond are cut off', async (t) => {
+t.test('connections are limited so that the server keeps enough file descriptors', async (t) => {
   const program = fileURLToPath(new URL('clients.fixture.js', import.meta.url))
   const server = spawn('sh', ['-c', 'ulimit -n 300; exec "$0" "$1"', process.execPath, program])
   const [text] = (await once(server.stdout, 'data')) as [Buffer] // unsafe: no encoding is set
@@ -48,7 +48,7 @@ t.test('clients leave a server the files that it needs: those beyond are cut off
   await once(server, 'exit')
 })
 
-t.test('a client that never finishes its TLS handshake does not hold up the end', async (t) => {
+t.test('an unfinished TLS handshake does not delay shutdown', async (t) => {
   const authority = await createCa({ commonName: 'CA' })
   const leaf = await issueCertificate(authority, { commonName: 'server', usages: ['server'] })
   const listener = await network.listenClients({
@@ -60,34 +60,31 @@ t.test('a client that never finishes its TLS handshake does not hold up the end'
   t.pass('it was cut off')
 })
 
-t.test(
-  'the end of what was sent reaches a slow reader, and nobody waits for one who reads nothing',
-  async (t) => {
-    const piece = Buffer.alloc(1024 * 1024)
-    const pieces = 40
-    const server = createServer((socket) => {
-      const transport = transportOver(socket)
-      for (let count = 0; count < pieces; count += 1) transport.write(piece)
-      transport.end()
-    })
-    const { port } = await listen(server, { host: '127.0.0.1', port: 0 })
-    const [slow, deaf] = [await open(port), await open(port)]
-    deaf.pause()
-    let bytes = 0
-    slow.on('data', (chunk) => {
-      bytes += chunk.length
-      if (bytes % piece.length >= chunk.length) return
-      slow.pause()
-      setTimeout(() => slow.resume(), 1500 / pieces)
-    })
-    await once(slow, 'close')
-    t.equal(bytes, pieces * piece.length)
-    await new Promise((resolve) => server.close(resolve))
-    deaf.destroy()
-  },
-)
+t.test('on close, a slow reader receives all data, and a client that does not read is dropped', async (t) => {
+  const piece = Buffer.alloc(1024 * 1024)
+  const pieces = 40
+  const server = createServer((socket) => {
+    const transport = transportOver(socket)
+    for (let count = 0; count < pieces; count += 1) transport.write(piece)
+    transport.end()
+  })
+  const { port } = await listen(server, { host: '127.0.0.1', port: 0 })
+  const [slow, noopHandler] = [await open(port), await open(port)]
+  noopHandler.pause()
+  let bytes = 0
+  slow.on('data', (chunk) => {
+    bytes += chunk.length
+    if (bytes % piece.length >= chunk.length) return
+    slow.pause()
+    setTimeout(() => slow.resume(), 1500 / pieces)
+  })
+  await once(slow, 'close')
+  t.equal(bytes, pieces * piece.length)
+  await new Promise((resolve) => server.close(resolve))
+  noopHandler.destroy()
+})
 
-t.test('a wish for HTTP/2 by upgrade is answered by HTTP/1.1, on and on', async (t) => {
+t.test('an h2c upgrade is ignored, and the connection continues with HTTP/1.1', async (t) => {
   const listener = await network.listenClients({ ...served, tls: undefined })
   const socket = await open(listener.address.port)
   const requested = 'Connection: Upgrade, HTTP2-Settings\r\nUpgrade: h2c\r\nHTTP2-Settings: AAMAAABk\r\n'

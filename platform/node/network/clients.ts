@@ -1,6 +1,6 @@
 /**
- * One port for all of a server's clients. With TLS the protocol is agreed on by ALPN; without, and where a
- * client knows no ALPN, its first bytes tell: HTTP/2 begins with a preface that no HTTP/1.1 request has.
+ * Serves all client protocols on one port. ALPN selects the protocol if available. Otherwise HTTP/2 is
+ * detected by its connection preface.
  */
 import { readFileSync } from 'node:fs'
 import { createServer as createHttpServer } from 'node:http'
@@ -15,18 +15,18 @@ import { attachHandler } from './http-server.ts'
 import { followIdentity, serverOptions } from './live-identity.ts'
 import { serveHttp2Socket } from './serve-http2.ts'
 
-/** A client that has not said what it speaks by then is cut off. */
+/** A client whose protocol is still unknown after this long is disconnected. */
 const sniffTimeoutMs = 30_000
-/** TCP asks a silent client for a sign of life after this. */
+/** The TCP keepalive delay. */
 const keepAliveMs = 30_000
-/** Calls that are open when the listener closes may end within this. */
-const leaveGraceMs = 500
-/** Files that a server opens beside its clients' connections: so many (etcd's `reservedInternalFDNum`) … */
+/** The grace period for open calls when the listener closes. */
+const shutdownGraceMs = 500
+/** File descriptors reserved for internal use (etcd's `reservedInternalFDNum`). */
 const filesReserved = 150
-/** … and this part of what the process may open, for a store has more of them the larger it is. */
+/** This fraction of the limit is also reserved, because a larger store has more files. */
 const filesReservedShare = 1 / 4
-/** Clients that are served however little the process may open. */
-const connectionsLeast = 16
+/** The connection limit is never lower than this. */
+const connectionsMin = 16
 
 export async function listenClients(
   options: ClientListenOptions & { readonly onError: (error: unknown) => void },
@@ -43,7 +43,7 @@ export async function listenClients(
       onConnection: options.onFrames,
     }),
   })
-  // It listens nowhere itself, and only a server that does cuts off whose request head never ends.
+  // Node enforces the header timeout only after `listening`, and this server never listens itself.
   http1.emit('listening')
   const http2 = (socket: Socket, head: Buffer | undefined) => {
     const onClose = () => {
@@ -52,11 +52,11 @@ export async function listenClients(
     }
     const connection = serveHttp2Socket(socket, { ...options, onClose })
     connections.add(connection)
-    // Last: what came with the preface may be so wrong that it ends the connection.
+    // Do this last, because invalid data may close the connection.
     if (head !== undefined) connection.receive(head)
   }
   const greet = (socket: Socket) => {
-    if (socket.destroyed) return // no name that is allowed
+    if (socket.destroyed) return // rejected by the TLS rules
     socket.on('error', () => socket.destroy())
     socket.setKeepAlive(true, keepAliveMs)
     const protocol = socket instanceof TLSSocket ? socket.alpnProtocol : false
@@ -68,18 +68,18 @@ export async function listenClients(
     tls === undefined
       ? createTcpServer({ noDelay: true }, greet)
       : createTlsServer({ ...serverOptions(tls), ALPNProtocols: ['h2', 'http/1.1'] }, greet)
-  const sockets = trackSockets(server) // those beneath TLS, so that one without a handshake is among them
-  server.maxConnections = allowedConnections() // further ones are cut off at once
+  const sockets = trackSockets(server) // the TCP sockets, including those still in the handshake
+  server.maxConnections = allowedConnections() // further connections are closed immediately
   if (tls !== undefined) followIdentity(server, tls, options.onError)
   const address = await listen(server, options.address)
   return {
     address,
     close: async () => {
       const closed = closeServer(server, new Set())
-      for (const connection of [...connections]) connection.leave()
+      for (const connection of [...connections]) connection.shutDown()
       if (connections.size > 0) {
         await new Promise<void>((resolve) => {
-          const timer = setTimeout(resolve, leaveGraceMs)
+          const timer = setTimeout(resolve, shutdownGraceMs)
           onIdle = () => {
             clearTimeout(timer)
             resolve()
@@ -93,7 +93,7 @@ export async function listenClients(
   }
 }
 
-/** Waits for bytes enough to tell HTTP/2's preface from a request line. */
+/** Reads enough bytes to distinguish the HTTP/2 preface from an HTTP/1.1 request. */
 function sniff(
   socket: Socket,
   then: { readonly http1: () => void; readonly http2: (socket: Socket, head: Buffer) => void },
@@ -132,5 +132,5 @@ function allowedConnections(): number {
     // not on Linux
   }
   const [, openMax = Number.POSITIVE_INFINITY] = /^Max open files +(\d+)/m.exec(limits) ?? []
-  return Math.max(connectionsLeast, Math.floor(Number(openMax) * (1 - filesReservedShare)) - filesReserved)
+  return Math.max(connectionsMin, Math.floor(Number(openMax) * (1 - filesReservedShare)) - filesReserved)
 }

@@ -1,12 +1,12 @@
-/** Compression of large answers for clients that take it, on libuv's pool: the event loop goes on. */
+/** Compresses large responses with gzip, on libuv's thread pool. */
 import { gzip } from 'node:zlib'
 import { promisify } from 'node:util'
 import type { HttpHandler, HttpRequest, HttpResponse } from '../../network.ts'
 
-/** Quick rather than small: JSON shrinks to a tenth all the same. */
+/** The fastest level still shrinks JSON to about a tenth. */
 const level = 1
 
-/** The handler with answers above `aboveBytes` compressed; streams are left alone. */
+/** Wraps a handler to compress buffered responses above `aboveBytes`. */
 export function compressing(handler: HttpHandler, aboveBytes: number): HttpHandler {
   return {
     ...handler,
@@ -22,7 +22,7 @@ async function compressed(
   const { body } = response
   if (body === undefined || (typeof body === 'object' && 'read' in body) || body.length <= aboveBytes)
     return response
-  if (response.headers['content-encoding'] !== undefined || !takesGzip(headers['accept-encoding']))
+  if (response.headers['content-encoding'] !== undefined || !acceptsGzip(headers['accept-encoding']))
     return response
   return {
     ...response,
@@ -31,6 +31,6 @@ async function compressed(
   }
 }
 
-function takesGzip(accepted = ''): boolean {
+function acceptsGzip(accepted = ''): boolean {
   return accepted.split(',').some((coding) => /^\s*gzip\s*(;\s*q=(?!0(\.0*)?\s*$)|$)/.test(coding))
 }

@@ -5,7 +5,7 @@ import { type DatagramPort, formatAddress, type Network, NetworkError } from '..
 import { codeOf } from './bytes.ts'
 
 type DatagramOptions = Parameters<Network['openDatagrams']>[0] & {
-  /** Hears what a handler threw: a bug. */
+  /** Receives errors thrown by the handler. */
   readonly onError: (error: unknown) => void
 }
 
@@ -28,7 +28,7 @@ export function openDatagrams(options: DatagramOptions): Promise<DatagramPort> {
     })
     socket.bind({ address: address.host, port: address.port }, () => {
       socket.removeAllListeners('error')
-      socket.on('error', () => {}) // of a datagram that could not leave: it is lost, as others are on the way
+      socket.on('error', () => {}) // a failed send is just a lost datagram
       let closed: Promise<void> | undefined
       resolve({
         address: { host: address.host, port: socket.address().port },

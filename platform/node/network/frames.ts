@@ -1,8 +1,7 @@
 /**
- * Framed connections: WebSocket binary messages over mutual TLS. Compression is off and the client's
- * mask is zero, which `ws` skips: both ends are ours. The server's name is not checked against the
- * certificate, because a member's identity is proved by its authority and its handshake, never by an
- * address that may change.
+ * Framed connections: binary WebSocket messages over mutual TLS. Both ends are Skedia, so compression is off
+ * and the client uses a zero mask, which `ws` skips. The server's host name is not verified: a member is
+ * identified by its CA and its handshake, because its address may change.
  */
 import { createServer as createPlainServer, type IncomingMessage } from 'node:http'
 import { createServer } from 'node:https'
@@ -68,7 +67,7 @@ class WebSocketFrames implements FrameConnection {
   }
 }
 
-/** Takes WebSocket upgrades of an HTTP server that serves other things too. */
+/** Handles WebSocket upgrades on a shared HTTP server. */
 export function createFrameUpgrader(options: {
   readonly frameBytesMax: number
   readonly onConnection: (connection: FrameConnection) => void
@@ -161,10 +160,7 @@ export function dialFrames(options: {
       else if (isAllowed(tcp, tls?.rules)) resolve(new WebSocketFrames(socket, tcp))
       else {
         socket.terminate()
-        refuse(
-          'EACCES',
-          `the certificate of ${formatAddress(address)} is revoked, or has no name that is allowed here`,
-        )
+        refuse('EACCES', `the certificate of ${formatAddress(address)} is revoked or has no allowed name`)
       }
     })
   })

@@ -1,4 +1,4 @@
-/** The HTTP server over `node:http(s)`: hands requests to a handler and streams what it answers. */
+/** The HTTP server: passes requests to a handler and streams its responses. */
 import {
   createServer as createPlainServer,
   type IncomingMessage,
@@ -50,7 +50,7 @@ export function bodyOf(message: Readable): ByteSource {
       } catch (error) {
         throw new NetworkError({
           code: codeOf(error),
-          message: `the body was cut off: ${error instanceof Error ? error.message : String(error)}`,
+          message: `the body was truncated: ${error instanceof Error ? error.message : String(error)}`,
           maybeDelivered: true,
           cause: error,
         })
@@ -60,7 +60,7 @@ export function bodyOf(message: Readable): ByteSource {
   }
 }
 
-/** Most requests repeat no header, which is seen by counting. */
+/** Comparing counts avoids the work for requests without repeated headers. */
 function repeatedOf(
   message: IncomingMessage,
   headers: Readonly<Record<string, string>>,
@@ -120,7 +120,7 @@ async function streamBody(body: ByteSource, response: ServerResponse): Promise<v
     }
     response.end()
   } catch {
-    response.destroy() // the head is out: cutting the connection is the only way to say that the body is not whole
+    response.destroy() // after the headers, only closing the connection can signal failure
   } finally {
     response.off('close', onClose)
     body.cancel()
@@ -131,7 +131,7 @@ function clientDisconnected(): NetworkError {
   return new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true })
 }
 
-async function answer(
+async function respond(
   handler: HttpHandler,
   message: IncomingMessage,
   response: ServerResponse,
@@ -158,8 +158,8 @@ async function answer(
 }
 
 /**
- * Answers a request as if it had not asked for an upgrade (RFC 9110, 7.8). Node takes every such request out
- * of HTTP once anybody listens for upgrades, so it goes back in, without its wish.
+ * Ignores an Upgrade header (RFC 9110, 7.8). Node detaches such a request from its HTTP parser, so it is fed
+ * back without the header.
  */
 function decline(server: Server, message: IncomingMessage, socket: Socket, head: Uint8Array): void {
   const { method, url, httpVersion, rawHeaders } = message
@@ -202,7 +202,7 @@ async function upgrade(
   socket.end(body)
 }
 
-/** Lets `server` answer by `handler`; WebSocket upgrades are left to `onWebSocket` where there is one. */
+/** Routes the server's requests to `handler`, and WebSocket upgrades to `onWebSocket` if given. */
 export function attachHandler(
   server: Server,
   options: {
@@ -215,7 +215,7 @@ export function attachHandler(
   server.keepAliveTimeout = keepAliveMs
   server.requestTimeout = 0 // watches and exec sessions live as long as their client
   server.on('request', (message, response) => {
-    answer(handler, message, response).catch((error: unknown) => {
+    respond(handler, message, response).catch((error: unknown) => {
       onError(error)
       if (!response.headersSent) response.writeHead(500).end('internal error\n')
       else response.destroy()
@@ -271,7 +271,7 @@ function createSecureServer(
     readonly onError: (error: unknown) => void
   },
 ): TcpServer {
-  // It listens nowhere itself, and only a server that does cuts off whose request head never ends.
+  // Node enforces the header timeout only after `listening`, and this server never listens itself.
   http1.emit('listening')
   const tlsOptions = {
     ca: tls.certificateAuthority,
@@ -288,7 +288,8 @@ function createSecureServer(
     else
       serveHttp2Socket(socket, {
         http: handler,
-        grpc: (call) => call.finish({ code: grpcCodes.unimplemented, message: 'this server speaks no gRPC' }),
+        grpc: (call) =>
+          call.finish({ code: grpcCodes.unimplemented, message: 'this server does not support gRPC' }),
         messageBytesMax: 0,
         limits,
         onError,

@@ -47,7 +47,7 @@ t.test('150 watches that begin at once take two connections', async (t) => {
   t.equal(ports.size, 2)
 })
 
-t.test('large bodies pass both ways, beside an answer that nobody reads', async (t) => {
+t.test('large bodies pass in both directions while another response is unread', async (t) => {
   const { client, url } = await serve(t, async ({ body }) => {
     return { status: 201, headers: { a: 'b' }, body: (await textOf(body)).repeat(4) }
   })
@@ -57,22 +57,25 @@ t.test('large bodies pass both ways, beside an answer that nobody reads', async 
   t.same([status, headers['a'], (await textOf(body)).length], [201, 'b', 12_000_000])
 })
 
-t.test('a lost server fails bodies and requests, and says what it may have got', async (t) => {
-  const arrived = deferred()
-  const { client, url, listener } = await serve(t, async ({ method }) => {
-    if (method === 'GET') return endless()
-    arrived.resolve()
-    return never()
-  })
-  const { body } = await client.request({ method: 'GET', url })
-  const lost = { name: 'NetworkError', maybeDelivered: true }
-  const failures = [t.rejects(body.read(), lost), t.rejects(client.request({ method: 'PUT', url }), lost)]
-  await arrived.promise
-  await Promise.all([listener.close(), ...failures])
-  await t.rejects(client.request({ method: 'PUT', url }), { code: 'ECONNREFUSED', maybeDelivered: false })
-})
+t.test(
+  'a lost server fails bodies and requests, which report whether they may have been delivered',
+  async (t) => {
+    const arrived = deferred()
+    const { client, url, listener } = await serve(t, async ({ method }) => {
+      if (method === 'GET') return endless()
+      arrived.resolve()
+      return never()
+    })
+    const { body } = await client.request({ method: 'GET', url })
+    const lost = { name: 'NetworkError', maybeDelivered: true }
+    const failures = [t.rejects(body.read(), lost), t.rejects(client.request({ method: 'PUT', url }), lost)]
+    await arrived.promise
+    await Promise.all([listener.close(), ...failures])
+    await t.rejects(client.request({ method: 'PUT', url }), { code: 'ECONNREFUSED', maybeDelivered: false })
+  },
+)
 
-t.test('the server hears of an aborted request and of a cancelled body', async (t) => {
+t.test('the server sees an aborted request and a cancelled body', async (t) => {
   const [aborted, cancelled] = [deferred(), deferred()]
   const controller = new AbortController()
   const { client, url } = await serve(t, async ({ method, signal }) => {
@@ -87,7 +90,7 @@ t.test('the server hears of an aborted request and of a cancelled body', async (
   await t.resolves(Promise.all([aborted.promise, cancelled.promise]))
 })
 
-t.test('a server without HTTP/2 is asked by HTTP/1.1', async (t) => {
+t.test('the client falls back to HTTP/1.1', async (t) => {
   const server = createServer({ cert: leaf.certificate, key: leaf.privateKey }, (request, response) => {
     response.end(request.httpVersion)
   })

@@ -12,7 +12,7 @@ import { type HttpCall, sendHttpCall } from '../../http2/http-call.ts'
 import { type HttpClientResponse, NetworkError } from '../../network.ts'
 import { untilAborted } from '../../signals.ts'
 import { codeOf } from './bytes.ts'
-import { carry, transportOver } from './transport.ts'
+import { forwardEvents, transportOver } from './transport.ts'
 
 /** The least that a server should allow (RFC 9113 6.5.2). Further requests open another connection. */
 const streamsMax = 100
@@ -94,7 +94,7 @@ export class Http2Pool {
       }
       const transport = transportOver(socket)
       connection.session = new Http2Connection({ role: { kind: 'client' }, transport, onClose: () => {} })
-      carry(socket, connection.session)
+      forwardEvents(socket, connection.session)
     })
     const connection: Connection = {
       origin,

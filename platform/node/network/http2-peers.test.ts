@@ -1,6 +1,4 @@
-/**
- * Our HTTP/2 against Node's (nghttp2), both ways: two of our own ends would forgive each other's mistakes.
- */
+/** Interoperability with Node's HTTP/2 (nghttp2), as client and as server. */
 import { connect, createServer, type IncomingHttpHeaders, type ServerHttp2Stream } from 'node:http2'
 import type { AddressInfo } from 'node:net'
 import t from 'tap'
@@ -18,7 +16,7 @@ function framed(message: Uint8Array): Buffer {
   return Buffer.concat([head, message])
 }
 
-/** A gRPC server on Node's HTTP/2 that answers each unary call with its own request. */
+/** A gRPC echo server on `node:http2`. */
 async function startNodeServer() {
   const server = createServer()
   const heads: IncomingHttpHeaders[] = []
@@ -38,7 +36,7 @@ async function startNodeServer() {
 }
 
 t.test(
-  'our channel is understood by Node’s server, small and large, one after another and at once',
+  'the channel works with Node’s server for small, large, sequential and concurrent calls',
   async (t) => {
     const { server, heads, address } = await startNodeServer()
     const channel = network.grpcChannel({ address, connectTimeoutMs: 2000, messageBytesMax: 8e6 })
@@ -104,7 +102,7 @@ async function startOurServer(grpc: (call: GrpcServerCall) => void) {
   return { call, close, address: listener.address }
 }
 
-t.test('our server is understood by Node’s client, small and large', async (t) => {
+t.test('the server works with Node’s client for small and large messages', async (t) => {
   const { call, close } = await startOurServer((each) => {
     each.onMessage = (message) => each.reply(message)
   })
@@ -116,7 +114,7 @@ t.test('our server is understood by Node’s client, small and large', async (t)
   await close()
 })
 
-t.test('a refusal keeps its code and its text, whatever letters it has', async (t) => {
+t.test('an error status keeps its code and its non-ASCII message', async (t) => {
   const { call, close } = await startOurServer((each) => {
     each.onMessage = () => each.finish({ code: 11, message: 'etcdserver: 100 % naïve\n' })
   })
@@ -127,7 +125,7 @@ t.test('a refusal keeps its code and its text, whatever letters it has', async (
   await close()
 })
 
-t.test('the answer to HEAD has the head that GET has, and no body', async (t) => {
+t.test('HEAD returns the headers of GET without a body', async (t) => {
   const { call, close } = await startOurServer(() => {})
   for (const [method, body] of [
     ['GET', 'nothing here'],
@@ -140,16 +138,16 @@ t.test('the answer to HEAD has the head that GET has, and no body', async (t) =>
   await close()
 })
 
-t.test('a request head is taken only in the order and with the fields that RFC 9113 allows', (t) => {
+t.test('request headers are validated as RFC 9113 requires', (t) => {
   const head = [':method', 'POST', ':scheme', 'http', ':path', '/']
   const isTaken = (...rest: string[]) => isRequestHead([...head, ...rest])
   t.ok(isTaken())
   t.ok(isTaken(':authority', 'a', 'te', 'trailers'))
   t.notOk(isTaken('te', 'trailers', ':authority', 'a'), 'a pseudo-field after another field')
   t.notOk(isTaken(':path', '/other'), 'a pseudo-field twice')
-  t.notOk(isTaken(':status', '200'), 'a pseudo-field of an answer')
+  t.notOk(isTaken(':status', '200'), 'a response pseudo-header')
   t.notOk(isTaken('Token', 'x'), 'a name in upper case')
-  t.notOk(isTaken('transfer-encoding', 'chunked'), 'a field of one HTTP/1.1 connection')
+  t.notOk(isTaken('transfer-encoding', 'chunked'), 'a hop-by-hop header')
   t.notOk(isRequestHead(head.slice(2)), 'no method')
   t.end()
 })

@@ -51,7 +51,7 @@ async function serving(request: HttpHandler['request']) {
   }
 }
 
-void t.test('HTTP/2 clients are known by their certificate, and send and get large bodies', async (t) => {
+void t.test('HTTP/2 clients authenticate by certificate, and send and receive large bodies', async (t) => {
   const { call, close } = await serving(async ({ peer, body }) => {
     let length = 0
     for (let chunk = await body.read(); chunk; chunk = await body.read()) length += chunk.length
@@ -71,7 +71,7 @@ void t.test('HTTP/2 clients are known by their certificate, and send and get lar
   await close()
 })
 
-void t.test('repeated headers of HTTP/2 are there one by one', async (t) => {
+void t.test('repeated HTTP/2 headers are available separately', async (t) => {
   const { call, close } = await serving(({ repeated }) =>
     Promise.resolve({ status: 200, headers: {}, body: JSON.stringify({ repeated }) }),
   )
@@ -110,7 +110,7 @@ void t.test('a watch over HTTP/2 ends with its client', async (t) => {
   await close()
 })
 
-void t.test('large answers are compressed for who takes gzip', async (t) => {
+void t.test('large responses are compressed if the client accepts gzip', async (t) => {
   const { call, close } = await serving(({ url }) =>
     Promise.resolve({ status: 200, headers: {}, body: 'x'.repeat(url === '/large' ? 5_000 : 100) }),
   )

@@ -5,10 +5,10 @@ import { grpcChannel } from './channel.ts'
 import { createHttpClient } from './http-client.ts'
 import { listenHttp } from './http-server.ts'
 
-/** `onError` hears what a handler threw: a bug. */
+/** `onError` receives errors thrown by handlers. */
 export function createNodeNetwork(onError: (error: unknown) => void): Network {
   return {
-    // ws is loaded by those who speak in frames only: the store's members and its clients.
+    // Loaded lazily: only the store and its clients need ws.
     listenFrames: async (options) => (await import('./frames.ts')).listenFrames({ ...options, onError }),
     dialFrames: async (options) => (await import('./frames.ts')).dialFrames(options),
     listenClients: async (options) => (await import('./clients.ts')).listenClients({ ...options, onError }),

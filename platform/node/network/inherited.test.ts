@@ -2,7 +2,7 @@ import t from 'tap'
 import { createNodeProcesses } from '../processes.ts'
 import { createNodeNetwork } from './index.ts'
 
-void t.test('a child takes connections of a listener, also after its parent has closed it', async (t) => {
+void t.test('a child accepts on an inherited listener, even after the parent has closed it', async (t) => {
   const network = createNodeNetwork((error) => t.fail(String(error)))
   const listener = await network.listenBytes({
     address: { host: '127.0.0.1', port: 0 },

@@ -1,6 +1,6 @@
 /**
- * Identities that change while a server runs: each new connection is met with what the identity says then.
- * A pair that OpenSSL does not take (written by halves, say) is reported once, and the last good one stays.
+ * Reloads a running server's certificates. Each new connection uses the current ones. An invalid pair, such
+ * as a half-written one, is reported once, and the last valid pair stays in use.
  */
 import type { Server } from 'node:net'
 import {
@@ -27,16 +27,13 @@ function textsOf(identity: TlsIdentity): Texts {
   }
 }
 
-/** An authority that is empty stands for none: the system's. */
+/** An empty CA selects the system's trust store. */
 function contextOf({ ca, cert, key }: Texts, { rules }: TlsIdentity): SecureContextOptions {
   const authority = ca === '' ? {} : { ca }
   return { ...authority, cert, key, ...contextRules(rules) }
 }
 
-/**
- * TLS options of a server that shows `identity`. A plain `TlsIdentity` demands a certificate of its
- * authority.
- */
+/** A server's TLS options. A plain `TlsIdentity` requires client certificates from its CA. */
 export function serverOptions(identity: TlsIdentity | ServerTls): TlsOptions & { noDelay: boolean } {
   const ofPlain = identity.isUnverified === true ? 'ignored' : 'required'
   const requested = 'clientCertificates' in identity ? identity.clientCertificates : ofPlain
@@ -48,7 +45,7 @@ export function serverOptions(identity: TlsIdentity | ServerTls): TlsOptions & {
   }
 }
 
-/** Keeps `server` up to date with `identity`, and cuts off clients that its rules do not allow. */
+/** Keeps `server` up to date with `identity`, and disconnects clients that its rules reject. */
 export function followIdentity(
   server: Server,
   identity: TlsIdentity,
@@ -68,11 +65,11 @@ export function followIdentity(
     shown = now
     try {
       const context = contextOf(now, identity)
-      createSecureContext(context) // refuses a key that is not the certificate's
+      createSecureContext(context) // throws if the key does not match the certificate
       server.setSecureContext(context)
     } catch (error) {
       onError(
-        new Error('the changed certificate files do not fit together; the ones before stay in use', {
+        new Error('the new certificate and key are invalid or do not match; keeping the previous ones', {
           cause: error,
         }),
       )

@@ -33,45 +33,42 @@ function real(): Promise<NetworkUnderTest> {
 networkConformance('the real network', real)
 grpcConformance('the real network', real)
 
-t.test(
-  'an HTTP server shows its renewed certificate to the next client, and takes those of a new authority',
-  async (t) => {
-    const network = createNodeNetwork((error) => t.fail(String(error)))
-    let { identity } = known
-    const tls = {
-      get certificateAuthority() {
-        return identity.certificateAuthority
-      },
-      get certificate() {
-        return identity.certificate
-      },
-      get privateKey() {
-        return identity.privateKey
-      },
-    }
-    const listener = await network.listenHttp({
-      address: { host: '127.0.0.1', port: 0 },
-      tls,
-      handler: {
-        request: ({ peer }) => Promise.resolve({ status: 200, headers: {}, body: peer?.commonName ?? '' }),
-      },
-    })
-    const ask = async () => {
-      const client = network.httpClient({ tls: identity, connectTimeoutMs: 1000 })
-      const url = `https://127.0.0.1:${listener.address.port}/`
-      const { body } = await client.request({ method: 'GET', url })
-      const name = new TextDecoder().decode(await body.read())
-      client.close()
-      return name
-    }
-    t.equal(await ask(), 'someone')
-    ;({ identity } = unknown)
-    t.equal(await ask(), 'stranger')
-    await listener.close()
-  },
-)
+t.test('an HTTP server uses a renewed certificate and a new client CA for new connections', async (t) => {
+  const network = createNodeNetwork((error) => t.fail(String(error)))
+  let { identity } = known
+  const tls = {
+    get certificateAuthority() {
+      return identity.certificateAuthority
+    },
+    get certificate() {
+      return identity.certificate
+    },
+    get privateKey() {
+      return identity.privateKey
+    },
+  }
+  const listener = await network.listenHttp({
+    address: { host: '127.0.0.1', port: 0 },
+    tls,
+    handler: {
+      request: ({ peer }) => Promise.resolve({ status: 200, headers: {}, body: peer?.commonName ?? '' }),
+    },
+  })
+  const ask = async () => {
+    const client = network.httpClient({ tls: identity, connectTimeoutMs: 1000 })
+    const url = `https://127.0.0.1:${listener.address.port}/`
+    const { body } = await client.request({ method: 'GET', url })
+    const name = new TextDecoder().decode(await body.read())
+    client.close()
+    return name
+  }
+  t.equal(await ask(), 'someone')
+  ;({ identity } = unknown)
+  t.equal(await ask(), 'stranger')
+  await listener.close()
+})
 
-t.test('an expired client certificate is named as the reason why the client is nobody', async (t) => {
+t.test('an expired client certificate is reported in peerError', async (t) => {
   const network = createNodeNetwork((error) => t.fail(String(error)))
   const listener = await network.listenHttp({
     address: { host: '127.0.0.1', port: 0 },

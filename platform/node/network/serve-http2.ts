@@ -6,7 +6,7 @@ import type { GrpcHandler, GrpcObserver } from '../../grpc.ts'
 import type { HttpHandler } from '../../network.ts'
 import { remoteOf } from './bytes.ts'
 import { peerOf } from './identity.ts'
-import { carry, transportOver } from './transport.ts'
+import { forwardEvents, transportOver } from './transport.ts'
 
 export function serveHttp2Socket(
   socket: Socket,
@@ -28,6 +28,6 @@ export function serveHttp2Socket(
     peerError: peer.error,
     remote: remoteOf(socket),
   })
-  carry(socket, connection)
+  forwardEvents(socket, connection)
   return connection
 }

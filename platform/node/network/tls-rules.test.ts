@@ -24,7 +24,7 @@ async function identityOf(commonName: string, rules?: TlsRules): Promise<TlsIden
 
 const [one, other] = [await identityOf('one'), await identityOf('other')]
 
-/** The authority's word that these certificates no longer count. The list ran out long ago. */
+/** A revocation list for these certificates. The list itself has expired. */
 async function revoke(...identities: readonly { readonly certificate: string }[]): Promise<Revocations> {
   const algorithm = { name: 'ECDSA', namedCurve: 'P-256', hash: 'SHA-256' }
   const key = Buffer.from(authority.privateKey.replace(/-----[^-]+-----|\s/g, ''), 'base64')
@@ -69,7 +69,7 @@ async function canTalk(server: TlsIdentity, client: TlsIdentity): Promise<boolea
   }
 }
 
-t.test('only who has an allowed common name or host name may connect, and is connected to', async (t) => {
+t.test('clients and servers must have an allowed common name or host name', async (t) => {
   const cases: readonly (readonly [TlsRules, boolean])[] = [
     [{}, true],
     [{ commonNames: ['one'] }, false],
@@ -99,11 +99,11 @@ t.test('a certificate that is revoked is refused on either side, and no other', 
   )
   t.throws(
     () => parseRevocations(new Uint8Array(new X509Certificate(one.certificate).rawData)),
-    'a certificate is no list',
+    'a certificate is not a revocation list',
   )
 })
 
-t.test('a list that changes counts for the next connection to a port of clients', async (t) => {
+t.test('an updated list applies to the next client connection', async (t) => {
   let revocations = await revoke()
   const rules = {
     get revocations() {
@@ -134,7 +134,7 @@ t.test('a list that changes counts for the next connection to a port of clients'
   await listener.close()
 })
 
-t.test('versions and cipher suites are those that the rules name', async (t) => {
+t.test('the rules restrict TLS versions and cipher suites', async (t) => {
   const agreed = async (rules: TlsRules, options: ConnectionOptions = {}) => {
     const listener = await network.listenFrames({
       address: { host: '127.0.0.1', port: 0 },

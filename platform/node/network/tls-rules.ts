@@ -1,7 +1,4 @@
-/**
- * The rules of an identity (`TlsRules`) in OpenSSL's terms, and what OpenSSL does not look at: names and
- * revocations.
- */
+/** Translates `TlsRules` to OpenSSL options, and checks what OpenSSL does not: names and revocations. */
 import { constants, type X509Certificate } from 'node:crypto'
 import { isIP, type Socket } from 'node:net'
 import { type DetailedPeerCertificate, type SecureContextOptions, TLSSocket } from 'node:tls'
@@ -14,12 +11,12 @@ export function contextRules(rules: TlsRules = {}): SecureContextOptions {
     ...(minVersion === undefined ? {} : { minVersion }),
     ...(maxVersion === undefined ? {} : { maxVersion }),
     ...(ciphers === undefined ? {} : { ciphers }),
-    // A resumed session does not show the intermediate authorities, one of which may be revoked.
+    // A resumed session hides the intermediate CAs, one of which may be revoked.
     ...(revocations === undefined ? {} : { secureOptions: constants.SSL_OP_NO_TICKET }),
   }
 }
 
-/** Whether the rules let the other side in, once OpenSSL has verified its certificate. */
+/** Applies the rules to a peer whose certificate OpenSSL has verified. */
 export function isAllowed(socket: Socket, rules: TlsRules = {}): boolean {
   return !hasRevokedCertificate(socket, rules) && hasAllowedName(socket, rules)
 }
@@ -39,9 +36,7 @@ function hasRevokedCertificate(socket: Socket, { revocations }: TlsRules): boole
   }
 }
 
-/**
- * Whether the other side's certificate has a name that the rules ask for. Without a certificate it has none.
- */
+/** Whether the peer's certificate has one of the required names. */
 function hasAllowedName(socket: Socket, { commonNames, hostnames }: TlsRules): boolean {
   if (commonNames === undefined && hostnames === undefined) return true
   const certificate = socket instanceof TLSSocket ? socket.getPeerX509Certificate() : undefined
@@ -55,7 +50,7 @@ function commonNameOf(certificate: X509Certificate): string {
   return typeof CN === 'string' ? CN : ''
 }
 
-/** By the alternative names alone, as Go has it. */
+/** Matches only subject alternative names, as Go does. */
 function isFor(certificate: X509Certificate, name: string): boolean {
   if (isIP(name) !== 0) return certificate.checkIP(name) !== undefined
   return certificate.checkHost(name, { subject: 'never' }) !== undefined

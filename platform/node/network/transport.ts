@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import type { ByteTransport } from '../../http2/sender.ts'
 import type { TransportEvents } from '../../http2/grpc-channel.ts'
 
-/** How long a peer may read nothing of what was sent before the end. */
+/** After `end`, the socket is destroyed if the peer reads nothing for this long. */
 const endGraceMs = 1000
 
 export function transportOver(socket: Socket): ByteTransport {
@@ -14,7 +14,7 @@ export function transportOver(socket: Socket): ByteTransport {
     bufferedBytes: () => socket.writableLength,
     end: () => {
       socket.end()
-      socket.setTimeout(endGraceMs, () => socket.destroy()) // begins anew whenever some of it has left
+      socket.setTimeout(endGraceMs, () => socket.destroy()) // restarts whenever data is flushed
     },
     destroy: () => {
       socket.destroy()
@@ -22,8 +22,8 @@ export function transportOver(socket: Socket): ByteTransport {
   }
 }
 
-/** Lets `user` hear what happens on `socket`. */
-export function carry(socket: Socket, user: TransportEvents): void {
+/** Forwards the socket's events to `user`. */
+export function forwardEvents(socket: Socket, user: TransportEvents): void {
   let reason = 'the peer closed the connection'
   socket.on('data', (chunk: Buffer) => user.receive(chunk))
   socket.on('drain', () => user.transportDrained())
@@ -31,7 +31,7 @@ export function carry(socket: Socket, user: TransportEvents): void {
     reason = error.message
     socket.destroy()
   })
-  // The other side sends no more: HTTP/2 has no half-open connections.
+  // HTTP/2 has no half-open connections.
   socket.on('end', () => socket.end())
   socket.on('close', () => user.transportClosed(reason))
 }

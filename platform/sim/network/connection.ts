@@ -1,8 +1,8 @@
-/** A simulated two-way stream of tagged messages: the ground on which frames, bytes and HTTP stand. */
+/** A simulated bidirectional stream of tagged messages. Frames, byte connections and HTTP are built on it. */
 import type { EventOwner } from '../event-loop.ts'
 import type { SimLinks, StreamEnd } from './links.ts'
 
-/** What one end does with what arrives. */
+/** The callbacks of one end. */
 export interface EndHandlers {
   onMessage: (tag: string, bytes: Uint8Array) => void
   /** The other end closed, died or was reset. Called once. */
@@ -23,7 +23,7 @@ export class SimEnd {
   readonly #onClosed: (end: SimEnd) => void
   readonly #isHostUp: (host: string) => boolean
 
-  /** `onClosed` is called once, when this end is no more; `isHostUp` tells whether a machine has power. */
+  /** `onClosed` is called once when this end closes. `isHostUp` returns whether a machine has power. */
   constructor(options: {
     owner: EventOwner
     host: string
@@ -59,7 +59,7 @@ export class SimEnd {
     const other = this.#other
     if (!this.#isOpen || !this.owner.isAlive || other === undefined) return
     if (!other.owner.isAlive) {
-      this.#sendToTheDead(other)
+      this.#resetIfRebooted(other)
       return
     }
     this.#inFlightBytes += bytes.length
@@ -76,8 +76,8 @@ export class SimEnd {
     })
   }
 
-  /** A machine that has come back knows nothing of the connection: its kernel answers with a reset. */
-  #sendToTheDead(other: SimEnd): void {
+  /** A rebooted machine does not know the connection, so its kernel sends a reset. */
+  #resetIfRebooted(other: SimEnd): void {
     const kernel: StreamEnd = {
       owner: { name: other.host, isAlive: true, isPaused: false },
       host: other.host,
@@ -99,7 +99,7 @@ export class SimEnd {
     })
   }
 
-  /** Closes this end; the other hears of it through the link. Also what the OS does for a dead process. */
+  /** Closes this end and notifies the peer over the link, as the OS also does for a dead process. */
   close(reason: string): void {
     const other = this.#other
     if (!this.#isOpen) return

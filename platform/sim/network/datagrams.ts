@@ -1,6 +1,4 @@
-/**
- * Simulated UDP: ports by host and number, of which several processes may hold one when all of them say so.
- */
+/** Simulated UDP. Several processes can bind one port if all of them mark it as shared. */
 import { type Address, type DatagramPort, formatAddress, type Network, NetworkError } from '../../network.ts'
 import type { EventOwner } from '../event-loop.ts'
 import type { SimLinks } from './links.ts'
@@ -15,7 +13,7 @@ export class SimDatagrams {
   readonly #links: SimLinks
   readonly #isHostUp: (host: string) => boolean
   readonly #takePort: () => number
-  /** By address; whoever came last gets what arrives. */
+  /** By address. The newest socket receives the datagrams. */
   readonly #open = new Map<string, OpenPort[]>()
 
   constructor(options: { links: SimLinks; isHostUp: (host: string) => boolean; takePort: () => number }) {
@@ -24,7 +22,7 @@ export class SimDatagrams {
     this.#takePort = options.takePort
   }
 
-  /** What the OS does when a process ends. */
+  /** Closes the sockets of an exited process. */
   ownerEnded(owner: EventOwner): void {
     for (const [key, ports] of this.#open) {
       this.#keep(
@@ -69,7 +67,7 @@ export class SimDatagrams {
     const key = formatAddress(to)
     const receiver = this.#open.get(key)?.at(-1)
     if (receiver === undefined) return
-    this.#links.sendLoose({
+    this.#links.sendDatagram({
       from: host,
       to: to.host,
       owner: receiver.owner,

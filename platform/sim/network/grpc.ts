@@ -1,7 +1,6 @@
 /**
- * A server's one port for all clients, and the gRPC client, over simulated streams. HTTP/2 is the real
- * protocol code: its bytes travel as messages of the stream. What ALPN does on real sockets, the
- * connection's first packet does here.
+ * The multi-protocol client port and the gRPC client on simulated streams. They run the real HTTP/2 code. The
+ * connection's first packet selects the protocol, in place of ALPN.
  */
 import type { Timer } from '../../clock.ts'
 import type { GrpcChannel } from '../../grpc.ts'
@@ -21,15 +20,14 @@ import { SimFrames } from './frames.ts'
 import { serveHttp } from './http.ts'
 import { checkIdentity, type SimPeer } from './identity.ts'
 
-/** Calls that are open when the port closes may end within this. */
-const leaveGraceMs = 500
+/** The grace period for open calls when the port closes. */
+const shutdownGraceMs = 500
 
 type SetTimer = (delayMs: number, callback: () => void) => Timer
 
-/** What a connection is opened for. */
 export type SimProtocol = 'frames' | 'http' | 'http2' | 'bytes'
 
-/** HTTP/2's windows are the only brake: what travels over a simulated link is in no buffer of a process. */
+/** Simulated links buffer nothing in the process, so HTTP/2 flow control is the only backpressure. */
 function transportOver(end: SimEnd): ByteTransport {
   const close = () => end.close('the peer closed the connection')
   return {
@@ -40,7 +38,7 @@ function transportOver(end: SimEnd): ByteTransport {
   }
 }
 
-function carry(end: SimEnd, user: TransportEvents): void {
+function forwardEvents(end: SimEnd, user: TransportEvents): void {
   end.handlers = {
     onMessage: (tag, bytes) => {
       if (tag === 'http2') user.receive(bytes)
@@ -85,23 +83,23 @@ export class SimClientPort {
         onClose: () => this.#connections.delete(connection),
       })
       this.#connections.add(connection)
-      carry(end, connection)
+      forwardEvents(end, connection)
       return
     }
     for (const known of this.#others) if (!known.isOpen) this.#others.delete(known)
     this.#others.add(end)
     if (client.protocol === 'frames') options.onFrames(new SimFrames(end, peer.identity, remote))
     else if (client.protocol === 'http') serveHttp({ end, handler: options.http, ...who })
-    else end.close('this port speaks no bare bytes')
+    else end.close('this port does not accept raw byte connections')
   }
 
-  /** As a real server: open calls may end within a moment, all else is cut at once. */
+  /** Like the real server: open calls get a grace period, and other connections close immediately. */
   close(): Promise<void> {
     for (const end of this.#others) end.close('the server is closed')
-    for (const connection of [...this.#connections]) connection.leave()
+    for (const connection of [...this.#connections]) connection.shutDown()
     if (this.#connections.size === 0) return Promise.resolve()
     return new Promise((resolve) => {
-      this.#setTimer(leaveGraceMs, () => {
+      this.#setTimer(shutdownGraceMs, () => {
         for (const connection of [...this.#connections]) connection.destroy('the server is closed')
         resolve()
       })
@@ -138,14 +136,14 @@ export function simGrpcChannel(
         onFailed(new NetworkError({ code, message: text, maybeDelivered: false }))
       }
       const timer = host.setTimer(options.connectTimeoutMs, () =>
-        fail('ETIMEDOUT', `no answer within ${options.connectTimeoutMs} ms`),
+        fail('ETIMEDOUT', `timed out after ${options.connectTimeoutMs} ms`),
       )
       end.handlers = {
         onMessage: (tag, bytes) => {
           if (tag !== 'accepted') return
           timer.cancel()
           const error = serverError(tls, new TextDecoder().decode(bytes))
-          if (error === undefined) carry(end, onOpen(transportOver(end)))
+          if (error === undefined) forwardEvents(end, onOpen(transportOver(end)))
           else fail('ECONNRESET', error)
         },
         onClose: (reason) => fail(reason === 'refused' ? 'ECONNREFUSED' : 'ECONNRESET', reason),

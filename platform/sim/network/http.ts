@@ -44,7 +44,7 @@ function plainHeaders(headers: HttpResponse['headers']): Record<string, string> 
     name.toLowerCase(),
     typeof value === 'string' ? value : value.join(', '),
   ])
-  return Object.fromEntries(entries) as Record<string, string> // unsafe: both halves are texts
+  return Object.fromEntries(entries) as Record<string, string> // unsafe: names and values are strings
 }
 
 function repeatedHeaders(headers: HttpResponse['headers']): Record<string, readonly string[]> {
@@ -107,7 +107,7 @@ async function sendBody(end: SimEnd, body: ByteSource, window: SendWindow): Prom
     }
     end.send('end', nothing)
   } catch {
-    end.close('the response body failed') // as a real server: cutting is the only way to say so
+    end.close('the response body failed') // like the real server
   } finally {
     body.cancel()
   }
@@ -129,10 +129,10 @@ export function serveHttp(options: {
   const gone = () => {
     window.close()
     bodySource.finish(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client went away', maybeDelivered: true }),
+      new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true }),
     )
     controller.abort(
-      new NetworkError({ code: 'ECONNRESET', message: 'the client went away', maybeDelivered: true }),
+      new NetworkError({ code: 'ECONNRESET', message: 'the client disconnected', maybeDelivered: true }),
     )
   }
   end.handlers = {
@@ -185,7 +185,7 @@ export function serveHttp(options: {
 
 async function sendResponseBody(end: SimEnd, body: HttpResponse['body'], window: SendWindow): Promise<void> {
   if (body !== undefined && typeof body === 'object' && 'read' in body) {
-    // A watch may have nothing to say for long: the body is let go as soon as the client is.
+    // A watch may be idle for long, so cancel the body as soon as the client disconnects.
     const handlers = end.handlers
     end.handlers = {
       onMessage: handlers.onMessage,
@@ -210,7 +210,7 @@ export interface SimHttpCall {
   readonly signal?: AbortSignal | undefined
 }
 
-export type SimHttpAnswer =
+export type SimHttpResponse =
   | HttpClientResponse
   | {
       readonly status: 101
@@ -218,14 +218,14 @@ export type SimHttpAnswer =
       readonly connection: ByteConnection
     }
 
-/** Sends a request over `end` (which is connected or connecting) and resolves with the response's head. */
+/** Sends a request over `end`, which may still be connecting. Resolves when the response headers arrive. */
 export function callHttp(options: {
   end: SimEnd
   call: SimHttpCall
   isUpgrade: boolean
   address: Address
   isConnected: () => boolean
-}): Promise<SimHttpAnswer> {
+}): Promise<SimHttpResponse> {
   const { end, call } = options
   const url = new URL(call.url)
   return new Promise((resolve, reject) => {

@@ -1,7 +1,7 @@
-/** Certificates of the simulation: a JSON text that names who it is and who vouches for it. */
+/** Simulated certificates: JSON that names the subject and the issuer. */
 import type { PeerIdentity, TlsIdentity } from '../../network.ts'
 
-/** An identity that simulated connections accept where both sides name the same authority. */
+/** An identity that is accepted by peers with the same CA name. */
 export function simIdentity(
   authority: string,
   commonName: string,
@@ -16,7 +16,7 @@ export interface SimPeer {
   readonly error: string | undefined
 }
 
-/** What a holder of `authority` makes of a certificate that the other side presents. */
+/** Verifies a presented certificate against a CA. */
 export function checkIdentity(authority: string, presented: Partial<TlsIdentity> | undefined): SimPeer {
   if (presented?.certificate === undefined) return { identity: undefined, error: undefined }
   const parsed = JSON.parse(presented.certificate) as PeerIdentity & { authority: string } // unsafe: written by simIdentity

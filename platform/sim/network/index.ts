@@ -16,7 +16,7 @@ import {
 import type { Random } from '../../random.ts'
 import type { EventLoop, EventOwner } from '../event-loop.ts'
 import { SimEnd } from './connection.ts'
-import { callHttp, feedPipe, pipeOver, serveHttp, type SimHttpAnswer, type SimHttpCall } from './http.ts'
+import { callHttp, feedPipe, pipeOver, serveHttp, type SimHttpResponse, type SimHttpCall } from './http.ts'
 import { checkIdentity } from './identity.ts'
 import { SimDatagrams } from './datagrams.ts'
 import { SimLinks } from './links.ts'
@@ -33,7 +33,7 @@ interface SimListener {
     remote: Address,
     protocol: SimProtocol,
   ) => void
-  /** Refuses who does not prove an identity. */
+  /** Rejects clients without a valid certificate. */
   readonly demandsIdentity: boolean
 }
 
@@ -62,7 +62,7 @@ export class SimNetwork {
     })
   }
 
-  /** What the OS does when a process ends: its listeners vanish, its peers hear a reset through the links. */
+  /** A process has exited: its listeners close and its peers receive resets. */
   ownerDied(owner: EventOwner): void {
     this.#datagrams.ownerEnded(owner)
     for (const [key, listener] of this.#listeners) if (listener.owner === owner) this.#listeners.delete(key)
@@ -72,14 +72,14 @@ export class SimNetwork {
     }
   }
 
-  /** What a power cut does: nobody is told. */
+  /** A power loss: peers are not notified. */
   ownerVanished(owner: EventOwner): void {
     this.#datagrams.ownerEnded(owner)
     for (const [key, listener] of this.#listeners) if (listener.owner === owner) this.#listeners.delete(key)
     for (const end of this.#ends) if (end.owner === owner) this.#ends.delete(end)
   }
 
-  /** Whether a host has power: while it has none, it answers nothing at all. */
+  /** A host without power sends nothing, not even resets. */
   setHostUp(host: string, isUp: boolean): void {
     if (isUp) this.#hostsDown.delete(host)
     else this.#hostsDown.add(host)
@@ -171,7 +171,7 @@ export class SimNetwork {
     address: Address,
     options: Pick<SimListener, 'tls' | 'demandsIdentity' | 'accept'>,
   ): Promise<Listener> {
-    // What a process that has died within this event still asks for, it never gets.
+    // Calls from a process that died during this event never complete.
     if (!owner.isAlive) return new Promise(() => {})
     const port = address.port === 0 ? this.#nextPort++ : address.port
     const key = formatAddress({ host: address.host, port })
@@ -209,8 +209,8 @@ export class SimNetwork {
   }
 
   /**
-   * Joins a new pair of ends: the far one belongs to whoever listens when the first packet arrives there.
-   * Until then what the near end sends is queued behind that packet, in order.
+   * Opens a connection. The remote end belongs to the process that listens when the first packet arrives.
+   * Data sent before then is queued behind that packet.
    */
   #open(options: {
     owner: EventOwner
@@ -249,7 +249,7 @@ export class SimNetwork {
         const isTls =
           protocol === 'frames' || protocol === 'http2' ? tls !== undefined : listener.tls !== undefined
         if (isTls !== (listener.tls !== undefined)) {
-          far.close(isTls ? 'the server does not speak TLS' : 'the server speaks TLS only')
+          far.close(isTls ? 'the server does not use TLS' : 'the server requires TLS')
           return
         }
         far.send('accepted', new TextEncoder().encode(listener.tls?.certificate ?? ''))
@@ -290,7 +290,7 @@ export class SimNetwork {
         delayUs: timeoutMs * 1000,
         label: 'dial timeout',
         owner,
-        run: () => fail('ETIMEDOUT', `no answer within ${timeoutMs} ms`),
+        run: () => fail('ETIMEDOUT', `timed out after ${timeoutMs} ms`),
       })
       signal?.addEventListener('abort', onAbort, { once: true })
       const end = this.#open({ owner, host, address, tls, protocol })
@@ -318,7 +318,7 @@ export class SimNetwork {
     connectTimeoutMs: number,
   ): HttpClient {
     const open = new Set<SimEnd>()
-    const call = async (request: SimHttpCall, isUpgrade: boolean): Promise<SimHttpAnswer> => {
+    const call = async (request: SimHttpCall, isUpgrade: boolean): Promise<SimHttpResponse> => {
       const url = new URL(request.url)
       const address = {
         host: url.hostname.replace(/^\[|\]$/g, ''),

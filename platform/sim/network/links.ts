@@ -1,18 +1,18 @@
 /**
- * Directed links between hosts, and ordered streams over them. A stream behaves like TCP: it never loses
- * or reorders while it lives; a lost packet shows as a delay, a cut as silence until the link heals, and
- * only a reset ends it early.
+ * Directed links between hosts, and ordered streams over them. Like TCP, a stream never loses or reorders
+ * data: packet loss appears as delay, a partition stalls it until the link heals, and only a reset ends it
+ * early.
  */
 import type { Random } from '../../random.ts'
 import type { EventLoop, EventOwner } from '../event-loop.ts'
 
-/** What a link does to what is sent over it. Times in microseconds, [least, most). */
+/** A link's latency and faults. Ranges are in microseconds: [min, max). */
 export interface LinkFaults {
   delayUs: readonly [number, number]
   /** Chance that a message's packet is lost and sent again after `retransmitUs`. */
   lossProbability: number
   retransmitUs: readonly [number, number]
-  /** Nothing arrives; what is sent meanwhile is held until the link heals. */
+  /** Messages are held until the link heals. */
   isCut: boolean
 }
 
@@ -53,7 +53,7 @@ export class SimLinks {
     this.#link(from, to).faults.isCut = true
   }
 
-  /** Lets what was held arrive, in order. */
+  /** Delivers the held messages in order. */
   heal(from: string, to: string): void {
     const link = this.#link(from, to)
     link.faults.isCut = false
@@ -69,7 +69,7 @@ export class SimLinks {
     }
   }
 
-  /** Runs `run` at the receiving end once the message has travelled. */
+  /** Calls `run` at the receiver after the link's delay. */
   send(options: { from: string; to: StreamEnd; label: string; run: () => void }): void {
     const { from, to, label, run } = options
     const link = this.#link(from, to.host)
@@ -87,10 +87,15 @@ export class SimLinks {
   }
 
   /**
-   * Runs `run` at `owner` once a datagram has travelled: never when it is lost or the link is cut, and in no
-   * order.
+   * Calls `run` when a datagram arrives. Datagrams may be reordered, and are dropped by loss or a partition.
    */
-  sendLoose(options: { from: string; to: string; owner: EventOwner; label: string; run: () => void }): void {
+  sendDatagram(options: {
+    from: string
+    to: string
+    owner: EventOwner
+    label: string
+    run: () => void
+  }): void {
     const { faults } = this.#link(options.from, options.to)
     if (faults.isCut || (faults.lossProbability > 0 && this.#random.float() < faults.lossProbability)) return
     const { owner, label, run } = options

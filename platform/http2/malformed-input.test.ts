@@ -9,7 +9,7 @@ import { frameTypes, Http2Error, preface } from './protocol.ts'
 
 const hex = (text: string) => Buffer.from(text.replaceAll(' ', ''), 'hex')
 
-/** A server whose bytes go nowhere but into `sent`, and that never reads faster than `unread` tells. */
+/** A server whose output is collected in `sent`. `unread` sets the transport's buffered bytes. */
 function server(options: {
   readonly onCall?: (call: GrpcServerCall) => void
   readonly unread?: () => number
@@ -56,7 +56,7 @@ const head = Buffer.concat([hex('83 86 84 0f10 10'), Buffer.from('application/gr
 const greeting = Buffer.concat([Buffer.from(preface), frame(frameTypes.settings, 0, 0)])
 const open = (id: number) => frame(frameTypes.headers, 0x4, id, head)
 
-/** What a client of ours sends for three calls, one of them large. */
+/** The bytes that Skedia's client sends for three calls, one of them large. */
 async function conversation(): Promise<Buffer> {
   const sent: Uint8Array[] = []
   const channel = createGrpcChannel({
@@ -84,7 +84,7 @@ async function conversation(): Promise<Buffer> {
 
 const turn = () => new Promise((resolve) => setImmediate(resolve))
 
-void t.test('a conversation cut into pieces at any byte is the same conversation', async (t) => {
+void t.test('input can be split at any byte', async (t) => {
   const bytes = await conversation()
   const whole = server({})
   whole.connection.receive(bytes)
@@ -108,10 +108,10 @@ void t.test('a flipped bit anywhere ends the connection or a call, and never the
   const bytes = await conversation()
   for (let at = 0; at < bytes.length; at += 1) {
     for (const bit of [0x01, 0x08, 0x80]) {
-      const harmed = Buffer.from(bytes)
-      harmed[at] = (harmed[at] ?? 0) ^ bit
+      const corrupted = Buffer.from(bytes)
+      corrupted[at] = (corrupted[at] ?? 0) ^ bit
       const one = server({})
-      one.connection.receive(harmed)
+      one.connection.receive(corrupted)
       one.connection.transportClosed('gone')
       if (one.bugs.length > 0) t.fail(`bit ${bit} of byte ${at}: ${String(one.bugs[0])}`)
     }
@@ -119,7 +119,7 @@ void t.test('a flipped bit anywhere ends the connection or a call, and never the
   t.pass('every one of them')
 })
 
-void t.test('an end in the middle cancels each call that was open, once', async (t) => {
+void t.test('a disconnection cancels each open call once', async (t) => {
   const cancels: number[] = []
   const { connection } = server({
     onCall: (call) => {
@@ -133,16 +133,16 @@ void t.test('an end in the middle cancels each call that was open, once', async 
   t.equal(cancels.length, 3)
 })
 
-/** Each of these must cost the sender the connection, with this error in GOAWAY. */
+/** Each must close the connection, with this error code in GOAWAY. */
 const attacks: readonly (readonly [what: string, error: number, bytes: () => Buffer])[] = [
   ['a frame that is too large', 6, () => frame(frameTypes.data, 0, 1, new Uint8Array(16_385))],
-  ['data of a stream that never was', 1, () => frame(frameTypes.data, 0, 5, new Uint8Array(1))],
-  ['a stream of even number', 1, () => open(2)],
+  ['data of an unopened stream', 1, () => frame(frameTypes.data, 0, 5, new Uint8Array(1))],
+  ['an even stream id', 1, () => open(2)],
   ['a push', 1, () => frame(frameTypes.pushPromise, 0x4, 1, new Uint8Array(4))],
   ['a header block that is interrupted', 1, () => Buffer.concat([frame(1, 0, 1, head), open(3)])],
-  ['a continuation of nothing', 1, () => frame(frameTypes.continuation, 0x4, 1, head)],
+  ['an unexpected CONTINUATION', 1, () => frame(frameTypes.continuation, 0x4, 1, head)],
   [
-    'a header block without end',
+    'an endless header block',
     11,
     () =>
       Buffer.concat([
@@ -151,19 +151,19 @@ const attacks: readonly (readonly [what: string, error: number, bytes: () => Buf
       ]),
   ],
   [
-    'a header list that unfolds to megabytes',
+    'a header list that expands to megabytes',
     11,
     () => {
       const field = Buffer.concat([hex('40 01 61 7f a1 1e'), Buffer.alloc(4000, 0x62)]) // a: bbb…, kept
       return frame(1, 0x4, 1, Buffer.concat([field, Buffer.alloc(1000, 0xbe)]))
     },
   ],
-  ['an index that is nobody', 9, () => frame(1, 0x4, 1, hex('ff ff 03'))],
+  ['an invalid table index', 9, () => frame(1, 0x4, 1, hex('ff ff 03'))],
   ['a window beyond 2^31-1', 3, () => frame(frameTypes.windowUpdate, 0, 0, hex('7fffffff'))],
   ['a window update of 0', 1, () => frame(frameTypes.windowUpdate, 0, 0, hex('00000000'))],
   ['a ping of the wrong size', 6, () => frame(frameTypes.ping, 0, 0, new Uint8Array(7))],
   [
-    'calls without end that are taken back at once',
+    'a rapid reset flood',
     11,
     () => {
       const takeBack = (id: number) =>
@@ -183,7 +183,7 @@ const attacks: readonly (readonly [what: string, error: number, bytes: () => Buf
 ]
 
 for (const [what, error, bytes] of attacks) {
-  void t.test(`${what} costs the connection`, (t) => {
+  void t.test(`${what} closes the connection`, (t) => {
     const { connection, bytes: sent, isClosed } = server({})
     connection.receive(Buffer.concat([greeting, bytes()]))
     t.ok(isClosed())
@@ -196,7 +196,7 @@ for (const [what, error, bytes] of attacks) {
   })
 }
 
-void t.test('a client that sends pings and never reads is cut off', (t) => {
+void t.test('a client that sends pings and never reads is disconnected', (t) => {
   let unread = 0
   const { connection, isClosed } = server({ unread: () => (unread += 1024 * 1024) })
   connection.receive(greeting)
@@ -206,7 +206,7 @@ void t.test('a client that sends pings and never reads is cut off', (t) => {
   t.end()
 })
 
-void t.test('streams beyond the limit are refused, and the others go on', async (t) => {
+void t.test('streams beyond the limit are refused, and the others continue', async (t) => {
   let calls = 0
   const { connection, isClosed, bytes } = server({ onCall: () => (calls += 1) })
   connection.receive(greeting)
@@ -226,12 +226,12 @@ void t.test('header blocks as in RFC 7541, C.4: Huffman, and a table that fills'
     ...[':method', 'GET', ':scheme', 'https', ':path', '/index.html', ':authority', 'www.example.com'],
     ...['custom-key', 'custom-value'],
   ])
-  t.throws(() => decoder.decode(hex('4188f1e3c2e5f23a6b')), Http2Error, 'a text that is cut off')
+  t.throws(() => decoder.decode(hex('4188f1e3c2e5f23a6b')), Http2Error, 'a truncated string')
   t.throws(() => new HpackDecoder().decode(hex('00 81ff 00')), Http2Error, 'eight bits of padding')
   t.end()
 })
 
-/** `SETTINGS_INITIAL_WINDOW_SIZE` as often as asked. */
+/** Repeats `SETTINGS_INITIAL_WINDOW_SIZE` `times` times. */
 const windowSetting = (bytes: number, times = 1) => {
   const entry = Buffer.alloc(6)
   entry.writeUInt16BE(4)
@@ -244,7 +244,7 @@ const widen = (id: number, bytes: number) => {
   return frame(frameTypes.windowUpdate, 0, id, payload)
 }
 
-void t.test('answers that wait for a window cost nothing while it stays shut', (t) => {
+void t.test('responses blocked by flow control cause no work while the window is closed', (t) => {
   const streams = 1000
   let asked = 0
   const { connection, bytes } = server({
@@ -258,17 +258,17 @@ void t.test('answers that wait for a window cost nothing while it stays shut', (
   for (let id = 1; id < 2 * streams; id += 2) connection.receive(open(id))
   connection.receive(windowSetting(0, 1000))
   for (let count = 0; count < streams; count += 1) connection.receive(widen(0, 1))
-  t.ok(asked < 10 * streams, `${asked} looks at the transport`)
+  t.ok(asked < 10 * streams, `${asked} checks of the transport`)
   connection.receive(windowSetting(8))
   connection.sender.flush()
   const end = frame(frameTypes.data, 0, 1, hex('00 00000003 010203'))
-  t.ok(bytes().includes(end), 'and leave when it opens')
+  t.ok(bytes().includes(end), 'they are sent when it opens')
   t.equal(connection.streamCount, 0)
   t.end()
 })
 
 void t.test(
-  'who asks for more than may wait loses the last of such calls; who then reads nothing loses all',
+  'a send queue overflow resets the stream, or closes the connection if the client reads nothing',
   async (t) => {
     const large = new Uint8Array(16 * 1024 * 1024)
     const cancelled: string[] = []
@@ -291,14 +291,14 @@ void t.test(
     connection.receive(Buffer.concat([widen(0, 1000), widen(1, 1000)]))
     calls[18]?.send(large)
     await turn()
-    t.same(cancelled, ['call 17', 'call 18'], 'it has read on')
+    t.same(cancelled, ['call 17', 'call 18'], 'the client kept reading')
     calls[19]?.send(large)
     await turn()
     t.ok(isClosed())
   },
 )
 
-void t.test('who sends is not called back meanwhile, however wide the window', (t) => {
+void t.test('sending never calls onDrain synchronously', (t) => {
   const { connection } = server({
     onCall: (call) => {
       call.onDrain = () => t.fail('nothing had to wait')
@@ -310,7 +310,7 @@ void t.test('who sends is not called back meanwhile, however wide the window', (
   t.end()
 })
 
-void t.test('a text in Huffman code takes a byte a letter', (t) => {
+void t.test('a Huffman-decoded string uses one byte of memory per character', (t) => {
   const eight = hex('18c6318c63') // aaaaaaaa
   const block = Buffer.concat([hex('00 01 7a ff fd a3 02'), ...Array.from({ length: 7500 }, () => eight)])
   const decoder = new HpackDecoder()
@@ -321,7 +321,7 @@ void t.test('a text in Huffman code takes a byte a letter', (t) => {
   t.end()
 })
 
-void t.test('calls whose header fields have no room beside those of others are refused', async (t) => {
+void t.test('streams are refused when the total header size is exceeded', async (t) => {
   const calls: GrpcServerCall[] = []
   const { connection, isClosed, bytes } = server({ onCall: (call) => calls.push(call) })
   const kept = Buffer.concat([head, hex('40 01 61 7f a1 1e'), Buffer.alloc(4000, 0x62)]) // a: bbb…
@@ -335,10 +335,10 @@ void t.test('calls whose header fields have no room beside those of others are r
   t.notOk(isClosed())
   calls[1]?.reply(new Uint8Array(0))
   connection.receive(open(1201))
-  t.equal(calls.length, taken + 1, 'and there is room again when one has ended')
+  t.equal(calls.length, taken + 1, 'and accepted again once a stream has ended')
 })
 
-void t.test('what the table of header fields has no room for is forgotten', (t) => {
+void t.test('a full dynamic table evicts entries', (t) => {
   const decoder = new HpackDecoder()
   const kept = (letter: string) => Buffer.concat([hex('40 01 61 7f d1 0e'), Buffer.alloc(2000, letter)]) // a: bbb…
   decoder.decode(Buffer.concat([kept('b'), kept('c')]))
