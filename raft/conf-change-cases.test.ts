@@ -1,11 +1,10 @@
 /**
- * Membership changes case by case, as etcd-io/raft's `confchange/testdata` has them. A case is a story: the
- * membership to begin with, and what each change makes of it.
+ * Table tests for membership changes, covering the cases in etcd-io/raft's `confchange/testdata`. Each case
+ * gives the initial configuration and the configuration after each change.
  *
- *   +4 voter   ~4 learner   -4 removed   leave          a change; `implicit` or `explicit` before it
+ *   +4 voter   ~4 learner   -4 removed   leave     a change, optionally preceded by `implicit` or `explicit`
  *   (1 2)                  voters 1 2
- *   (1 2)&(1) ~3 ^1 auto   joint: incoming 1 2, outgoing 1; learner 3; 1 becomes a learner on leaving; left
- *                          by itself
+ *   (1 2)&(1) ~3 ^1 auto   joint: incoming 1 2, outgoing 1, learner 3, learnersNext 1, autoLeave
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -42,13 +41,13 @@ function show(conf: ConfState): string {
 interface Story {
   readonly claim: string
   readonly voters: string
-  /** A change, and the membership after it or why it was refused. */
+  /** Each change, with the resulting configuration or the reason for rejection. */
   readonly steps: readonly (readonly [change: string, after: string])[]
 }
 
 const stories: readonly Story[] = [
   {
-    claim: 'joint_autoleave: auto and implicit leave by themselves, explicit does not',
+    claim: 'joint_autoleave: auto and implicit leave automatically, explicit does not',
     voters: '1',
     steps: [
       ['+2 +3', '(1 2 3)&(1) auto'],
@@ -60,7 +59,7 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    claim: 'joint_idempotency: the same change twice in one joint change is that change once',
+    claim: 'joint_idempotency: a duplicate within a joint change has no effect',
     voters: '1',
     steps: [
       ['-1 -2 -9 +2 +3 +4 +2 +3 +4', '(2 3 4)&(1) auto'],
@@ -80,7 +79,7 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    claim: 'joint_learners_next: who is demoted and made a voter again in one change stays a voter',
+    claim: 'joint_learners_next: a member demoted and promoted in one change stays a voter',
     voters: '1 2',
     steps: [
       ['~2 +2 +3', '(1 2 3)&(1 2) auto'],
@@ -88,7 +87,8 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    claim: 'joint_safety: joint changes neither overlap nor leave nobody, and only a joint one is left',
+    claim:
+      'joint_safety: overlapping changes, removing all voters and leaving a non-joint state are rejected',
     voters: '1',
     steps: [
       ['leave', 'refused: there is no joint configuration to leave'],
@@ -103,7 +103,7 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    claim: 'simple_idempotency: what is so already changes nothing',
+    claim: 'simple_idempotency: a redundant change is a no-op',
     voters: '1',
     steps: [
       ['+1', '(1)'],
@@ -130,7 +130,7 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    claim: 'simple_safety: the last voter neither goes nor is demoted',
+    claim: 'simple_safety: the last voter cannot be removed or demoted',
     voters: '1',
     steps: [
       ['-1', 'refused: no voter would be left'],
@@ -142,18 +142,18 @@ const stories: readonly Story[] = [
     ],
   },
   {
-    // Attributes of a member live in the store's state here, so nothing in Raft's membership is "updated".
-    claim: 'update: adding a voter that is there is how a change without effect is spelled',
+    // Member attributes belong to the store's state, so Raft has no "update" change.
+    claim: 'update: adding an existing voter is a no-op',
     voters: '1 2',
     steps: [['+1', '(1 2)']],
   },
   {
-    claim: 'zero: a change of nobody is refused',
+    claim: 'zero: a change without a member id is rejected',
     voters: '1',
     steps: [
-      ['+', 'refused: a change names no member'],
-      ['-', 'refused: a change names no member'],
-      ['+2 ~', 'refused: a change names no member'],
+      ['+', 'refused: a change has no member id'],
+      ['-', 'refused: a change has no member id'],
+      ['+2 ~', 'refused: a change has no member id'],
     ],
   },
 ]
@@ -173,42 +173,36 @@ for (const { claim, voters, steps } of stories) {
   })
 }
 
-void t.test(
-  'formance 1468: nobody is ever voter and learner, in whatever order it comes and goes',
-  async (t) => {
-    const word = fc
-      .tuple(fc.constantFrom('+', '~', '-'), fc.constantFrom('1', '2', '3', '4'))
-      .map((p) => p.join(''))
-    const change = fc.oneof(
-      { weight: 1, arbitrary: fc.constant('leave') },
-      {
-        weight: 3,
-        arbitrary: fc
-          .tuple(
-            fc.constantFrom('', 'implicit ', 'explicit '),
-            fc.array(word, { minLength: 1, maxLength: 4 }),
-          )
-          .map(([how, words]) => `${how}${words.join(' ')}`),
-      },
-    )
-    let taken = 0
-    fc.assert(
-      fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
-        let conf = initialConfState([toMemberId('1')])
-        for (const text of changes) {
-          const result = changeMembership(conf, parseChange(text))
-          if (!result.ok) continue
-          conf = result.confState
-          taken += 1
-          const voters = [...new Set([...conf.voters, ...conf.votersOutgoing])]
-          const lists = [...voters, ...conf.learners]
-          if (new Set(lists).size !== lists.length) throw new Error(`${text}: ${show(conf)}`)
-          if (conf.learnersNext.some((id) => conf.voters.includes(id)))
-            throw new Error(`${text}: ${show(conf)}`)
-        }
-      }),
-      { numRuns: runs(400) },
-    )
-    t.ok(taken > 500, `${taken} changes`)
-  },
-)
+void t.test('formance 1468: no sequence of changes makes a member both voter and learner', async (t) => {
+  const word = fc
+    .tuple(fc.constantFrom('+', '~', '-'), fc.constantFrom('1', '2', '3', '4'))
+    .map((p) => p.join(''))
+  const change = fc.oneof(
+    { weight: 1, arbitrary: fc.constant('leave') },
+    {
+      weight: 3,
+      arbitrary: fc
+        .tuple(fc.constantFrom('', 'implicit ', 'explicit '), fc.array(word, { minLength: 1, maxLength: 4 }))
+        .map(([how, words]) => `${how}${words.join(' ')}`),
+    },
+  )
+  let taken = 0
+  fc.assert(
+    fc.property(fc.array(change, { maxLength: 12 }), (changes) => {
+      let conf = initialConfState([toMemberId('1')])
+      for (const text of changes) {
+        const result = changeMembership(conf, parseChange(text))
+        if (!result.ok) continue
+        conf = result.confState
+        taken += 1
+        const voters = [...new Set([...conf.voters, ...conf.votersOutgoing])]
+        const lists = [...voters, ...conf.learners]
+        if (new Set(lists).size !== lists.length) throw new Error(`${text}: ${show(conf)}`)
+        if (conf.learnersNext.some((id) => conf.voters.includes(id)))
+          throw new Error(`${text}: ${show(conf)}`)
+      }
+    }),
+    { numRuns: runs(400) },
+  )
+  t.ok(taken > 500, `${taken} changes`)
+})

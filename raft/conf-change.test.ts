@@ -38,13 +38,13 @@ function after(before: ConfState, next: ConfChange): ConfState | string {
   return result.ok ? result.confState : result.reason
 }
 
-void t.test('one change takes effect at once', async (t) => {
+void t.test('a single change needs no joint configuration', async (t) => {
   t.same(after(conf('1 2 3'), change('+4')), conf('1 2 3 4'))
   t.same(after(conf('1 2 3'), change('-2')), conf('1 3'))
   t.same(after(conf('1 2 3'), change('~4')), conf('1 2 3', { learners: '4' }))
   t.same(after(conf('1 2', { learners: '4' }), change('+4')), conf('1 2 4'), 'a learner is promoted')
   t.same(after(conf('1 2 3'), change('~3')), conf('1 2', { learners: '3' }), 'a voter is demoted')
-  t.same(after(conf('1 2 3'), change('+2')), conf('1 2 3'), 'what is so already changes nothing')
+  t.same(after(conf('1 2 3'), change('+2')), conf('1 2 3'), 'a redundant change is a no-op')
 })
 
 void t.test('several changes go through a joint configuration', async (t) => {
@@ -54,26 +54,29 @@ void t.test('several changes go through a joint configuration', async (t) => {
   t.same(
     after(conf('1'), change('+2', 'explicit')),
     conf('1 2', { votersOutgoing: '1' }),
-    'one too, when asked for',
+    'a single change does too, on request',
   )
 })
 
-void t.test('a demoted voter becomes a learner only when the outgoing half is left', async (t) => {
+void t.test('a demoted voter becomes a learner only on leaving the joint configuration', async (t) => {
   const entered = conf('1 3', { votersOutgoing: '1 2', learnersNext: '2', autoLeave: true })
   t.same(after(conf('1 2'), change('~2 +3')), entered)
   t.same(after(entered, leave), conf('1 3', { learners: '2' }))
 })
 
-void t.test('what would leave no voter, or overlap two changes, is refused with the reason', async (t) => {
-  t.equal(after(conf('1'), change('-1')), 'no voter would be left')
-  t.equal(
-    after(conf('1 2', { votersOutgoing: '1' }), change('+3')),
-    'a joint configuration must be left first',
-  )
-  t.equal(after(conf('1 2'), leave), 'there is no joint configuration to leave')
-})
+void t.test(
+  'a change that removes all voters or overlaps another change is rejected with a reason',
+  async (t) => {
+    t.equal(after(conf('1'), change('-1')), 'no voter would be left')
+    t.equal(
+      after(conf('1 2', { votersOutgoing: '1' }), change('+3')),
+      'a joint configuration must be left first',
+    )
+    t.equal(after(conf('1 2'), leave), 'there is no joint configuration to leave')
+  },
+)
 
-void t.test('a change survives its encoding, and what is none is refused', async (t) => {
+void t.test('a change round-trips through its encoding, and invalid data is rejected', async (t) => {
   const sample = change('+4 ~2 -3', 'implicit')
   t.same(decodeConfChange(encodeConfChange(sample)), sample)
   for (const text of [
@@ -91,7 +94,7 @@ function quorums(state: ConfState): readonly (readonly MemberId[])[] {
   return sets.filter((set) => joint.hasQuorum(state, (id) => set.includes(id)))
 }
 
-void t.test('any quorum before a change meets any quorum after it', async (t) => {
+void t.test('every quorum before a change intersects every quorum after it', async (t) => {
   const single = fc.record({
     type: fc.constantFrom('add-voter' as const, 'add-learner' as const, 'remove' as const),
     id: fc.constantFrom(...ids),
@@ -119,7 +122,7 @@ void t.test('any quorum before a change meets any quorum after it', async (t) =>
             assert(
               a.some((id) => b.includes(id)),
               () =>
-                `${JSON.stringify(state)} then ${JSON.stringify(result.confState)}: ${a.join()} and ${b.join()} do not meet`,
+                `${JSON.stringify(state)} then ${JSON.stringify(result.confState)}: ${a.join()} and ${b.join()} do not intersect`,
             )
           }
         }

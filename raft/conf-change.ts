@@ -1,13 +1,16 @@
 /**
  * Membership changes as pure functions from one `ConfState` to the next.
  *
- *   one change, `auto`      conf ────────────────▶ conf'           the majorities of both always overlap
- *   several, or not `auto`  conf ─▶ conf' + conf ─▶ conf'          joint: both majorities must agree meanwhile
+ *   one change, `auto`      conf ────────────────▶ conf'     old and new majorities always overlap
+ *   several, or not `auto`  conf ─▶ conf' + conf ─▶ conf'    joint: decisions need both majorities
  *
- * A membership takes effect when its entry is *applied*, as in etcd-io/raft and unlike the paper. That is
- * safe because at most one change is unapplied at a time, a member with a committed but unapplied change
- * does not campaign, and a leader proposes one only after an entry of its own term is committed (Ongaro's
- * erratum of 2015). Source: Raft paper 6, dissertation 4; etcd-io/raft confchange.
+ * A configuration takes effect when its entry is *applied*, as in etcd-io/raft and unlike the paper. Three
+ * rules make that safe:
+ * - At most one change is unapplied at a time.
+ * - A member with a committed but unapplied change does not campaign.
+ * - A leader proposes a change only after committing an entry in its term (Ongaro's 2015 erratum).
+ *
+ * Source: Raft paper 6, dissertation 4; etcd-io/raft confchange.
  */
 import { toHex } from '../platform/hex.ts'
 import { assert } from '../platform/assert.ts'
@@ -20,15 +23,16 @@ export interface SingleChange {
   readonly id: MemberId
 }
 
-/** Without `changes`: leave the joint configuration. */
+/** An empty `changes` list leaves the joint configuration. */
 export interface ConfChange {
   /**
-   * `auto`: joint only when needed, then left by itself; `implicit`: joint, left by itself; `explicit`: joint
-   * until told.
+   * - `auto`: use a joint configuration only if needed, and leave it automatically.
+   * - `implicit`: always use one, and leave it automatically.
+   * - `explicit`: always use one, and stay in it until a change leaves it.
    */
   readonly transition: 'auto' | 'implicit' | 'explicit'
   readonly changes: readonly SingleChange[]
-  /** Goes to the state machine with the change, if that takes effect: names, addresses. Opaque to Raft. */
+  /** Opaque data, such as names and addresses, passed to the state machine if the change takes effect. */
   readonly context?: Uint8Array
 }
 
@@ -38,7 +42,7 @@ export type ConfChangeResult =
 
 export interface ChangeRefusal {
   readonly reason: string
-  /** The change will be refused for as long as the members are these; else it may be tried again soon. */
+  /** True if the change is invalid for the current configuration; false if a retry may succeed. */
   readonly isFinal: boolean
 }
 
@@ -47,7 +51,7 @@ export function initialConfState(voters: readonly MemberId[]): ConfState {
   return { voters: [...voters].sort(), votersOutgoing: [], learners: [], learnersNext: [], autoLeave: false }
 }
 
-/** The membership after `change`, or why it cannot be made. */
+/** Returns the configuration after `change`, or the reason it is invalid. */
 export function changeMembership(conf: ConfState, change: ConfChange): ConfChangeResult {
   const isLeaving = change.changes.length === 0
   if (isLeaving) {
@@ -57,7 +61,7 @@ export function changeMembership(conf: ConfState, change: ConfChange): ConfChang
   }
   if (joint.isJoint(conf))
     return { ok: false, reason: 'a joint configuration must be left first', isFinal: false }
-  if (change.changes.some(({ id }) => id === '')) return refused('a change names no member')
+  if (change.changes.some(({ id }) => id === '')) return refused('a change has no member id')
   const isSimple = change.transition === 'auto' && change.changes.length === 1
   const entered = isSimple
     ? conf
@@ -72,7 +76,7 @@ function applyOne(conf: ConfState, change: SingleChange): ConfState {
   const learnersNext = without(conf.learnersNext, id)
   if (change.type === 'add-voter') return { ...conf, voters: withMember(voters, id), learners, learnersNext }
   if (change.type === 'remove') return { ...conf, voters, learners, learnersNext }
-  // A voter of the outgoing half cannot be a learner at the same time: it becomes one when the half is left.
+  // An outgoing voter cannot also be a learner. It becomes one on leaving the joint configuration.
   return conf.votersOutgoing.includes(id)
     ? { ...conf, voters, learners, learnersNext: withMember(learnersNext, id) }
     : { ...conf, voters, learners: withMember(learners, id), learnersNext }
@@ -101,7 +105,7 @@ function checked(confState: ConfState): ConfChangeResult {
   return { ok: true, confState }
 }
 
-/** Asserts what must hold of every membership. */
+/** Asserts the invariants of a configuration. */
 export function checkConfState(conf: ConfState): void {
   const both = (a: readonly MemberId[], b: readonly MemberId[]) => a.filter((id) => b.includes(id))
   assert(
@@ -113,7 +117,7 @@ export function checkConfState(conf: ConfState): void {
   assert(joint.isJoint(conf) || !conf.autoLeave, () => `autoLeave while not joint: ${JSON.stringify(conf)}`)
 }
 
-/** The data of a `conf-change` entry: versioned JSON, for such entries are rare and people read them. */
+/** Encodes a `conf-change` entry as versioned JSON. These entries are rare, so readability beats size. */
 export function encodeConfChange({ transition, changes, context }: ConfChange): Uint8Array {
   const rest = context ? { context: toHex(context) } : {}
   return new TextEncoder().encode(JSON.stringify({ version: 1, transition, changes, ...rest }))
@@ -121,7 +125,7 @@ export function encodeConfChange({ transition, changes, context }: ConfChange): 
 
 function fromHex(text: unknown): Uint8Array {
   if (typeof text !== 'string' || !/^(?:[0-9a-f]{2})*$/.test(text)) {
-    throw new Error(`membership change: its context is no hexadecimal text: ${JSON.stringify(text)}`)
+    throw new Error(`membership change: context is not a hex string: ${JSON.stringify(text)}`)
   }
   return Uint8Array.from({ length: text.length / 2 }, (_, i) =>
     Number.parseInt(text.slice(2 * i, 2 * i + 2), 16),
@@ -131,7 +135,7 @@ function fromHex(text: unknown): Uint8Array {
 const transitions = ['auto', 'implicit', 'explicit'] as const
 const changeTypes = ['add-voter', 'add-learner', 'remove'] as const
 
-/** @throws Error when the data is not a membership change that this version knows */
+/** @throws Error if the data is malformed or has an unsupported version */
 export function decodeConfChange(data: Uint8Array): ConfChange {
   const parsed: unknown = JSON.parse(new TextDecoder().decode(data))
   if (!isRecord(parsed) || parsed['version'] !== 1 || !Array.isArray(parsed['changes'])) {

@@ -1,13 +1,10 @@
 /**
- * Scripted conversations: a cluster, told step by step what happens, and what everyone says to it. The files
- * in `testdata/` are tests to be read: their names are sentences, their comments say what to look at.
+ * Runs the interaction scripts in `testdata/`. A script drives a cluster step by step and consists of blocks:
  *
- *   # comment                               commands, one per line
- *   command                                 ----
- *   ----                                    what followed, one line per message, change of role, disk
- *   output                                  write, applied entry
- *
- * `runConversation` returns the script with the outputs as they really are; the test compares.
+ *   # comment
+ *   command      one per line
+ *   ----
+ *   output       one line per message, role change, disk write or applied entry
  */
 import { defined } from '../platform/assert.ts'
 import type { SingleChange } from './conf-change.ts'
@@ -31,7 +28,7 @@ const defaults: CoreOptions = {
 
 type Words = readonly string[]
 
-/** The script with every block's output replaced by what really happens. */
+/** Returns the script with each block's output replaced by the actual output. */
 export function runConversation(script: string): string {
   const conversation = new Conversation()
   const blocks = script.trimEnd().split(/\n\n+/)
@@ -51,7 +48,7 @@ function runBlock(conversation: Conversation, block: string): string {
 class Conversation {
   #cluster: RawCluster | undefined
   #lines: string[] = []
-  /** Members whose disk syncs only when told to. */
+  /** Members whose disks sync only on a `sync` command. */
   readonly #slowDisks = new Set<MemberId>()
 
   run(line: string): readonly string[] {
@@ -115,7 +112,7 @@ class Conversation {
     for (const member of this.#named(words)) work(member)
   }
 
-  /** The members named, or all. */
+  /** Returns the named members, or all members if none is named. */
   #named(words: Words): readonly RawMember[] {
     return words.length > 0 ? words.map((id) => this.#member(id)) : [...this.cluster.members.values()]
   }
@@ -152,18 +149,18 @@ class Conversation {
     this.cluster.add(toMemberId(id), initialConfState(voters), { hardState, entries })
   }
 
-  /** Campaigns and lets everything happen, without telling: how most conversations begin. */
+  /** Elects a member without producing output. */
   #elect(member: RawMember): void {
     member.core.campaign(this.cluster.nowMs)
     this.#stabilize([])
     this.#lines = [describeStatus(member)]
   }
 
-  /** `tick 100` for all, `tick 100 1 2` for some: the others' clocks move, but they are not told. */
+  /** `tick 100` ticks all members. `tick 100 1 2` advances all clocks but ticks only members 1 and 2. */
   #tick(words: Words): void {
     const [ms = '0', ...ids] = words
     const { cluster } = this
-    // In steps, as the driver does: a core that was not called for long takes it for a pause of its own.
+    // Tick in small steps, as the driver does. The core treats a long gap as a process pause.
     for (let left = Number(ms); left > 0; left -= 25) {
       cluster.nowMs += Math.min(left, 25)
       for (const member of this.#named(ids)) {
@@ -175,20 +172,18 @@ class Conversation {
 
   #process(member: RawMember): void {
     while (this.cluster.process(member)) {
-      // Until there is nothing more to do.
+      // Drain all Readys.
     }
   }
 
-  /** `sync 1` all writes, `sync 1 first 2` the two oldest. */
+  /** `sync 1` syncs all pending writes; `sync 1 first 2` syncs the oldest two. */
   #sync(words: Words): void {
     const [count] = section(words, 'first')
     const member = this.#member(words[0])
     this.cluster.sync(member, count === undefined ? undefined : Number(count))
   }
 
-  /**
-   * `1>2 append`: the messages on that link of that type, or of any; `1>2 append one`: the oldest of them.
-   */
+  /** Selects messages by link and optional type (`1>2 append`). A trailing `one` selects only the oldest. */
   #take(words: Words, work: (message: Message) => void): void {
     const [link = '', type, count] = words
     const [from, to] = link.split('>')
@@ -203,7 +198,7 @@ class Conversation {
     }
   }
 
-  /** `run 300`: time passes, everything happens; heartbeats are left out of what is told. */
+  /** `run 300` runs the cluster for 300 ms, omitting heartbeats from the output. */
   #run(words: Words): void {
     const [ms = '0', ...ids] = words
     for (let left = Number(ms); left > 0; left -= 25) {
@@ -213,7 +208,7 @@ class Conversation {
     this.#lines = this.#lines.filter((line) => !line.includes(' heartbeat'))
   }
 
-  /** Everything that can happen among these members without time passing, happens. */
+  /** Runs the given members until they are idle, without advancing time. */
   #stabilize(words: Words): void {
     const members = this.#named(words)
     const { network } = this.cluster
@@ -266,12 +261,12 @@ class Conversation {
     if (!result.accepted) this.#lines.push(`refused: ${result.reason}`)
   }
 
-  /** `crash 1` loses all that is not synced; `crash 1 keep 2` loses all but the two oldest writes. */
+  /** `crash 1` loses all unsynced writes; `crash 1 keep 2` keeps the oldest two. */
   #crash(words: Words): void {
     this.cluster.crash(this.#member(words[0]), Number(section(words, 'keep')[0] ?? 0))
   }
 
-  /** `cut 1>2` one direction, `cut 3` all links of a member. */
+  /** `cut 1>2` cuts one direction of a link; `cut 3` isolates a member. */
   #cut(words: Words): void {
     for (const word of words) {
       if (word.includes('>')) this.cluster.cuts.add(word)
@@ -289,7 +284,7 @@ class Conversation {
 
 const keywords = ['of', 'log', 'term', 'keep', 'first']
 
-/** The words after `keyword`, up to the next one. */
+/** Returns the words between `keyword` and the next keyword. */
 function section(words: Words, keyword: string): Words {
   const start = words.indexOf(keyword)
   if (start < 0) return []
@@ -308,7 +303,7 @@ function describeStatus(member: RawMember): string {
   const conf = [
     `voters ${confState.voters.join(' ')}`,
     confState.votersOutgoing.length > 0 ? `outgoing ${confState.votersOutgoing.join(' ')}` : '',
-    confState.autoLeave ? 'left by itself' : '',
+    confState.autoLeave ? 'auto-leave' : '',
     confState.learners.length > 0 ? `learners ${confState.learners.join(' ')}` : '',
     confState.learnersNext.length > 0 ? `learners-next ${confState.learnersNext.join(' ')}` : '',
   ].filter((part) => part !== '')
@@ -319,7 +314,7 @@ function describeStatus(member: RawMember): string {
 
 function describeProgress(member: RawMember): readonly string[] {
   const { role } = member.core.status()
-  if (role.kind !== 'leader') return [`${member.id}  does not lead`]
+  if (role.kind !== 'leader') return [`${member.id}  is not the leader`]
   return [...role.progress].map(([id, p]) => {
     const inflight =
       p.inflights.count > 0 ? `, inflight ${p.inflights.count}${p.inflights.isFull ? ' (full)' : ''}` : ''
@@ -328,7 +323,7 @@ function describeProgress(member: RawMember): readonly string[] {
   })
 }
 
-/** What a member's disk has been given and not yet confirmed. */
+/** Describes a member's unsynced writes. */
 function describeWrites(member: RawMember): string {
   const writes = member.pendingWrites.map(({ hardState, entries }) => {
     const parts = [

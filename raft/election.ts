@@ -1,23 +1,24 @@
 /**
- * Who leads: changes of role, campaigns, votes.
+ * Leader election: role changes, campaigns and votes.
  *
- *                       silence of the leader             pre-vote won        own vote durable and
+ *                         election timeout                pre-vote won        own vote durable and
  *               ┌─────────────────────────────┐         ┌──────────────┐      votes of a quorum
  *               │                             ▼         │              ▼     ┌────────────┐
- *   start ─▶ follower ◀── leader heard ── pre-candidate ┘          candidate ┘            ▼
+ *   start ─▶ follower ◀── leader found ── pre-candidate ┘          candidate ┘            ▼
  *               ▲  ▲                          ▲                        │  ▲            leader
  *               │  │                          └──── not won in time ───┘  │              │
- *               │  └──────────── higher term, leader heard, vote lost ────┘              │
+ *               │  └──────────── higher term, leader found, vote lost ────┘              │
  *               │            timeout-now skips the pre-vote                              │
- *               └── higher term, no quorum heard, disk stalled, removed ◀───────────────┘
+ *               └── higher term, quorum lost, disk stalled, removed ◀────────────────────┘
  *
  * Invariants:
- * - at most one vote per term, durable before the answer leaves, and before the own request leaves too:
- *   else a crash could forget a campaign whose votes still arrive, with a shorter log than they were given
- *   for;
- * - a pre-vote changes nothing on either side, so it may be repeated every heartbeat without harm;
- * - whoever has heard a leader within the least election timeout grants nothing (recent-leader rule), unless
- *   that leader asked for the election itself.
+ * - A member votes at most once per term, and the vote is durable before the response is sent.
+ * - A candidate's own vote is durable before it requests votes. Otherwise it could crash, campaign again in
+ *   the same term with a shorter log, and count votes that were granted for the longer one.
+ * - A pre-vote changes no state on either side, so it is safe to repeat every heartbeat.
+ * - Recent-leader rule: a member that has heard from a leader within the minimum election timeout grants no
+ *   votes, except during a leadership transfer.
+ *
  * Source: Raft paper 5.2, 5.4.1; dissertation 3.10, 4.2.3, 9.6.
  */
 import { assert } from '../platform/assert.ts'
@@ -41,13 +42,13 @@ import { toLogIndex, toTerm } from './types.ts'
 
 const nothing = new Uint8Array(0)
 
-/** Follows `leaderId`, or waits for one, in `term`. A higher term frees the vote. */
+/** Becomes a follower in `term`, with or without a known leader. A higher term clears the vote. */
 export function becomeFollower(
   state: RaftState,
   options: { readonly term: Term; readonly leaderId: MemberId | undefined; readonly reason: string },
 ): void {
   const { term, leaderId, reason } = options
-  assert(term >= state.term, () => `term would fall from ${state.term} to ${term}`)
+  assert(term >= state.term, () => `term would decrease from ${state.term} to ${term}`)
   const previous = { role: state.role, term: state.term, leaderId: leaderIdOf(state) }
   if (term > state.term) {
     state.term = term
@@ -66,7 +67,7 @@ export function becomeFollower(
   if (!isSame) noteChange(state, reason)
 }
 
-/** Asks whether an election could be won, or holds it; `isTransfer` when the leader asked for it. */
+/** Starts a pre-vote or an election. `isTransfer` means that the leader requested it. */
 export function campaign(
   state: RaftState,
   options: { readonly isPre: boolean; readonly isTransfer: boolean; readonly reason: string },
@@ -116,7 +117,7 @@ function requestVotes(state: RaftState, role: CandidateRole): void {
   }
 }
 
-/** Takes a vote of this election into account; called for the own vote once that is durable. */
+/** Records a vote in this election. The candidate's own vote is recorded once it is durable. */
 export function countVote(
   state: RaftState,
   role: CandidateRole,
@@ -139,14 +140,17 @@ function concludeElection(state: RaftState, role: CandidateRole): void {
 
 function becomeLeader(state: RaftState): void {
   const { log, options, nowMs } = state
-  assert(state.role.kind === 'candidate' && state.vote === state.id, 'only an elected candidate leads')
+  assert(
+    state.role.kind === 'candidate' && state.vote === state.id,
+    'only an elected candidate can become leader',
+  )
   const leader: LeaderRole = {
     kind: 'leader',
     progress: new Map(),
     heartbeatDueMs: nowMs + options.heartbeatMs,
     pacing: new Pacing({ leaderId: state.id, delayMs: options.pacingDelayMs ?? 0, nowMs }),
     uncommittedBytes: 0,
-    // There may be an unapplied change anywhere in the log: none is proposed before all of it is applied.
+    // Any existing entry may be an unapplied change, so allow no new change until all are applied.
     pendingConfIndex: log.lastIndex,
     transfer: undefined,
     readQueue: [],
@@ -155,21 +159,19 @@ function becomeLeader(state: RaftState): void {
   }
   state.role = leader
   for (const id of otherMembers(state)) leader.progress.set(id, newProgress(state))
-  // Commits what former terms left behind, and lets reads begin (Raft paper 8).
+  // The empty entry commits entries from earlier terms and unblocks reads (Raft paper 8).
   log.append([{ index: toLogIndex(log.lastIndex + 1), term: state.term, kind: 'empty', data: nothing }])
   noteChange(state, 'won')
 }
 
-/** What a leader assumes of a peer that it has not heard yet. */
+/** Returns the initial progress for a peer that has not responded yet. */
 export function newProgress(state: RaftState): Progress {
   const { options, log, nowMs } = state
   const limits = { messagesMax: options.maxInflightMessages, bytesMax: options.maxInflightBytes }
   return new Progress({ nextIndex: toLogIndex(log.lastIndex + 1), nowMs, limits })
 }
 
-/**
- * Whether a leader was heard so recently that no election is due. A leader with a quorum always knows one.
- */
+/** Whether the recent-leader rule applies. Always true on a leader. */
 export function hasRecentLeader(state: RaftState): boolean {
   const { role } = state
   if (role.kind === 'leader') return true
@@ -177,7 +179,7 @@ export function hasRecentLeader(state: RaftState): boolean {
   return state.nowMs - role.heardLeaderMs < state.options.electionTimeoutMs
 }
 
-/** Whether this member may hold an election now. */
+/** Whether this member may start an election now. */
 export function mayCampaign(state: RaftState): boolean {
   return (
     joint.isVoter(state.confState, state.id) &&
@@ -187,13 +189,13 @@ export function mayCampaign(state: RaftState): boolean {
   )
 }
 
-/** Whether an own write has been waiting for the disk for longer than anyone waits for a leader. */
+/** Whether a local write has been pending for longer than the maximum election timeout. */
 function isDiskStalled(state: RaftState): boolean {
   const since = state.log.oldestPendingSinceMs
   return since !== undefined && state.nowMs - since > longestElectionTimeoutMs(state.options)
 }
 
-/** Answers a vote request of the own term or, for a pre-vote, of any term from the own one on. */
+/** Handles a vote request for the current term, or a pre-vote request for the current or a later term. */
 export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
   const isFree = state.vote === undefined && leaderIdOf(state) === undefined
   const mayVote = state.vote === message.from || isFree || (message.isPre && message.term > state.term)
@@ -213,23 +215,23 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
   if (isGranted) standBack(state, message)
 }
 
-/** The commit index, as an answer to a vote request tells it. */
+/** Returns the commit position to include in a vote response. */
 export function commitOf(state: RaftState): Pick<VoteResponse, 'commitIndex' | 'commitTerm'> {
   const { commitIndex } = state.log
   return { commitIndex, commitTerm: termOf(state.log, commitIndex) }
 }
 
-/**
- * What another knows to be committed, and this log has, is committed: a fact, whatever terms and roles are
- * now.
- */
+/** Adopts the sender's commit index if this log has the same entry. This is safe in any term or role. */
 export function learnCommit(state: RaftState, message: VoteResponse): void {
   const { commitIndex: index, commitTerm: term } = message
   if (state.role.kind !== 'leader' && !state.installing && state.log.matches({ index, term }))
     state.log.commitTo(index, state.nowMs)
 }
 
-/** The own vote is durable, and the requests leave: the voters' disks may take as long as this one's did. */
+/**
+ * Called when the candidate's own vote is durable and its requests are sent. Restarts the timeout, because
+ * the voters' disks may be just as slow.
+ */
 export function ownVoteWritten(state: RaftState, role: CandidateRole): void {
   role.ownVoteSequence = undefined
   role.deadlineMs = state.nowMs + (state.nowMs - role.sinceMs) + role.waitMs
@@ -237,9 +239,9 @@ export function ownVoteWritten(state: RaftState, role: CandidateRole): void {
 }
 
 /**
- * Two pre-candidates with equal logs would grant each other, campaign both and split the votes. The lower id
- * goes first; a pre-vote promises nothing, so this is a matter of manners, not of safety. Who has asked twice
- * in vain insists no more: it may be that only the other one is heard by a quorum.
+ * Breaks a tie between pre-candidates with equal logs, which would otherwise both campaign and split the
+ * vote. The lower id wins. It yields after two failed pre-votes, because the other member may be the only one
+ * that can reach a quorum. Pre-votes are not binding, so this does not affect safety.
  */
 function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
   const { log, role, id } = state
@@ -247,7 +249,7 @@ function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
   return message.isPre && role.kind === 'pre-candidate' && role.attempts <= 2 && isTie && id < message.from
 }
 
-/** Having granted, leave the other some time to win: two campaigns at once would split the votes. */
+/** Gives a candidate time to win after granting it a vote. Concurrent campaigns would split the vote. */
 function standBack(state: RaftState, message: VoteRequest): void {
   const { term, nowMs, options, random } = state
   if (!message.isPre) {

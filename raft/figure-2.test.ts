@@ -1,7 +1,7 @@
 /**
- * One test per claim of Figure 2 of the Raft paper, on a single core whose peers are played by the test.
- * Where Skedia does more than the paper says (pre-vote, hints), the claim still holds and is shown. The
- * claims of the sections beside the figure are in `paper-sections.test.ts`.
+ * One test per rule in Figure 2 of the Raft paper, on a single core with scripted peers. The rules also hold
+ * with Skedia's extensions (pre-vote, rejection hints). `paper-sections.test.ts` covers the rest of the
+ * paper.
  */
 import t from 'tap'
 import { seededRandom } from '../platform/random.ts'
@@ -41,7 +41,7 @@ void t.test('state: term, vote and log are on stable storage before an RPC is an
   })
   t.notOk(
     candidate.take('vote').some(({ isPre }) => !isPre),
-    'the own candidacy waits',
+    'the vote request waits',
   )
   t.equal(candidate.sync().take('vote').length, 2)
 })
@@ -68,21 +68,18 @@ void t.test('AppendEntries 2: rejected when there is no entry prevLogIndex with 
   )
 })
 
-void t.test('AppendEntries 3: an entry that conflicts goes, with all that follow it', async (t) => {
+void t.test('AppendEntries 3: a conflicting entry is deleted with all that follow it', async (t) => {
   const s = new Subject({ term: 2, terms: [1, 1, 1] }).hear(append(3, [1, 1], { entries: entries(2, 3) }))
   t.same(s.log, ['1/1', '2/3'])
 })
 
-void t.test(
-  'AppendEntries 4: entries already there stay, and what follows them too: an old append cuts nothing off',
-  async (t) => {
-    const s = new Subject({ term: 1, terms: [1, 1, 1] })
-      .hear(append(1, [0, 0], { entries: entries(1, 1) }))
-      .sync()
-    t.same(s.log, ['1/1', '2/1', '3/1'])
-    t.match(s.take('append-accepted'), [{ matchIndex: 1 }], 'and the ack tells only what was compared')
-  },
-)
+void t.test('AppendEntries 4: a stale append does not truncate existing entries', async (t) => {
+  const s = new Subject({ term: 1, terms: [1, 1, 1] })
+    .hear(append(1, [0, 0], { entries: entries(1, 1) }))
+    .sync()
+  t.same(s.log, ['1/1', '2/1', '3/1'])
+  t.match(s.take('append-accepted'), [{ matchIndex: 1 }], 'the ack covers only the compared entries')
+})
 
 void t.test(
   'AppendEntries 5: the commit index follows the leader up to the last new entry, no further',
@@ -91,7 +88,7 @@ void t.test(
     s.hear(append(2, [0, 0], { entries: entries(1, 1), commitIndex: toLogIndex(3) }))
     t.equal(s.commitIndex, 1, 'entries 2 and 3 are not known to be the leader’s')
     s.hear({ type: 'heartbeat', from: other, to: me, term: toTerm(2), commitIndex: toLogIndex(3), readId: 0 })
-    t.equal(s.commitIndex, 1, 'by a heartbeat neither')
+    t.equal(s.commitIndex, 1, 'a heartbeat does not commit them either')
     s.hear(append(2, [1, 1], { entries: entries(2, 1), commitIndex: toLogIndex(3) }))
     t.equal(s.commitIndex, 2)
   },
@@ -103,7 +100,7 @@ void t.test('RequestVote 1: no vote for a candidate of an older term', async (t)
 })
 
 void t.test(
-  'RequestVote 2: one vote per term, first come first served, again for the same candidate',
+  'RequestVote 2: one vote per term, first come first served, repeatable for the same candidate',
   async (t) => {
     const s = new Subject()
     t.match(
@@ -134,22 +131,19 @@ void t.test(
   },
 )
 
-void t.test(
-  'RequestVote 2: only for a log at least as up to date: the later last term, then the longer log',
-  async (t) => {
-    const grants = (last: readonly [number, number]) => {
-      const s = new Subject({ term: 3, terms: [1, 2, 2] }).hear(vote(4, last)).sync()
-      return s.take('vote-response').some(({ isGranted }) => isGranted)
-    }
-    t.notOk(grants([2, 2]), 'shorter')
-    t.ok(grants([3, 2]), 'equal')
-    t.ok(grants([4, 2]), 'longer')
-    t.ok(grants([1, 3]), 'shorter, of a later term')
-    t.notOk(grants([9, 1]), 'longer, of an earlier term')
-  },
-)
+void t.test('RequestVote 2: the log of the candidate must be at least as up to date', async (t) => {
+  const grants = (last: readonly [number, number]) => {
+    const s = new Subject({ term: 3, terms: [1, 2, 2] }).hear(vote(4, last)).sync()
+    return s.take('vote-response').some(({ isGranted }) => isGranted)
+  }
+  t.notOk(grants([2, 2]), 'shorter')
+  t.ok(grants([3, 2]), 'equal')
+  t.ok(grants([4, 2]), 'longer')
+  t.ok(grants([1, 3]), 'shorter, of a later term')
+  t.notOk(grants([9, 1]), 'longer, of an earlier term')
+})
 
-void t.test('all servers: what is committed is applied, in order, once', async (t) => {
+void t.test('all servers: committed entries are applied once, in order', async (t) => {
   const s = new Subject()
     .hear(append(1, [0, 0], { entries: entries(1, 1, 1), commitIndex: toLogIndex(1) }))
     .sync()
@@ -158,7 +152,7 @@ void t.test('all servers: what is committed is applied, in order, once', async (
   t.same(s.applied, [1, 2, 3])
 })
 
-void t.test('all servers: a higher term makes a follower of anyone', async (t) => {
+void t.test('all servers: a higher term converts any role to follower', async (t) => {
   const leader = new Subject().lead()
   t.equal(leader.role, 'leader')
   leader.hear({ type: 'stale-term', from: third, to: me, term: toTerm(7) })
@@ -168,21 +162,21 @@ void t.test('all servers: a higher term makes a follower of anyone', async (t) =
 })
 
 void t.test(
-  'followers: after an election timeout without a leader or a vote given, one campaigns',
+  'followers: campaign after an election timeout with no leader contact and no vote granted',
   async (t) => {
     const s = new Subject().hear(append(1, [0, 0])).sync()
     s.pass(175)
     t.equal(s.role, 'follower')
     s.hear({ type: 'heartbeat', from: other, to: me, term: toTerm(1), commitIndex: toLogIndex(0), readId: 0 })
     s.pass(175)
-    t.equal(s.role, 'follower', 'a heartbeat starts the silence anew')
+    t.equal(s.role, 'follower', 'a heartbeat resets the timeout')
     s.pass(150)
     t.equal(s.role, 'pre-candidate')
-    t.equal(s.term, 1, 'asking first changes nothing')
+    t.equal(s.term, 1, 'a pre-vote changes no state')
   },
 )
 
-void t.test('followers: election timeouts are spread', async (t) => {
+void t.test('followers: election timeouts are randomized', async (t) => {
   const timeouts = new Set<number>()
   for (let seed = 0n; seed < 50n; seed += 1n) {
     const restored = freshlyRestored(initialConfState([me, other, third]))
@@ -200,7 +194,7 @@ void t.test('followers: election timeouts are spread', async (t) => {
   t.ok(Math.min(...timeouts) >= 200 && Math.max(...timeouts) < 300)
 })
 
-void t.test('candidates: on conversion the term rises, the vote is the own, and all are asked', async (t) => {
+void t.test('candidates: increment the term, vote for self and request votes from all peers', async (t) => {
   const s = new Subject({ term: 4, terms: [4] })
   s.node.campaign(0)
   s.settle().take('vote')
@@ -220,7 +214,7 @@ void t.test('candidates: on conversion the term rises, the vote is the own, and 
   ])
 })
 
-void t.test('candidates: votes of a majority make a leader; the same voter twice is one vote', async (t) => {
+void t.test('candidates: become leader with a majority, counting each voter once', async (t) => {
   const five = ['1', '2', '3', '4', '5'].map(toMemberId)
   const restored = freshlyRestored(initialConfState(five))
   const node = new RawNode({ id: me, core, random: seededRandom(1n), restored, nowMs: 0 })
@@ -294,7 +288,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
   t.equal(s.role, 'leader')
 })
 
-void t.test('candidates: a new leader’s append makes a follower', async (t) => {
+void t.test('candidates: convert to follower on an append from a new leader', async (t) => {
   const s = new Subject()
   s.node.campaign(0)
   s.settle()
@@ -313,7 +307,7 @@ void t.test('candidates: a new leader’s append makes a follower', async (t) =>
   t.same([s.role, s.node.status().leaderId], ['follower', '2'])
 })
 
-void t.test('candidates: when the timeout passes without a winner, one tries again', async (t) => {
+void t.test('candidates: campaign again when the election times out', async (t) => {
   const s = new Subject()
   s.node.campaign(0)
   s.settle()
@@ -336,14 +330,14 @@ void t.test('candidates: when the timeout passes without a winner, one tries aga
   ])
 })
 
-void t.test('leaders: upon election all hear of it, and when idle again and again', async (t) => {
+void t.test('leaders: contact all peers upon election and send heartbeats while idle', async (t) => {
   const s = new Subject().lead()
   t.match(s.take('append'), [{ to: '2' }, { to: '3' }])
   s.pass(50)
   t.match(s.take('heartbeat'), [{ to: '2' }, { to: '3' }])
 })
 
-void t.test('leaders: a command is appended, and its client hears of it when it is applied', async (t) => {
+void t.test('leaders: append a command and respond once it is applied', async (t) => {
   const s = new Subject().lead().sync()
   const result = s.node.propose(new TextEncoder().encode('x'))
   t.match(result, { accepted: true, term: 1, index: 2 })
@@ -354,7 +348,7 @@ void t.test('leaders: a command is appended, and its client hears of it when it 
 })
 
 void t.test(
-  'leaders: what a follower lacks is sent from nextIndex on; its answer moves nextIndex and matchIndex',
+  'leaders: send entries from nextIndex, and update nextIndex and matchIndex on success',
   async (t) => {
     const s = new Subject().lead().sync()
     s.hear(accepted(other, 1, 1)).take('append')
@@ -374,7 +368,7 @@ void t.test(
   },
 )
 
-void t.test('leaders: a rejection moves nextIndex back, and the append is tried again', async (t) => {
+void t.test('leaders: decrease nextIndex and retry on rejection', async (t) => {
   const s = new Subject({ term: 2, terms: [1, 1, 2, 2] }).lead().sync()
   s.take('append')
   const term = s.term
@@ -390,7 +384,7 @@ void t.test('leaders: a rejection moves nextIndex back, and the append is tried 
   t.match(
     s.take('append').filter(({ to }) => to === other),
     [{ prevIndex: 2, prevTerm: 1, entries: [{ index: 3 }, { index: 4 }, { index: 5 }] }],
-    'over a whole term at once',
+    'a whole term is skipped',
   )
 })
 
@@ -402,7 +396,7 @@ void t.test('leaders: an entry of an earlier term is not committed by counting',
   t.equal(s.commitIndex, 3)
 })
 
-void t.test('leaders: an ack of an earlier term counts for nothing', async (t) => {
+void t.test('leaders: an ack from an earlier term is ignored', async (t) => {
   const s = new Subject({ term: 2 }).lead().sync()
   s.hear(accepted(other, 2, 1))
   t.equal(s.commitIndex, 0)

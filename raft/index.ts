@@ -1,4 +1,4 @@
-/** Raft's front door. Source of the words: `types.ts`; contract: `raft-node.ts`, `state-machine.ts`. */
+/** Entry point of the Raft module. The contracts are in `raft-node.ts` and `state-machine.ts`. */
 export { beginWal, type BeginWalOptions } from './driver/begin-wal.ts'
 export { openRaftNode, type RaftNodeOptions } from './driver/open-raft-node.ts'
 export { defaultTuning, type RaftTuning } from './driver/tuning.ts'

@@ -1,14 +1,11 @@
-/**
- * Bugs that other Raft implementations had, each with the situation that showed it. The table of all of them
- * is docs/bugs.md. What is said in a situation is `runConversation`'s account of it.
- */
+/** Reproduces bugs of other Raft implementations as interaction scripts. See docs/bugs.md. */
 import t from 'tap'
 import { runConversation } from './conversation.fixture.ts'
 import { append, entries, me, other, Subject, vote } from './subject.fixture.ts'
 import { initialConfState } from './conf-change.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
-/** What follows from the commands, one block each; the account of the last block. */
+/** Runs blocks of commands and returns the output of the last block. */
 function after(...blocks: readonly string[]): string {
   const script = blocks.map((block) => block.trim().split(/\n\s*/).join('\n')).join('\n\n')
   const account = runConversation(script)
@@ -19,7 +16,7 @@ function after(...blocks: readonly string[]): string {
 const times = (text: string, pattern: RegExp) => text.match(pattern)?.length ?? 0
 
 void t.test(
-  'etcd 14370, 14140: neither one member nor a leader counts a disk that has not answered',
+  'etcd 14370, 14140: an unsynced write never counts toward a quorum, even with one member',
   async (t) => {
     const alone = after('cluster 1\nelect 1', 'slow-disk 1\npropose 1 a\nprocess 1\nstatus 1')
     t.match(alone, /applied 1 commit 1 stable 1 last 2/)
@@ -27,7 +24,7 @@ void t.test(
       'cluster 1\nelect 1\nslow-disk 1\npropose 1 a\nprocess 1\ncrash 1 keep 0\nquick-disk 1\nstart 1',
       'run 300\nstatus 1',
     )
-    t.notMatch(crashed, /"a"/, 'what was lost with the disk had not been applied, so nobody was promised it')
+    t.notMatch(crashed, /"a"/, 'the lost entry was never applied, so it was never acknowledged')
     const three = after(
       'cluster 1 2 3\nelect 1\nslow-disk 1\npropose 1 a\nprocess 1\nlose 1>3',
       'deliver 1>2\nprocess 2\nsync 2\ndeliver 2>1\nprocess 1\nstatus 1',
@@ -37,11 +34,11 @@ void t.test(
 )
 
 void t.test(
-  'etcd 7331: a read at a fresh leader waits for all that earlier terms had committed',
+  'etcd 7331: a read on a new leader waits for all entries committed in earlier terms',
   async (t) => {
     const begun = [
       'cluster 1 2 3\nelect 1\npropose 1 a\nprocess 1\nsync 1\nlose 1>3\ndeliver 1>2\nprocess 2\nsync 2',
-      // Committed at 1, and acknowledged to its client; 2 has the entry and does not know.
+      // 1 has committed and acknowledged the entry. 2 has it but does not know that it is committed.
       'deliver 2>1\nprocess 1\ncrash 1\npass 400\ntick 0 2 3\ncampaign 2\nprocess 2\nread 2',
     ]
     const early = after(
@@ -55,35 +52,38 @@ void t.test(
   },
 )
 
-void t.test('etcd 20418: an answer to an earlier heartbeat confirms no later read', async (t) => {
+void t.test('etcd 20418: a response to an earlier heartbeat does not confirm a later read', async (t) => {
   const said = after(
     'cluster 1 2 3\nelect 1\ncut 3',
     'read 1\nprocess 1\ndeliver 1>2\nprocess 2\ndouble 2>1 heartbeat-response\ndeliver 2>1 heartbeat-response one\nprocess 1',
-    // The first read is answered; its other answer is still on the way when the second is asked.
+    // The first read completes. Its other heartbeat response is still in flight when the second read arrives.
     'read 1\nprocess 1\ndeliver 2>1\nprocess 1',
   )
   t.notMatch(said, /may serve read 2/)
   t.match(said, /heartbeat-response term 1 commit 1 read 1/)
 })
 
-void t.test('etcd 20418: a leader that was paused serves no read by answers from before', async (t) => {
-  const said = after(
-    'cluster 1 2 3\nelect 1',
-    'read 1\nprocess 1\ndeliver 1>2\nprocess 2',
-    // 1 is paused. The others elect 2 and write; then 1 wakes and finds the old answer first.
-    'pass 400\ntick 0 2 3\ncampaign 2\nstabilize 2 3\npropose 2 b\nstabilize 2 3',
-    'pass 1000\ntick 0 1\ndeliver 2>1 heartbeat-response\nprocess 1\nread 1\nprocess 1\nstabilize',
-  )
-  t.match(said, /1 {2}may serve read 2 at index 3/)
-  t.notMatch(said, /may serve read 2 at index [12]$/m)
-})
-
 void t.test(
-  'etcd 21378: an old leader’s answer, late, answers no read of the new leader’s time',
+  'etcd 20418: a resumed leader does not confirm reads with responses from before its pause',
   async (t) => {
     const said = after(
       'cluster 1 2 3\nelect 1',
-      // 3 asks 1, which confirms itself; its answer stays on the way.
+      'read 1\nprocess 1\ndeliver 1>2\nprocess 2',
+      // While 1 is paused, the others elect 2 and write. Then 1 resumes and receives the old response first.
+      'pass 400\ntick 0 2 3\ncampaign 2\nstabilize 2 3\npropose 2 b\nstabilize 2 3',
+      'pass 1000\ntick 0 1\ndeliver 2>1 heartbeat-response\nprocess 1\nread 1\nprocess 1\nstabilize',
+    )
+    t.match(said, /1 {2}may serve read 2 at index 3/)
+    t.notMatch(said, /may serve read 2 at index [12]$/m)
+  },
+)
+
+void t.test(
+  'etcd 21378: a late response from an old leader does not confirm a read under the new leader',
+  async (t) => {
+    const said = after(
+      'cluster 1 2 3\nelect 1',
+      // 3 requests a read index from 1, which confirms its leadership. The response stays in flight.
       'read 3\nprocess 3\ndeliver 3>1\nprocess 1\ndeliver 1>2\nprocess 2\ndeliver 2>1\nprocess 1',
       'transfer 1 2\nprocess 1\ndeliver 1>2\nprocess 2\nsync 2\ndeliver 2>3\nprocess 3\nsync 3\ndeliver 3>2\nprocess 2\nsync 2',
       'deliver 2>3\nprocess 3\nsync 3\ndeliver 3>2\nprocess 2\npropose 2 b\nstabilize 2 3',
@@ -96,12 +96,12 @@ void t.test(
 
 const joint = [
   'cluster 1 2 3\nmember 4 of 1 2 3\nelect 1',
-  // 1 applies the joint configuration and appends that it is to be left; nobody else has that yet.
+  // 1 applies the joint configuration and appends the entry to leave it, which no peer has yet.
   'change 1 auto add-voter 4 remove 3\nprocess 1\nsync 1\ndeliver 1>2\nprocess 2\nsync 2\ndeliver 2>1\nprocess 1\nsync 1\nprocess 1\nprocess',
 ]
 
 void t.test(
-  'etcd 12136, 14538, 12582: a joint configuration is left by whoever leads next, once',
+  'etcd 12136, 14538, 12582: the next leader leaves a joint configuration exactly once',
   async (t) => {
     const unaware = after(...joint, 'lose 1>*\ncrash 1 keep 9\nrun 3000 2 3 4', 'run 1000 2 3 4\nstatus')
     t.match(unaware, /[23] {2}leader.*voters 1 2 4$/m, 'a new leader that never saw the request to leave')
@@ -110,24 +110,24 @@ void t.test(
       'deliver 1>2\nprocess 2\nsync 2\ncrash 1\nrun 3000 2 3 4',
       'start 1\nrun 1000\nlog 2\nstatus',
     )
-    t.match(aware, /2 {2}leader.*voters 1 2 4$/m, 'one that has the old leader’s request in its log')
-    t.equal(times(aware, /outgoing/g), times(aware, /^3 .*outgoing/gm), 'but for 3, which is out')
+    t.match(aware, /2 {2}leader.*voters 1 2 4$/m, 'a new leader that has the request in its log')
+    t.equal(times(aware, /outgoing/g), times(aware, /^3 .*outgoing/gm), 'except for the removed member 3')
   },
 )
 
 void t.test(
-  'camunda 60086: nothing proposes to leave a joint configuration that is not committed',
+  'camunda 60086: leaving a joint configuration is not proposed before it is committed',
   async (t) => {
     const begun = [
       'cluster 1 2 3\nmember 4 of 1 2 3\nelect 1\ncut 2 3',
       'change 1 auto add-voter 4 remove 3\nstabilize\nlog 1',
     ]
-    t.match(after(...begun), /1 {2}\[0\] 1\/1 2\/1$/m, 'the joint entry alone')
+    t.match(after(...begun), /1 {2}\[0\] 1\/1 2\/1$/m, 'only the joint entry is appended')
     t.match(after(...begun, 'change 1 leave'), /refused: another membership change is not applied yet/)
   },
 )
 
-void t.test('raft#372: from no majority of a joint configuration can two leaders come', async (t) => {
+void t.test('raft#372: a joint configuration cannot elect two leaders', async (t) => {
   // Incoming 1 4 5, outgoing 1 2 3: neither half alone elects or commits.
   const begun =
     'cluster 1 2 3\nmember 4 of 1 2 3\nmember 5 of 1 2 3\nelect 1\nchange 1 explicit add-voter 4 add-voter 5 remove 2 remove 3\nstabilize\ncrash 1'
@@ -139,7 +139,7 @@ void t.test('raft#372: from no majority of a joint configuration can two leaders
 })
 
 void t.test(
-  'raft#80: a change that a fresh leader refuses is taken when it has committed in its term',
+  'raft#80: a new leader accepts a previously rejected change once it has committed in its term',
   async (t) => {
     const begun =
       'cluster 1 2 3\nmember 4 of 1 2 3\ncampaign 1\nprocess 1\ndeliver 1>2\nprocess 2\ndeliver 2>1\nprocess 1\nsync 1\ndeliver 1>2\nprocess 2\nsync 2\ndeliver 2>1\nprocess 1\nstatus 1'
@@ -155,14 +155,13 @@ void t.test(
 )
 
 void t.test(
-  'Ongaro’s erratum: a leader changes no membership before it has committed in its own term',
+  'Ongaro’s erratum: a leader rejects membership changes until it has committed in its term',
   async (t) => {
     const said = after(
       'cluster 1 2 3 4\nmember 5 of 1 2 3 4\nelect 1',
-      // 1 removes 4, and tells nobody before it is gone.
+      // 1 appends the removal of 4 and crashes before replicating it.
       'change 1 auto remove 4\nprocess 1\nsync 1\nlose 1>*\ncrash 1 keep 9\npass 400\ntick 0 2 3 4',
-      // 2 leads with 3 and 4. If it could add 5 now, 2 3 5 and, later, 1 2 3 could both believe to be
-      // majorities.
+      // 3 and 4 elect 2. If it could add 5 now, two competing configurations could have disjoint majorities.
       'campaign 2\nprocess 2\ndeliver 2>3\ndeliver 2>4\nprocess\ndeliver *>2\nprocess 2\nsync 2\ndeliver 2>3\ndeliver 2>4\nprocess\nsync 3\nsync 4\ndeliver *>2\nprocess 2',
       'status 2\nchange 2 auto add-voter 5',
     )
@@ -171,7 +170,7 @@ void t.test(
   },
 )
 
-void t.test('async-raft: a read needs a majority, not a majority less one', async (t) => {
+void t.test('async-raft: a read needs a full majority', async (t) => {
   const begun = [
     'cluster 1 2 3 4\nelect 1',
     'read 1\nprocess 1\ndeliver 1>2\nprocess 2\ndeliver 2>1\nprocess 1',
@@ -180,15 +179,18 @@ void t.test('async-raft: a read needs a majority, not a majority less one', asyn
   t.match(after(...begun, 'deliver 1>3\nprocess 3\ndeliver 3>1\nprocess 1'), /1 {2}may serve read 1/)
 })
 
-void t.test('async-raft: an append that begins early removes nothing that is committed', async (t) => {
-  const follower = new Subject({ term: 2, terms: [1, 1, 2, 2] }).hear(
-    append(2, [4, 2], { commitIndex: toLogIndex(4) }),
-  )
-  for (const old of [append(2, [1, 1], { entries: entries(2, 1) }), append(2, [2, 1])]) follower.hear(old)
-  t.same(follower.log, ['1/1', '2/1', '3/2', '4/2'])
-})
+void t.test(
+  'async-raft: an append that starts before the commit index removes no committed entry',
+  async (t) => {
+    const follower = new Subject({ term: 2, terms: [1, 1, 2, 2] }).hear(
+      append(2, [4, 2], { commitIndex: toLogIndex(4) }),
+    )
+    for (const old of [append(2, [1, 1], { entries: entries(2, 1) }), append(2, [2, 1])]) follower.hear(old)
+    t.same(follower.log, ['1/1', '2/1', '3/2', '4/2'])
+  },
+)
 
-void t.test('async-raft: nothing is applied while a snapshot is installed', async (t) => {
+void t.test('async-raft: nothing is applied during a snapshot install', async (t) => {
   const follower = new Subject({ term: 1, terms: [1, 1] })
   const meta = { index: toLogIndex(9), term: toTerm(1), confState: initialConfState([me, other]) }
   follower.hear({ type: 'snapshot', from: other, to: me, term: toTerm(1), meta })
@@ -205,7 +207,7 @@ void t.test('async-raft: the term of the last entry outweighs the length of the 
   t.same([answer([9, 4]), answer([2, 5])], [false, true])
 })
 
-void t.test('async-raft: a learner that restarts is a learner', async (t) => {
+void t.test('async-raft: a learner is still a learner after a restart', async (t) => {
   const said = after(
     'cluster 1 2 learners 3\nelect 1\npropose 1 a\nstabilize\ncrash 3\nstart 3\ncut 3',
     'run 2000\nstatus 3',
@@ -214,7 +216,7 @@ void t.test('async-raft: a learner that restarts is a learner', async (t) => {
   t.notMatch(said, /pre-vote/)
 })
 
-void t.test('async-raft: a membership outlives two compactions and a crash', async (t) => {
+void t.test('async-raft: the configuration survives two compactions and a crash', async (t) => {
   const said = after(
     'cluster 1 2\nmember 3 of 1 2\nelect 1\nchange 1 auto add-voter 3\nstabilize\ncheckpoint 1 keep 0',
     'propose 1 a b\nstabilize\ncheckpoint 1 keep 0\ncrash 1\nstart 1\nstatus 1',
@@ -237,18 +239,15 @@ void t.test('async-raft: sixty conflicting entries are replaced in two round tri
   t.ok(times(told, /3→1 rejected/g) <= 2, `${times(told, /3→1 rejected/g)} rejections`)
 })
 
-void t.test(
-  'async-raft: a cluster that restarts as a whole has a leader within some heartbeats',
-  async (t) => {
-    const said = after('cluster 1 2 3\nelect 1\ncrash 1\ncrash 2\ncrash 3\nstart 1 2 3', 'run 200\nstatus')
-    t.match(said, /[123] {2}leader, term 2/)
-  },
-)
+void t.test('async-raft: a fully restarted cluster elects a leader within a few heartbeats', async (t) => {
+  const said = after('cluster 1 2 3\nelect 1\ncrash 1\ncrash 2\ncrash 3\nstart 1 2 3', 'run 200\nstatus')
+  t.match(said, /[123] {2}leader, term 2/)
+})
 
 void t.test(
-  'etcd 20426, 22028: what is applied is committed, whatever the commit index on disk says',
+  'etcd 20426, 22028: applied entries count as committed even if the stored commit index lags',
   async (t) => {
-    // The commit index is written along with other things only; the state machine was flushed further.
+    // The commit index is persisted only with other writes, so the flushed state machine is ahead of it.
     const said = after(
       'cluster 1 2 3\nelect 1\npropose 1 a b c\nstabilize\ncheckpoint 1 keep 2\ncrash 1\nstart 1\nstatus 1',
     )

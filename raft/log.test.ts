@@ -26,11 +26,11 @@ function termsOf(subject: RaftLog): readonly number[] {
 }
 
 void t.test(
-  'what was read from the disk is stable; commit is the higher of what is known, within the log',
+  'restored entries are stable, and the commit index is the highest known one within the log',
   async (t) => {
     t.same([log([1, 1, 2]).stableIndex, log([1, 1, 2], 2).commitIndex], [3, 2])
     t.equal(log([1, 1, 2], 1, 3).commitIndex, 3, 'the state machine may be ahead of the hard state')
-    t.equal(log([1, 1], 9).commitIndex, 2, 'a commit index past the end is not believed')
+    t.equal(log([1, 1], 9).commitIndex, 2, 'a commit index past the end is clamped')
     t.throws(() => log([1], 0, 2), /applied index 2 is outside of the log/)
   },
 )
@@ -39,7 +39,7 @@ void t.test('a conflict below the commit index is a bug, not a truncation', asyn
   t.throws(() => log([1, 1], 2).appendAfter(at(0, 0), entries(1, 2)), /conflicts below the commit index/)
 })
 
-void t.test('an ack vouches only for what no later write has replaced', async (t) => {
+void t.test('a disk ack covers only entries that no later write has replaced', async (t) => {
   const subject = log([1])
   subject.append(entries(2, 1, 1))
   const first = subject.handOver(0)
@@ -52,13 +52,13 @@ void t.test('an ack vouches only for what no later write has replaced', async (t
   t.same([subject.stableTo(third.sequence), subject.stableIndex], [true, 3])
 })
 
-void t.test('what was stable and is replaced is not stable any more', async (t) => {
+void t.test('replacing a stable entry lowers the stable index', async (t) => {
   const subject = log([1, 1, 1])
   subject.appendAfter(at(1, 1), entries(2, 2))
   t.equal(subject.stableIndex, 1)
 })
 
-void t.test('only what is committed and on the own disk is applied', async (t) => {
+void t.test('only committed and stable entries are applied', async (t) => {
   const subject = log([1])
   subject.append(entries(2, 1, 1))
   subject.commitTo(toLogIndex(3), 0)
@@ -86,22 +86,16 @@ void t.test('compaction keeps the last position for the consistency check', asyn
   t.throws(() => subject.compactTo(toLogIndex(4)), /above the applied index/)
 })
 
-void t.test(
-  'a restored log begins after the snapshot, and older writes vouch for nothing in it',
-  async (t) => {
-    const subject = log([1, 1])
-    subject.append(entries(3, 1))
-    const { sequence } = subject.handOver(0)
-    subject.restore(at(10, 4))
-    t.same(
-      [subject.firstIndex, subject.lastIndex, subject.commitIndex, subject.stableIndex],
-      [11, 10, 10, 10],
-    )
-    t.equal(subject.stableTo(sequence), false)
-    subject.append(entries(11, 4))
-    t.equal(subject.handOver(0).prevTerm, 4)
-  },
-)
+void t.test('a restored log starts after the snapshot and ignores acks of older writes', async (t) => {
+  const subject = log([1, 1])
+  subject.append(entries(3, 1))
+  const { sequence } = subject.handOver(0)
+  subject.restore(at(10, 4))
+  t.same([subject.firstIndex, subject.lastIndex, subject.commitIndex, subject.stableIndex], [11, 10, 10, 10])
+  t.equal(subject.stableTo(sequence), false)
+  subject.append(entries(11, 4))
+  t.equal(subject.handOver(0).prevTerm, 4)
+})
 
 void t.test('hints skip whole terms', async (t) => {
   const subject = log([1, 1, 1, 4, 4, 5, 5, 6, 6, 6])
@@ -112,7 +106,7 @@ void t.test('hints skip whole terms', async (t) => {
 })
 
 void t.test(
-  'appendAfter makes the log equal to the leader’s up to the last new entry, and cuts off only what conflicts',
+  'appendAfter matches the leader’s log up to the last new entry and truncates only on conflict',
   async (t) => {
     const terms = fc.array(fc.nat({ max: 2 }), { maxLength: 8 }).map((steps) => {
       let term = 1
@@ -140,7 +134,7 @@ void t.test(
   },
 )
 
-/** A log with all it may need on its disk. */
+/** Returns a log backed by fake storage. */
 function logWithStorage(heldBytesMax: number): { readonly subject: RaftLog; readonly reads: () => number } {
   const disk = new Map<number, Entry>()
   let reads = 0
@@ -168,52 +162,48 @@ function logWithStorage(heldBytesMax: number): { readonly subject: RaftLog; read
   return { subject, reads: () => reads }
 }
 
-void t.test(
-  'what is applied leaves the memory, and the log says the same as one that holds everything',
-  async (t) => {
-    let reads = 0
-    const step = fc.record({
-      verb: fc.constantFrom('append', 'append', 'replace', 'commit', 'commit', 'apply', 'apply', 'compact'),
-      by: fc.nat({ max: 5 }),
-    })
-    fc.assert(
-      fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
-        const small = logWithStorage(80)
-        const [whole, subject] = [log([]), small.subject]
-        let term = 1
-        for (const { verb, by } of steps) {
-          if (verb === 'replace') term += 1
-          for (const each of [whole, subject]) {
-            const keep = verb === 'replace' ? Math.max(each.commitIndex, each.lastIndex - by) : each.lastIndex
-            const prev = at(keep, each.termAt(toLogIndex(keep)) ?? 0)
-            if (verb === 'append' || verb === 'replace')
-              each.appendAfter(prev, entries(keep + 1, ...Array.from({ length: by + 1 }, () => term)))
-            each.stableTo(each.handOver(0).sequence)
-            if (verb === 'commit')
-              each.commitTo(toLogIndex(Math.min(each.lastIndex, each.commitIndex + by)), 0)
-            if (verb === 'apply') each.takeApplicable(by * 200)
-            if (verb === 'compact')
-              each.compactTo(toLogIndex(Math.min(each.appliedIndex, each.firstIndex + by)))
-          }
-          for (let index = 0; index <= whole.lastIndex + 1; index += 1) {
-            const [found, expected] = [subject, whole].map((each) => each.termAt(toLogIndex(index)))
-            assert(found === expected, () => `term ${found} at ${index}, not ${expected}`)
-          }
-          const ends = [subject, whole].map((each) => `${each.firstIndex} ${each.lastTerm}`)
-          assert(ends[0] === ends[1], () => `first index and last term: ${ends.join(', not ')}`)
-          const found: Entry[] = []
-          while (subject.firstIndex + found.length <= subject.lastIndex) {
-            found.push(...subject.slice(toLogIndex(subject.firstIndex + found.length), 25))
-          }
-          const [said, expected] = [found, whole.slice(whole.firstIndex, 1e9)].map((all) =>
-            all.map(({ index, term }) => `${index}/${term}`).join(),
-          )
-          assert(said === expected, () => `entries ${said}, not ${expected}`)
+void t.test('a log that evicts applied entries behaves like one that keeps them in memory', async (t) => {
+  let reads = 0
+  const step = fc.record({
+    verb: fc.constantFrom('append', 'append', 'replace', 'commit', 'commit', 'apply', 'apply', 'compact'),
+    by: fc.nat({ max: 5 }),
+  })
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 20, maxLength: 60 }), (steps) => {
+      const small = logWithStorage(80)
+      const [whole, subject] = [log([]), small.subject]
+      let term = 1
+      for (const { verb, by } of steps) {
+        if (verb === 'replace') term += 1
+        for (const each of [whole, subject]) {
+          const keep = verb === 'replace' ? Math.max(each.commitIndex, each.lastIndex - by) : each.lastIndex
+          const prev = at(keep, each.termAt(toLogIndex(keep)) ?? 0)
+          if (verb === 'append' || verb === 'replace')
+            each.appendAfter(prev, entries(keep + 1, ...Array.from({ length: by + 1 }, () => term)))
+          each.stableTo(each.handOver(0).sequence)
+          if (verb === 'commit') each.commitTo(toLogIndex(Math.min(each.lastIndex, each.commitIndex + by)), 0)
+          if (verb === 'apply') each.takeApplicable(by * 200)
+          if (verb === 'compact')
+            each.compactTo(toLogIndex(Math.min(each.appliedIndex, each.firstIndex + by)))
         }
-        reads += small.reads()
-      }),
-      { numRuns: runs(100) },
-    )
-    t.ok(reads > 100, `${reads} reads from the disk`)
-  },
-)
+        for (let index = 0; index <= whole.lastIndex + 1; index += 1) {
+          const [found, expected] = [subject, whole].map((each) => each.termAt(toLogIndex(index)))
+          assert(found === expected, () => `term ${found} at ${index}, not ${expected}`)
+        }
+        const ends = [subject, whole].map((each) => `${each.firstIndex} ${each.lastTerm}`)
+        assert(ends[0] === ends[1], () => `first index and last term: ${ends.join(', not ')}`)
+        const found: Entry[] = []
+        while (subject.firstIndex + found.length <= subject.lastIndex) {
+          found.push(...subject.slice(toLogIndex(subject.firstIndex + found.length), 25))
+        }
+        const [said, expected] = [found, whole.slice(whole.firstIndex, 1e9)].map((all) =>
+          all.map(({ index, term }) => `${index}/${term}`).join(),
+        )
+        assert(said === expected, () => `entries ${said}, not ${expected}`)
+      }
+      reads += small.reads()
+    }),
+    { numRuns: runs(100) },
+  )
+  t.ok(reads > 100, `${reads} reads from the disk`)
+})

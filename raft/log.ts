@@ -1,23 +1,21 @@
 /**
- * One member's log with its frontiers and what the WAL has been given.
+ * One member's Raft log, and the state of its pending WAL writes.
  *
- *      compacted │ in the WAL only │          entries held here                      │
+ *      compacted │ in the WAL only │                    in memory                    │
  *   ─────────────┼─────────────────┼─────────────────────────────────────────────────┤
- *     offset ────┘     evicted ────┘ applied ≤ commit    stable       handed ≤ last ─┘
+ *     offset ────┘     evicted ────┘ applied ≤ commit    stable    submitted ≤ last ─┘
  *
- *   offset   the last entry that is gone; its index and term are kept for the consistency check
- *   evicted  the last entry that only the WAL holds: a lagging peer gets it from there, so what all have
- *            already does not fill the memory; of the entries up to here only the terms are kept
- *   applied  handed out for applying; never above min(commit, stable), so that what the state machine has
- *            is in this member's own WAL
- *   commit   known to be committed; never above last, never falls
- *   stable   on this member's own disk, as it stands in this log
- *   handed   given to the WAL, perhaps not yet synced
+ *   offset     the last compacted entry; its index and term are kept for the consistency check
+ *   evicted    the last entry dropped from memory, except for its term; lagging peers read from the WAL
+ *   applied    the last entry returned for applying; at most min(commit, stable), so the state machine is
+ *              never ahead of the local WAL
+ *   commit     the last entry known to be committed; at most last, and never decreases
+ *   stable     the last entry that is durable on the local disk
+ *   submitted  the last entry passed to the WAL, possibly not yet synced
  *
- * A late disk ack must not mark an entry stable that was replaced meanwhile, even by one that looks the
- * same (the ABA case of asynchronous appends). So each hand-over has a sequence number that never comes
- * again, and a truncation at index i shortens every hand-over still under way to i - 1: when its ack
- * arrives it vouches only for entries that no later write has replaced.
+ * A late disk ack must not mark a replaced entry as stable, even if the replacement is identical (the ABA
+ * problem of asynchronous appends). Each write therefore has a unique sequence number, and a truncation at
+ * index i limits every pending write to i - 1.
  *
  *   append 5..7 (#1) ─ truncate at 6 ─ append 6'..6' (#2) ─ ack #1: stable = 5 ─ ack #2: stable = 6
  *
@@ -27,24 +25,24 @@ import { assert, defined } from '../platform/assert.ts'
 import type { Entry, LogIndex, LogPosition, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
-/** Entries for the WAL: they replace whatever it holds from `entries[0].index` on. */
+/** Entries to write to the WAL. They replace any existing entries from `entries[0].index` on. */
 export interface HandOver {
-  /** Give it back to `stableTo` once durable. */
+  /** Pass this to `stableTo` once the write is durable. */
   readonly sequence: number
-  /** Term of the entry before the first; lets the WAL's reader check the join. */
+  /** The term of the preceding entry, which lets recovery check continuity. */
   readonly prevTerm: Term
   readonly entries: readonly Entry[]
 }
 
-/** What an entry weighs beside its data, so that portions of tiny entries are bounded too. */
+/** Size charged per entry in addition to its data, so that batches of tiny entries are bounded too. */
 const entryOverheadBytes = 64
 
-/** Entries that only the WAL holds, about `bytesMax` of them but at least one. */
+/** Reads evicted entries from the WAL: about `bytesMax` in total, but at least one. */
 export type ReadEntries = (from: LogIndex, to: LogIndex, bytesMax: number) => readonly Entry[]
 
-/** Where a log that does not hold everything finds the rest. */
+/** Backing storage for evicted entries. */
 export interface LogStorage {
-  /** Applied entries stay in memory while all together weigh no more than this. */
+  /** Applied entries are evicted once the in-memory entries exceed this size. */
   readonly heldBytesMax: number
   readonly read: ReadEntries
 }
@@ -52,9 +50,9 @@ export interface LogStorage {
 interface PendingAppend {
   readonly sequence: number
   readonly sinceMs: number
-  /** The last index that this hand-over still vouches for; 0 when it carried no entries. */
+  /** The last index that this write will make stable; 0 if it has no entries. */
   lastIndex: LogIndex
-  /** Since when all of it is committed, by other members' disks; undefined while it is not. */
+  /** When other members committed all of this write's entries; undefined until then. */
   overtakenMs: number | undefined
 }
 
@@ -62,9 +60,9 @@ export class RaftLog {
   readonly #storage: LogStorage | undefined
   #offset: LogPosition
   #evictedIndex: LogIndex
-  /** Of the entries from the offset to the evicted ones' end: each term with its first index, in order. */
+  /** The first index of each term among the evicted entries, in order. */
   #evictedTerms: LogPosition[] = []
-  /** Those after the evicted ones. */
+  /** The in-memory entries. */
   #entries: Entry[]
   #commitIndex: LogIndex
   #appliedIndex: LogIndex
@@ -72,12 +70,10 @@ export class RaftLog {
   #handedIndex: LogIndex
   #pending: PendingAppend[] = []
   #sequence = 0
-  /** What the held entries weigh. */
+  /** The size of `#entries`. */
   #bytes = 0
 
-  /**
-   * Everything given here was read from the disk, so it is stable. Without `storage` all of it is held here.
-   */
+  /** The initial entries come from disk and are stable. Without `storage`, no entry is evicted. */
   constructor(
     restored: {
       offset: LogPosition
@@ -130,14 +126,12 @@ export class RaftLog {
     return this.#stableIndex
   }
 
-  /** Since when the oldest hand-over has been waiting for the disk; undefined when none is. */
+  /** When the oldest pending write was submitted; undefined if none is pending. */
   get oldestPendingSinceMs(): number | undefined {
     return this.#pending[0]?.sinceMs
   }
 
-  /**
-   * Since when others have committed what the oldest hand-over still waits for; undefined when it is not so.
-   */
+  /** When other members committed the oldest pending write; undefined if they have not. */
   get overtakenSinceMs(): number | undefined {
     return this.#pending[0]?.overtakenMs
   }
@@ -175,7 +169,7 @@ export class RaftLog {
     return position.index >= this.lastIndex
   }
 
-  /** A leader's own entries, at the end. */
+  /** Appends a leader's own entries. */
   append(entries: readonly Entry[]): void {
     for (const entry of entries) {
       assert(
@@ -192,9 +186,9 @@ export class RaftLog {
   }
 
   /**
-   * A leader's entries, after `prev`. Returns the last index that now equals the leader's log, or undefined
-   * when this log has no entry `prev`. Truncates only at a real conflict: an old append that arrives late
-   * must not cut off what a newer one brought.
+   * Appends the leader's entries after `prev`. Returns the last index known to match the leader's log, or
+   * undefined if this log does not contain `prev`. Truncates only on a conflict, so that a delayed append
+   * cannot remove newer entries.
    */
   appendAfter(prev: LogPosition, entries: readonly Entry[]): LogIndex | undefined {
     if (!this.matches(prev)) return undefined
@@ -208,8 +202,8 @@ export class RaftLog {
   }
 
   /**
-   * The last entry at or before `position.index` whose term is at most `position.term`; what the log no
-   * longer holds counts as such. Lets both sides of a conflict skip whole terms.
+   * Returns the last entry at or before `position.index` whose term is at most `position.term`. Compacted
+   * entries are assumed to qualify. This lets leader and follower skip whole terms after a conflict.
    */
   lastNotAfter(position: LogPosition): LogPosition {
     let index = toLogIndex(Math.min(position.index, this.lastIndex))
@@ -221,14 +215,14 @@ export class RaftLog {
     }
   }
 
-  /** Entries from `from` on, about `bytesMax` in all, but at least one when there is one. */
+  /** Returns about `bytesMax` of entries starting at `from`, and at least one if any exists. */
   slice(from: LogIndex, bytesMax: number): readonly Entry[] {
     return from > this.#evictedIndex
       ? this.#slice(from, this.lastIndex, bytesMax)
       : this.#read(from, bytesMax)
   }
 
-  /** `index` is known to be committed. Never moves back. */
+  /** Advances the commit index. Returns whether it changed. */
   commitTo(index: LogIndex, nowMs: number): boolean {
     if (index <= this.#commitIndex) return false
     assert(index <= this.lastIndex, () => `commit index ${index} is past the log's end ${this.lastIndex}`)
@@ -237,16 +231,13 @@ export class RaftLog {
     return true
   }
 
-  /** What the WAL must write next; each hand-over's sequence is the previous one's plus one. */
+  /** Returns the next write for the WAL. Sequence numbers are consecutive. */
   handOver(nowMs: number): HandOver {
     this.#sequence += 1
     const first = toLogIndex(this.#handedIndex + 1)
     const entries = this.#entries.slice(this.#handedIndex - this.#evictedIndex)
     const prevTerm = defined(this.termAt(this.#handedIndex), 'term of entry', this.#handedIndex)
-    assert(
-      entries[0] === undefined || entries[0].index === first,
-      () => `hand-over does not begin at ${first}`,
-    )
+    assert(entries[0] === undefined || entries[0].index === first, () => `write does not begin at ${first}`)
     this.#handedIndex = this.lastIndex
     const lastIndex = entries.length > 0 ? this.lastIndex : toLogIndex(0)
     const overtakenMs = lastIndex <= this.#commitIndex ? nowMs : undefined
@@ -254,7 +245,7 @@ export class RaftLog {
     return { sequence: this.#sequence, prevTerm, entries }
   }
 
-  /** Every hand-over up to `sequence` is durable. Returns whether the stable frontier moved. */
+  /** Marks writes up to `sequence` as durable. Returns whether the stable index advanced. */
   stableTo(sequence: number): boolean {
     const before = this.#stableIndex
     while (this.#pending[0] && this.#pending[0].sequence <= sequence) {
@@ -268,7 +259,7 @@ export class RaftLog {
     return this.#stableIndex > before
   }
 
-  /** The next committed entries that are on this member's disk, marked as applied from here on. */
+  /** Returns the next committed and stable entries, and marks them as applied. */
   takeApplicable(bytesMax: number): readonly Entry[] {
     const limit = toLogIndex(Math.min(this.#commitIndex, this.#stableIndex))
     const entries = this.#slice(toLogIndex(this.#appliedIndex + 1), limit, bytesMax)
@@ -279,12 +270,12 @@ export class RaftLog {
     return entries
   }
 
-  /** Lets go of the oldest entries when too much is held; they are applied, and so in this member's WAL. */
+  /** Drops the oldest applied entries from memory when over the limit. They remain in the WAL. */
   #evict(): void {
     if (!this.#storage || this.#bytes <= this.#storage.heldBytesMax) return
     let count = 0
     for (const { index, term, data } of this.#entries) {
-      // Half of them at a time: each time the rest is copied.
+      // Evict down to half the limit, because each eviction copies the remaining entries.
       if (this.#bytes <= this.#storage.heldBytesMax / 2 || index > this.#appliedIndex) break
       if (term !== (this.#evictedTerms.at(-1)?.term ?? this.#offset.term))
         this.#evictedTerms.push({ index, term })
@@ -301,7 +292,7 @@ export class RaftLog {
     return defined(this.#storage, 'the storage of evicted entries').read(from, this.#evictedIndex, bytesMax)
   }
 
-  /** Forgets entries up to `index`, which must be applied. Nothing happens when they are gone already. */
+  /** Discards entries up to `index`, which must be applied. No-op if they are already compacted. */
   compactTo(index: LogIndex): void {
     if (index <= this.#offset.index) return
     assert(
@@ -318,7 +309,7 @@ export class RaftLog {
     this.#offset = { index, term }
   }
 
-  /** The state machine now stands at `position`, by a snapshot: the log begins anew after it. */
+  /** Resets the log to start after an installed snapshot at `position`. */
   restore(position: LogPosition): void {
     assert(
       position.index > this.#commitIndex,
@@ -349,11 +340,11 @@ export class RaftLog {
     for (const pending of this.#pending) pending.lastIndex = toLogIndex(Math.min(pending.lastIndex, keep))
   }
 
-  /** [from, to], bounded by bytes; at least one entry when the range is not empty. */
+  /** Returns entries in [from, to] up to `bytesMax`, and at least one if the range is not empty. */
   #slice(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     assert(
       from > this.#evictedIndex,
-      () => `entry ${from} is not held (only those after ${this.#evictedIndex})`,
+      () => `entry ${from} is not in memory (evicted up to ${this.#evictedIndex})`,
     )
     const start = from - this.#evictedIndex - 1
     const limit = to - this.#evictedIndex

@@ -1,8 +1,8 @@
 /**
- * One test per claim of chapter 4 of Ongaro's dissertation (cluster membership changes), on several cores
- * whose network and disks the test moves. Two things differ from the chapter on purpose: a membership takes
- * effect when its entry is applied, not when it is appended (README, "What is different here"), and a leader
- * that is left out stays until a quorum of the rest knows it.
+ * One test per claim in chapter 4 of Ongaro's dissertation (membership changes), on cores with a scripted
+ * network and disks. Skedia deviates from the chapter in two ways (see the README): a configuration takes
+ * effect when it is applied rather than appended, and a removed leader stays until a quorum of the remaining
+ * members knows of its removal.
  */
 import t from 'tap'
 import type { ConfChange, SingleChange } from './conf-change.ts'
@@ -41,13 +41,13 @@ class Cluster {
     return this.raw.member(id(n))
   }
 
-  /** A machine with an empty disk that knows the members `of`. */
+  /** Adds member `n` with an empty disk and the initial voters `of`. */
   join(n: number, ...of: readonly number[]): this {
     this.raw.add(id(n), initialConfState(of.map(id)))
     return this
   }
 
-  /** Everything that can happen without time passing. */
+  /** Runs until idle without advancing time. */
   settle(): this {
     for (let isBusy = true; isBusy; ) {
       isBusy = false
@@ -63,7 +63,7 @@ class Cluster {
     return this
   }
 
-  /** Time passes for all, in steps that nobody takes for a pause. */
+  /** Advances time in steps too small to be detected as a pause. */
   run(ms: number): this {
     for (let left = ms; left > 0; left -= 25) {
       this.raw.nowMs += 25
@@ -114,7 +114,7 @@ class Cluster {
   }
 }
 
-void t.test('4.1: one member at a time is added or removed, and any two majorities meet', async (t) => {
+void t.test('4.1: members are added or removed one at a time, so majorities overlap', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1)
   t.equal(c.change(1, auto(voter(4))), 'accepted')
   c.join(4, 1, 2, 3).settle().run(100)
@@ -125,7 +125,7 @@ void t.test('4.1: one member at a time is added or removed, and any two majoriti
   t.same(c.conf(1).voters, ['1', '3', '4'])
 })
 
-void t.test('4.1: no change begins before the one before it is committed', async (t) => {
+void t.test('4.1: a change cannot start until the previous one is committed', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1)
   c.crash(2, 3)
   t.equal(c.change(1, auto(voter(4))), 'accepted')
@@ -134,11 +134,12 @@ void t.test('4.1: no change begins before the one before it is committed', async
 })
 
 void t.test(
-  '4.1, erratum: a leader changes nothing before it has committed an entry of its own term',
+  '4.1, erratum: a leader rejects changes until it has committed an entry in its term',
   async (t) => {
     const c = new Cluster(1, 2, 3, 4)
     c.at(1).core.campaign(c.raw.nowMs)
-    // Elected, and its first entry has not left: the cluster could still hold a change of an older leader.
+    // Stop after the election, before the first entry is sent. A peer could still hold an older leader's
+    // change.
     for (let i = 0; i < 4; i += 1) {
       for (const member of c.raw.members.values()) while (c.raw.process(member)) c.raw.sync(member)
       for (const message of c.raw.network.splice(0))
@@ -151,24 +152,21 @@ void t.test(
   },
 )
 
-void t.test(
-  '4.1: a member takes entries from a leader that it does not know, and votes for whom it does not know',
-  async (t) => {
-    const c = new Cluster(1, 2, 3).elect(1).join(4, 2, 3)
-    c.change(1, auto(voter(4)))
-    c.settle().run(100)
-    t.equal(c.leaderOf(4), '1', 'its own membership did not have 1 in it')
-    // 3 has not heard of 9, which asks for its vote when nobody has been heard for long.
-    c.crash(1, 2, 4).run(600)
-    const { term, log } = c.at(3).core.status()
-    const request = { type: 'vote', from: id(9), to: id(3), isPre: false, isTransfer: false } as const
-    const { lastIndex, lastTerm } = log
-    c.at(3).core.step({ ...request, term: toTerm(term + 1), lastIndex, lastTerm }, c.raw.nowMs)
-    t.equal(c.at(3).core.status().vote, '9')
-  },
-)
+void t.test('4.1: a member accepts appends and vote requests from outside its configuration', async (t) => {
+  const c = new Cluster(1, 2, 3).elect(1).join(4, 2, 3)
+  c.change(1, auto(voter(4)))
+  c.settle().run(100)
+  t.equal(c.leaderOf(4), '1', '1 was not in its configuration')
+  // After an election timeout, 9 requests a vote from 3, which does not know it.
+  c.crash(1, 2, 4).run(600)
+  const { term, log } = c.at(3).core.status()
+  const request = { type: 'vote', from: id(9), to: id(3), isPre: false, isTransfer: false } as const
+  const { lastIndex, lastTerm } = log
+  c.at(3).core.step({ ...request, term: toTerm(term + 1), lastIndex, lastTerm }, c.raw.nowMs)
+  t.equal(c.at(3).core.status().vote, '9')
+})
 
-void t.test('4.2.1: a new member is caught up before it counts: for no commit, in no election', async (t) => {
+void t.test('4.2.1: a learner catches up without counting toward commits or elections', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1)
   for (let i = 0; i < 20; i += 1) c.propose(1, `c${i}`)
   c.settle()
@@ -179,25 +177,25 @@ void t.test('4.2.1: a new member is caught up before it counts: for no commit, i
   const before = c.commit(1)
   t.ok(c.propose(1, 'alone'))
   c.settle().run(100)
-  t.equal(c.commit(1), before, 'its ack makes no majority')
+  t.equal(c.commit(1), before, 'its ack does not count toward a majority')
   c.run(1000)
-  t.not(c.role(4), 'candidate', 'and it stands for no election')
+  t.not(c.role(4), 'candidate', 'it does not campaign')
 })
 
-void t.test('4.2.1: one that cannot be reached holds up nothing while it learns', async (t) => {
+void t.test('4.2.1: an unreachable learner does not block progress', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1)
   c.change(1, auto(learner(4)))
   c.settle()
   t.ok(c.propose(1, 'x'))
   c.settle()
   t.equal(c.commit(1), 3)
-  t.equal(c.change(1, auto(gone(4))), 'accepted', 'and it can be given up')
+  t.equal(c.change(1, auto(gone(4))), 'accepted', 'it can be removed')
   c.settle()
   t.same(c.conf(1).learners, [])
 })
 
 void t.test(
-  '4.2.2: a leader that is left out leads until the change is committed, and does not count itself',
+  '4.2.2: a removed leader stays until the change is committed, without counting itself',
   async (t) => {
     const c = new Cluster(1, 2, 3).elect(1)
     c.change(1, auto(gone(1)))
@@ -206,12 +204,12 @@ void t.test(
     c.settle().run(100)
     t.equal(c.role(1), 'follower')
     t.equal(c.at(1).changes.at(-1)?.reason, 'removed')
-    t.ok(['2', '3'].includes(c.leaderOf(2) ?? ''), 'and one of the rest leads at once')
+    t.ok(['2', '3'].includes(c.leaderOf(2) ?? ''), 'a remaining member takes over immediately')
     t.notOk(c.propose(1, 'late'))
   },
 )
 
-void t.test('4.2.3: a removed member that has not heard of it deposes nobody', async (t) => {
+void t.test('4.2.3: a member unaware of its removal cannot depose the leader', async (t) => {
   const c = new Cluster(1, 2, 3, 4).elect(1)
   c.cut(4)
   c.change(1, auto(gone(4)))
@@ -222,27 +220,24 @@ void t.test('4.2.3: a removed member that has not heard of it deposes nobody', a
   t.same([c.role(1), c.at(1).core.status().term], ['leader', term])
 })
 
-void t.test(
-  '4.2.3: who has heard a leader within the least timeout neither votes nor takes the new term',
-  async (t) => {
-    const c = new Cluster(1, 2, 3).elect(1).run(50)
-    const { term } = c.at(2).core.status()
-    c.raw.deliver({
-      type: 'vote',
-      from: id(9),
-      to: id(2),
-      term: toTerm(term + 5),
-      isPre: false,
-      isTransfer: false,
-      lastIndex: c.at(1).core.status().log.lastIndex,
-      lastTerm: c.at(1).core.status().log.lastTerm,
-    })
-    c.settle()
-    t.same([c.at(2).core.status().term, c.leaderOf(2)], [term, '1'])
-  },
-)
+void t.test('4.2.3: a member with a recent leader neither votes nor updates its term', async (t) => {
+  const c = new Cluster(1, 2, 3).elect(1).run(50)
+  const { term } = c.at(2).core.status()
+  c.raw.deliver({
+    type: 'vote',
+    from: id(9),
+    to: id(2),
+    term: toTerm(term + 5),
+    isPre: false,
+    isTransfer: false,
+    lastIndex: c.at(1).core.status().log.lastIndex,
+    lastTerm: c.at(1).core.status().log.lastTerm,
+  })
+  c.settle()
+  t.same([c.at(2).core.status().term, c.leaderOf(2)], [term, '1'])
+})
 
-void t.test('4.2.3: a leader that hands over is no obstacle to the vote that it asked for', async (t) => {
+void t.test('4.2.3: a leadership transfer bypasses the recent-leader rule', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1).run(50)
   t.ok(c.at(1).core.transferLeadership(id(2), c.raw.nowMs))
   c.settle()
@@ -250,12 +245,12 @@ void t.test('4.2.3: a leader that hands over is no obstacle to the vote that it 
 })
 
 void t.test(
-  '4.2.4: in the middle of a change a leader is found with a majority of the old or of the new',
+  '4.2.4: during a change, a majority of the old or new configuration can elect a leader',
   async (t) => {
     for (const down of [1, 2, 3]) {
       const c = new Cluster(1, 2, 3).elect(1).join(4, 1, 2, 3)
       c.change(1, auto(voter(4)))
-      // The entry is on some disks, committed nowhere.
+      // The entry is on some disks but is not committed.
       c.raw.process(c.at(1))
       c.raw.sync(c.at(1))
       for (const message of c.raw.network.splice(0)) if (message.to === '2') c.raw.deliver(message)
@@ -285,7 +280,7 @@ void t.test('4.3: a joint membership needs both majorities, for commits and for 
   c.crash(2, 3)
   c.propose(1, 'x')
   c.settle()
-  t.equal(c.commit(1), before, 'all of the new and one of the old are no joint majority')
+  t.equal(c.commit(1), before, 'all new voters and one old voter are not a joint quorum')
   c.run(1000)
   t.not(c.role(1), 'leader')
   c.raw.start(c.at(2))
@@ -293,7 +288,7 @@ void t.test('4.3: a joint membership needs both majorities, for commits and for 
   t.equal([1, 2, 4, 5].filter((n) => c.role(n) === 'leader').length, 1)
 })
 
-void t.test('4.3: every member of both receives the log, and any of either may lead meanwhile', async (t) => {
+void t.test('4.3: members of both configurations receive the log and can become leader', async (t) => {
   for (const next of [2, 4]) {
     const c = new Cluster(1, 2, 3).elect(1).join(4, 1, 2, 3)
     c.change(1, { transition: 'explicit', changes: [voter(4), gone(3)] })
@@ -304,25 +299,22 @@ void t.test('4.3: every member of both receives the log, and any of either may l
     c.at(1).core.transferLeadership(id(next), c.raw.nowMs)
     c.settle()
     t.equal(c.role(next), 'leader')
-    t.equal(c.change(next, auto()), 'accepted', 'and ends what the other has begun')
+    t.equal(c.change(next, auto()), 'accepted', 'the new leader completes the change')
     c.settle().run(200)
     t.same(c.conf(next).voters, ['1', '2', '4'])
   }
 })
 
-void t.test(
-  '4.3: a leader that is not in the new membership steps down when that is committed',
-  async (t) => {
-    const c = new Cluster(1, 2, 3).elect(1).join(4, 1, 2, 3)
-    c.change(1, { transition: 'implicit', changes: [voter(4), gone(1)] })
-    c.settle().run(300)
-    t.not(c.role(1), 'leader')
-    t.same(c.conf(2).voters, ['2', '3', '4'])
-    t.equal([2, 3, 4].filter((n) => c.role(n) === 'leader').length, 1)
-  },
-)
+void t.test('4.3: a leader outside the new configuration steps down once it is committed', async (t) => {
+  const c = new Cluster(1, 2, 3).elect(1).join(4, 1, 2, 3)
+  c.change(1, { transition: 'implicit', changes: [voter(4), gone(1)] })
+  c.settle().run(300)
+  t.not(c.role(1), 'leader')
+  t.same(c.conf(2).voters, ['2', '3', '4'])
+  t.equal([2, 3, 4].filter((n) => c.role(n) === 'leader').length, 1)
+})
 
-void t.test('4.4: what is so already, asked again, changes nothing', async (t) => {
+void t.test('4.4: repeating a change is a no-op', async (t) => {
   const c = new Cluster(1, 2, 3).elect(1)
   t.equal(c.change(1, auto(voter(2))), 'accepted')
   c.settle()

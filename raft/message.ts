@@ -1,7 +1,7 @@
 /**
- * What members say to one another. Messages may be lost, doubled, delayed and reordered; every handler
- * must bear that. All carry the sender's term, except that a pre-vote request and its grant carry the
- * term that the asker *would* campaign in.
+ * Messages between members. Every handler must tolerate loss, duplication, delay and reordering. Messages
+ * carry the sender's term, except that a pre-vote request and its grant carry the term in which the candidate
+ * *would* campaign.
  *
  * Source: Raft paper, Figure 2; dissertation 3.10 (transfer), 6.4 (reads), 9.6 (pre-vote).
  */
@@ -9,14 +9,13 @@ import type { ProposeResult } from './raft-node.ts'
 import type { SnapshotMeta } from './state-machine.ts'
 import type { Entry, LogIndex, MemberId, Term } from './types.ts'
 
-/** What all messages have. */
 export interface Envelope {
   readonly from: MemberId
   readonly to: MemberId
   readonly term: Term
 }
 
-/** Entries that follow `prevIndex`; without entries it probes, or tells the commit index. */
+/** Entries that follow `prevIndex`. An empty append is a probe or a commit index update. */
 export interface AppendRequest extends Envelope {
   readonly type: 'append'
   readonly prevIndex: LogIndex
@@ -25,18 +24,15 @@ export interface AppendRequest extends Envelope {
   readonly commitIndex: LogIndex
 }
 
-/**
- * The follower's log equals the leader's up to `matchIndex`, durably. Leaves only after the append is on
- * disk.
- */
+/** The follower's log matches the leader's up to `matchIndex`. Sent only once those entries are durable. */
 export interface AppendAccepted extends Envelope {
   readonly type: 'append-accepted'
   readonly matchIndex: LogIndex
 }
 
 /**
- * The follower has no entry (`prevIndex`, `prevTerm`). `hintIndex` and `hintTerm` name its last entry at or
- * before `prevIndex` whose term is at most `prevTerm`: everything after it cannot match.
+ * The follower has no entry (`prevIndex`, `prevTerm`). The hint is its last entry at or before `prevIndex`
+ * whose term is at most `prevTerm`. No later entry can match.
  */
 export interface AppendRejected extends Envelope {
   readonly type: 'append-rejected'
@@ -45,7 +41,7 @@ export interface AppendRejected extends Envelope {
   readonly hintTerm: Term
 }
 
-/** Keeps followers from campaigning. `readId` is the running read round's id, 0 without one. */
+/** Keeps followers from campaigning. `readId` identifies the current read round, or is 0 if there is none. */
 export interface Heartbeat extends Envelope {
   readonly type: 'heartbeat'
   readonly commitIndex: LogIndex
@@ -55,14 +51,14 @@ export interface Heartbeat extends Envelope {
 export interface HeartbeatResponse extends Envelope {
   readonly type: 'heartbeat-response'
   readonly readId: number
-  /** The follower's, so that a leader notices one that missed the last update. */
+  /** The follower's commit index, so that the leader can detect a missed update. */
   readonly commitIndex: LogIndex
 }
 
 export interface VoteRequest extends Envelope {
   readonly type: 'vote'
   readonly isPre: boolean
-  /** The leader itself asked for this election: the recent-leader rule does not apply. */
+  /** The leader requested this election, so the recent-leader rule does not apply. */
   readonly isTransfer: boolean
   readonly lastIndex: LogIndex
   readonly lastTerm: Term
@@ -73,31 +69,31 @@ export interface VoteResponse extends Envelope {
   readonly isPre: boolean
   readonly isGranted: boolean
   /**
-   * The answerer's commit index and that entry's term: a candidate that has this very entry knows then that
-   * it is committed. Who missed the commit of the change that made it the only voter could else wait for ever
-   * for the vote of a former one (raft-rs, `maybe_commit_by_vote`).
+   * The responder's commit position, which a candidate with the same entry adopts. Without it, a member that
+   * missed the commit that made it the only voter could wait forever for a former voter
+   * (`maybe_commit_by_vote` in raft-rs).
    */
   readonly commitIndex: LogIndex
   readonly commitTerm: Term
 }
 
-/** A whole snapshot has arrived beside the message channel and waits to be installed. */
+/** A snapshot has been fully received on the snapshot channel and is ready to install. */
 export interface SnapshotArrived extends Envelope {
   readonly type: 'snapshot'
   readonly meta: SnapshotMeta
 }
 
-/** Answers a leader of an older term, so that it learns of the newer one and steps down. */
+/** Sent to a leader of an older term to make it step down. */
 export interface StaleTerm extends Envelope {
   readonly type: 'stale-term'
 }
 
-/** The leader asks its chosen successor to campaign at once. */
+/** Tells the target of a leadership transfer to campaign immediately. */
 export interface TimeoutNow extends Envelope {
   readonly type: 'timeout-now'
 }
 
-/** A follower asks for a read index. `requestId` is unique for ever per asker. */
+/** A follower's request for a read index. A sender never reuses a `requestId`. */
 export interface ReadIndexRequest extends Envelope {
   readonly type: 'read-index'
   readonly requestId: number
@@ -123,21 +119,21 @@ export type Message =
   | ReadIndexRequest
   | ReadIndexResponse
 
-/** A follower passes a command on to its leader. `requestId` is unique for ever per asker. */
+/** A command forwarded to the leader. A sender never reuses a `requestId`. */
 export interface Forward extends Envelope {
   readonly type: 'forward'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
-/** Where the leader has appended the command, or why it has not. */
+/** The position of a forwarded command in the log, or the reason it was rejected. */
 export interface Forwarded extends Envelope {
   readonly type: 'forwarded'
   readonly requestId: number
   readonly result: ProposeResult
 }
 
-/** Something that the store of one member asks that of another. `requestId` is unique for ever per asker. */
+/** An opaque request from one member's store to another's. A sender never reuses a `requestId`. */
 export interface Question extends Envelope {
   readonly type: 'question'
   readonly requestId: number
@@ -150,7 +146,7 @@ export interface Answer extends Envelope {
   readonly data: Uint8Array
 }
 
-/** What travels between drivers and never enters the core. Only to peers of level 2 and above. */
+/** Messages between drivers that bypass the core. Sent only to peers at protocol level 2 or above. */
 export type DriverMessage = Forward | Forwarded | Question | Answer
 
 export type WireMessage = Message | DriverMessage

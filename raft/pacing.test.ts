@@ -1,7 +1,6 @@
 /**
- * What peers hear later, for it need not be at once: that what they hold is committed, and entries that a
- * quorum has without them. Member 1 leads; 2 is the peer it relies on, and 3 the one that may lag, until 2
- * falls silent.
+ * Tests the deferral of commit index updates and of entries that the quorum does not need. Member 1 is the
+ * leader, 2 is in the fastest quorum, and 3 may lag as long as 2 responds.
  */
 import t from 'tap'
 import { accepted, me, other, Subject, third } from './subject.fixture.ts'
@@ -10,18 +9,18 @@ import { type MemberId, toLogIndex } from './types.ts'
 const pacingDelayMs = 5
 
 interface Written {
-  /** An entry is proposed every so many milliseconds. */
+  /** Interval between proposals. */
   readonly everyMs: number
   readonly forMs: number
   readonly bytes?: number
   readonly silent?: MemberId
-  /** Somebody there waits for each entry. */
+  /** A member with a client that waits for each entry. */
   readonly clientAt?: MemberId
 }
 
 /**
- * Writes for a while, the peers answering at once. Tells who was sent what: `2:7` is entry 7 to member 2,
- * `3:7-9` three entries in one append, `2:` the commit index alone.
+ * Proposes entries while the peers respond immediately, and returns the appends sent. `2:7` is entry 7 to
+ * member 2, `3:7-9` is three entries in one append, and `2:` is only a commit index.
  */
 function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Written): readonly string[] {
   const sent: string[] = []
@@ -45,37 +44,37 @@ function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Writ
   return sent
 }
 
-/** A leader that has been written to every other millisecond, up to entry 21. */
+/** Returns a leader that has appended an entry every 2 ms, up to entry 21. */
 function steady(): Subject {
   const s = new Subject({}, { pacingDelayMs }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   return s
 }
 
-t.test('a peer without which there is a quorum hears of several entries in one append', async (t) => {
+t.test('a peer outside the fastest quorum receives entries in batches', async (t) => {
   const sent = write(steady(), { everyMs: 2, forMs: 30 })
   const [fastest, lagging] = [other, third].map((id) => sent.filter((each) => each.startsWith(`${id}:`)))
-  t.equal(fastest?.length, 15, 'one append an entry, and none for the commit index alone')
+  t.equal(fastest?.length, 15, 'one append per entry, and none just for the commit index')
   t.match(lagging, { length: 5 })
   t.match(lagging?.[1], /^3:\d+-\d+$/)
 })
 
-t.test('once nothing more is written, all is told by itself', async (t) => {
+t.test('deferred updates are flushed when writes stop', async (t) => {
   const s = steady()
   const sent = write(s, { everyMs: 100, forMs: 1 + pacingDelayMs })
   t.equal(sent[0], '2:22')
-  t.ok(sent.includes('2:'), 'that it is committed')
+  t.ok(sent.includes('2:'), 'the commit index is sent')
   for (const { sentCommitIndex, nextIndex } of progressOf(s)) t.same([sentCommitIndex, nextIndex], [22, 23])
 })
 
-t.test('what is written once in a while is told to all within a millisecond or two', async (t) => {
+t.test('infrequent writes reach all peers within 2 ms', async (t) => {
   const s = steady()
   write(s, { everyMs: 100, forMs: 50 })
   write(s, { everyMs: 100, forMs: 3 })
   for (const { sentCommitIndex, nextIndex } of progressOf(s)) t.same([sentCommitIndex, nextIndex], [23, 24])
 })
 
-t.test('entries that somebody at a peer waits for reach it at once, and so does their commit', async (t) => {
+t.test('entries and commits are not deferred for a peer with a waiting client', async (t) => {
   const s = steady()
   write(s, { everyMs: 2, forMs: 6, clientAt: third })
   t.same(
@@ -84,13 +83,13 @@ t.test('entries that somebody at a peer waits for reach it at once, and so does 
   )
 })
 
-t.test('entries that weigh much reach every peer at once', async (t) => {
+t.test('large entries are not deferred', async (t) => {
   const s = steady()
   write(s, { everyMs: 2, forMs: 6, bytes: 20_000 })
   t.same(write(s, { everyMs: 2, forMs: 2, bytes: 20_000 }), ['2:25', '3:25'])
 })
 
-t.test('entries that had to wait for room go on at once, if they weigh much', async (t) => {
+t.test('large entries held back by the inflight limit are sent as soon as it allows', async (t) => {
   const s = new Subject({}, { pacingDelayMs, maxInflightMessages: 2 }).lead().sync()
   write(s, { everyMs: 2, forMs: 40 })
   const sent = write(s, { everyMs: 2, forMs: 10, bytes: 20_000, silent: third })
@@ -102,7 +101,7 @@ t.test('entries that had to wait for room go on at once, if they weigh much', as
   t.match(s.take('append'), [{ to: third, entries: [{ index: 24 }, { index: 25 }, { index: 26 }] }])
 })
 
-t.test('a peer that asked for a read index hears at once of all before it', async (t) => {
+t.test('a peer that requested a read index immediately receives all entries up to it', async (t) => {
   const s = steady()
   write(s, { everyMs: 2, forMs: 1 })
   const { term } = s
@@ -116,11 +115,11 @@ t.test('a peer that asked for a read index hears at once of all before it', asyn
   )
 })
 
-t.test('when the peer that the leader relies on falls silent, the other one takes its place', async (t) => {
+t.test('an unresponsive peer is replaced in the fastest quorum', async (t) => {
   const s = steady()
   write(s, { everyMs: 2, forMs: 20, silent: other })
   const sent = write(s, { everyMs: 2, forMs: 20, silent: other })
-  t.equal(sent.filter((each) => each.startsWith('3')).length, 10, 'one append an entry')
+  t.equal(sent.filter((each) => each.startsWith('3')).length, 10, 'one append per entry')
   t.equal(s.commitIndex, s.node.status().log.lastIndex)
 })
 

@@ -1,44 +1,43 @@
 /**
- * Batches what a peer does not need at once. This is not in the paper, and safety does not depend on it: it
- * only delays appends, as a network may. With `delayMs` 0 nothing is deferred.
+ * Batches updates that a peer does not need immediately. This is not in the paper. It cannot affect safety
+ * because it only delays appends, as a network may. A `delayMs` of 0 disables it.
  *
- * Two things are deferred, by `delayMs` at most:
+ * Two things are deferred, each by at most `delayMs`:
+ * - The commit index waits for the next append, so a single client's write costs one message per peer instead
+ *   of two.
+ * - Small entries are batched for peers outside the fastest quorum, which saves messages and syncs.
  *
- *   the commit index   until the next append carries it, so a lone client costs each peer one message a
- *                      write, not two
- *   small entries      for peers that the fastest quorum does not need, which spares them messages and syncs
- *
- * Neither is deferred while a client at the peer waits for it. When a peer of the fastest quorum hangs,
- * another is ahead of it after two delays and replaces it.
+ * Neither is deferred while a client on the peer is waiting for it. If a peer in the fastest quorum stalls,
+ * another overtakes it within two delays and replaces it.
  */
 import * as joint from './quorum/joint.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId } from './types.ts'
 
-/** The delay when no further append is expected: long enough to answer the client first. */
+/** The delay when no further append is expected. Just long enough to respond to the client first. */
 const idleDelayMs = 1
-/** More bytes than these are not deferred: batching saves messages and syncs, not bytes. */
+/** Larger backlogs are not deferred, because batching saves only per-message and per-sync overhead. */
 const deferredBytesMax = 16 * 1024
 
 interface PeerPacing {
-  /** When what is deferred goes out by itself; undefined while nothing is. */
+  /** When deferred updates must be sent; undefined if there are none. */
   dueMs: number | undefined
   /** `#appendedBytes` when the peer was last sent all entries. */
   sentBytes: number
-  /** A client at the peer waits until this entry is applied there. */
+  /** A client on the peer is waiting for this entry to be applied. */
   urgentIndex: number
 }
 
-/** One for each term of a leader. */
+/** Pacing state for one term of leadership. */
 export class Pacing {
   readonly #leaderId: MemberId
   readonly #delayMs: number
   readonly #peers = new Map<MemberId, PeerPacing>()
-  /** The leader and the peers that get entries at once. */
+  /** The leader and the peers that receive entries immediately. */
   #fastestQuorum: ReadonlySet<MemberId> = new Set()
   #appendedBytes = 0
   #lastAppendMs: number
-  /** The last two appends followed each other closely. */
+  /** True if the last two appends were close together. */
   #expectsAppend = false
 
   constructor(options: { readonly leaderId: MemberId; readonly delayMs: number; readonly nowMs: number }) {
@@ -47,14 +46,14 @@ export class Pacing {
     this.#lastAppendMs = options.nowMs
   }
 
-  /** When something deferred is next to be sent; infinite while nothing is deferred. */
+  /** The earliest deadline of a deferred update; Infinity if there is none. */
   get dueMs(): number {
     let firstMs = Number.POSITIVE_INFINITY
     for (const { dueMs } of this.#peers.values()) firstMs = Math.min(firstMs, dueMs ?? firstMs)
     return firstMs
   }
 
-  /** The leader has appended an entry with this data. */
+  /** Records that the leader appended an entry. */
   appended(data: Uint8Array, nowMs: number): void {
     this.#appendedBytes += data.length
     if (nowMs <= this.#lastAppendMs) return
@@ -62,16 +61,13 @@ export class Pacing {
     this.#lastAppendMs = nowMs
   }
 
-  /** A client at the peer waits for the entry at `index`: neither it nor its commit is deferred. */
+  /** Exempts the entry at `index` and its commit from deferral, because a client on the peer is waiting. */
   expedite(id: MemberId, index: LogIndex): void {
     const peer = this.#peer(id)
     peer.urgentIndex = Math.max(peer.urgentIndex, index)
   }
 
-  /**
-   * Chooses the voters that are furthest, as many as make a quorum with the leader, and forgets removed
-   * peers.
-   */
+  /** Picks the most up-to-date voters that form a quorum with the leader, and drops removed peers. */
   chooseQuorum(confState: ConfState, peers: ReadonlyMap<MemberId, Progress>): void {
     for (const id of this.#peers.keys()) if (!peers.has(id)) this.#peers.delete(id)
     const wasChosen = (id: MemberId): number => Number(this.#fastestQuorum.has(id))
@@ -99,7 +95,7 @@ export class Pacing {
     return !isUrgent && nowMs < this.#dueMsOf(peer, nowMs)
   }
 
-  /** The peer was sent all that is not deferred; the delay of the rest runs from the first such call. */
+  /** Records that all urgent updates were sent to the peer. The first call starts the delay for the rest. */
   sent(
     id: MemberId,
     progress: Progress,

@@ -1,6 +1,6 @@
 /**
- * The claims of the Raft paper (extended version) that stand beside Figure 2: volatile state, section 5,
- * InstallSnapshot of section 7 (Figure 13), client interaction of section 8.
+ * Tests the claims of the extended Raft paper that `figure-2.test.ts` does not cover: volatile state, section
+ * 5, InstallSnapshot (section 7, Figure 13) and client interaction (section 8).
  */
 import t from 'tap'
 import { initialConfState } from './conf-change.ts'
@@ -22,19 +22,23 @@ function snapshot(term: number, [index, indexTerm]: readonly [number, number]): 
 }
 
 void t.test(
-  'Figure 2, state: a new leader takes nextIndex from its own log and matchIndex from nobody',
+  'Figure 2, state: a new leader initializes nextIndex from its log and matchIndex to 0',
   async (t) => {
     const leader = new Subject({ term: 1, terms: [1, 1, 1] }).lead()
     const { role } = leader.node.status()
     t.equal(role.kind, 'leader')
     if (role.kind !== 'leader') return
     for (const [id, { nextIndex, matchIndex }] of role.progress) {
-      t.same([id, nextIndex, matchIndex], [id, 4, 0], 'the entry after the last of the log as it was elected')
+      t.same(
+        [id, nextIndex, matchIndex],
+        [id, 4, 0],
+        'nextIndex follows the last entry at the time of election',
+      )
     }
   },
 )
 
-void t.test('Figure 2, state: the commit index never falls, whatever a leader says', async (t) => {
+void t.test('Figure 2, state: the commit index never decreases', async (t) => {
   const follower = sixCommitted()
   t.equal(follower.commitIndex, 3)
   follower.hear(append(2, [6, 2], { commitIndex: toLogIndex(1) }))
@@ -50,7 +54,7 @@ void t.test('Figure 2, state: the commit index never falls, whatever a leader sa
   t.equal(follower.commitIndex, 3)
 })
 
-void t.test('5.1: a request of an older term is refused by leader and follower alike', async (t) => {
+void t.test('5.1: leaders and followers reject requests from an older term', async (t) => {
   const old = vote(1, [9, 9], { isPre: true })
   for (const subject of [new Subject({ term: 3 }), new Subject({ term: 3 }).lead()]) {
     const { term } = subject
@@ -63,7 +67,7 @@ void t.test('5.1: a request of an older term is refused by leader and follower a
   }
 })
 
-void t.test('5.2: a leader of the same term ends a candidacy, one of an older term does not', async (t) => {
+void t.test('5.2: a candidate yields to a leader of the same term, but not of an older term', async (t) => {
   const candidate = new Subject({ term: 1 })
   candidate.node.campaign(0)
   candidate.settle()
@@ -88,7 +92,7 @@ void t.test('5.2: a leader of the same term ends a candidacy, one of an older te
 void t.test('5.3: one rejection takes the leader past all entries of a conflicting term', async (t) => {
   const leader = new Subject({ term: 6, terms: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] }).lead()
   leader.said.splice(0)
-  // The other has 1 1 1 4 and then nothing: its hint is the last entry that it has.
+  // The follower's log has the terms 1 1 1 4, so its hint is its last entry.
   leader.hear({
     type: 'append-rejected',
     from: other,
@@ -101,7 +105,7 @@ void t.test('5.3: one rejection takes the leader past all entries of a conflicti
   t.match(leader.take('append'), [{ to: other, prevIndex: 4, prevTerm: 4 }])
 })
 
-void t.test('5.4.1: the log decides by the last entry’s term first, by its length second', async (t) => {
+void t.test('5.4.1: logs are compared by last term, then by length', async (t) => {
   const voter = () => new Subject({ term: 3, terms: [1, 1, 3] })
   const answerTo = (last: readonly [number, number]) => {
     const [answer] = voter().hear(vote(4, last)).sync().take('vote-response')
@@ -111,7 +115,7 @@ void t.test('5.4.1: the log decides by the last entry’s term first, by its len
 })
 
 void t.test(
-  '5.4.2: an entry of an earlier term is committed with one of the own term, not before',
+  '5.4.2: an entry from an earlier term commits only with an entry from the current term',
   async (t) => {
     const leader = new Subject({ term: 2, terms: [1, 2] }).lead().sync()
     leader.hear(accepted(other, 3, 2))
@@ -121,7 +125,7 @@ void t.test(
   },
 )
 
-void t.test('5.5: a vote and an append that come twice are answered twice, and done once', async (t) => {
+void t.test('5.5: duplicate vote requests and appends get a response but take effect once', async (t) => {
   const voter = new Subject()
     .hear(vote(1, [0, 0]))
     .hear(vote(1, [0, 0]))
@@ -140,23 +144,23 @@ void t.test('5.5: a vote and an append that come twice are answered twice, and d
 })
 
 void t.test(
-  '7, InstallSnapshot 1: the sender of an older term learns the newer; unlike there, what has come whole is taken',
+  '7, InstallSnapshot 1: a stale sender learns the new term, but unlike in the paper its snapshot is installed',
   async (t) => {
     const follower = new Subject({ term: 5, terms: [1] }).hear(snapshot(4, [9, 4]))
     t.match(follower.take('stale-term'), [{ to: other, term: 5 }])
-    t.match(follower.installing, { index: 9, term: 4 }, 'it holds nothing but what is committed')
+    t.match(follower.installing, { index: 9, term: 4 }, 'a snapshot contains only committed entries')
   },
 )
 
-void t.test('7, InstallSnapshot 6: a log that has its last entry is kept, with what follows', async (t) => {
+void t.test('7, InstallSnapshot 6: a log that contains the last entry of the snapshot is kept', async (t) => {
   const follower = sixCommitted().hear(snapshot(2, [5, 2]))
   t.equal(follower.installing, undefined, 'nothing has to be installed')
   t.same(follower.log, ['1/1', '2/1', '3/2', '4/2', '5/2', '6/2'])
-  t.equal(follower.commitIndex, 5, 'what a snapshot holds is committed')
+  t.equal(follower.commitIndex, 5, 'entries covered by the snapshot are committed')
   t.match(follower.sync().take('append-accepted').at(-1), { matchIndex: 5 })
 })
 
-void t.test('7, InstallSnapshot 7: a log that has another entry there, or none, goes wholly', async (t) => {
+void t.test('7, InstallSnapshot 7: a log without the last entry of the snapshot is discarded', async (t) => {
   for (const at of [
     [5, 3],
     [9, 3],
@@ -170,14 +174,14 @@ void t.test('7, InstallSnapshot 7: a log that has another entry there, or none, 
   }
 })
 
-void t.test('7, InstallSnapshot 8: the membership is that of the snapshot', async (t) => {
+void t.test('7, InstallSnapshot 8: the configuration is loaded from the snapshot', async (t) => {
   const follower = new Subject().hear(snapshot(1, [9, 1]))
   follower.node.snapshotInstalled()
   follower.settle()
   t.same(follower.node.status().confState, initialConfState([me, other]))
 })
 
-void t.test('7: a snapshot older than what is committed here changes nothing, and is answered', async (t) => {
+void t.test('7: a snapshot older than the commit index is acknowledged and ignored', async (t) => {
   const follower = sixCommitted()
   follower.sync().said.splice(0)
   follower.hear(snapshot(2, [2, 1])).sync()
@@ -186,7 +190,7 @@ void t.test('7: a snapshot older than what is committed here changes nothing, an
   t.match(follower.take('append-accepted'), [{ matchIndex: 3 }])
 })
 
-void t.test('8: who does not lead takes no command and tells who does', async (t) => {
+void t.test('8: a follower rejects commands and names the leader', async (t) => {
   const follower = new Subject().hear(append(1, [0, 0]))
   t.same(follower.node.propose(new Uint8Array(1)), {
     accepted: false,
@@ -195,7 +199,7 @@ void t.test('8: who does not lead takes no command and tells who does', async (t
   })
 })
 
-void t.test('8: a new leader commits an empty entry at once, and answers no read before', async (t) => {
+void t.test('8: a new leader commits an empty entry before serving reads', async (t) => {
   const leader = new Subject({ term: 1, terms: [1, 1] })
   leader.node.readIndex(7)
   leader.lead().sync()
@@ -209,7 +213,7 @@ void t.test('8: a new leader commits an empty entry at once, and answers no read
     commitIndex: toLogIndex(0),
     readId: 1,
   })
-  t.same(leader.reads, [], 'leadership may be confirmed, but what is committed is not known yet')
+  t.same(leader.reads, [], 'leadership may be confirmed, but the commit index is not known yet')
   leader.hear(accepted(other, 2, 3))
   leader.pass(50)
   const [round] = leader.take('heartbeat').filter(({ readId }) => readId > 0)
@@ -224,28 +228,25 @@ void t.test('8: a new leader commits an empty entry at once, and answers no read
   t.same(leader.reads, [{ contexts: [7], index: 3 }])
 })
 
-void t.test(
-  '8: a read is answered only after a majority has answered a heartbeat sent after it came',
-  async (t) => {
-    const leader = new Subject().lead().sync()
-    leader.hear(accepted(other, 1, 1)).hear(accepted(third, 1, 1))
-    leader.pass(50).said.splice(0)
-    const answer = (readId: number) =>
-      leader.hear({
-        type: 'heartbeat-response',
-        from: other,
-        to: me,
-        term: toTerm(1),
-        commitIndex: toLogIndex(1),
-        readId,
-      })
-    answer(0)
-    leader.node.readIndex(1)
-    leader.settle()
-    answer(0)
-    t.same(leader.reads, [], 'an answer to an earlier heartbeat confirms nothing')
-    const [round] = leader.take('heartbeat')
-    answer(round?.readId ?? 0)
-    t.same(leader.reads, [{ contexts: [1], index: 1 }])
-  },
-)
+void t.test('8: a read waits for a majority to acknowledge a heartbeat sent after it arrived', async (t) => {
+  const leader = new Subject().lead().sync()
+  leader.hear(accepted(other, 1, 1)).hear(accepted(third, 1, 1))
+  leader.pass(50).said.splice(0)
+  const answer = (readId: number) =>
+    leader.hear({
+      type: 'heartbeat-response',
+      from: other,
+      to: me,
+      term: toTerm(1),
+      commitIndex: toLogIndex(1),
+      readId,
+    })
+  answer(0)
+  leader.node.readIndex(1)
+  leader.settle()
+  answer(0)
+  t.same(leader.reads, [], 'a response to an earlier heartbeat does not confirm it')
+  const [round] = leader.take('heartbeat')
+  answer(round?.readId ?? 0)
+  t.same(leader.reads, [{ contexts: [1], index: 1 }])
+})

@@ -1,6 +1,6 @@
 /**
- * Raft's front door: one member's consensus, from WAL to peers, around a `StateMachine`.
- * `openRaftNode` (in `driver/`) builds it from powers; this file is the contract that the store relies on.
+ * The interface that the store uses to replicate a `StateMachine`. A `RaftNode` includes the WAL and the peer
+ * transport; `openRaftNode` in `driver/` builds one.
  */
 import type { Address } from '../platform/network.ts'
 import type { ChangeRefusal, ConfChange } from './conf-change.ts'
@@ -10,15 +10,13 @@ export interface RaftMember {
   readonly id: MemberId
   readonly name: string
   readonly peerAddress: Address
-  /** Tried in turn when it cannot be reached there. */
+  /** Fallback addresses, tried in order. */
   readonly otherAddresses?: readonly Address[]
 }
 
 export type RaftRole = 'follower' | 'pre-candidate' | 'candidate' | 'leader'
 
-/**
- * Why a member started an election, won it, stepped down or lost its leader; for status, logs and metrics.
- */
+/** A change of role, term or leader, as reported in status, logs and metrics. */
 export interface LeadershipChange {
   readonly term: Term
   readonly leaderId: MemberId | undefined
@@ -30,7 +28,7 @@ export interface LeadershipChange {
   readonly reason: string
 }
 
-/** A change, and when this member's wall clock saw it. */
+/** A leadership change with its local wall-clock time. */
 export interface TimedChange extends LeadershipChange {
   readonly wallMs: number
 }
@@ -45,32 +43,29 @@ export interface RaftStatus {
   readonly lastIndex: LogIndex
   readonly firstIndex: LogIndex
   readonly confState: ConfState
-  /** 99th percentile of the WAL's recent fdatasyncs, milliseconds. */
+  /** The 99th percentile of recent WAL fdatasync durations. */
   readonly fsyncP99Ms: number
   /** Per peer, on the leader only. */
   readonly progress: readonly {
     readonly id: MemberId
     readonly matchIndex: LogIndex
     readonly state: 'probe' | 'replicate' | 'snapshot'
-    /** Milliseconds since the last message from it. */
+    /** Time since the last message from the peer. */
     readonly silentMs: number
   }[]
   readonly lastChange: LeadershipChange | undefined
   /** The last 16 changes, oldest first; the last one is `lastChange`. */
   readonly history: readonly TimedChange[]
-  /** For how long the connection to each peer has stood, milliseconds; without an entry: there is none. */
+  /** The age of the connection to each peer. Disconnected peers are absent. */
   readonly connectedMs: Readonly<Record<string, number>>
-  /**
-   * What each member's release understands (`protocolLevel` in `transport/handshake`), this one's too;
-   * without an entry: not heard yet in this life.
-   */
+  /** The `protocolLevel` of each member, including this one. Peers not seen since startup are absent. */
   readonly peerLevels: Readonly<Record<string, number>>
 }
 
-/** What the dashboard shows of a member at work. */
+/** A member's recent activity, for the dashboard. */
 export interface RaftActivity {
   readonly lastIndex: LogIndex
-  /** The terms of the last entries, oldest first; the last one is that of `lastIndex`. */
+  /** The terms of the most recent entries, oldest first, ending at `lastIndex`. */
   readonly tailTerms: readonly Term[]
   /** Counts by peer and type. A message that was sent may still have been lost. */
   readonly sent: Readonly<Record<string, Readonly<Record<string, number>>>>
@@ -92,7 +87,7 @@ export type ForwardResult =
   | { readonly accepted: false; readonly reason: 'timeout'; readonly leaderId: undefined }
 
 export type ChangeResult =
-  /** Appended there; it takes effect when it is applied. */
+  /** Appended at this position. The change takes effect when it is applied. */
   | { readonly accepted: true; readonly term: Term; readonly index: LogIndex }
   | ({ readonly accepted: false } & ChangeRefusal)
 
@@ -101,18 +96,18 @@ export type ReadIndexResult =
   | { readonly ok: true; readonly index: LogIndex }
   | { readonly ok: false; readonly reason: 'no-leader' | 'leader-changed' | 'timeout' | 'closing' }
 
-/** What a running node tells and asks its owner. */
+/** Callbacks from a running node to its owner. */
 export interface RaftHandlers {
-  /** Another member asks; `answer` is called once, now or later. */
+  /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
   readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
   /**
-   * A command that was proposed on another member, or here before this one led, is about to be appended:
-   * returns what the log gets, such as the command at the leader's time.
+   * Called on the leader before it appends a command that was forwarded, or queued before its election.
+   * Returns the data to append, so that the owner can stamp it with the leader's time.
    */
   readonly onForwarded: (data: Uint8Array) => Uint8Array
   /**
-   * Called once when the log, or a peer, says that this member was removed: it takes part no more, and its id
-   * is never used again. The node still has to be closed.
+   * Called once when the log or a peer reports that this member was removed. The node stops participating and
+   * its id is never reused. The owner must still close it.
    */
   readonly onRemoved: (how: string) => void
   /** Called after every change of role, term or known leader. */
@@ -122,47 +117,48 @@ export interface RaftHandlers {
 export interface RaftNode {
   readonly id: MemberId
   /**
-   * Listens for peers and takes part; resolves whether or not there is a leader yet. Before this call nothing
-   * is applied and nothing may be proposed. @throws NetworkError when the peer address cannot be used
+   * Listens for peers and starts participating, without waiting for a leader. Before this call, nothing is
+   * applied and nothing may be proposed.
+   * @throws NetworkError if the peer address cannot be used
    */
   start(handlers: RaftHandlers): Promise<void>
-  /** Of the status, what is asked with every request: without the cost of the rest. */
+  /** A subset of the status that is cheap enough to read on every request. */
   readonly standing: Pick<RaftStatus, 'term' | 'leaderId' | 'confState'>
-  /** Appends a command to the log if this member leads. Batching and group commit happen below. */
+  /** Appends a command if this member is the leader. The node handles batching and group commit. */
   propose(data: Uint8Array): ProposeResult
   /**
-   * The same from any member: a follower passes the command to the leader, and waits a while for one when
-   * there is none. `done` is called once, within this call on a leader that is not transferring leadership.
-   * The entry's outcome is known where it is applied, on this member as on the leader.
+   * Like `propose`, but a follower forwards the command, waiting a bounded time for a leader if necessary.
+   * `done` is called once; synchronously on a leader that is not transferring leadership. The caller learns
+   * the command's outcome when this member applies the entry.
    */
   proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void
   /**
-   * Confirms leadership with a quorum (dissertation 6.4); on a follower the leader is asked. Many calls
-   * share one round. `done` is called exactly once, in an event of its own.
+   * Obtains a read index confirmed by a quorum (dissertation 6.4). A follower requests it from the leader.
+   * Concurrent calls share one round. `done` is called exactly once, asynchronously.
    */
   readIndex(done: (result: ReadIndexResult) => void): void
   /**
-   * Proposes a change of the membership, on the leader only. One at a time: refused while another is not
-   * applied. The state machine gets `change.context` with the entry.
+   * Proposes a membership change on the leader. Rejected while another change is unapplied. The state machine
+   * receives `change.context` with the entry.
    */
   changeMembership(change: ConfChange): ChangeResult
   /**
-   * Asks another member's `onQuestion`. `done` hears `undefined` when no answer came in time, or the member
-   * was never heard of; then it is not known whether the question arrived. Never within this call.
+   * Sends a request to another member's `onPeerRequest` and calls `done` asynchronously. The response is
+   * `undefined` on timeout or for an unknown member; the request may or may not have arrived.
    */
   ask(
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
     done: (answer: Uint8Array | undefined) => void,
   ): void
   /**
-   * Calls `work` once, as an event of its own, right before the driver's next turn: what it proposes and asks
-   * leaves in that turn. So whoever gathers until then shares one entry and one round at no delay.
+   * Calls `work` once, asynchronously, just before the driver's next turn. Its proposals and reads are sent
+   * in that turn, so callers can batch them without adding latency.
    */
   beforeTurn(work: () => void): void
-  /** Moves leadership to the voter most caught up (or to `to`); resolves when another leads, or rejects. */
+  /** Transfers leadership to `to`, or to the most up-to-date voter. Resolves once another member leads. */
   transferLeadership(to?: MemberId): Promise<void>
   status(): RaftStatus
   activity(): RaftActivity
-  /** Transfers leadership if it leads, then ends all tasks and releases the WAL. Idempotent. */
+  /** Transfers leadership if necessary, then stops all tasks and releases the WAL. Idempotent. */
   close(): Promise<void>
 }

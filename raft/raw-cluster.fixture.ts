@@ -1,9 +1,9 @@
 /**
- * Several `RawNode`s in one process, for tests: a network that is a list of messages, disks whose un-synced
- * part a crash forgets, and a state machine that is a list of entries. Nothing happens by itself; scripts
- * (`conversation.fixture.ts`) and random schedules (`raw-cluster.test.ts`) say what happens next.
+ * A test cluster of `RawNode`s. The network is a list of messages, disks lose unsynced writes in a crash, and
+ * the state machine is a list of entries. Scripts (`interaction.fixture.ts`) and random schedules
+ * (`raw-cluster.test.ts`) drive every step.
  *
- * Whatever they do, `check` must hold after every step. Source of the invariants: Raft paper, Figure 3.
+ * `check` asserts the invariants in Figure 3 of the Raft paper and must pass after every step.
  */
 import { assert, defined } from '../platform/assert.ts'
 import { seededRandom } from '../platform/random.ts'
@@ -16,23 +16,23 @@ import type { CoreOptions } from './state.ts'
 import type { ConfState, Entry, HardState, LogIndex, LogPosition, MemberId, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
-/** What a WAL holds, as recovery would read it. */
+/** The contents of a WAL, as recovery would read them. */
 interface DiskState {
   hardState: HardState
   offset: LogPosition
   entries: readonly Entry[]
 }
 
-/** One member: its core while it lives, and what it has beyond its life. */
+/** A member's persistent state, and its core while it is running. */
 export class RawMember {
   readonly id: MemberId
   node: RawNode | undefined
   disk: DiskState
-  /** Written, not synced: a crash keeps any prefix. */
+  /** Unsynced writes. Any prefix may survive a crash. */
   pendingWrites: DiskWrite[] = []
   heldPromises: { readonly after: number; readonly messages: readonly Message[] }[] = []
   durableSequence = 0
-  /** The state machine: the last applied entry, and the one up to which a crash forgets nothing. */
+  /** The state machine's last applied entry. `durableApplied` is the one that survives a crash. */
   applied: { index: LogIndex; confState: ConfState }
   durableApplied: { index: LogIndex; confState: ConfState }
   readonly confirmedReads: { readonly context: number; readonly index: LogIndex }[] = []
@@ -48,7 +48,7 @@ export class RawMember {
   }
 
   get core(): RawNode {
-    return defined(this.node, `member ${this.id} is down: its core`)
+    return defined(this.node, `the core of stopped member ${this.id}`)
   }
 
   get lastDurableIndex(): number {
@@ -67,11 +67,11 @@ export interface RawClusterOptions {
   readonly core: CoreOptions
   readonly voters: readonly MemberId[]
   readonly learners?: readonly MemberId[]
-  /** Hears everything that happens, one line each. */
+  /** Receives one line per event. */
   readonly trace?: (line: string) => void
 }
 
-/** What the first reader of an index in the cluster's history must agree with. */
+/** The first entry seen committed at an index. All members must agree with it. */
 interface Committed {
   readonly term: Term
   readonly text: string
@@ -81,7 +81,7 @@ export class RawCluster {
   readonly options: RawClusterOptions
   readonly members = new Map<MemberId, RawMember>()
   readonly network: Message[] = []
-  /** Directed links that deliver nothing, as `from>to`. */
+  /** Directed links that drop all messages, as `from>to`. */
   readonly cuts = new Set<string>()
   nowMs = 0
   readonly #leaders = new Map<Term, MemberId>()
@@ -98,7 +98,7 @@ export class RawCluster {
     for (const id of [...options.voters, ...(options.learners ?? [])]) this.add(id, confState)
   }
 
-  /** A member with an empty disk; `confState` is what it believes the membership to be. */
+  /** Adds a member with an empty disk and the initial configuration `confState`. */
   add(id: MemberId, confState: ConfState, initial?: Partial<Restored>): RawMember {
     const nothing = { index: toLogIndex(0), term: toTerm(0) }
     const hardState = { term: toTerm(0), vote: undefined, commitIndex: toLogIndex(0) }
@@ -122,7 +122,7 @@ export class RawCluster {
 
   /** Starts a member from its disk. */
   start(member: RawMember): void {
-    assert(!member.node, () => `member ${member.id} is up already`)
+    assert(!member.node, () => `member ${member.id} is already running`)
     const { disk, durableApplied, id } = member
     member.lives += 1
     member.applied = durableApplied
@@ -142,7 +142,7 @@ export class RawCluster {
     })
   }
 
-  /** The process dies; of the writes not yet synced the first `kept` survive. */
+  /** Crashes a member, keeping the first `kept` unsynced writes. */
   crash(member: RawMember, kept: number): void {
     for (const write of member.pendingWrites.slice(0, kept)) applyWrite(member.disk, write)
     member.pendingWrites = []
@@ -166,7 +166,7 @@ export class RawCluster {
     return true
   }
 
-  /** The oldest `count` writes become durable (all by default); false when there were none. */
+  /** Syncs the oldest `count` writes (default: all). Returns false if none was pending. */
   sync(member: RawMember, count = member.pendingWrites.length): boolean {
     const done = member.pendingWrites.splice(0, count)
     const last = done.at(-1)
@@ -182,7 +182,7 @@ export class RawCluster {
     return true
   }
 
-  /** Hands a message to its receiver, or loses it when the receiver is down or the link is cut. */
+  /** Delivers a message, or drops it if the receiver is down or the link is cut. */
   deliver(message: Message): void {
     const receiver = this.members.get(message.to)
     const isCut = this.cuts.has(`${message.from}>${message.to}`)
@@ -194,7 +194,7 @@ export class RawCluster {
     this.#reportSnapshot(message, true)
   }
 
-  /** Hands a snapshot over, and the report of its stream never reaches the sender. */
+  /** Delivers a snapshot without reporting the outcome to its sender. */
   deliverUnreported(message: Message): void {
     this.#hand(this.member(message.to).core, message)
   }
@@ -205,19 +205,18 @@ export class RawCluster {
     this.check()
   }
 
-  /** The message never arrives. */
   lose(message: Message): void {
     this.#trace(`${describeMessage(message)}  lost`)
     this.#reportSnapshot(message, false)
   }
 
-  /** A snapshot's sender learns what became of its stream. */
+  /** Reports the outcome of a snapshot transfer to its sender. */
   #reportSnapshot(message: Message, isOk: boolean): void {
     if (message.type !== 'snapshot') return
     this.members.get(message.from)?.node?.snapshotSent(message.to, isOk)
   }
 
-  /** Asks for a read at `member`; the answer must cover everything that is committed by now. */
+  /** Requests a read on `member`. Its read index must cover all entries committed so far. */
   read(member: RawMember): number {
     this.#lastContext += 1
     const committed = Math.max(0, ...this.#committed.keys())
@@ -226,7 +225,7 @@ export class RawCluster {
     return this.#lastContext
   }
 
-  /** The state machine flushes itself, and the log before `keep` entries is let go. */
+  /** Flushes the state machine and compacts all but the last `keep` applied entries. */
   checkpoint(member: RawMember, keep: number): void {
     member.durableApplied = member.applied
     const index = toLogIndex(Math.max(0, member.applied.index - keep))
@@ -243,7 +242,7 @@ export class RawCluster {
     return leaders.sort((a, b) => b.core.status().term - a.core.status().term)[0]
   }
 
-  /** What is committed, as far as anyone knows. */
+  /** The highest index that any member has committed. */
   get committedIndex(): number {
     return Math.max(0, ...this.#committed.keys())
   }
@@ -258,7 +257,7 @@ export class RawCluster {
     return commands
   }
 
-  /** Asserts the invariants of Figure 3 over everyone's present state. */
+  /** Asserts the invariants of Figure 3 across all members. */
   check(): void {
     const entries = new Map<string, { readonly text: string; readonly prevTerm: Term | undefined }>()
     for (const member of this.members.values()) {
@@ -274,7 +273,7 @@ export class RawCluster {
     }
   }
 
-  /** Log matching: same index and term, same entry and same predecessor. */
+  /** Log matching: entries with the same index and term have the same data and predecessor. */
   #checkLog(
     id: MemberId,
     log: ReturnType<RawNode['status']>['log'],
@@ -292,7 +291,7 @@ export class RawCluster {
     }
   }
 
-  /** Whatever is committed for the first time must lie on the disks of a quorum, and never change. */
+  /** A newly committed entry must be durable on a quorum, and must never change afterwards. */
   #checkCommitted(member: RawMember): void {
     const { log, confState, role, term } = member.core.status()
     for (let i = log.commitIndex; i >= log.firstIndex; i = toLogIndex(i - 1)) {
@@ -302,7 +301,7 @@ export class RawCluster {
         assert(
           known.term === entry.term && known.text === textOf(entry),
           () =>
-            `state machine safety: ${member.id} commits ${entry.term} ${textOf(entry)} at ${i}, known is ${known.term} ${known.text}`,
+            `state machine safety: ${member.id} commits ${entry.term} ${textOf(entry)} at ${i}, expected ${known.term} ${known.text}`,
         )
         return
       }
@@ -350,17 +349,14 @@ export class RawCluster {
     this.network.push(...messages)
   }
 
-  /**
-   * When a vote or an acknowledgement leaves, the sender's disk holds it, or a later term that has overtaken
-   * it.
-   */
+  /** Asserts that a vote or ack is durable, or superseded by a durable later term, when it is sent. */
   #checkPromise(message: Message): void {
     const { from, to, term } = message
     const { disk, lastDurableIndex } = this.member(from)
     const assertDurable = (holds: boolean) =>
       assert(
         disk.hardState.term > term || (disk.hardState.term === term && holds),
-        () => `${describeMessage(message)} leaves while the disk has ${describeDisk(disk)}`,
+        () => `${describeMessage(message)} was sent while the disk has ${describeDisk(disk)}`,
       )
     if (message.type === 'append-accepted') assertDurable(lastDurableIndex >= message.matchIndex)
     if (message.type === 'vote' && !message.isPre) assertDurable(disk.hardState.vote === from)
@@ -447,7 +443,7 @@ export class RawCluster {
   }
 }
 
-/** Counted here, so that a mistake in `quorum/` cannot vouch for itself. */
+/** Independent of `quorum/`, so that a bug there cannot also affect this check. */
 function isQuorum({ voters, votersOutgoing }: ConfState, counts: (id: MemberId) => boolean): boolean {
   return [voters, votersOutgoing].every(
     (ids) => ids.length === 0 || 2 * ids.filter(counts).length > ids.length,

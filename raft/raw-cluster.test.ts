@@ -1,6 +1,6 @@
 /**
- * Random schedules against Raft's invariants: messages are dropped, doubled and reordered, disks sync late,
- * members crash and lose what was not synced, logs are compacted, leadership moves, members change.
+ * Checks Raft's invariants under random schedules: dropped, duplicated and reordered messages, late syncs,
+ * crashes that lose unsynced writes, compactions, leadership transfers and membership changes.
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -14,7 +14,7 @@ import { RawCluster } from './raw-cluster.fixture.ts'
 import type { CoreOptions } from './state.ts'
 import { toMemberId } from './types.ts'
 
-// On a busy machine the storms take longer than tap waits by default.
+// Randomized tests can exceed tap's default timeout on a busy machine.
 t.setTimeout(240_000 * runs(1))
 
 const core: CoreOptions = {
@@ -27,7 +27,7 @@ const core: CoreOptions = {
   maxApplyBytes: 200,
 }
 
-/** Which faults a run has, and how often; drawn per run, "never" included. */
+/** The rate of each fault, chosen at random per run. A rate may be zero. */
 interface Weather {
   readonly seed: bigint
   readonly voters: number
@@ -84,7 +84,7 @@ class Storm {
     this.#deliverSome()
     for (const member of cluster.members.values()) {
       while (cluster.process(member)) {
-        // Everything that a member has to do, it does.
+        // Drain all Readys.
       }
       if (!this.#chance(w.lazySyncPercent * 10) && member.node) this.#syncSome(member)
     }
@@ -181,7 +181,7 @@ class Storm {
     this.cluster.cuts.add(`${pick(this.#random, ids)}>${pick(this.#random, ids)}`)
   }
 
-  /** All faults end: within some seconds everyone agrees, on everything that was ever committed. */
+  /** Stops all faults and asserts that the members converge on every committed entry within a few seconds. */
   calmDown(): void {
     const { cluster } = this
     cluster.cuts.clear()
@@ -191,7 +191,7 @@ class Storm {
         for (const message of cluster.network.splice(0)) cluster.deliver(message)
         for (const member of cluster.members.values()) {
           while (cluster.process(member)) {
-            // Everything that a member has to do, it does.
+            // Drain all Readys.
           }
           cluster.sync(member)
         }
@@ -199,7 +199,7 @@ class Storm {
       this.#advance(10)
     }
     const leader = cluster.leader()
-    assert(leader !== undefined, 'liveness: nobody leads after the storm')
+    assert(leader !== undefined, 'liveness: no leader after the faults stopped')
     const { confState, log } = leader.core.status()
     assert(
       log.commitIndex === log.lastIndex,
@@ -216,7 +216,7 @@ class Storm {
 }
 
 void t.test(
-  'in any weather the five properties of Figure 3 hold, and what is committed lies on a quorum of disks',
+  'under random faults, the properties of Figure 3 hold and committed entries are durable on a quorum',
   (t) => {
     let commands = 0
     fc.assert(
@@ -228,7 +228,7 @@ void t.test(
       }),
       { numRuns: runs(100) },
     )
-    t.ok(commands > 2000, `the storms were not idle: ${commands} commands were accepted`)
+    t.ok(commands > 2000, `the runs made progress: ${commands} commands were accepted`)
     t.end()
   },
 )

@@ -1,10 +1,10 @@
 /**
- * One member's consensus as a machine without I/O: inputs are method calls with the time, outputs are
- * collected by `ready()`. The driver calls it in a loop:
+ * The Raft core: one member's state machine, with no I/O. Inputs are method calls that carry the current
+ * time, and `ready()` returns the outputs. The driver calls it in a loop:
  *
- *   step / tick / propose / readIndex / durable …  ─▶  ready()  ─▶  do what it says  ─▶  durable(sequence)
+ *   step / tick / propose / readIndex / durable …  ─▶  ready()  ─▶  handle the Ready  ─▶  durable(sequence)
  *
- * Everything that happens is a function of the calls, their times and the `Random`: a run replays from them.
+ * Its behavior depends only on the calls, their times and the `Random`, so any run can be replayed.
  *
  * Source: Raft paper; Ready and its contract follow etcd-io/raft's doc.go with asynchronous storage writes.
  */
@@ -47,10 +47,10 @@ import { emptyOutbox, leaderIdOf } from './state.ts'
 import type { ConfState, Entry, HardState, LogIndex, LogPosition, MemberId, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
-/** What a member finds on its disk when it starts; for a new one all zero and no entries. */
+/** The state read from disk at startup. A new member has zero values and no entries. */
 export interface Restored {
   readonly hardState: HardState
-  /** The entry before the first one held. */
+  /** The position just before `entries`. */
   readonly offset: LogPosition
   readonly entries: readonly Entry[]
   readonly appliedIndex: LogIndex
@@ -58,41 +58,38 @@ export interface Restored {
   readonly confState: ConfState
 }
 
-/**
- * A larger command would not fit into a frame to a peer; whoever proposes must have refused it long before.
- */
+/** A larger command would not fit in a peer frame. Callers must enforce a lower limit before proposing. */
 export const entryBytesMax = 16 * 1024 * 1024
 
 /**
- * What is to be done, in this order of fields. Handle one Ready wholly before asking for the next. Readies
- * may overlap in time only in their disk writes: their order must stay.
+ * Work for the driver, to be done in field order. Finish one Ready before requesting the next. Only disk
+ * writes may still be pending, and they must complete in order.
  */
 export interface Ready {
-  /** Changes of role, term or leader, oldest first. Tell observers. */
+  /** Changes of role, term or leader to report, oldest first. */
   readonly changes: readonly LeadershipChange[]
-  /** May leave at once, in parallel to the disk write below. Each may be lost. */
+  /** Send these immediately, in parallel with the disk write. Any of them may be lost. */
   readonly messages: readonly Message[]
   /**
-   * Write this to the WAL as one unit, after everything before it, and sync. Entries replace whatever
-   * the WAL holds from the first one's index on. When it is durable, call `durable(sequence)`.
-   * Undefined: nothing to write.
+   * Append this to the WAL atomically, after all earlier writes, then sync and call `durable(sequence)`. Its
+   * entries replace any existing entries from their first index on. Undefined if there is nothing to write.
    */
   readonly write: DiskWrite | undefined
   /**
-   * Apply these, in order, before the promises of this Ready leave and before the next `ready()`. They are
-   * committed and on this member's own disk. A `conf-change` comes with the membership that it results in.
+   * Apply these in order, before sending `messagesAfterSync` and before the next `ready()`. They are
+   * committed and locally durable. A `conf-change` includes the resulting configuration.
    */
   readonly committed: readonly AppliedEntry[]
   /**
-   * Promises (votes, acks). They may leave only when every write up to and including `promisedAfter` is
-   * durable; at once when it already is. Within one peer keep the order.
+   * Votes and acks. Send them once every write up to and including `syncSequence` is durable, preserving
+   * their order per peer.
    */
   readonly promises: readonly Message[]
   readonly promisedAfter: number
   /** Reads that may be served as soon as `index` is applied; `contexts` are those given to `readIndex`. */
   readonly readStates: readonly { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   /**
-   * Stream a snapshot to each; say `snapshotStarted` with its position, then `snapshotSent` with the outcome.
+   * Send each peer a snapshot. Call `snapshotStarted` with its index, then `snapshotSent` with the outcome.
    */
   readonly snapshotsToSend: readonly MemberId[]
   /** Switch the state machine to this snapshot, then call `snapshotInstalled` or `snapshotRefused`. */
@@ -101,13 +98,13 @@ export interface Ready {
 
 export interface DiskWrite {
   readonly sequence: number
-  /** Undefined: as written before. */
+  /** Undefined if unchanged. */
   readonly hardState: HardState | undefined
   readonly prevTerm: Term
   readonly entries: readonly Entry[]
 }
 
-/** What the core knows of itself, for status and tests. */
+/** A view of the core's state, for status and tests. */
 export interface CoreStatus {
   readonly term: Term
   readonly vote: MemberId | undefined
@@ -120,7 +117,7 @@ export interface CoreStatus {
 export class RawNode {
   readonly id: MemberId
   readonly #state: RaftState
-  /** As last handed out for writing. */
+  /** The hard state most recently submitted for writing. */
   #written: HardState
   #handedSequence = 0
 
@@ -130,7 +127,7 @@ export class RawNode {
     readonly random: Random
     readonly restored: Restored
     readonly nowMs: number
-    /** Undefined: the whole log is held in memory. */
+    /** If undefined, the whole log is kept in memory. */
     readonly storage?: LogStorage
   }) {
     const { id, random, restored, nowMs, storage } = options
@@ -170,8 +167,8 @@ export class RawNode {
   }
 
   /**
-   * A starting member asks early: a leader that lives is heard within a heartbeat, and a pre-vote harms
-   * nobody. A sole voter need not wait for anyone.
+   * Uses a short first election timeout: a live leader makes contact within one heartbeat, and a pre-vote is
+   * harmless. A sole voter campaigns immediately.
    */
   #setFirstDeadline(): void {
     const { role, confState, nowMs, options, random } = this.#state
@@ -180,7 +177,7 @@ export class RawNode {
     role.deadlineMs = nowMs + (isAlone ? 0 : options.heartbeatMs * (1 + random.float()))
   }
 
-  /** A message has arrived. Messages to others, or from oneself, are bugs of the transport. */
+  /** Handles a message. It must be addressed to this member and come from another one. */
   step(message: Message, nowMs: number): void {
     assert(
       message.to === this.id && message.from !== this.id,
@@ -193,7 +190,7 @@ export class RawNode {
     else if (message.term === state.term || this.#enterTerm(message)) this.#stepCurrentTerm(message)
   }
 
-  /** Time has passed; call it at least every half heartbeat, and at `nextDeadlineMs`. */
+  /** Advances time. Call at least every half heartbeat, and at `nextDeadlineMs`. */
   tick(nowMs: number): void {
     this.#observe(nowMs)
     const state = this.#state
@@ -210,7 +207,7 @@ export class RawNode {
     return Math.max(role.deadlineMs, graceUntilMs)
   }
 
-  /** Appends a command if this member leads. It leaves with the next `ready()`. */
+  /** Appends a command if this member is the leader. The next `ready()` replicates it. */
   propose(data: Uint8Array): ProposeResult {
     assert(data.length <= entryBytesMax, () => `a command of ${data.length} bytes exceeds ${entryBytesMax}`)
     const state = this.#state
@@ -230,24 +227,24 @@ export class RawNode {
     return { accepted: true, term: state.term, index }
   }
 
-  /** Proposes a membership change; `reason` says why it was refused. */
+  /** Proposes a membership change, or returns the reason for rejecting it. */
   proposeConfChange(change: ConfChange): ChangeResult {
     const state = this.#state
     const { role } = state
     const notNow = (reason: string) => ({ accepted: false as const, reason, isFinal: false })
-    if (role.kind !== 'leader') return notNow('this member does not lead')
+    if (role.kind !== 'leader') return notNow('this member is not the leader')
     if (role.transfer) return notNow('leadership is being transferred')
     const refusal = whyNotChange(state, role, change)
     if (refusal) return { accepted: false, reason: refusal.reason, isFinal: refusal.isFinal }
     return { accepted: true, term: state.term, index: appendConfChange(state, role, change) }
   }
 
-  /** Asks for a read index; `context` comes back once in `readStates`, perhaps under another leader. */
+  /** Requests a read index. `context` appears once in `readStates`, possibly after a leader change. */
   readIndex(context: number): void {
     this.#state.reads.waiting.push(context)
   }
 
-  /** Nobody waits for these reads any more; they may still come back in `readStates`. */
+  /** Cancels reads. They may still appear in `readStates`. */
   dropReads(contexts: ReadonlySet<number>): void {
     dropReads(this.#state, contexts)
   }
@@ -260,7 +257,7 @@ export class RawNode {
     campaign(state, { isPre: true, isTransfer: false, reason: 'election-timeout' })
   }
 
-  /** Begins to hand leadership over; false when this member does not lead or `to` cannot. */
+  /** Starts a leadership transfer. Returns false if this member is not the leader or `to` is ineligible. */
   transferLeadership(to: MemberId, nowMs: number): boolean {
     this.#observe(nowMs)
     const { role } = this.#state
@@ -268,8 +265,8 @@ export class RawNode {
   }
 
   /**
-   * The leader's process is known to be gone (its port refuses connections): campaign without waiting for
-   * the rest of the silence. Only ever an optimisation: elections are safe at any time.
+   * Reports that the leader's port refuses connections, so this member campaigns without waiting for the
+   * election timeout. This is only an optimization: elections are safe at any time.
    */
   leaderGone(id: MemberId, nowMs: number): void {
     this.#observe(nowMs)
@@ -281,7 +278,7 @@ export class RawNode {
     if (state.role.kind === 'follower') state.role.deadlineMs = state.nowMs + state.random.float() * spreadMs
   }
 
-  /** Every write up to `sequence` is durable. */
+  /** Reports that every write up to `sequence` is durable. */
   durable(sequence: number, nowMs: number): void {
     this.#observe(nowMs)
     const state = this.#state
@@ -298,26 +295,26 @@ export class RawNode {
     }
   }
 
-  /** A client at `id` waits for the entry at `index`; see `pacing.ts`. */
+  /** Reports that a client on `id` is waiting for the entry at `index`; see `pacing.ts`. */
   expedite(id: MemberId, index: LogIndex): void {
     const { role } = this.#state
     if (role.kind === 'leader') role.pacing.expedite(id, index)
   }
 
-  /** Messages to `id` may have been lost. */
+  /** Reports that messages to `id` may have been lost. */
   unreachable(id: MemberId): void {
     const { role } = this.#state
     if (role.kind === 'leader') peerUnreachable(role, id)
   }
 
-  /** The stream to `to` will carry the snapshot at `index`. */
+  /** Reports the index of the snapshot being sent to `to`. */
   snapshotStarted(to: MemberId, index: LogIndex): void {
     const { role } = this.#state
     const progress = role.kind === 'leader' ? role.progress.get(to) : undefined
     if (progress?.state === 'snapshot') progress.becomeSnapshot(index)
   }
 
-  /** The stream to `to` has ended; `isOk` when the peer said that it has installed it. */
+  /** Reports the end of a snapshot transfer. `isOk` means that the peer confirmed the install. */
   snapshotSent(to: MemberId, isOk: boolean): void {
     const { role } = this.#state
     if (role.kind === 'leader') role.progress.get(to)?.snapshotEnded(isOk)
@@ -331,13 +328,13 @@ export class RawNode {
     snapshotRefused(this.#state)
   }
 
-  /** Whether a stream that announces this snapshot is worth receiving. */
+  /** Whether an offered snapshot is worth receiving. */
   wantsSnapshot(meta: LogPosition & { readonly senderTerm: Term }): boolean {
     const { term, installing, log } = this.#state
     return meta.senderTerm >= term && !installing && meta.index > log.commitIndex
   }
 
-  /** Forgets entries up to `index` (applied, and durable in the state machine). */
+  /** Discards entries up to `index`, which must be durable in the state machine. */
   compactTo(index: LogIndex): void {
     this.#state.log.compactTo(index)
   }
@@ -361,7 +358,7 @@ export class RawNode {
       !outbox.install
     if (isEmpty) return undefined
     state.outbox = emptyOutbox()
-    // Field by field: an object made by spreading gets a new hidden class each time (see transport/codec).
+    // Avoid spreading here: it creates a new hidden class each time (see `transport/codec.ts`).
     return {
       changes: outbox.changes,
       messages: outbox.messages,
@@ -375,7 +372,7 @@ export class RawNode {
     }
   }
 
-  /** Whether committed entries wait although `ready` has just handed out a portion. */
+  /** Whether committed entries remain after the batch returned by the last `ready()`. */
   get hasMoreCommitted(): boolean {
     return !this.#state.installing && this.#state.log.hasApplicable
   }
@@ -386,9 +383,9 @@ export class RawNode {
   }
 
   /**
-   * The loop runs. If it had not for two heartbeats, the silence was our own: what others said meanwhile
-   * may wait unread, so for two more heartbeats nothing is concluded from it. Only a leader gets the same
-   * time again for a pause within that: others could stand still so often that they never hold an election.
+   * Updates the time and detects local pauses. After a gap of two heartbeats, messages from peers may be
+   * waiting unread, so timeouts are suspended for two more heartbeats. Only a leader extends this grace
+   * period if it pauses again; followers that pause often would otherwise never start an election.
    */
   #observe(nowMs: number): void {
     const state = this.#state
@@ -398,7 +395,7 @@ export class RawNode {
     state.nowMs = Math.max(state.nowMs, nowMs)
   }
 
-  /** A message of a higher term; false when it must not be handled. */
+  /** Handles a message's higher term. Returns false if the message must be ignored. */
   #enterTerm(message: Message): boolean {
     const state = this.#state
     if (message.type === 'vote') {
@@ -416,12 +413,12 @@ export class RawNode {
     return true
   }
 
-  /** Old messages are ignored, but who still believes in an old leadership is told. */
+  /** Ignores a message from an older term, but notifies a stale sender of the current term. */
   #stepOlderTerm(message: Message): void {
     const { id: from, term, outbox, role } = this.#state
     const to = message.from
-    // What a complete snapshot holds is committed, whoever sent it, and it may have taken longer than a
-    // leadership.
+    // Accept a complete snapshot from any term. It contains only committed entries, and the transfer may have
+    // outlasted its sender's leadership.
     if (message.type === 'snapshot' && role.kind === 'follower') stepSnapshot(this.#state, role, message)
     if (message.type === 'append' || message.type === 'heartbeat' || message.type === 'snapshot') {
       outbox.messages.push({ type: 'stale-term', from, to, term })
@@ -464,7 +461,8 @@ export class RawNode {
     const state = this.#state
     const { term, vote, log } = state
     const isChanged = term !== this.#written.term || vote !== this.#written.vote
-    // Who starts anew must know which membership is in force: the removed have gone, and answer no more.
+    // Persist the commit index after a membership change. Otherwise a restarted member could wait for votes
+    // from removed members.
     const hasNewMembers = state.confIndex > this.#written.commitIndex
     if (!isChanged && !log.hasUnhanded && !hasNewMembers) return undefined
     const hardState: HardState = { term, vote, commitIndex: log.commitIndex }
@@ -482,8 +480,7 @@ export class RawNode {
     const entries = state.log.takeApplicable(state.options.maxApplyBytes)
     const applied = entries.map((entry) => {
       if (entry.kind === 'conf-change') return this.#changeMembership(entry)
-      // The initial membership is in no entry: it is stored with the first one, so that a snapshot can carry
-      // it.
+      // No entry contains the initial configuration. Store it with entry 1 so that snapshots include it.
       return entry.index === 1 ? { entry, confState: state.confState } : { entry }
     })
     if (state.role.kind === 'leader') leaveJointIfDue(state, state.role)
@@ -495,7 +492,7 @@ export class RawNode {
     const state = this.#state
     const change = decodeConfChange(entry.data)
     const result = changeMembership(state.confState, change)
-    // A change that no longer fits (proposed twice over a change of leader) is applied as "no change".
+    // An invalid change, such as one proposed twice across a leader change, is applied as a no-op.
     if (!result.ok) return { entry, confState: state.confState }
     state.confState = result.confState
     state.confIndex = entry.index
@@ -508,7 +505,7 @@ export class RawNode {
   }
 }
 
-/** What a brand-new member starts from. */
+/** Returns the initial state of a new member. */
 export function freshlyRestored(confState: ConfState): Restored {
   return {
     hardState: { term: toTerm(0), vote: undefined, commitIndex: toLogIndex(0) },

@@ -1,16 +1,16 @@
 /**
- * Linearizable reads without a log entry (dissertation 6.4). The leader notes its commit index, confirms with
- * one round of heartbeats that it still leads, and only then lets the read be served at that index.
+ * Linearizable reads without a log entry (dissertation 6.4). The leader records its commit index and confirms
+ * its leadership with a round of heartbeats. The read can then be served at that index.
  *
  *   reads a b ─▶ round 1 (index 7) ──heartbeats──▶ ◀──quorum acks── a b served at 7
- *   reads c d e     gather meanwhile ────────────▶ round 2 …
+ *   reads c d e     queue meanwhile ─────────────▶ round 2 …
  *
  * Invariants:
- * - a fresh leader answers nothing before an entry of its own term is committed (etcd #7331);
- * - a read joins only a round that begins after it arrived; a round's id is used once, for its one set of
- *   reads, however often the heartbeat is repeated (etcd #20418);
- * - a follower forwards its reads as one request, whose id no other reads ever have. Without an answer it is
- *   asked again, and an answer to either question will do: both were asked after the reads had arrived.
+ * - A new leader confirms no read until it has committed an entry in its term (etcd #7331).
+ * - A read joins only a round that starts after it arrived. A round id is never reused for other reads, even
+ *   when the heartbeat is repeated (etcd #20418).
+ * - A follower forwards a batch of reads under a unique request id and retries with the same id. A response
+ *   to any attempt is valid, because all attempts were sent after the reads arrived.
  */
 import * as joint from './quorum/joint.ts'
 import { broadcastHeartbeat, hasCommittedInTerm } from './replication.ts'
@@ -18,7 +18,7 @@ import type { LeaderRole, RaftState, ReadRequest } from './state.ts'
 import { isSoleVoter } from './state.ts'
 import type { LogIndex, MemberId } from './types.ts'
 
-/** Starts a round, or forwards to the leader, when reads wait and none is under way. */
+/** Starts a round for the queued reads, or forwards them to the leader, unless one is already in flight. */
 export function flushReads(state: RaftState): void {
   const { role } = state
   if (role.kind === 'leader') startRound(state, role)
@@ -59,7 +59,7 @@ function ask(
   state.outbox.messages.push({ type: 'read-index', from: state.id, to, term: state.term, requestId })
 }
 
-/** A peer has heard the heartbeat of round `readId`, or of a later one. */
+/** Records a peer's acknowledgement of the heartbeat for round `readId`. */
 export function ackRead(state: RaftState, leader: LeaderRole, ack: { from: MemberId; readId: number }): void {
   const round = leader.readRound
   if (!round || ack.readId !== round.id) return
@@ -67,7 +67,7 @@ export function ackRead(state: RaftState, leader: LeaderRole, ack: { from: Membe
   concludeRound(state, leader)
 }
 
-/** Answers the round under way if a quorum of those who are members now has confirmed it. */
+/** Completes the current round if a quorum of the current configuration has confirmed it. */
 export function concludeRound(state: RaftState, leader: LeaderRole): void {
   const round = leader.readRound
   if (!round) return
@@ -82,7 +82,7 @@ function answer(state: RaftState, requests: readonly ReadRequest[], index: LogIn
     if (request.kind === 'own') contexts.push(request.context)
     else {
       const { from: to, requestId } = request
-      // The read is served once the peer has applied all up to here.
+      // The peer cannot serve the read until it has applied this index.
       if (state.role.kind === 'leader') state.role.pacing.expedite(to, index)
       state.outbox.messages.push({
         type: 'read-index-response',
@@ -97,7 +97,7 @@ function answer(state: RaftState, requests: readonly ReadRequest[], index: LogIn
   if (contexts.length > 0) state.outbox.readStates.push({ contexts, index })
 }
 
-/** The leader's answer to a forwarded request; one to a question no longer open is ignored. */
+/** Handles the leader's response. Ignores it if the request is no longer pending. */
 export function receiveReadIndex(state: RaftState, response: { requestId: number; index: LogIndex }): void {
   const { forwarded } = state.reads
   if (!forwarded || forwarded.requestId !== response.requestId) return
@@ -105,14 +105,14 @@ export function receiveReadIndex(state: RaftState, response: { requestId: number
   state.outbox.readStates.push({ contexts: forwarded.contexts, index: response.index })
 }
 
-/** A forwarded request without an answer is asked again. */
+/** Resends a forwarded request that has had no response. */
 export function retryForwarded(state: RaftState, leaderId: MemberId): void {
   const { forwarded } = state.reads
   if (forwarded && state.nowMs - forwarded.sentMs >= 2 * state.options.heartbeatMs)
     ask(state, leaderId, forwarded)
 }
 
-/** The leader may have changed: what was asked of the old one is asked of the next. */
+/** Requeues forwarded reads after a possible leader change. */
 export function requeueForwarded(state: RaftState): void {
   const { forwarded } = state.reads
   if (!forwarded) return
@@ -120,7 +120,7 @@ export function requeueForwarded(state: RaftState): void {
   state.reads.waiting = [...forwarded.contexts, ...state.reads.waiting]
 }
 
-/** Nobody waits for these contexts any more: what has not been asked or answered yet need not be. */
+/** Removes canceled reads that are still pending. */
 export function dropReads(state: RaftState, contexts: ReadonlySet<number>): void {
   const { reads, role } = state
   reads.waiting = reads.waiting.filter((context) => !contexts.has(context))
@@ -131,7 +131,7 @@ export function dropReads(state: RaftState, contexts: ReadonlySet<number>): void
   )
 }
 
-/** Leadership is gone: own reads wait for the next leader; peers ask again by themselves. */
+/** Requeues local reads after losing leadership. Peers retry their own reads. */
 export function requeueLeaderReads(state: RaftState, leader: LeaderRole): void {
   const requests = [...(leader.readRound?.requests ?? []), ...leader.readQueue]
   const own = requests.flatMap((request) => (request.kind === 'own' ? [request.context] : []))

@@ -1,11 +1,11 @@
 /**
- * The leader's side of the log: what to send to whom, what their answers mean, what is committed.
+ * Log replication on the leader: sends appends, handles responses and advances the commit index.
  *
- * Nothing is sent while a message is handled: handlers only move each peer's `Progress`, and `sendAppends`
- * runs once when the driver collects what there is to do. So all proposals of one event-loop turn leave as
- * one append per peer, and an ack and a new proposal in the same turn cost one message, not two.
+ * Message handlers only update each peer's `Progress`; `sendAppends` runs once per Ready. All proposals from
+ * one event-loop iteration therefore share one append per peer, and an ack and a proposal in the same
+ * iteration trigger one message instead of two.
  *
- * Source: Raft paper 5.3, 5.4.2; dissertation 10.2.1 (the leader writes its disk in parallel).
+ * Source: Raft paper 5.3, 5.4.2; dissertation 10.2.1 (the leader writes to its disk in parallel).
  */
 import type { AppendAccepted, AppendRejected, HeartbeatResponse } from './message.ts'
 import * as joint from './quorum/joint.ts'
@@ -45,8 +45,8 @@ function sendAppend(
   const { to, progress } = target
   const prevIndex = toLogIndex(progress.nextIndex - 1)
   const prevTerm = log.termAt(prevIndex)
-  // The first membership is in no entry, and a member that joined later does not know it. So once the
-  // membership has changed, a peer with an empty log gets a snapshot.
+  // No entry contains the initial configuration, and a member that joined later does not know it. After any
+  // membership change, a peer with an empty log therefore needs a snapshot.
   const lacksMembership = prevIndex === 0 && state.confIndex > 0
   if (prevTerm === undefined || lacksMembership) {
     progress.becomeSnapshot(log.appliedIndex)
@@ -80,7 +80,6 @@ function bytesOf(entries: readonly Entry[]): number {
   return bytes
 }
 
-/** A peer has stored entries. */
 export function stepAppendAccepted(state: RaftState, leader: LeaderRole, message: AppendAccepted): void {
   const progress = leader.progress.get(message.from)
   if (!progress) return
@@ -88,17 +87,17 @@ export function stepAppendAccepted(state: RaftState, leader: LeaderRole, message
   sendTimeoutNowIfReady(state, leader)
 }
 
-/** A peer lacks the entry that an append was to follow: back off, by whole terms where the hint allows it. */
+/** Backs off after a failed consistency check, skipping whole terms where the hint allows. */
 export function stepAppendRejected(state: RaftState, leader: LeaderRole, message: AppendRejected): void {
   const progress = leader.progress.get(message.from)
   if (!progress) return
-  // The peer's entries after the hint have other terms than ours at the same place. Ours with a term above
-  // the hint's cannot be there either, so the match is at or before our last entry not after the hint.
+  // The peer's entries after the hint cannot match ours, and neither can our entries with a term above the
+  // hint's. Skip both.
   const guess = state.log.lastNotAfter({ index: message.hintIndex, term: message.hintTerm })
   progress.rejected(message.prevIndex, guess.index)
 }
 
-/** The peer lives. If it lacks entries or the commit index although none are on their way, remind it. */
+/** Schedules an append if the peer is being probed, or lacks entries or the commit index. */
 export function stepHeartbeatResponse(
   state: RaftState,
   leader: LeaderRole,
@@ -112,15 +111,16 @@ export function stepHeartbeatResponse(
   if (progress.state === 'probe' || progress.matchIndex < log.lastIndex || lacksCommit) progress.nudge()
 }
 
-/** The transport could not deliver to `id`: what was in flight may be lost, so find the match again. */
+/** Returns to probing after a transport failure, because in-flight appends may be lost. */
 export function peerUnreachable(leader: LeaderRole, id: MemberId): void {
   const progress = leader.progress.get(id)
   if (progress?.state === 'replicate') progress.becomeProbe()
 }
 
 /**
- * Commits what a quorum has on disk, the leader counting itself by its own disk like any other. Only an
- * entry of the own term is committed by counting; older ones with it (Raft paper 5.4.2, Figure 8).
+ * Commits entries that are durable on a quorum. The leader counts itself only up to its stable index. Only an
+ * entry from the current term is committed by counting replicas; earlier entries commit with it (Raft paper
+ * 5.4.2, Figure 8).
  */
 export function advanceCommit(state: RaftState, leader: LeaderRole): boolean {
   const { log } = state
@@ -149,16 +149,16 @@ function releaseUncommitted(state: RaftState, leader: LeaderRole, before: LogInd
   }
 }
 
-/** Whether the leader knows the commit index of all former terms: only then may it answer reads. */
+/** Until this is true, the leader's commit index may be stale and it must not confirm reads. */
 export function hasCommittedInTerm(state: RaftState): boolean {
   return state.log.termAt(state.log.commitIndex) === state.term
 }
 
-/** Sends a heartbeat to everyone; it carries the running read round. */
+/** Sends all peers a heartbeat that carries the current read round's id. */
 export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   leader.heartbeatDueMs = state.nowMs + state.options.heartbeatMs
   for (const [to, progress] of leader.progress) {
-    // A peer is told no commit index beyond what it is known to hold (etcd #5664).
+    // Never send a commit index beyond the peer's match index (etcd #5664).
     const commitIndex = toLogIndex(Math.min(state.log.commitIndex, progress.matchIndex))
     const readId = leader.readRound?.id ?? 0
     state.outbox.messages.push({
@@ -172,7 +172,7 @@ export function broadcastHeartbeat(state: RaftState, leader: LeaderRole): void {
   }
 }
 
-/** The successor has everything: let it campaign (dissertation 3.10). */
+/** Tells the transfer target to campaign once it has caught up (dissertation 3.10). */
 export function sendTimeoutNowIfReady(state: RaftState, leader: LeaderRole): void {
   const { transfer } = leader
   if (!transfer || transfer.isSent) return

@@ -1,13 +1,13 @@
 /**
- * Installing a snapshot, from the follower's side.
+ * Snapshot installation on a follower.
  *
- *   stream complete ─▶ snapshotArrived ─┬─ not newer than the commit index ──▶ acknowledge what is there
- *                                       ├─ the log has that very entry ──────▶ commit up to it, install nothing
- *                                       └─ else ─▶ installing ─▶ snapshotInstalled ─▶ the log begins after it
- *                                                           └──▶ snapshotRefused ───▶ as before
+ *   stream complete ─▶ snapshotArrived ─┬─ not newer than the commit index ──▶ acknowledge the commit index
+ *                                       ├─ the log has its last entry ───────▶ commit up to it, no install
+ *                                       └─ else ─▶ installing ─▶ snapshotInstalled ─▶ reset the log
+ *                                                           └──▶ snapshotRefused ───▶ no change
  *
- * While `installing` no append is taken, nothing is applied and this member does not campaign: the state
- * machine is being exchanged beneath. Votes and heartbeats go on. Source: Raft paper 7.
+ * While `installing`, the state machine is being replaced, so the member does not accept appends, apply
+ * entries or campaign. It still handles votes and heartbeats. Source: Raft paper 7.
  */
 import { assert } from '../platform/assert.ts'
 import { checkConfState } from './conf-change.ts'
@@ -16,7 +16,7 @@ import type { FollowerRole, RaftState } from './state.ts'
 import { leaderIdOf } from './state.ts'
 import type { LogIndex, MemberId } from './types.ts'
 
-/** Decides about a complete snapshot; when it is needed, `outbox.install` tells the driver to switch over. */
+/** Handles a fully received snapshot, setting `outbox.install` if it is needed. */
 export function stepSnapshot(state: RaftState, follower: FollowerRole, message: SnapshotArrived): void {
   const { log } = state
   const { meta } = message
@@ -33,10 +33,10 @@ export function stepSnapshot(state: RaftState, follower: FollowerRole, message: 
   }
 }
 
-/** The state machine stands at the snapshot, durably. */
+/** Called once the state machine has durably installed the snapshot. */
 export function snapshotInstalled(state: RaftState): void {
   const { installing, log } = state
-  assert(installing !== undefined, 'a snapshot was installed that nobody asked for')
+  assert(installing !== undefined, 'snapshotInstalled called with no install in progress')
   const { meta, from } = installing
   checkConfState(meta.confState)
   state.installing = undefined
@@ -47,9 +47,9 @@ export function snapshotInstalled(state: RaftState): void {
   if (leaderIdOf(state) === from) acknowledge(state, from, meta.index)
 }
 
-/** The state machine would not take the snapshot; the old state stands. The leader will try again. */
+/** Called if the state machine rejected the snapshot and kept its old state. The leader will retry. */
 export function snapshotRefused(state: RaftState): void {
-  assert(state.installing !== undefined, 'a snapshot was refused that nobody asked for')
+  assert(state.installing !== undefined, 'snapshotRefused called with no install in progress')
   state.installing = undefined
 }
 

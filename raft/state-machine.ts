@@ -1,9 +1,9 @@
 /**
- * What Raft asks of the state machine that it replicates. The store implements it; Raft knows nothing
- * else of the store.
+ * The interface of the replicated state machine. The store implements it, and Raft depends on nothing else in
+ * the store.
  *
- * All calls come from one event loop, never nested. `apply` never awaits: its writes are effects behind a
- * read overlay, so that reads see them at once.
+ * All calls come from one event loop and are never reentrant. `apply` is synchronous: its writes may reach
+ * the disk later, but must be visible to reads immediately.
  */
 import type { RaftMember } from './raft-node.ts'
 import type { ConfState, Entry, LogIndex, MemberId, Term } from './types.ts'
@@ -22,10 +22,10 @@ export interface SnapshotReader {
   close(): void
 }
 
-/** Takes chunks into a fresh place; the old state stays until `finish` switches over atomically. */
+/** Stages a snapshot's chunks. The old state stays in use until `finish` replaces it atomically. */
 export interface SnapshotWriter {
   write(chunk: Uint8Array): void
-  /** Verifies, makes durable, switches. `done(error)` when refused: the old state still stands. */
+  /** Verifies the snapshot, syncs it and switches to it. On error, the old state is unchanged. */
   finish(done: (error: Error | undefined) => void): void
   abort(): void
 }
@@ -33,41 +33,39 @@ export interface SnapshotWriter {
 export interface AppliedEntry {
   readonly entry: Entry
   /**
-   * For a `conf-change`, and for entry 1: the membership from this entry on, to be stored in the same batch.
+   * The configuration from this entry on. Set for a `conf-change` and for entry 1; store it with the entry.
    */
   readonly confState?: ConfState
-  /** For a `conf-change` that took effect and has one: what its proposer gave with it. */
+  /** The proposer's `ConfChange.context`, if the change took effect. */
   readonly context?: Uint8Array
 }
 
-/** Who the members are and where, as replicated. Frozen: a change makes a new one. */
+/** The replicated members and their addresses. Immutable: each change creates a new object. */
 export interface PeerBook {
   readonly members: readonly RaftMember[]
-  /** Ids that were members once and never will be again. */
+  /** Ids of removed members, which are never reused. */
   readonly removed: ReadonlySet<MemberId>
 }
 
 export interface StateMachine {
-  /** The last applied entry (index 0, term 0 when new), the membership stored with it. */
+  /** Returns the last applied entry (index 0, term 0 if none) and the configuration stored with it. */
   applied(): { readonly index: LogIndex; readonly term: Term; readonly confState: ConfState | undefined }
   /**
-   * The highest index whose effects survive a power cut. The WAL keeps every entry after it. May lag far
-   * behind `applied().index`; never exceeds it.
+   * Returns the highest index whose effects survive power loss. The WAL keeps every later entry. It may lag
+   * far behind `applied().index` but never exceeds it.
    */
   durableIndex(): LogIndex
   /**
-   * Applies committed entries: consecutive indexes, each exactly once per life of the applied state.
-   * Every entry, `empty` and refused ones too, moves the stored applied index in the same batch as its data.
-   * @throws AssertionFailed or another error: the member halts rather than diverge.
+   * Applies committed entries, continuing from the applied index without gaps or repeats. Every entry, even
+   * an empty or rejected one, must update the stored applied index atomically with its data.
+   * @throws on any failure; the member halts rather than diverge
    */
   apply(entries: readonly AppliedEntry[]): void
-  /**
-   * Asks for a checkpoint off the hot path, after which `durableIndex()` is at least today's applied index.
-   */
+  /** Starts a background checkpoint that raises `durableIndex()` to at least the current applied index. */
   checkpoint(done: (error: Error | undefined) => void): void
   /**
-   * As of what is applied; the same object until it changes. Undefined, or without a member of the
-   * configuration: the addresses that were given at the start stand.
+   * Returns the peers as of the applied index, as the same object until they change. If it is undefined or
+   * lacks a member, Raft uses the addresses given at startup.
    */
   peers(): PeerBook | undefined
   openSnapshot(): SnapshotReader

@@ -1,10 +1,10 @@
 /**
- * The whole state of one member's consensus, as plain data. `raw-node.ts` owns it; the modules beside it
- * (`election`, `replication`, `read-index`, `snapshot`, `roles/`) are functions over it. None of them does
- * I/O, reads a clock or draws randomness except from what is in here.
+ * One member's consensus state, as plain data. `raw-node.ts` owns it, and `election`, `replication`,
+ * `read-index`, `snapshot` and `roles/` are functions over it. They do no I/O and take time and randomness
+ * only from this state.
  *
- * What a role needs is in that role and nowhere else, so that a follower with votes or a candidate with
- * followers cannot be written down.
+ * Role-specific fields live in the role's own type, so invalid states such as a follower with a vote tally
+ * cannot be represented.
  */
 import { defined } from '../platform/assert.ts'
 import type { Random } from '../platform/random.ts'
@@ -17,30 +17,30 @@ import type { SnapshotMeta } from './state-machine.ts'
 import type { Progress } from './tracker/progress.ts'
 import type { ConfState, LogIndex, MemberId, Term } from './types.ts'
 
-/** All bounds and times of the core. Milliseconds are of the monotonic clock. */
+/** The core's limits and timeouts. All times use the monotonic clock. */
 export interface CoreOptions {
   readonly heartbeatMs: number
-  /** The least silence after which a follower campaigns; the actual one is drawn from [it, 1.5 it). */
+  /** The minimum election timeout E. The actual timeout is random in [E, 1.5 E). */
   readonly electionTimeoutMs: number
   readonly maxMessageBytes: number
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
   /** Proposals are refused as `busy` beyond this many bytes of uncommitted data. */
   readonly maxUncommittedBytes: number
-  /** Committed entries are handed out in portions of about this size. */
+  /** Approximate size limit of `Ready.committed`. */
   readonly maxApplyBytes: number
-  /** The longest that `pacing.ts` defers anything. Default 0: nothing is deferred. */
+  /** Maximum delay for non-urgent appends; see `pacing.ts`. Defaults to 0, which disables pacing. */
   readonly pacingDelayMs?: number
 }
 
 export interface FollowerRole {
   readonly kind: 'follower'
   leaderId: MemberId | undefined
-  /** When the leader was last heard; the recent-leader rule counts from here. */
+  /** When the last message from the leader arrived, for the recent-leader rule. */
   heardLeaderMs: number
-  /** Campaign at this time unless a leader is heard first. */
+  /** When to campaign if no message from a leader arrives. */
   deadlineMs: number
-  /** The log is known to equal the leader's up to here; its commit index is believed no further. */
+  /** The last index known to match the leader's log. Caps the commit index accepted from the leader. */
   verifiedIndex: LogIndex
 }
 
@@ -48,13 +48,13 @@ export interface CandidateRole {
   readonly kind: 'pre-candidate' | 'candidate'
   readonly isTransfer: boolean
   readonly votes: Map<MemberId, boolean>
-  /** The hand-over that holds the own vote; it counts, and others are asked, only once that is durable. */
+  /** The pending write that contains the candidate's own vote. The election waits until it is durable. */
   ownVoteSequence: number | undefined
   readonly sinceMs: number
-  /** How long the others have to answer. */
+  /** How long to wait for responses. */
   readonly waitMs: number
   deadlineMs: number
-  /** Which pre-vote in a row this is. */
+  /** Number of consecutive pre-votes, including this one. */
   readonly attempts: number
 }
 
@@ -85,19 +85,17 @@ export interface LeaderRole {
   transfer: { readonly to: MemberId; readonly deadlineMs: number; isSent: boolean } | undefined
   readQueue: ReadRequest[]
   readRound: ReadRound | undefined
-  /** Ids are never used again within a term, and a term never has a second leader. */
+  /** Unique within a term, which is enough because a term has only one leader. */
   lastReadId: number
 }
 
 export type Role = FollowerRole | CandidateRole | LeaderRole
 
-/** Everything that a step wants done, in order; emptied by `ready`. */
+/** Pending outputs, in order. Drained by `ready`. */
 export interface Outbox {
-  /** May leave at once. */
+  /** May be sent immediately. */
   messages: Message[]
-  /**
-   * Promises: may leave only once the hard state and the entries of this and all earlier steps are durable.
-   */
+  /** May be sent only once the hard state and entries from this and all earlier steps are durable. */
   promises: Message[]
   readStates: { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   snapshotsToSend: MemberId[]
@@ -117,18 +115,16 @@ export interface RaftState {
   /** The index of the last applied membership change. */
   confIndex: LogIndex
   nowMs: number
-  /**
-   * After an own pause: no conclusions from silence before this time, for what others said may wait unread.
-   */
+  /** Timeouts are suspended until this time after a local pause, because messages may be waiting unread. */
   graceUntilMs: number
-  /** A snapshot is being installed; appends are not taken meanwhile. */
+  /** The snapshot being installed. No appends are accepted until it finishes. */
   installing: { readonly meta: SnapshotMeta; readonly from: MemberId } | undefined
   readonly reads: {
     waiting: number[]
     forwarded:
       | { readonly requestId: number; readonly contexts: readonly number[]; readonly sentMs: number }
       | undefined
-    /** Begins at a random number far from other lives' ids, so that an answer to a former life fits none. */
+    /** Starts at a random value, so that a response from before a restart matches no request. */
     lastRequestId: number
   }
   outbox: Outbox
@@ -138,7 +134,7 @@ export function emptyOutbox(): Outbox {
   return { messages: [], promises: [], readStates: [], snapshotsToSend: [], install: undefined, changes: [] }
 }
 
-/** Who leads, as far as this member knows. */
+/** Returns the current leader, if known. */
 export function leaderIdOf(state: RaftState): MemberId | undefined {
   if (state.role.kind === 'leader') return state.id
   return state.role.kind === 'follower' ? state.role.leaderId : undefined
@@ -157,24 +153,24 @@ export function isSoleVoter(state: RaftState): boolean {
   return joint.hasQuorum(state.confState, (id) => id === state.id)
 }
 
-/** A silence drawn from [E, 1.5 E), so that rarely two members campaign at once (Raft paper 5.2). */
+/** Returns a random timeout in [E, 1.5 E), so that members rarely campaign together (Raft paper 5.2). */
 export function drawElectionTimeout(state: RaftState): number {
   const base = state.options.electionTimeoutMs
   return base + (state.random.float() * base) / 2
 }
 
-/** The longest silence that any member may draw. */
+/** The upper bound of the randomized election timeout. */
 export function longestElectionTimeoutMs(options: CoreOptions): number {
   return options.electionTimeoutMs * 1.5
 }
 
-/** Notes a change of role, term or leader for status, log and metrics. */
+/** Records a change of role, term or leader for status, logs and metrics. */
 export function noteChange(state: RaftState, reason: string): void {
   const change = { term: state.term, leaderId: leaderIdOf(state), role: state.role.kind, reason }
   state.outbox.changes.push(change)
 }
 
-/** The term of the last entry at `index`, which must be held. */
+/** Returns the term at `index`, which must be in the log. */
 export function termOf(log: RaftLog, index: LogIndex): Term {
   return defined(log.termAt(index), `term of entry ${index}`)
 }

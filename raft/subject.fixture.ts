@@ -1,7 +1,4 @@
-/**
- * One core whose peers are played by the test: for tests that say what one member must do, message by
- * message.
- */
+/** A single core with scripted peers, for testing one member message by message. */
 import { seededRandom } from '../platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
@@ -34,14 +31,14 @@ export function entries(first: number, ...terms: readonly number[]): readonly En
 
 export type Draft<M extends Message['type']> = Omit<Extract<Message, { type: M }>, 'from' | 'to' | 'type'>
 
-/** One core, its disk (which syncs when told) and what it has said so far. */
+/** A core, its manually synced disk, and the messages it has sent. */
 export class Subject {
   readonly node: RawNode
   nowMs = 0
   readonly said: Message[] = []
   readonly applied: number[] = []
   readonly reads: Ready['readStates'][number][] = []
-  /** A snapshot that it wants installed. */
+  /** The snapshot that the core has asked to install. */
   installing: Ready['install']
   #held: { readonly after: number; readonly messages: readonly Message[] }[] = []
   #writes: number[] = []
@@ -62,13 +59,13 @@ export class Subject {
     this.node = new RawNode({ id: me, core: { ...core, ...options }, random, restored, nowMs: 0 })
   }
 
-  /** Everything but the disk's answer happens. */
+  /** Processes all Readys without syncing. */
   settle(): this {
     for (let ready = this.node.ready(); ready; ready = this.node.ready()) this.#handle(ready)
     return this
   }
 
-  /** The disk answers, and what follows happens. */
+  /** Syncs the disk and processes the resulting Readys. */
   sync(): this {
     this.settle()
     for (let last = this.#writes.at(-1); last !== undefined; last = this.#writes.at(-1)) {
@@ -97,7 +94,7 @@ export class Subject {
     return this.settle()
   }
 
-  /** Time passes in the driver's small steps. */
+  /** Advances time in small steps, as the driver does. */
   pass(ms: number): this {
     for (let left = ms; left > 0; left -= 25) {
       this.nowMs += Math.min(25, left)
@@ -107,7 +104,7 @@ export class Subject {
     return this
   }
 
-  /** What was said of one kind, since the last time it was asked. */
+  /** Removes and returns the sent messages of one type. */
   take<M extends Message['type']>(type: M): readonly Extract<Message, { type: M }>[] {
     const isMeant = (m: Message): m is Extract<Message, { type: M }> => m.type === type
     const taken = this.said.filter(isMeant)
@@ -132,7 +129,7 @@ export class Subject {
     return log.slice(toLogIndex(1), 1e9).map(({ index, term }) => `${index}/${term}`)
   }
 
-  /** Becomes leader of the next term by the vote of `other`. */
+  /** Wins the next term's election with the vote of `other`. */
   lead(): this {
     this.node.campaign(this.nowMs)
     this.settle()

@@ -1,6 +1,6 @@
 /**
- * The words of consensus, as types. Source: Ongaro and Ousterhout, "In Search of an Understandable
- * Consensus Algorithm" (the Raft paper), and Ongaro's dissertation for membership and reads.
+ * Basic Raft types. Source: Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm" (the
+ * Raft paper), and Ongaro's dissertation for membership and reads.
  */
 declare const term: unique symbol
 declare const logIndex: unique symbol
@@ -10,7 +10,7 @@ declare const memberId: unique symbol
 export type Term = number & { readonly [term]: true }
 /** Position in the replicated log. The first entry has index 1; 0 means "none". */
 export type LogIndex = number & { readonly [logIndex]: true }
-/** 16 lower-case hex digits: 64 random bits, drawn once per data directory, never used again. */
+/** A 64-bit id as 16 lower-case hex digits. Never reused within a cluster. */
 export type MemberId = string & { readonly [memberId]: true }
 
 export const toTerm = (value: number): Term => value as Term // unsafe: the one place where a number becomes a term
@@ -30,7 +30,9 @@ export interface Entry {
   readonly data: Uint8Array
 }
 
-/** A membership as applied. While joint, `votersOutgoing` is not empty and both majorities must agree. */
+/**
+ * An applied configuration. While it is joint, `votersOutgoing` is not empty and both majorities must agree.
+ */
 export interface ConfState {
   readonly voters: readonly MemberId[]
   readonly votersOutgoing: readonly MemberId[]
@@ -41,8 +43,8 @@ export interface ConfState {
 }
 
 /**
- * What a member must remember across a crash before it speaks (Raft paper, Figure 2). `commitIndex` is only
- * a hint that spares waiting after a restart: it may lag, and is never believed past the log's end.
+ * State that must be durable before a member responds to an RPC (Raft paper, Figure 2). `commitIndex` is only
+ * a hint that speeds up restarts: it may lag, and it is clamped to the end of the log.
  */
 export interface HardState {
   readonly term: Term

@@ -1,10 +1,10 @@
-/** The list of bugs in docs/bugs.md says which test stands for which: each of them exists. */
+/** Checks that every test cited in docs/bugs.md exists. */
 import { existsSync, readFileSync } from 'node:fs'
 import t from 'tap'
 import { fileURLToPath } from 'node:url'
 
 const root = fileURLToPath(new URL('../../', import.meta.url))
-/** As in the reference's list; a number may stand for several. */
+/** Bugs that the page must list. One number may represent a group of related issues. */
 const wanted = [
   ...['13766', '14370', '14571', '14685', '15220', '15271', '15247', '17247', '17529', '17780', '18055'],
   ...[
@@ -25,7 +25,7 @@ const wanted = [
   ...['12291', '9395', '17132', 'renew after revoke', 'async-raft'],
 ]
 
-void t.test('each bug that a new store must be tested against has a test with its name', async (t) => {
+void t.test('every required bug is listed with an existing test', async (t) => {
   const list = readFileSync(`${root}docs/bugs.md`, 'utf8')
   const rows = list.split('\n').flatMap((line) => {
     const cells = line.split('|').map((cell) => cell.trim())

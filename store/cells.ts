@@ -15,7 +15,7 @@ const sharedBytes = 8 * 1024
  */
 export function packCells(cells: readonly unknown[], sizeBytes = 0): Uint8Array {
   if (sizeBytes < sharedBytes) return packr.pack(cells)
-  // An eighth more, because each value has a header.
+  // Add an eighth for the values' headers.
   packr.useBuffer(Buffer.allocUnsafeSlow(Math.ceil(sizeBytes * 1.125) + sharedBytes))
   const bytes = packr.pack(cells)
   packr.useBuffer(Buffer.allocUnsafeSlow(sharedBytes))
@@ -30,7 +30,7 @@ export function unpackCells(bytes: Uint8Array, what: string): readonly unknown[]
   } catch (error) {
     throw new Refusal(
       'invalid-argument',
-      `${what} of ${bytes.length} bytes is no msgpack: ${messageOf(error)}`,
+      `${what} of ${bytes.length} bytes is not valid msgpack: ${messageOf(error)}`,
     )
   }
   return parseList(decoded, what)

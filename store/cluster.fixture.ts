@@ -1,6 +1,4 @@
-/**
- * A store cluster in a simulated world, for the tests of this room: production members on pretended machines.
- */
+/** A test cluster of real store members on simulated machines. */
 import { defined } from '../platform/assert.ts'
 import type { Platform } from '../platform/platform.ts'
 import { seededRandom } from '../platform/random.ts'
@@ -14,7 +12,7 @@ import { type StoreMember, startStoreMember } from './server/member.ts'
 export interface FixtureMember {
   readonly name: string
   readonly host: MemoryBackendHost
-  /** What it is started with beside what all are. */
+  /** Per-member configuration overrides. */
   config: Partial<StoreMemberConfig>
   process: SimProcess
   member: StoreMember | undefined
@@ -24,9 +22,9 @@ export interface FixtureOptions {
   readonly seed: bigint
   readonly members?: number
   readonly config?: Partial<StoreMemberConfig>
-  /** Stands before each member's backend, at each start. */
+  /** Wraps a member's backend at each start. */
   readonly backend?: (host: MemoryBackendHost, name: string) => BackendHost
-  /** Replaces some of each member's powers, at each start. */
+  /** Overrides parts of a member's platform at each start. */
   readonly platform?: (platform: Platform, name: string) => Platform
 }
 
@@ -48,7 +46,7 @@ export class ClusterFixture {
   #newMember(name: string, config: Partial<StoreMemberConfig> = {}): FixtureMember {
     const machine = this.world.machine(name)
     const process = this.world.startProcess({ name, machine })
-    // A machine of its own: neither a kill nor a power cut stops a disk's timers.
+    // Run the disk on a separate machine, so that its timers survive kills and power loss.
     const disk = this.world.startProcess({
       name: `${name}-disk`,
       machine: this.world.machine(`${name}-disk`),
@@ -57,7 +55,7 @@ export class ClusterFixture {
     return { name, process, host, config, member: undefined }
   }
 
-  /** A machine that is to join the cluster; it asks those that are named here who the members are. */
+  /** Adds a machine that will join the cluster through the members in `others`. */
   addMachine(name: string, others: readonly string[]): FixtureMember {
     const initialCluster = [name, ...others].map((each) => ({
       name: each,
@@ -89,25 +87,25 @@ export class ClusterFixture {
       ...this.#options.config,
       ...at.config,
     })
-    // The start of a process that is killed meanwhile never settles.
+    // The start promise never settles if the process is killed.
     at.member = await this.settle(starting, 60_000, () => !process.isAlive)
   }
 
-  /** kill -9. */
+  /** Simulates SIGKILL. */
   kill(at: FixtureMember): void {
     this.world.kill(at.process)
     at.host.kill()
     at.member = undefined
   }
 
-  /** A power cut: un-synced bytes and un-checkpointed batches are lost. */
+  /** Simulates power loss, which drops unsynced bytes and batches since the last checkpoint. */
   cutPower(at: FixtureMember, seed: bigint): void {
     this.world.cutPower(at.process.machine)
     at.host.crash(seededRandom(seed))
     at.member = undefined
   }
 
-  /** A killed member comes back on its machine. */
+  /** Restarts a killed member on the same machine. */
   async restart(at: FixtureMember): Promise<void> {
     at.process = this.world.startProcess({ name: at.name, machine: at.process.machine })
     await this.startMember(at)
@@ -140,13 +138,13 @@ export class ClusterFixture {
     if (!inTime) throw new Error('the cluster never formed')
   }
 
-  /** Runs the world until a promise has settled, or fails as soon as that `isHopeless`. */
+  /** Runs the simulation until the promise settles. Fails early if `shouldAbort` returns true. */
   async settle<T>(promise: Promise<T>, timeoutMs = 60_000, isHopeless = (): boolean => false): Promise<T> {
     let isSettled = false
     const watched = promise.finally(() => {
       isSettled = true
     })
-    watched.catch(() => {}) // the caller awaits `promise` and hears of it there
+    watched.catch(() => {}) // the caller handles the rejection by awaiting `promise`
     await this.world.runUntil(() => isSettled || isHopeless(), timeoutMs, 1)
     if (!isSettled) throw new Error(`never settled; violations: ${JSON.stringify(this.world.violations)}`)
     return promise

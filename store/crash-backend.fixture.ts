@@ -1,6 +1,6 @@
 /**
- * A backend whose effects are crash points: each batch, each checkpoint's begin and end, each database made
- * or removed.
+ * Adds crash points to a backend: at each batch, at the start and end of each checkpoint, and at each
+ * database creation or removal.
  */
 import type { CrashPoints } from '../platform/sim/index.ts'
 import type { Backend, BackendHost } from './backend/backend.ts'

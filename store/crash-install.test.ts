@@ -1,7 +1,6 @@
 /**
- * A member was away for so long that it needs a snapshot. The power fails before each effect of its return:
- * receiving, verifying, the marker in the WAL, the switch, the removal of the old state. Then it returns
- * again.
+ * Cuts power before each disk operation of a snapshot install (receiving, verifying, writing the WAL marker,
+ * switching, removing the old state) and checks that the member recovers.
  */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
@@ -11,7 +10,7 @@ import { crashingHost } from './crash-backend.fixture.ts'
 import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 
-// Dozens of clusters: a busy machine takes its time.
+// Dozens of cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
 class Return {
@@ -37,7 +36,7 @@ class Return {
     return defined(this.cluster.members[2], 'm3')
   }
 
-  /** A cluster that has gone on without m3, further than its logs reach back. */
+  /** Stops m3 and writes until it is behind the compacted log. */
   async prepare(): Promise<void> {
     const { cluster } = this
     await cluster.start()
@@ -50,7 +49,7 @@ class Return {
     await cluster.world.run(300)
   }
 
-  /** m3 returns, until it has caught up or its power has failed. */
+  /** Restarts m3 and runs until it catches up or loses power. */
   async begin(): Promise<void> {
     this.#points = this.points
     const { world } = this.cluster
@@ -63,7 +62,7 @@ class Return {
     if (!this.points.isDown) await world.run(20)
   }
 
-  /** m3 returns once more, undisturbed. */
+  /** Restarts m3 without faults. */
   async again(): Promise<void> {
     this.#points = undefined
     await this.cluster.restart(this.away)
@@ -83,7 +82,7 @@ class Return {
     return `${mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
   }
 
-  /** What is wrong with m3 now. */
+  /** Describes any inconsistency on m3. */
   async problem(): Promise<string | undefined> {
     if (this.cluster.world.violations.length > 0) return JSON.stringify(this.cluster.world.violations)
     const [first, , third] = this.cluster.members
@@ -96,7 +95,7 @@ class Return {
 }
 
 void t.test(
-  'etcd 14685, 20271: whatever effect of a snapshot install a power cut comes before, the member is whole after it',
+  'etcd 14685, 20271: a member recovers from power loss at every step of a snapshot install',
   async (t) => {
     const counting = new Return(undefined)
     await counting.prepare()
@@ -108,7 +107,7 @@ void t.test(
       const run = new Return(i + 1)
       await run.prepare()
       await run.begin()
-      if (!run.points.isDown) t.fail(`effect ${i + 1}, ${effect}, did not come`)
+      if (!run.points.isDown) t.fail(`effect ${i + 1}, ${effect}, was not reached`)
       await run.again()
       const problem = await run.problem()
       if (problem !== undefined) t.fail(`before effect ${i + 1}, ${effect}: ${problem}`)
@@ -119,27 +118,24 @@ void t.test(
       ['its flush', /^checkpointed db-2/],
       ['the switch', /rename .*checkpoint.new/],
       ['the removal of the old state', /^remove db-1/],
-      ['the WAL that begins anew', /^write .*wal$/],
+      ['the WAL reset', /^write .*wal$/],
     ] as const) {
       t.ok(
         effects.some((effect) => pattern.test(effect)),
-        `${what} was among them`,
+        `${what} was covered`,
       )
     }
   },
 )
 
-void t.test(
-  'a member without room for the snapshot that it needs has it as soon as there is room',
-  async (t) => {
-    const run = new Return(undefined)
-    await run.prepare()
-    run.away.host.setFull(true)
-    await run.again()
-    t.notOk(run.hasAll)
-    run.away.host.setFull(false)
-    await run.cluster.world.runUntil(() => run.hasAll, 10_000, 10)
-    await run.cluster.world.run(20)
-    t.equal(await run.problem(), undefined)
-  },
-)
+void t.test('a member with a full disk installs its snapshot once space is available', async (t) => {
+  const run = new Return(undefined)
+  await run.prepare()
+  run.away.host.setFull(true)
+  await run.again()
+  t.notOk(run.hasAll)
+  run.away.host.setFull(false)
+  await run.cluster.world.runUntil(() => run.hasAll, 10_000, 10)
+  await run.cluster.world.run(20)
+  t.equal(await run.problem(), undefined)
+})

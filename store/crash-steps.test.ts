@@ -1,7 +1,7 @@
 /**
- * The power fails before each single effect of a member's life: every write, sync, rename and removal of its
- * disk, every batch and checkpoint of its backend. What was not durable is lost, from the middle too. Then
- * the member starts again, and must stand where a member that never crashed stood after the same commands.
+ * Cuts power before each storage operation of a workload: every disk write, sync, rename and removal, and
+ * every backend batch and checkpoint. Any data that is not durable may be lost. After restarting, the member
+ * must match one that ran the same commands without crashing.
  */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
@@ -12,12 +12,12 @@ import { crashingHost } from './crash-backend.fixture.ts'
 import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 
-// Hundreds of short lives: a busy machine takes its time.
+// Hundreds of simulated runs can be slow on a busy machine.
 t.setTimeout(240_000)
 
-/** As long as the chores of a store take: checkpoints, the removal of what was compacted. */
+/** Long enough for background checkpoints and garbage collection to finish. */
 const choresMs = 400
-/** So many commands are under way at once. */
+/** Maximum number of concurrent commands. */
 const togetherMax = 3
 
 type Step = (client: StoreClient) => Promise<unknown>
@@ -25,7 +25,7 @@ type Step = (client: StoreClient) => Promise<unknown>
 const puts = (count: number, from: number): readonly Step[] =>
   Array.from({ length: count }, (_, i) => (client) => client.txn(putOf(`k${(from + i) % 3}`, `${from + i}`)))
 
-/** Writes that fill segments and cause checkpoints, a delete as the last of its revisions, a compaction. */
+/** Fills segments, triggers checkpoints, ends a key's history with a delete, and compacts. */
 const story: readonly Step[] = [
   ...puts(9, 0),
   (client) => client.txn(deleteOf('k1')),
@@ -36,7 +36,7 @@ const story: readonly Step[] = [
   ...puts(1, 40),
 ]
 
-/** One member in a world of its own, whose power may fail at an effect. */
+/** A single simulated member that can lose power at a chosen crash point. */
 class Life {
   readonly points: CrashPoints
   readonly cluster: ClusterFixture
@@ -60,7 +60,7 @@ class Life {
     return defined(this.cluster.members[0], 'the member')
   }
 
-  /** Starts the member; a start that the crash interrupts never ends. */
+  /** Starts the member. A start that is interrupted by the crash never completes. */
   async start(): Promise<void> {
     const member = this.#member
     let isOver = false
@@ -75,8 +75,8 @@ class Life {
   }
 
   /**
-   * Does the steps from `from` on, some at once; how many were acknowledged before the crash, and the
-   * revision seen then.
+   * Runs the steps from `from` on, several at a time. Returns the number acknowledged before the crash and
+   * the last revision seen.
    */
   async live(from: number): Promise<{ readonly done: number; readonly revision: number }> {
     const { world } = this.cluster
@@ -90,7 +90,7 @@ class Life {
       revision = this.#member.member?.status().revision ?? revision
     }
     for (let sent = from; sent < story.length; sent += 1) {
-      defined(story[sent], 'step')(this.client).then(heard, () => {}) // a failure shows in the picture
+      defined(story[sent], 'step')(this.client).then(heard, () => {}) // failures show up in the state dump
       await world.runUntil(() => sent - done < togetherMax - 1 || this.#points.isDown, 20_000, 1)
       await world.run(2)
     }
@@ -98,18 +98,18 @@ class Life {
     return { done, revision }
   }
 
-  /** The power is back. */
+  /** Restarts the member after the power loss. */
   async recover(): Promise<void> {
     this.#points = new CrashPoints(undefined, () => {})
-    // What the old client had not sent yet must not be sent now.
+    // Close the old client so that it cannot send its queued requests.
     await this.client.close()
     await this.cluster.restart(this.#member)
-    this.client = this.cluster.client('client of the next life')
-    // A read waits until all that the log holds is committed and applied.
+    this.client = this.cluster.client('client after restart')
+    // A linearizable read waits until the whole log is committed and applied.
     await this.cluster.settle(this.client.range({ key: bytes('k') }))
   }
 
-  /** Everything that can be seen of the state, as text. */
+  /** Returns all observable state as text. */
   picture(): string {
     const { state } = defined(this.#member.member, 'member').inspect.machine
     const { mvcc } = state
@@ -130,7 +130,7 @@ class Life {
   }
 }
 
-/** What a member that never crashes shows after each step. */
+/** Returns the state dump after each step of a run without crashes. */
 async function picturesOf(): Promise<readonly string[]> {
   const life = new Life(undefined)
   await life.start()
@@ -169,7 +169,7 @@ async function crashAt(step: number, pictures: readonly string[]): Promise<strin
 }
 
 void t.test(
-  'etcd 13766, 14685, 17780: whatever effect a power cut comes before, no acknowledged write is lost and no revision shrinks',
+  'etcd 13766, 14685, 17780: power loss at any step loses no acknowledged write and never lowers the revision',
   async (t) => {
     const pictures = await picturesOf()
     const effects = await effectsOf()
@@ -184,14 +184,14 @@ void t.test(
       ['new WAL segment', /rename .*spare$/],
       ['release of WAL segments', /rename .*wal$/],
       ['apply', /^batch to/],
-      ['removal of what was compacted', /^removal from/],
+      ['removal of compacted records', /^removal from/],
       ['checkpoint', /^checkpoint of/],
       ['checkpoint file', /rename .*checkpoint\.(new|next)/],
       ['identity', /rename .*identity.new/],
     ] as const) {
       t.ok(
         effects.some((effect) => pattern.test(effect)),
-        `${what} was among them`,
+        `${what} was covered`,
       )
     }
   },

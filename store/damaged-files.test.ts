@@ -1,7 +1,7 @@
 /**
- * The small files of a data directory, cut at each byte and with each bit flipped: what is read is what was
- * written, or the file is refused with its name and a remedy. (WAL segments: raft/wal/wal.test.ts, snapshots
- * on their way: snapshot-install.test.ts, LevelDB's tables: level-backend.test.ts.)
+ * Truncates the small files of a data directory at every byte and flips every bit. Each file must either read
+ * back unchanged or be rejected with its name and recovery advice. Other files are covered by
+ * raft/wal/wal.test.ts (WAL), snapshot-install.test.ts (snapshot streams) and level-backend.test.ts (tables).
  */
 import { cpSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
@@ -25,13 +25,13 @@ import { toKeyValue } from './mvcc/record.ts'
 import { openIdentity } from './server/identity.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
-// Hundreds of databases are opened: a busy machine takes its time.
+// Opening hundreds of databases can be slow on a busy machine.
 t.setTimeout(120_000)
 
 interface SmallFile {
   readonly path: string
   readonly write: (platform: Platform) => void
-  /** What the file says, as text. @throws when it is refused */
+  /** Returns the parsed contents as text. @throws if the file is rejected */
   readonly read: (platform: Platform) => string
 }
 
@@ -67,7 +67,7 @@ const smallFiles: readonly SmallFile[] = [
   },
 ]
 
-/** Every cut, and a flip of each bit. */
+/** Yields every truncation and every single-bit flip. */
 function* harms(content: Uint8Array): Generator<readonly [what: string, bytes: Uint8Array]> {
   for (let at = 0; at < content.length; at += 1) yield [`cut at byte ${at}`, content.slice(0, at)]
   for (let bit = 0; bit < content.length * 8; bit += 1) {
@@ -79,28 +79,31 @@ function* harms(content: Uint8Array): Generator<readonly [what: string, bytes: U
 }
 
 for (const { path, write, read } of smallFiles) {
-  void t.test(`${path}, cut or flipped anywhere, says what it said or is refused by name`, async (t) => {
-    const world = new SimWorld(1n)
-    const { platform } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
-    write(platform)
-    const wanted = read(platform)
-    const content = platform.disk.readFile(path)
-    const name = path.split('/').at(-1) ?? ''
-    let refused = 0
-    for (const [what, bytes] of harms(content)) {
-      platform.disk.replaceFile(path, bytes)
-      try {
-        const found = read(platform)
-        if (found !== wanted) t.fail(`${what}: ${found} instead of ${wanted}`)
-      } catch (error) {
-        refused += 1
-        const message = error instanceof Error ? error.message : ''
-        if (!message.includes(name) || !/restore/i.test(message)) t.fail(`${what}: ${message}`)
+  void t.test(
+    `${path} reads back unchanged or is rejected by name after any truncation or bit flip`,
+    async (t) => {
+      const world = new SimWorld(1n)
+      const { platform } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
+      write(platform)
+      const wanted = read(platform)
+      const content = platform.disk.readFile(path)
+      const name = path.split('/').at(-1) ?? ''
+      let refused = 0
+      for (const [what, bytes] of harms(content)) {
+        platform.disk.replaceFile(path, bytes)
+        try {
+          const found = read(platform)
+          if (found !== wanted) t.fail(`${what}: ${found} instead of ${wanted}`)
+        } catch (error) {
+          refused += 1
+          const message = error instanceof Error ? error.message : ''
+          if (!message.includes(name) || !/restore/i.test(message)) t.fail(`${what}: ${message}`)
+        }
       }
-    }
-    // A flip in white space, or in the name of the checksum's field, does no harm.
-    t.ok(refused > content.length * 8, `${refused} of ${content.length * 9} harms were refused`)
-  })
+      // A flip in whitespace or in the checksum field's name is harmless.
+      t.ok(refused > content.length * 8, `${refused} of ${content.length * 9} corruptions were rejected`)
+    },
+  )
 }
 
 const clock = createNodeClock()
@@ -116,46 +119,43 @@ function picture({ state }: StoreMachine): string {
   return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
 }
 
-void t.test(
-  'LevelDB’s own files, flipped here and there, give the checkpoint’s state or a refusal',
-  async (t) => {
-    const root = mkdtempSync(`${tmpdir()}/skedia-damaged-`)
-    t.teardown(() => rmSync(root, { recursive: true, force: true }))
-    const sound = `${root}/sound`
-    mkdirSync(sound)
-    const machine = await openMachine(sound)
-    const apply = (i: number, command: Command) => {
-      const data = encodeFrame({ leaseClockMs: i, commands: [command] })
-      machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
-    }
-    apply(1, { kind: 'tick' })
-    for (let i = 2; i <= 21; i += 1)
-      apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
-    const wanted = picture(machine)
-    await machine.close()
-    let refused = 0
-    let damaged = 0
-    for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
-      const content = readFileSync(`${sound}/db-1/${name}`)
-      for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
-        damaged += 1
-        const copy = `${root}/${name}-${at}`
-        cpSync(sound, copy, { recursive: true })
-        const flipped = Buffer.from(content)
-        flipped[at] = (flipped[at] ?? 0) ^ 0x10
-        writeFileSync(`${copy}/db-1/${name}`, flipped)
-        try {
-          const opened = await openMachine(copy)
-          if (picture(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${picture(opened)}`)
-          await opened.close()
-        } catch (error) {
-          refused += 1
-          const isClear = error instanceof BackendError && error.message.includes('db-1')
-          if (!isClear) t.fail(`${name} flipped at ${at}: ${String(error)}`)
-        }
-        rmSync(copy, { recursive: true, force: true })
+void t.test('bit flips in LevelDB’s own files yield the checkpointed state or an error', async (t) => {
+  const root = mkdtempSync(`${tmpdir()}/skedia-damaged-`)
+  t.teardown(() => rmSync(root, { recursive: true, force: true }))
+  const sound = `${root}/sound`
+  mkdirSync(sound)
+  const machine = await openMachine(sound)
+  const apply = (i: number, command: Command) => {
+    const data = encodeFrame({ leaseClockMs: i, commands: [command] })
+    machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
+  }
+  apply(1, { kind: 'tick' })
+  for (let i = 2; i <= 21; i += 1)
+    apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
+  const wanted = picture(machine)
+  await machine.close()
+  let refused = 0
+  let damaged = 0
+  for (const name of readdirSync(`${sound}/db-1`).filter((file) => !file.startsWith('LO'))) {
+    const content = readFileSync(`${sound}/db-1/${name}`)
+    for (let at = 0; at < content.length; at += Math.ceil(content.length / 12)) {
+      damaged += 1
+      const copy = `${root}/${name}-${at}`
+      cpSync(sound, copy, { recursive: true })
+      const flipped = Buffer.from(content)
+      flipped[at] = (flipped[at] ?? 0) ^ 0x10
+      writeFileSync(`${copy}/db-1/${name}`, flipped)
+      try {
+        const opened = await openMachine(copy)
+        if (picture(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${picture(opened)}`)
+        await opened.close()
+      } catch (error) {
+        refused += 1
+        const isClear = error instanceof BackendError && error.message.includes('db-1')
+        if (!isClear) t.fail(`${name} flipped at ${at}: ${String(error)}`)
       }
+      rmSync(copy, { recursive: true, force: true })
     }
-    t.ok(refused > damaged / 3, `${refused} of ${damaged} flips were refused`)
-  },
-)
+  }
+  t.ok(refused > damaged / 3, `${refused} of ${damaged} flips were refused`)
+})

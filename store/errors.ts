@@ -1,13 +1,13 @@
 /**
- * The store's errors, sorted by the one question that replication asks: would every member, applying the
- * same entry to the same state, come to the same error?
+ * The store's errors, classified by whether every member would get the same error when applying the same
+ * entry to the same state.
  *
- *  - yes: a `Refusal`. The entry counts as applied, the proposer gets the code, all members agree.
- *  - no: a `BackendError` (a disk's, never a command's). The member halts rather than diverge.
+ * - A `Refusal` is deterministic. The entry counts as applied and the proposer receives the error code.
+ * - A `BackendError` is a local storage failure. The member halts rather than diverge.
  */
 import { StoreError, type StoreErrorCode } from './client/store-client.ts'
 
-/** A command that every member refuses alike. */
+/** A deterministic rejection of a command. */
 export class Refusal extends StoreError {
   readonly isDeterministic = true
   constructor(code: StoreErrorCode, message: string, options?: { revision?: number }) {
@@ -16,7 +16,7 @@ export class Refusal extends StoreError {
   }
 }
 
-/** What went wrong beneath this member's state: `corrupt` data, or the disk's own refusal. */
+/** A local storage failure, such as corrupt data or an I/O error. */
 export class BackendError extends Error {
   readonly isDeterministic = false
   readonly code: 'corrupt' | 'io' | 'no-space' | 'locked' | 'unavailable'

@@ -1,7 +1,4 @@
-/**
- * Bugs that etcd had around snapshots, stalled disks and leases, on whole members and on the state machine.
- * The table is docs/bugs.md.
- */
+/** Tests for past etcd bugs involving snapshots, stalled disks and leases. See docs/bugs.md. */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { SimWorld } from '../platform/sim/index.ts'
@@ -15,15 +12,15 @@ import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 import { encodeTxn } from './txn/txn-codec.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
-/** Four appends may be under way: what a silent link holds back is not enough to catch up with. */
+/** With only four appends in flight, a member cannot catch up from those buffered during a partition. */
 const smallLogs = {
   raftTuning: { snapshotEntries: 20, catchUpEntries: 10, walSegmentBytes: 4096, maxInflightMessages: 4 },
 }
 
-/** Silences the links between a member and the others; its clients still reach it. */
+/** Partitions a member from its peers but not from its clients. */
 function isolate(cluster: ClusterFixture, member: FixtureMember): void {
   for (const { name } of cluster.members) {
     if (name === member.name) continue
@@ -41,7 +38,7 @@ async function follower(cluster: ClusterFixture): Promise<FixtureMember> {
 }
 
 void t.test(
-  'etcd 8411: a watcher of a member that installs a snapshot gets everything that it missed',
+  'etcd 8411: a watcher receives all missed events after its member installs a snapshot',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 21n, config: smallLogs })
     await cluster.start()
@@ -64,7 +61,7 @@ void t.test(
     cluster.world.network.links.healAll()
     await cluster.world.runUntil(() => away.member?.status().revision === 81, 10_000)
     await cluster.world.run(1000)
-    t.same(await away.host.list(), ['db-2'], 'a snapshot was installed beneath the watcher')
+    t.same(await away.host.list(), ['db-2'], 'a snapshot was installed during the watch')
     watch.cancel()
     await cluster.settle(reading)
     t.same(
@@ -76,7 +73,7 @@ void t.test(
 )
 
 void t.test(
-  'etcd 15247, 13527, 14338: a leader whose disk stalls ends no lease that the others renew',
+  'etcd 15247, 13527, 14338: a leader with a stalled disk cannot expire leases renewed elsewhere',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 22n })
     await cluster.start()
@@ -90,7 +87,7 @@ void t.test(
       const leader = cluster.leader()
       return leader !== undefined && leader !== old
     }, 3000)
-    t.ok(moved, `another leads ${cluster.world.nowMs - stalledAtMs} ms after the disk began to stall`)
+    t.ok(moved, `a new leader took over ${cluster.world.nowMs - stalledAtMs} ms after the disk stalled`)
     t.not(old.member?.status().role, 'leader')
     const others = cluster.members.filter((member) => member !== old)
     for (let second = 0; second < 9; second += 1) {
@@ -102,11 +99,7 @@ void t.test(
       others.map(({ name }) => name),
     )
     const found = await cluster.settle(away.range({ key: bytes('leased') }))
-    t.equal(
-      found.count,
-      1,
-      'the old leader believes that five seconds are long over, and can do nothing about it',
-    )
+    t.equal(found.count, 1, 'the lease survives although its TTL has passed on the old leader')
     t.same(cluster.world.violations, [])
   },
 )
@@ -119,7 +112,7 @@ const confState: ConfState = {
   autoLeave: false,
 }
 
-/** A state machine on a pretended machine, fed by hand. */
+/** A state machine on a simulated machine, driven directly by the test. */
 class Bench {
   readonly world = new SimWorld(1n)
   readonly host = new MemoryBackendHost({
@@ -146,7 +139,7 @@ class Bench {
     }
   }
 
-  /** Begins to install the state of `from`; `ended` tells how it went. */
+  /** Starts installing a snapshot of `from`. `ended` receives the outcome. */
   install(machine: StoreMachine, from: StoreMachine): { ended: Error | 'well' | undefined } {
     const outcome: { ended: Error | 'well' | undefined } = { ended: undefined }
     const reader = from.openSnapshot()
@@ -167,7 +160,7 @@ function picture({ state }: StoreMachine): string {
 }
 
 void t.test(
-  'etcd 18055: a second snapshot right after the first takes its place, also after a crash',
+  'etcd 18055: a second snapshot right after the first replaces it and survives a crash',
   async (t) => {
     const source = new Bench()
     const from = await source.open()
@@ -188,11 +181,11 @@ void t.test(
   },
 )
 
-void t.test('etcd 20271: a checkpoint under way while a snapshot is installed spoils neither', async (t) => {
+void t.test('etcd 20271: a checkpoint concurrent with a snapshot install corrupts neither', async (t) => {
   const source = new Bench()
   const from = await source.open()
   source.fill(from, 30, 'theirs')
-  // The checkpoint takes 5 ms here: it begins before, within and after the install's own.
+  // A checkpoint takes 5 ms here, so these start before, during and after the install's checkpoint.
   for (const startMs of [0, 1, 2, 4, 6, 9]) {
     const bench = new Bench()
     const machine = await bench.open()

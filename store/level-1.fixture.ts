@@ -29,12 +29,12 @@ interface Release {
 }
 
 const text = readFileSync(new URL('./testdata/level-1.json', import.meta.url), 'utf8')
-/** Hex of frames, and the state of the three members. */
-export const release: Release = JSON.parse(text) as Release // unsafe: a file of this repository
+/** Hex-encoded frames and the state of three members. */
+export const release: Release = JSON.parse(text) as Release // unsafe: checked-in test data
 
 export const fromHex = (hex: string): Uint8Array => new Uint8Array(Buffer.from(hex, 'hex'))
 
-/** `clean`: closed in order; `killed`: as kill -9 leaves it. */
+/** How the member stopped: a clean shutdown or SIGKILL. */
 export type Ending = 'clean' | 'killed'
 
 /** The files of a member's data directory, by path within it. */
@@ -46,7 +46,7 @@ export function filesOf(ending: Ending, member: string): ReadonlyMap<string, Uin
   )
 }
 
-/** Lays a data directory out on the real disk; the caller removes it. */
+/** Writes a data directory to the real disk. The caller must remove it. */
 export function layOut(ending: Ending, member: string): { readonly directory: string; remove(): void } {
   const directory = mkdtempSync(`${tmpdir()}/skedia-release-`)
   for (const [path, bytes] of filesOf(ending, member)) {
@@ -56,7 +56,7 @@ export function layOut(ending: Ending, member: string): { readonly directory: st
   return { directory, remove: () => rmSync(directory, { recursive: true, force: true }) }
 }
 
-/** What a member's LevelDB holds, and the name of its database. */
+/** Returns the contents and name of a member's LevelDB database. */
 export async function backendOf(
   ending: Ending,
   member: string,

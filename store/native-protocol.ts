@@ -1,14 +1,14 @@
 /**
- * The native protocol between store clients and members: msgpack frames over a framed connection. A frame
- * is a list of messages; a message is a list whose first cell names it. Requests carry an id that the
- * answer repeats; answers come in any order. Version 1.
+ * Version 1 of the native protocol between store clients and members. A frame is a msgpack list of messages,
+ * and a message is a list that starts with its type. Each response carries its request's id, and responses
+ * may arrive in any order.
  *
  *   client → member                             member → client
- *   ["hello", version]                          ["hello", version, clusterId, memberId, name, passes on]
+ *   ["hello", version]                          ["hello", version, clusterId, memberId, name, canForward]
  *                                               ["leader", leaderId | nil, term, host | nil, port,
  *                                                [[memberId, host, port], …]]
  *   ["range", id, serializable, …range cells]   ["range", id, revision, records, more, count]
- *   ["arranged-range", …the same]               the same: sorted or bounded
+ *   ["arranged-range", …as "range"]             as "range", but sorted or filtered
  *   ["txn", id, transaction bytes]              ["txn", id, revision, succeeded, results]
  *   ["lease-grant", id, ttlMs]                  ["lease", id, lease id]
  *   ["lease-revoke" | "lease-keep-alive", id, lease id]   ["done", id]
@@ -19,11 +19,11 @@
  *                                               ["events", id, revision, [[record, previous | nil], …]]
  *   ["progress" | "unwatch", id]                ["unwatched", id, code, text, revision | nil]
  *   ["ping", id]                                ["done", id]
- *   ["pass-on", id, …request without its id]    its answer: a write for the leader, by a member that reaches
- *                                               it ["error", id, code, text, revision | nil]
+ *   ["pass-on", id, …request without its id]    the response to that write, forwarded to the leader
+ *   any request                                 ["error", id, code, text, revision | nil]
  *
- * After its hello a member tells of each change of leader or of members at once, so that clients need not
- * ask.
+ * After the hello, a member pushes a "leader" message on every leader or membership change, so clients need
+ * not poll.
  */
 import { showValue } from '../platform/msgpack.ts'
 import { packCells, unpackCells } from './cells.ts'
@@ -33,14 +33,14 @@ import { parseCount, parseFlag, parseList, parseMs, parseOptionalText, parseText
 
 export const protocolVersion = 1
 
-/** Frames to a member at most; a request is at most 1.5 MiB. */
+/** Maximum size of a frame sent to a member. A single request is at most 1.5 MiB by default. */
 export const requestFrameBytesMax = 4 * 1024 * 1024
-/** Frames from a member at most. Ranges come in pages far below; a transaction's reads may be large. */
+/** Maximum size of a frame from a member. Ranges are paginated, but a transaction's reads may be large. */
 export const answerFrameBytesMax = 512 * 1024 * 1024
 
 export type Message = readonly unknown[]
 
-/** `not-leader` never leaves the client: it asks the leader instead. */
+/** The client handles `not-leader` by retrying on the leader, so callers never see it. */
 export type WireErrorCode = StoreErrorCode | 'not-leader'
 
 /** Encodes a frame. `sizeBytes` is an estimate of its size. */
@@ -48,7 +48,7 @@ export function encodeMessages(messages: readonly Message[], sizeBytes = 0): Uin
   return packCells(messages, sizeBytes)
 }
 
-/** @throws Refusal `invalid-argument` when the frame is no list of lists */
+/** @throws Refusal `invalid-argument` if the frame is not a list of lists */
 export function decodeMessages(frame: Uint8Array): readonly Message[] {
   return unpackCells(frame, 'a frame').map((message) => parseList(message, 'message'))
 }
@@ -56,19 +56,19 @@ export function decodeMessages(frame: Uint8Array): readonly Message[] {
 export interface LeaderHint {
   readonly leaderId: string | undefined
   readonly term: number
-  /** Where the leader takes clients, when known. */
+  /** The leader's client address, if known. */
   readonly host: string | undefined
   readonly port: number
 }
 
-/** Where a member takes clients. */
+/** A member's client address. */
 export interface MemberEndpoint {
   readonly id: string
   readonly host: string
   readonly port: number
 }
 
-/** `memberEndpoints`: of every member whose clients' address is known. */
+/** `memberEndpoints` lists every member with a known client address. */
 export function leaderMessage(hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]): Message {
   const { leaderId, term, host, port } = hint
   const members = memberEndpoints.map((member) => [member.id, member.host, member.port])
@@ -105,7 +105,7 @@ export function helloMessage(hello: MemberHello): Message {
   return ['hello', protocolVersion, hello.clusterId, hello.memberId, hello.name, true]
 }
 
-/** The request, to be carried out by the leader, whoever gets it. */
+/** Wraps a request so that any member forwards it to the leader. */
 export function passedOn([verb, id, ...cells]: Message): Message {
   return ['pass-on', id, verb, ...cells]
 }
@@ -116,11 +116,11 @@ export function requestWithin([, id, verb, ...cells]: Message): Message {
 }
 
 export interface HeardHello extends MemberHello {
-  /** The member takes writes for the leader. */
+  /** Whether the member can forward writes to the leader. */
   readonly passesOn: boolean
 }
 
-/** @throws Refusal when the other side speaks another version */
+/** @throws Refusal on a protocol version mismatch */
 export function parseHello(message: Message): HeardHello {
   checkVersion(message)
   return {
@@ -131,12 +131,12 @@ export function parseHello(message: Message): HeardHello {
   }
 }
 
-/** @throws Refusal when the other side speaks another version */
+/** @throws Refusal on a protocol version mismatch */
 export function checkVersion(message: Message): void {
   if (message[0] !== 'hello' || message[1] !== protocolVersion) {
     throw new Refusal(
       'invalid-argument',
-      `the other side speaks version ${showValue(message[1])} of the store's protocol, this one ${protocolVersion}`,
+      `the other side uses version ${showValue(message[1])} of the store protocol, but this side uses ${protocolVersion}`,
     )
   }
 }
@@ -257,7 +257,7 @@ function isCode(value: string): value is WireErrorCode {
   return Object.hasOwn(codes, value)
 }
 
-/** Undefined for what is no code of this release, or never leaves a client. */
+/** Returns undefined for an unknown code and for `not-leader`. */
 export function toErrorCode(text: string): StoreErrorCode | undefined {
   return isCode(text) && text !== 'not-leader' ? text : undefined
 }
@@ -266,7 +266,7 @@ export function toErrorCode(text: string): StoreErrorCode | undefined {
 export function parseError(message: Message): WireError {
   const code = parseText(message[2], 'error code')
   return {
-    // A code of a later release: whether something was written is not known.
+    // An unknown code comes from a newer release and does not show whether the write happened.
     code: isCode(code) ? code : 'unknown-outcome',
     text: parseText(message[3], 'error text'),
     revision: typeof message[4] === 'number' ? message[4] : undefined,

@@ -1,7 +1,4 @@
-/**
- * Shapes of decoded msgpack values, checked once at the door. What fails is `invalid-argument` with the
- * name of the field.
- */
+/** Validators for decoded msgpack values. Each throws `invalid-argument` with the field's name. */
 import { showValue } from '../platform/msgpack.ts'
 import { Refusal } from './errors.ts'
 
@@ -25,10 +22,10 @@ export function parseOptionalBytes(value: unknown, what: string): Uint8Array | u
 export function parseCount(value: unknown, what: string): number {
   return typeof value === 'number' && Number.isSafeInteger(value) && value >= 0
     ? value
-    : refuse(what, 'an integer not below 0', value)
+    : refuse(what, 'a non-negative integer', value)
 }
 
-/** Any finite number that is not below 0. */
+/** A finite, non-negative number. */
 export function parseMs(value: unknown, what: string): number {
   return typeof value === 'number' && Number.isFinite(value) && value >= 0
     ? value

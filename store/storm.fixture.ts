@@ -1,6 +1,5 @@
 /**
- * Clients, a watcher and faults at once, and the account of it: for `storm.test.ts` and for longer runs by
- * hand.
+ * Runs writers and a watcher under random faults and checks the results, for `storm.test.ts` and manual runs.
  */
 import { defined } from '../platform/assert.ts'
 import { pick, type Random, seededRandom } from '../platform/random.ts'
@@ -9,7 +8,7 @@ import { bytes, ClusterFixture, type FixtureMember, putOf, text } from './cluste
 import { showKeyValue } from './mvcc/model.fixture.ts'
 import { toKeyValue } from './mvcc/record.ts'
 
-/** What the workers know to have happened. */
+/** The outcomes that the clients have observed. */
 interface Ledger {
   readonly acknowledged: Map<string, string>
   increments: number
@@ -29,7 +28,7 @@ async function writeOn(client: StoreClient, worker: number, ledger: Ledger, paus
       ledger.acknowledged.set(key, value)
     } catch (error) {
       if (!isStoreError(error)) throw error
-      // Whether it was written is not known: read what is there, from now on that counts.
+      // The outcome is unknown, so read the key and expect that value from now on.
       if (error.code === 'unknown-outcome') await reread(client, key, ledger)
     }
     await pause()
@@ -49,7 +48,7 @@ async function reread(client: StoreClient, key: string, ledger: Ledger): Promise
   }
 }
 
-/** Counts up by compare and swap: no increment may be lost or done twice. */
+/** Increments a counter by compare-and-swap. No increment may be lost or duplicated. */
 async function countOn(client: StoreClient, ledger: Ledger, pause: () => Promise<void>) {
   const key = bytes('counter')
   while (!ledger.isOver) {
@@ -119,7 +118,7 @@ async function breakOne(cluster: ClusterFixture, victim: FixtureMember, random: 
   }
 }
 
-/** Silences links of a member for a while: from it, to it or both, to some hosts or all. */
+/** Temporarily partitions a member from some or all hosts, in one or both directions. */
 async function cutOff(cluster: ClusterFixture, victim: FixtureMember, random: Random): Promise<void> {
   const { world } = cluster
   const { links } = world.network
@@ -133,7 +132,7 @@ async function cutOff(cluster: ClusterFixture, victim: FixtureMember, random: Ra
   links.healAll()
 }
 
-/** One run of clients against a cluster that is being broken; what was found wrong, in words. */
+/** Performs one run. Returns a description of any violation. */
 export async function storm(seed: number, rounds: number): Promise<string | undefined> {
   const random = seededRandom(BigInt(seed)).fork('storm')
   const cluster = new ClusterFixture({

@@ -1,11 +1,11 @@
 import t from 'tap'
 import { storm } from './storm.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
 void t.test(
-  'through kills, power cuts, pauses and handovers nothing acknowledged is lost and no watch event missed',
+  'kills, power loss, pauses and leadership transfers lose no acknowledged write or watch event',
   async (t) => {
     for (let seed = 1; seed <= 2; seed += 1) t.equal(await storm(seed, 4), undefined, `seed ${seed}`)
   },

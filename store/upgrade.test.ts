@@ -1,4 +1,6 @@
-/** Data directories and frames of cluster level 1, and how the level rises (docs/decisions/upgrades.md). */
+/**
+ * Tests compatibility with cluster level 1 data and frames, and level upgrades (docs/decisions/upgrades.md).
+ */
 import t from 'tap'
 import { defined } from '../platform/assert.ts'
 import { toHex } from '../platform/hex.ts'
@@ -24,7 +26,7 @@ import { allRecordKeys, toKeyValue } from './mvcc/record.ts'
 import { isBlock } from './records/block.ts'
 import { readRange } from './txn/read-range.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
 const everything = { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) }
@@ -38,12 +40,12 @@ const wanted = release.picture.kvs.map(({ key, value, create, mod, version, leas
   [key, value, create, mod, version, lease ?? '-'].join(' '),
 )
 
-/** The three members of the old cluster on pretended machines, not started yet. */
+/** Loads the old cluster's three members onto simulated machines, without starting them. */
 async function oldCluster(seed: bigint, ending: Ending): Promise<ClusterFixture> {
   const cluster = new ClusterFixture({
     seed,
     config: { initialClusterToken: 'upgrade', raftTuning: { snapshotEntries: 40, catchUpEntries: 20 } },
-    // Member ids are digests: the pretended ones are others.
+    // Member ids are hashes, so they match the old data only with real crypto.
     platform: (platform) => ({ ...platform, crypto: createNodeCrypto() }),
   })
   for (const member of cluster.members) {
@@ -70,7 +72,7 @@ function linesIn({ state }: StoreMachine): readonly string[] {
   return readRange(state.mvcc, everything).records.map((record) => lineOf(toKeyValue(record)))
 }
 
-/** Puts the same again for as long as the outcome is not known. */
+/** Retries a put while its outcome is unknown. */
 async function putUntilKnown(client: StoreClient, key: string): Promise<void> {
   for (let tries = 0; tries < 3; tries += 1) {
     try {
@@ -83,23 +85,20 @@ async function putUntilKnown(client: StoreClient, key: string): Promise<void> {
 }
 
 for (const ending of ['clean', 'killed'] as const) {
-  void t.test(
-    `three ${ending} data directories of level 1 are opened without loss, and written to`,
-    async (t) => {
-      const cluster = await oldCluster(1n, ending)
-      await cluster.start()
-      for (const member of cluster.members) t.same(await linesOf(cluster, member), wanted, member.name)
-      const client = cluster.client()
-      const put = await cluster.settle(client.txn(putOf('new', '1')))
-      t.equal(put.revision, release.picture.revision + 1)
-      const history = client.range({ ...everything, revision: release.picture.compactRevision - 1 })
-      await t.rejects(cluster.settle(history), { code: 'compacted' }, 'what was compacted stays so')
-      await cluster.settle(client.leaseRevoke(release.picture.lease))
-      const after = await cluster.settle(client.range({ key: bytes('leased/'), rangeEnd: bytes('leased0') }))
-      t.same(after.kvs, [], 'a lease of the old release still holds its keys, and lets them go')
-      t.same(cluster.world.violations, [])
-    },
-  )
+  void t.test(`three ${ending} level 1 data directories open without loss and accept writes`, async (t) => {
+    const cluster = await oldCluster(1n, ending)
+    await cluster.start()
+    for (const member of cluster.members) t.same(await linesOf(cluster, member), wanted, member.name)
+    const client = cluster.client()
+    const put = await cluster.settle(client.txn(putOf('new', '1')))
+    t.equal(put.revision, release.picture.revision + 1)
+    const history = client.range({ ...everything, revision: release.picture.compactRevision - 1 })
+    await t.rejects(cluster.settle(history), { code: 'compacted' }, 'the compaction is preserved')
+    await cluster.settle(client.leaseRevoke(release.picture.lease))
+    const after = await cluster.settle(client.range({ key: bytes('leased/'), rangeEnd: bytes('leased0') }))
+    t.same(after.kvs, [], 'a lease from the old release still owns and deletes its keys')
+    t.same(cluster.world.violations, [])
+  })
 }
 
 void t.test('a member opens its own LevelDB of level 1 in place', async (t) => {
@@ -113,30 +112,27 @@ void t.test('a member opens its own LevelDB of level 1 in place', async (t) => {
   remove()
 })
 
-void t.test(
-  'restarted one by one, with power cuts in between, the cluster keeps everything and serves',
-  async (t) => {
-    const cluster = await oldCluster(2n, 'killed')
-    await cluster.start()
-    const client = cluster.client()
-    for (const [round, member] of cluster.members.entries()) {
-      cluster.cutPower(member, BigInt(round))
-      await cluster.settle(putUntilKnown(client, `round ${round}`))
-      await cluster.restart(member)
-      await cluster.world.run(1000)
-    }
-    const found = await cluster.settle(client.range(everything))
-    t.same(
-      found.kvs.map(lineOf).filter((line) => wanted.includes(line)),
-      wanted,
-    )
-    t.equal(found.count, wanted.length + 3)
-    t.same(cluster.world.violations, [])
-  },
-)
+void t.test('the cluster keeps its data and serves through rolling restarts and power loss', async (t) => {
+  const cluster = await oldCluster(2n, 'killed')
+  await cluster.start()
+  const client = cluster.client()
+  for (const [round, member] of cluster.members.entries()) {
+    cluster.cutPower(member, BigInt(round))
+    await cluster.settle(putUntilKnown(client, `round ${round}`))
+    await cluster.restart(member)
+    await cluster.world.run(1000)
+  }
+  const found = await cluster.settle(client.range(everything))
+  t.same(
+    found.kvs.map(lineOf).filter((line) => wanted.includes(line)),
+    wanted,
+  )
+  t.equal(found.count, wanted.length + 3)
+  t.same(cluster.world.violations, [])
+})
 
 const ends = { from: toMemberId('00000000000000aa'), to: toMemberId('00000000000000bb') }
-void t.test('every message of level 1 is understood, and is written as the same bytes', async (t) => {
+void t.test('every level 1 message decodes and re-encodes to the same bytes', async (t) => {
   for (const [type, hex] of Object.entries(release.frames.messages)) {
     const decoded: readonly WireMessage[] = decodeMessages(fromHex(hex), ends)
     t.equal(decoded[0]?.type, type)
@@ -144,7 +140,7 @@ void t.test('every message of level 1 is understood, and is written as the same 
   }
 })
 
-void t.test('every command of level 1 is read, and written as the same bytes', async (t) => {
+void t.test('every level 1 command decodes and re-encodes to the same bytes', async (t) => {
   for (const [kind, hex] of Object.entries(release.frames.commands)) {
     const frame = decodeFrame(fromHex(hex))
     const isRetired = kind === 'announce'
@@ -153,59 +149,59 @@ void t.test('every command of level 1 is read, and written as the same bytes', a
   }
 })
 
+void t.test('power loss at any step of the conversion loses no data', async (t) => {
+  const { database, entries } = await backendOf('clean', 'm1')
+  const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
+  const convert = async (crashAt: number | undefined, seed: number) => {
+    const bench = new Bench(BigInt(seed))
+    const { platform } = bench.process
+    platform.disk.makeDirectory('/data')
+    platform.disk.syncDirectory('/')
+    platform.disk.replaceFile('/data/checkpoint', checkpoint)
+    const backend = await bench.host.open(database, { onFailure: () => {} })
+    backend.write(entries.map(([key, value]) => ({ key, value })))
+    backend.checkpoint(() => {})
+    await bench.world.run(100)
+    bench.host.kill()
+    const points = new CrashPoints(crashAt, () => {})
+    points.arm()
+    const options = { directory: '/data', host: crashingHost(bench.host, points) }
+    openStoreMachine({ ...platform, disk: points.disk(platform.disk) }, options).catch((error: unknown) => {
+      if (!points.isDown) t.error(error)
+    })
+    await bench.world.run(100)
+    const machine = await bench.crash(seed)
+    t.same(linesIn(machine), wanted, `before effect ${crashAt}`)
+    return { machine, effects: points.effects }
+  }
+  const { machine, effects } = await convert(undefined, 0)
+  t.ok(effects.length >= 4, effects.join('; '))
+  for await (const batch of machine.backend.scan(allRecordKeys))
+    t.ok(batch.every(([, value]) => isBlock(value)))
+  for (let crashAt = 1; crashAt <= effects.length + 1; crashAt += 1) {
+    for (const seed of [1, 2, 3]) await convert(crashAt, seed)
+  }
+})
+
 void t.test(
-  'whatever effect of the conversion a power cut comes before, the next start has everything',
+  'the leader raises the level once all members, including learners, have announced it',
   async (t) => {
-    const { database, entries } = await backendOf('clean', 'm1')
-    const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
-    const convert = async (crashAt: number | undefined, seed: number) => {
-      const bench = new Bench(BigInt(seed))
-      const { platform } = bench.process
-      platform.disk.makeDirectory('/data')
-      platform.disk.syncDirectory('/')
-      platform.disk.replaceFile('/data/checkpoint', checkpoint)
-      const backend = await bench.host.open(database, { onFailure: () => {} })
-      backend.write(entries.map(([key, value]) => ({ key, value })))
-      backend.checkpoint(() => {})
-      await bench.world.run(100)
-      bench.host.kill()
-      const points = new CrashPoints(crashAt, () => {})
-      points.arm()
-      const options = { directory: '/data', host: crashingHost(bench.host, points) }
-      openStoreMachine({ ...platform, disk: points.disk(platform.disk) }, options).catch((error: unknown) => {
-        if (!points.isDown) t.error(error)
-      })
-      await bench.world.run(100)
-      const machine = await bench.crash(seed)
-      t.same(linesIn(machine), wanted, `before effect ${crashAt}`)
-      return { machine, effects: points.effects }
-    }
-    const { machine, effects } = await convert(undefined, 0)
-    t.ok(effects.length >= 4, effects.join('; '))
-    for await (const batch of machine.backend.scan(allRecordKeys))
-      t.ok(batch.every(([, value]) => isBlock(value)))
-    for (let crashAt = 1; crashAt <= effects.length + 1; crashAt += 1) {
-      for (const seed of [1, 2, 3]) await convert(crashAt, seed)
-    }
+    const before = levelOfRelease - 1
+    const status = (peerLevels: Readonly<Record<string, number>>) => ({
+      role: 'leader' as const,
+      confState: { ...confState, voters: [ends.from], learners: [ends.to] },
+      peerLevels: { [ends.from]: levelOfRelease, ...peerLevels },
+    })
+    const ready = status({ [ends.to]: levelOfRelease })
+    t.equal(levelToRaise(before, status({})), undefined)
+    t.equal(levelToRaise(before, status({ [ends.to]: before })), undefined)
+    t.equal(levelToRaise(before, { ...ready, role: 'follower' }), undefined)
+    t.equal(levelToRaise(before, ready), levelOfRelease)
+    t.equal(levelToRaise(levelOfRelease, ready), undefined)
   },
 )
 
-void t.test('the leader raises the level when every member has announced it, learners too', async (t) => {
-  const before = levelOfRelease - 1
-  const status = (peerLevels: Readonly<Record<string, number>>) => ({
-    role: 'leader' as const,
-    confState: { ...confState, voters: [ends.from], learners: [ends.to] },
-    peerLevels: { [ends.from]: levelOfRelease, ...peerLevels },
-  })
-  const ready = status({ [ends.to]: levelOfRelease })
-  t.equal(levelToRaise(before, status({})), undefined)
-  t.equal(levelToRaise(before, status({ [ends.to]: before })), undefined)
-  t.equal(levelToRaise(before, { ...ready, role: 'follower' }), undefined)
-  t.equal(levelToRaise(before, ready), levelOfRelease)
-  t.equal(levelToRaise(levelOfRelease, ready), undefined)
-})
-
-void t.test('a member halts at a level that its release does not know, in the log and on disk', async (t) => {
+void t.test('a member halts on an unsupported level in the log or on disk', async (t) => {
   const bench = new Bench(1n)
   const machine = await bench.open()
   const level = levelOfRelease + 1

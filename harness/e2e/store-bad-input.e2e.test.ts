@@ -234,7 +234,7 @@ void t.test('a second member is refused the directory of the first', async (t) =
     { encoding: 'utf8', timeout: 20_000 },
   )
   t.not(child.status, 0)
-  t.match(`${child.stdout}${child.stderr}`, /another member is using it.*Stop that one first/)
+  t.match(`${child.stdout}${child.stderr}`, /another member is using it.*Stop that member first/)
   t.ok(await serves(), 'the first goes on')
 })
 

@@ -83,7 +83,7 @@ void t.test(
         () => false,
       ),
     )
-    t.match(store.log(5), /force-new-cluster: s6 starts the cluster over, alone/)
+    t.match(store.log(5), /force-new-cluster: s6 becomes the only member/)
     const after = await client.range({ key: encode('k'), rangeEnd: encode('l'), countOnly: true })
     t.ok(after.count > count, `${after.count} keys`)
   },

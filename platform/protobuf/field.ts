@@ -1,17 +1,17 @@
 /**
- * Kinds of protobuf fields, each one with its two forms: on the wire, and in the JSON of grpc-gateway (base64
- * for bytes, decimal text for 64-bit integers, names for enums).
+ * Protobuf field types, each with its wire encoding and its grpc-gateway JSON encoding (base64 for bytes,
+ * decimal strings for 64-bit integers, names for enums).
  *
- * How values look in TypeScript: revisions and counts are Numbers; ids, which use all 64 bits, are 16
- * lower-case hex digits (`noId` for none), as everywhere in the store; enums are the names of their values.
+ * In TypeScript, revisions and counts are numbers and enums are their value names. Ids use all 64 bits, so
+ * they are strings of 16 lower-case hex digits.
  */
 import { ProtoError, type ProtoReader } from './reader.ts'
 import type { ProtoWriter } from './writer.ts'
 
-/** The id zero: none. */
+/** The zero id, which means "none". */
 export const noId = '0000000000000000'
 
-/** What a field is, whatever its number. `In` is what may be written, `Out` what is read. */
+/** The codec for a field type. `In` is the type it encodes and `Out` the type it decodes. */
 export interface FieldKind<Out, In = Out> {
   readonly wireType: 0 | 2
   readonly zero: Out
@@ -28,13 +28,13 @@ export interface FieldKind<Out, In = Out> {
 
 export interface Field<Out, In = Out> {
   readonly number: number
-  /** Its name in JSON, where that is not the snake_case of its own. */
+  /** The JSON name, if it is not the field name in snake_case. */
   readonly jsonName: string | undefined
   readonly kind: FieldKind<unknown, never>
   readonly isRepeated: boolean
   /** Repeated key-value entries on the wire, and an object in TypeScript. Has no JSON form. */
   readonly isMap?: boolean
-  /** Never there: carries the types. */
+  /** A phantom property that exists only for type inference. */
   readonly types?: (value: In) => Out
 }
 
@@ -47,10 +47,9 @@ function field<Out, In>(
 }
 
 function erased<Out, In>(kind: FieldKind<Out, In>): FieldKind<unknown, never> {
-  return kind as unknown as FieldKind<unknown, never> // unsafe: a kind only ever meets its own field's values
+  return kind as unknown as FieldKind<unknown, never> // unsafe: a kind is only used with values of its own field
 }
 
-/** Any number of a field. */
 export function repeated<Out, In>(
   one: Field<Out, In>,
 ): Field<readonly Exclude<Out, undefined>[], readonly In[]> {
@@ -161,10 +160,10 @@ function idKind(isSigned: boolean): FieldKind<string> {
 const signedIdKind = idKind(true)
 const unsignedIdKind = idKind(false)
 
-/** A kind whose values are names; a number without a name reads as `UNKNOWN`. */
+/** An enum type. An unrecognized number decodes as `UNKNOWN`. */
 export type EnumKind<Name extends string> = FieldKind<Name | 'UNKNOWN'>
 
-/** The names of an enum's values, from 0 on. */
+/** Defines an enum from its value names, numbered from 0. */
 export function enumKind<const Names extends readonly [string, ...string[]]>(
   names: Names,
 ): EnumKind<Names[number]> {
@@ -201,10 +200,10 @@ export const uint = (number: number, jsonName?: string): Field<number> => field(
 /** uint32 */
 export const uint32 = (number: number, jsonName?: string): Field<number> =>
   field(number, uint32Kind, jsonName)
-/** int64 of which every bit counts */
+/** full-range int64, as hex digits */
 export const signedId = (number: number, jsonName?: string): Field<string> =>
   field(number, signedIdKind, jsonName)
-/** uint64 of which every bit counts */
+/** full-range uint64, as hex digits */
 export const unsignedId = (number: number, jsonName?: string): Field<string> =>
   field(number, unsignedIdKind, jsonName)
 /** An enum. */
@@ -216,7 +215,7 @@ export function choice<Name extends string>(
   return field(number, kind, jsonName)
 }
 
-/** A field of a kind made elsewhere (nested messages). */
+/** Defines a field with a custom kind, such as a nested message. */
 export const fieldOf = field
 
 /** An enum with explicit numbers, which may have gaps. */

@@ -1,44 +1,44 @@
 /**
- * Messages as tables of fields, from which encoding, decoding, grpc-gateway's JSON and the TypeScript types
- * all follow. A table is as long as the message's definition in etcd's `.proto`, and says the same.
+ * Defines protobuf messages as field tables that mirror their `.proto` files. The encoder, decoder,
+ * grpc-gateway JSON mapping and TypeScript types are all derived from the table.
  *
  *     const LeaseGrantRequest = message({ ttl: int(1, 'TTL'), id: signedId(2, 'ID') })
  *     LeaseGrantRequest.encode({ ttl: 10 })        absent fields are zero
  *     LeaseGrantRequest.decode(bytes)              { ttl: 10, id: '0000000000000000' }
  *
- * Of a oneof whichever fields are set are written and read; etcd's readers look at one of them.
+ * Oneofs are not enforced: every field that is set is encoded and decoded, and readers pick one.
  */
 import { type Field, type FieldKind, fieldOf } from './field.ts'
 import { ProtoError, ProtoReader } from './reader.ts'
 import { ProtoWriter } from './writer.ts'
 
 export type Fields = Readonly<Record<string, Field<unknown, never>>>
-/** What is read: every field is there; a nested message that was not sent is undefined. */
+/** The decoded type. Every field is present, but an absent nested message is undefined. */
 type OutOf<F> = { readonly [K in keyof F]: F[K] extends Field<infer Out, never> ? Out : never }
-/** What is written: any field may be absent. */
+/** The encoder's input type. Every field is optional. */
 export type InOf<F> = {
   readonly [K in keyof F]?: F[K] extends Field<unknown, infer In> ? In | undefined : never
 }
 
 export interface Message<Out, In> {
-  /** The bytes are the caller's. */
+  /** The caller owns the returned bytes. */
   encode(value: In): Uint8Array
   /**
-   * Bytes fields are views of `bytes`. `nestedMax`: messages at any depth within, at most.
-   * @throws ProtoError; TooManyMessages before any more are read
+   * Byte fields in the result are views of `bytes`. `nestedMax` limits the total number of nested messages.
+   * @throws ProtoError, or TooManyMessages as soon as the limit is exceeded
    */
   decode(bytes: Uint8Array, nestedMax?: number): Out
-  /** As grpc-gateway prints it: names as in the `.proto`, zero values left out. */
+  /** Formats like grpc-gateway: uses the `.proto` field names and omits zero values. */
   toJson(value: Out): Readonly<Record<string, unknown>>
-  /** As grpc-gateway reads it: names as in the `.proto` or in lowerCamelCase. @throws ProtoError */
+  /** Parses like grpc-gateway: accepts `.proto` and lowerCamelCase field names. @throws ProtoError */
   fromJson(json: unknown): In
   /** For fields of this type and for hand-written encoders. */
   readonly kind: FieldKind<Out | undefined, In>
 }
 
-/** The type that a table reads. */
+/** A message's decoded type. */
 export type Read<M extends { decode(bytes: Uint8Array): unknown }> = ReturnType<M['decode']>
-/** The type that a table writes. */
+/** The type that a message's encoder accepts. */
 export type Written<M extends { encode(value: never): Uint8Array }> = Parameters<M['encode']>[0]
 
 interface Column {
@@ -54,7 +54,6 @@ type Row = Record<string, unknown>
 
 const none: readonly never[] = Object.freeze([])
 
-/** A message of these fields. */
 export function message<const F extends Fields>(
   fields: F,
   { fillsZeros = true } = {},
@@ -62,7 +61,7 @@ export function message<const F extends Fields>(
   return new Table(fields, fillsZeros) as unknown as Message<OutOf<F>, InOf<F>> // unsafe: the rows that a table reads and writes have its fields' types
 }
 
-/** A field that holds a message; `of` is asked late, so that messages may nest in themselves. */
+/** Defines a nested message field. `of` is evaluated lazily to allow recursive messages. */
 export function nested<Out, In>(
   number: number,
   of: () => Message<Out, In>,
@@ -129,7 +128,7 @@ class Table implements Message<Row, Row> {
     into.varint(into.length - before)
   }
 
-  /** Last field first: the writer goes backwards. */
+  /** Writes fields in reverse order, because the writer fills its buffer backwards. */
   #write(into: ProtoWriter, row: Row): void {
     for (let at = this.#columns.length - 1; at >= 0; at -= 1) {
       const column = this.#columns[at]
@@ -184,7 +183,7 @@ class Table implements Message<Row, Row> {
       return
     }
     const before = (row[name] ?? none) as readonly unknown[] // unsafe: a repeated field starts as a list
-    const values: unknown[] = before === none ? [] : (before as unknown[]) // unsafe: made here, not yet given away
+    const values: unknown[] = before === none ? [] : (before as unknown[]) // unsafe: created here and not yet shared
     if (isPacked) for (const packed = reader.nested(); !packed.isAtEnd; ) values.push(kind.read(packed))
     else values.push(kind.read(reader))
     row[name] = values
@@ -213,7 +212,7 @@ class Table implements Message<Row, Row> {
       const column = this.#columns.find(
         ({ name, jsonName }) => key === jsonName || key === name || key === lowerCamel(jsonName),
       )
-      if (column === undefined || value === null) continue // as grpc-gateway: of another release, maybe
+      if (column === undefined || value === null) continue // like grpc-gateway, ignore unknown fields
       row[column.name] = column.isRepeated ? listFromJson(column, value) : column.kind.fromJson(value)
     }
     return row

@@ -1,9 +1,9 @@
 /**
- * Reads protobuf. Bytes are views of the message, not copies. Unknown fields are skipped, as the format
- * wants it. Source: protobuf.dev/programming-guides/encoding.
+ * A protobuf decoder. Byte fields are views into the message, and unknown fields are skipped. Source:
+ * protobuf.dev/programming-guides/encoding.
  */
 
-/** Bytes that are no message. The texts are those of Go's decoder, which etcd's clients know. */
+/** A malformed message. The error texts match Go's decoder, as etcd's clients expect. */
 export class ProtoError extends Error {
   readonly code = 'proto'
   constructor(message: string) {
@@ -12,7 +12,7 @@ export class ProtoError extends Error {
   }
 }
 
-/** A message with more messages in it than its reader takes. */
+/** A message contains more nested messages than `nestedMax` allows. */
 export class TooManyMessages extends ProtoError {}
 
 const two32 = 0x1_0000_0000
@@ -20,14 +20,11 @@ const two28 = 0x1000_0000
 const depthMax = 100
 
 export class ProtoReader {
-  /**
-   * Messages at any depth within the outermost one, at most; undefined: any number. Set there, before it is
-   * read.
-   */
+  /** Optional limit on the total number of nested messages. Set it on the outermost reader before reading. */
   nestedMax: number | undefined
   readonly #bytes: Uint8Array
   readonly #depth: number
-  /** The reader of the outermost message: it counts. */
+  /** The outermost reader, which counts nested messages. */
   readonly #root: ProtoReader
   #nestedCount = 0
   #at: number
@@ -155,7 +152,7 @@ export class ProtoReader {
     return new ProtoReader(this.#bytes, start, this.#at, this)
   }
 
-  /** Passes over a field of an unknown number. */
+  /** Skips an unknown field. */
   skip(tag: number): void {
     switch (tag & 7) {
       case 0:

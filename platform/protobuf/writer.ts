@@ -1,16 +1,16 @@
 /**
- * Writes protobuf from the last byte to the first: the length of a nested message is known when it is
- * written, so there is no pass for sizes and each value is copied once. Messages share slabs, like `Buffer`'s
- * pool; what `finish` gave away is never written again.
+ * A protobuf encoder that writes backwards, from the last byte to the first. A nested message's length is
+ * then known by the time it is needed, so there is no sizing pass and each value is copied once. Messages
+ * share slabs, like `Buffer`'s pool. Bytes returned by `finish` are never overwritten.
  *
- *     slab  [ …free…        │ message under way │ given away … ]
+ *     slab  [ …free…        │ current message   │ finished messages … ]
  *                           at                  end
  *
- * Source: protobuf.dev/programming-guides/encoding. Negative int64 take ten bytes.
+ * A negative int64 takes ten bytes. Source: protobuf.dev/programming-guides/encoding.
  */
 const noSlab = Buffer.alloc(0)
 const slabRestBytes = 512
-/** Room for the key and the tags that precede a large value. */
+/** Extra space for the key and tags that precede a large value. */
 const headroomBytes = 256
 const two32 = 0x1_0000_0000
 
@@ -20,17 +20,17 @@ export class ProtoWriter {
   #at = 0
   #end = 0
 
-  /** `slabBytes`: large for a writer of many messages, small for a writer of one. */
+  /** Use a large `slabBytes` for a long-lived writer and a small one for a single message. */
   constructor(slabBytes: number) {
     this.#slabBytes = slabBytes
   }
 
-  /** Bytes of the message so far: taken before a nested message, its difference is that message's length. */
+  /** Bytes written so far. Read it before and after a nested message to get that message's length. */
   get length(): number {
     return this.#end - this.#at
   }
 
-  /** Makes room for so many bytes at once: a hint for large messages. */
+  /** Preallocates space for a large message. */
   reserve(bytes: number): void {
     if (this.#at < bytes) this.#grow(bytes)
   }
@@ -45,7 +45,7 @@ export class ProtoWriter {
     this.#at = size - written
   }
 
-  /** The message; the caller's. The next one starts. */
+  /** Returns the message, which the caller then owns, and starts the next one. */
   finish(): Uint8Array {
     const message = this.#slab.subarray(this.#at, this.#end)
     this.#end = this.#at
@@ -94,7 +94,7 @@ export class ProtoWriter {
     else this.varint64(Math.floor(value / two32), value)
   }
 
-  /** 64 bits by their halves. */
+  /** Writes a 64-bit varint from its 32-bit halves. */
   varint64(high: number, low: number): void {
     let h = high >>> 0
     let l = low >>> 0
@@ -116,19 +116,19 @@ export class ProtoWriter {
     this.#slab[at] = l
   }
 
-  /** 64 bits by their 16 hex digits. */
+  /** Writes a 64-bit varint from 16 hex digits. */
   id(hex: string): void {
     this.varint64(Number.parseInt(hex.slice(0, 8), 16), Number.parseInt(hex.slice(8), 16))
   }
 
-  /** Bytes as they are, without a length. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Uint8Array): void {
     this.reserve(bytes.length)
     this.#at -= bytes.length
     this.#slab.set(bytes, this.#at)
   }
 
-  /** Bytes behind their length. */
+  /** Writes length-prefixed bytes. */
   bytes(bytes: Uint8Array): void {
     this.raw(bytes)
     this.varint(bytes.length)

@@ -1,4 +1,4 @@
-/** What a member shows to somebody who watches it work: the end of its log, and what it has sent to whom. */
+/** Records a member's activity for the dashboard: the tail of its log and message counts per peer. */
 import type { RaftLog } from '../log.ts'
 import type { WireMessage } from '../message.ts'
 import type { RaftActivity } from '../raft-node.ts'

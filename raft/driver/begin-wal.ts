@@ -1,7 +1,7 @@
 /**
- * A fresh WAL for a state that comes from elsewhere: a restored snapshot. The log begins after the position
- * that the state machine stands at, which every member of the new cluster shares, as if a snapshot had been
- * installed there (see `boot.ts`, the marker).
+ * Creates the WAL for a member restored from a snapshot file. The log starts after the state machine's
+ * position, which all members of the new cluster share, as if a snapshot had been installed there (see
+ * markers in `boot.ts`).
  */
 import { defaultTuning } from './tuning.ts'
 import { type LogPosition, type MemberId, toLogIndex } from '../types.ts'
@@ -10,11 +10,11 @@ import type { RaftPlatform } from './driver.ts'
 
 export interface BeginWalOptions {
   readonly platform: Pick<RaftPlatform, 'clock' | 'disk' | 'random'>
-  /** As given to `openRaftNode` later. */
+  /** The directory that will be passed to `openRaftNode`. */
   readonly directory: string
   readonly clusterId: string
   readonly id: MemberId
-  /** What the state machine has applied. */
+  /** The state machine's last applied entry. */
   readonly position: LogPosition
 }
 
@@ -32,7 +32,7 @@ export function beginWal({ platform, directory, clusterId, id, position }: Begin
       onDurable: () => {},
       onError: reject,
     })
-    // The commit index is what the state machine has applied; the log itself holds nothing yet.
+    // The log is empty. At startup, the commit index is raised to the applied index.
     const hardState = { term: position.term, vote: undefined, commitIndex: toLogIndex(0) }
     wal.append({ hardState, prevTerm: position.term, entries: [], sequence: 1 })
     wal.mark(position, () => {

@@ -37,11 +37,11 @@ function boot(recovered: RecoveredWal | undefined, applied: LogPosition, confSta
   return reconcile({ recovered, applied: { ...applied, confState }, voters, directory: '/d' })
 }
 
-void t.test('a new member starts from nothing, with the membership that it was told', async (t) => {
+void t.test('a new member starts with an empty log and the initial configuration', async (t) => {
   t.match(boot(undefined, at(0, 0)), { appliedIndex: 0, confState: { voters: ['1'] } })
 })
 
-void t.test('applied within the log: the log stands, the rest is applied later', async (t) => {
+void t.test('the log is kept when it contains the applied index', async (t) => {
   const stored = {
     voters: [toMemberId('7')],
     votersOutgoing: [],
@@ -54,33 +54,36 @@ void t.test('applied within the log: the log stands, the rest is applied later',
   t.equal(restored.entries.length, 3)
 })
 
-void t.test('a snapshot was installed before the log had begun anew: it begins at the marker', async (t) => {
-  const beyond = boot(wal({ offset: at(5, 1), terms: [1, 2], markers: [at(20, 4)] }), at(20, 4))
-  t.match(beyond, { offset: at(20, 4), entries: [] })
-  const conflicting = boot(wal({ offset: at(5, 1), terms: [1, 1, 1], markers: [at(7, 3)] }), at(7, 3))
-  t.match(conflicting, { offset: at(7, 3), entries: [] })
-})
-
-void t.test('one snapshot was installed and the next only announced: it begins at the first', async (t) => {
-  const restored = boot(wal({ offset: at(0, 0), terms: [1], markers: [at(20, 4), at(40, 4)] }), at(20, 4))
-  t.match(restored, { offset: at(20, 4), entries: [] })
-})
-
 void t.test(
-  'a state machine that went back to a snapshot before the log began anew is refused',
+  'after a crash between snapshot install and log reset, the log starts at the marker',
   async (t) => {
-    const log = wal({ offset: at(40, 4), terms: [4, 4], markers: [at(20, 4), at(40, 4)] })
-    t.throws(() => boot(log, at(20, 4)), { code: 'E_WAL_BEHIND', message: /only entry 20, .* after 40/ })
+    const beyond = boot(wal({ offset: at(5, 1), terms: [1, 2], markers: [at(20, 4)] }), at(20, 4))
+    t.match(beyond, { offset: at(20, 4), entries: [] })
+    const conflicting = boot(wal({ offset: at(5, 1), terms: [1, 1, 1], markers: [at(7, 3)] }), at(7, 3))
+    t.match(conflicting, { offset: at(7, 3), entries: [] })
   },
 )
 
-void t.test('a snapshot that was announced and not installed changes nothing', async (t) => {
+void t.test(
+  'with two markers and only the first snapshot installed, the log starts at the first',
+  async (t) => {
+    const restored = boot(wal({ offset: at(0, 0), terms: [1], markers: [at(20, 4), at(40, 4)] }), at(20, 4))
+    t.match(restored, { offset: at(20, 4), entries: [] })
+  },
+)
+
+void t.test('a state machine at a marker older than the start of the log is rejected', async (t) => {
+  const log = wal({ offset: at(40, 4), terms: [4, 4], markers: [at(20, 4), at(40, 4)] })
+  t.throws(() => boot(log, at(20, 4)), { code: 'E_WAL_BEHIND', message: /only entry 20, .* after 40/ })
+})
+
+void t.test('a marker is ignored if its snapshot was never installed', async (t) => {
   t.match(boot(wal({ offset: at(5, 1), terms: [1, 2], markers: [at(20, 4)] }), at(6, 1)), {
     offset: at(5, 1),
   })
 })
 
-void t.test('a state machine that the log does not reach, or not any more, is refused', async (t) => {
+void t.test('an applied index outside the log is rejected', async (t) => {
   const log = wal({ offset: at(5, 1), terms: [1, 2] })
   t.throws(() => boot(log, at(8, 2)), {
     code: 'E_WAL_BEHIND',
@@ -90,11 +93,11 @@ void t.test('a state machine that the log does not reach, or not any more, is re
     code: 'E_WAL_BEHIND',
     message: /only entry 4, but the WAL begins after 5/,
   })
-  t.throws(() => boot(log, at(7, 1)), { code: 'E_WAL_BEHIND', message: /another term/ })
+  t.throws(() => boot(log, at(7, 1)), { code: 'E_WAL_BEHIND', message: /different term/ })
   t.throws(() => boot(undefined, at(1, 1)), { code: 'E_WAL_BEHIND', message: /there is no WAL/ })
 })
 
-void t.test('promises leave in order, each when its write is durable', async (t) => {
+void t.test('held messages are released in order as their writes become durable', async (t) => {
   const held = new HeldPromises()
   const promise = (name: string) => [
     { type: 'stale-term' as const, from: toMemberId(name), to: toMemberId('2'), term: toTerm(1) },
@@ -111,7 +114,7 @@ void t.test('promises leave in order, each when its write is durable', async (t)
 })
 
 void t.test(
-  'the log is released up to what is durable, less the catch-up, and not past a snapshot under way',
+  'the log is released up to the durable index, except for catch-up entries and outgoing snapshots',
   async (t) => {
     let durable = 0
     let stream = Number.MAX_SAFE_INTEGER
@@ -151,19 +154,19 @@ void t.test(
     t.same(released, [50, 60])
     checkpoints.applied(toLogIndex(400))
     asked[2]?.(new Error('disk'))
-    t.same(released, [50, 60, -1], 'after a failure the log stays')
-    // A few large entries do as well as many small ones.
+    t.same(released, [50, 60, -1], 'a failed checkpoint releases nothing')
+    // The byte threshold also triggers a checkpoint.
     stream = Number.MAX_SAFE_INTEGER
     logBytes += 1000
     before = 405
     durable = 410
     checkpoints.applied(toLogIndex(410))
     asked[3]?.(undefined)
-    t.equal(released.at(-1), 405, 'and the last 50 entries go too when they weigh too much')
+    t.equal(released.at(-1), 405, 'catch-up entries beyond the byte limit are released too')
   },
 )
 
-void t.test('tuning that cannot work is refused', async (t) => {
+void t.test('invalid tuning is rejected', async (t) => {
   t.throws(
     () => completeTuning({ heartbeatMs: 100, electionTimeoutMs: 200 }),
     /at least three times heartbeatMs/,

@@ -1,16 +1,14 @@
 /**
- * Brings the WAL and the state machine together at start. They are written apart, so after a crash either may
- * be ahead:
+ * Reconciles the WAL with the state machine at startup. They are written independently, so either may be
+ * ahead after a crash. The outcome depends on where the applied index falls:
  *
- *   WAL      offset ├───────────────┤ last
- *   applied         ▲ within: usual; the rest is applied as it is committed
- *   applied                         ··▲ beyond the end: entries that were acknowledged are missing → refuse
- *   applied   ▲ before the offset: the state machine went back in time → refuse
- *   applied = a marker: a snapshot was installed and the crash came before the log had begun anew → begin it
- *   there;
- *     another install may have been about to follow, so it need not be the last marker
+ * - Within the log: the normal case. Later entries are applied as they commit.
+ * - Past the end of the log: acknowledged entries are missing, so startup fails.
+ * - Before the start of the log: the state machine has regressed, so startup fails.
+ * - At a snapshot marker: the member crashed between installing a snapshot and resetting its log, so the log
+ *   restarts there. This may be any marker, because a later install may have been interrupted.
  *
- * The hard state's commit index may lag behind `applied`: the higher one is right.
+ * The hard state's commit index may lag behind the applied index; the higher one wins.
  */
 import type { StateMachine } from '../state-machine.ts'
 import { initialConfState } from '../conf-change.ts'
@@ -20,7 +18,7 @@ import type { LogPosition, MemberId } from '../types.ts'
 import type { RecoveredWal } from '../wal/recovery.ts'
 import { hasPosition, WalError } from '../wal/recovery.ts'
 
-/** What the core starts from. @throws WalError when WAL and state machine do not belong together */
+/** Returns the core's initial state. @throws WalError if the WAL and state machine are inconsistent */
 export function reconcile(options: {
   readonly recovered: RecoveredWal | undefined
   readonly applied: ReturnType<StateMachine['applied']>
@@ -36,8 +34,7 @@ export function reconcile(options: {
   const { hardState, offset, entries, markers } = recovered
   const restored = { hardState, appliedIndex: applied.index, confState }
   if (termAt(recovered, applied) === applied.term) return { ...restored, offset, entries }
-  // Before the markers: an installed snapshot lies beyond the log's beginning, so an older one explains
-  // nothing.
+  // Check this before the markers. A marker older than the start of the log is obsolete.
   if (applied.index < offset.index) {
     throw behind(
       directory,
@@ -53,7 +50,7 @@ export function reconcile(options: {
   }
   throw behind(
     directory,
-    `has applied entry ${applied.index} of term ${applied.term}, but the WAL has another term there`,
+    `has applied entry ${applied.index} of term ${applied.term}, but the WAL has a different term at that index`,
   )
 }
 
@@ -66,8 +63,8 @@ function termAt(recovered: RecoveredWal, position: LogPosition): number | undefi
 function behind(directory: string, what: string): WalError {
   return new WalError(
     'E_WAL_BEHIND',
-    `cannot start with the WAL in ${directory}: the state machine ${what}. One of the two has lost data or comes ` +
-      'from elsewhere; nothing was changed. Remove this member from the cluster and add it anew with an empty data ' +
-      'directory, or restore both from the same copy.',
+    `cannot start with the WAL in ${directory}: the state machine ${what}. One of the two has lost data or was copied ` +
+      'from elsewhere; nothing was changed. Remove this member from the cluster and add it again with an empty data ' +
+      'directory, or restore both from the same backup.',
   )
 }

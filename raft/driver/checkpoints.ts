@@ -1,8 +1,7 @@
 /**
- * Keeps the log short: asks the state machine for a checkpoint now and then, and lets go of entries that it
- * will never need again. What a crash would need is never touched: only entries at or before the state
- * machine's *durable* index may go (etcd #10219), and of those the last `catchUpEntries`, but not more than
- * `catchUpBytes`, stay for slow peers.
+ * Bounds the log by checkpointing the state machine periodically and releasing old entries. Crash recovery
+ * needs every entry after the state machine's *durable* index, so those are never released (etcd #10219). Up
+ * to `catchUpEntries` older entries, limited to `catchUpBytes`, are kept for slow peers.
  */
 import type { LogIndex } from '../types.ts'
 import { toLogIndex } from '../types.ts'
@@ -15,7 +14,7 @@ export interface CheckpointOptions {
   readonly catchUpBytes: number
   readonly log: Pick<Wal, 'writtenBytes' | 'indexBefore'>
   readonly durableIndex: () => LogIndex
-  /** Entries after this are still needed by a snapshot stream under way. */
+  /** Entries after this index are needed by a peer that is receiving a snapshot. */
   readonly oldestStreamIndex: () => LogIndex
   readonly checkpoint: (done: (error: Error | undefined) => void) => void
   readonly release: (index: LogIndex) => void
@@ -26,7 +25,7 @@ export class Checkpoints {
   readonly #options: CheckpointOptions
   #isRunning = false
   #askedAt: number
-  /** What had been written by then. */
+  /** The WAL's `writtenBytes` at the last checkpoint request. */
   #askedBytes = 0
   #releasedTo = 0
 
@@ -35,7 +34,7 @@ export class Checkpoints {
     this.#askedAt = options.durableIndex()
   }
 
-  /** Entries up to `appliedIndex` are applied. */
+  /** Starts a checkpoint if one is due. */
   applied(appliedIndex: LogIndex): void {
     const { snapshotEntries, snapshotBytes, log, checkpoint, onError } = this.#options
     const isDue =
@@ -51,7 +50,7 @@ export class Checkpoints {
     })
   }
 
-  /** Lets go of what is not needed any more. */
+  /** Releases entries that are no longer needed. */
   release(): void {
     const { durableIndex, catchUpEntries, catchUpBytes, oldestStreamIndex, log, release } = this.#options
     const durable = durableIndex()

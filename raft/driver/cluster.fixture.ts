@@ -1,6 +1,5 @@
 /**
- * Whole members (core, WAL, transport, driver) in a simulated world, with a client that remembers what it was
- * promised.
+ * A simulated cluster of complete members (core, WAL, transport, driver) that tracks acknowledged commands.
  */
 import { assert } from '../../platform/assert.ts'
 import type { Random } from '../../platform/random.ts'
@@ -14,7 +13,7 @@ import { openRaftNode } from './open-raft-node.ts'
 import { FakeDisk, FakeStateMachine } from './state-machine.fixture.ts'
 import type { RaftTuning } from './tuning.ts'
 
-/** Small logs and segments, so that a short run sees checkpoints, releases and snapshots. */
+/** Small logs and segments, so that short runs exercise checkpoints, log truncation and snapshots. */
 const smallTuning: Partial<RaftTuning> = {
   walSegmentBytes: 16 * 1024,
   snapshotEntries: 100,
@@ -31,10 +30,10 @@ export class SimMember {
   process: SimProcess | undefined
   node: RaftNode | undefined
   stateMachine: FakeStateMachine | undefined
-  /** Why the last start was refused. */
+  /** The error from the last failed start. */
   refusal: Error | undefined
   readonly changes: LeadershipChange[] = []
-  /** Commands that were forwarded to it. */
+  /** Number of commands forwarded to this member. */
   forwardedCount = 0
 
   constructor(cluster: SimCluster, member: RaftMember) {
@@ -89,13 +88,13 @@ export class SimMember {
       })
   }
 
-  /** SIGKILL: what the operating system was given stays. */
+  /** Simulates SIGKILL: unsynced writes survive in the page cache. */
   kill(): void {
     if (this.process) this.cluster.world.kill(this.process)
     this.#gone()
   }
 
-  /** The machine loses power: what was not synced is lost, in the state machine too. */
+  /** Simulates power loss: unsynced WAL and state machine writes are lost. */
   cutPower(): void {
     this.cluster.world.cutPower(this.machine)
     this.#gone()
@@ -113,7 +112,7 @@ function levelOf(levels: Readonly<Record<string, number>>, name: string): { read
   return level === undefined ? {} : { level }
 }
 
-/** A command that a client sent, and what became of it. */
+/** A command sent by the client. */
 interface Sent {
   readonly text: string
   readonly term: Term
@@ -122,7 +121,7 @@ interface Sent {
 export class SimCluster {
   readonly world: SimWorld
   readonly tuning: Partial<RaftTuning>
-  /** What members announce, by name, where it is not this release's level. */
+  /** Protocol level overrides, by member name. */
   readonly levels: Readonly<Record<string, number>>
   readonly members: readonly SimMember[]
   /** Commands acknowledged to the client, in order. */
@@ -153,7 +152,7 @@ export class SimCluster {
     return leaders.sort((a, b) => (b.node?.status().term ?? 0) - (a.node?.status().term ?? 0))[0]
   }
 
-  /** Waits for a leader that has committed in its term. @returns it */
+  /** Waits for a leader that has committed in its term, and returns it. */
   async awaitLeader(timeoutMs = 5000): Promise<SimMember> {
     const isReady = () =>
       this.leader()
@@ -169,7 +168,7 @@ export class SimCluster {
     return leader
   }
 
-  /** Sends one command to whoever leads; false when nobody took it. */
+  /** Proposes one command, by default to the leader. Returns false if it was not accepted. */
   send(to: SimMember | undefined = this.leader()): boolean {
     this.#lastCommand += 1
     const text = `c${this.#lastCommand}`
@@ -179,9 +178,7 @@ export class SimCluster {
     return true
   }
 
-  /**
-   * An entry of the very term in which it was proposed is applied at its index: the client gets its answer.
-   */
+  /** Acknowledges each command whose entry is applied with the index and term it was proposed at. */
   applied(member: SimMember, entries: readonly AppliedEntry[]): void {
     if (!member.isLeader) return
     for (const { entry } of entries) {
@@ -203,7 +200,7 @@ export class SimCluster {
     }
   }
 
-  /** Cuts all links of a machine in both directions, in silence. */
+  /** Silently drops all traffic to and from a member. */
   isolate(member: SimMember): void {
     for (const other of this.members) {
       if (other === member) continue
@@ -218,7 +215,7 @@ export class SimCluster {
     }
   }
 
-  /** Everyone is up and connected, and has applied the same. */
+  /** Restarts and reconnects all members, then waits until they have applied the same entries. */
   async settle(timeoutMs = 10_000): Promise<void> {
     this.heal()
     for (const member of this.members) {
@@ -233,10 +230,10 @@ export class SimCluster {
       return last !== undefined && indexes.every((index) => index === last)
     }
     const found = await this.world.runUntil(agree, timeoutMs)
-    assert(found, () => `the members do not agree within ${timeoutMs} ms: ${this.describe()}`)
+    assert(found, () => `the members did not converge within ${timeoutMs} ms: ${this.describe()}`)
   }
 
-  /** Nothing acknowledged is lost, doubled or moved, and all members hold the same. */
+  /** Asserts that all members agree and that no acknowledged command was lost, duplicated or reordered. */
   check(): void {
     assert(this.world.violations.length === 0, () => JSON.stringify(this.world.violations))
     const [first, ...others] = this.members.map(({ stateMachine }) => stateMachine?.commands ?? [])
@@ -263,7 +260,7 @@ export class SimCluster {
       .join('; ')
   }
 
-  /** One random fault. */
+  /** Injects one random fault. */
   async misfortune(random: Random): Promise<void> {
     const member = pick(random, this.members)
     const kind = random.int(6)

@@ -7,7 +7,7 @@ import { Correspondence } from './correspondence.ts'
 const self = toMemberId('1')
 const other = toMemberId('2')
 
-void t.test('an answer that found no connection is given again, for a while, and then no more', async (t) => {
+void t.test('a response that could not be sent is retried a bounded number of times', async (t) => {
   const world = new SimWorld(1n)
   const { clock, random } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   const correspondence = new Correspondence({

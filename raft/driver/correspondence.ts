@@ -1,6 +1,6 @@
 /**
- * What the drivers of two members say to each other beside the core: forwarded commands, questions, and the
- * answers to both. Messages gather here and leave with the next turn of the driver.
+ * Driver-to-driver RPCs that bypass the core: forwarded commands and peer requests. Outgoing messages are
+ * queued here and sent in the driver's next turn.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
@@ -10,7 +10,7 @@ import type { LogIndex, MemberId, Term } from '../types.ts'
 import { Forwarding, type ForwardRoute } from './forwarding.ts'
 import { Questions } from './questions.ts'
 
-/** An answer that finds no connection is tried again after so long, so often. */
+/** Retry interval and attempt limit for a response that could not be sent. */
 const answerAgainMs = 100
 const answerTriesMax = 20
 
@@ -22,11 +22,11 @@ export interface CorrespondenceOptions {
   readonly term: () => Term
   readonly route: () => ForwardRoute
   readonly propose: (data: Uint8Array) => ProposeResult
-  /** A command of `id`'s was appended at `index`. */
+  /** Called when a command forwarded by `id` is appended at `index`. */
   readonly onAppendedFor: (id: MemberId, index: LogIndex) => void
-  /** Answers a question, now or later, once. */
+  /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
   readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
-  /** Something waits to be flushed. */
+  /** Called when there are messages to flush. */
   readonly onDirty: () => void
 }
 
@@ -35,7 +35,7 @@ export class Correspondence {
   readonly #forwarding: Forwarding
   readonly #questions: Questions
   #outgoing: WireMessage[] = []
-  /** How often an answer found no connection. */
+  /** Failed send attempts per response. */
   readonly #tries = new WeakMap<WireMessage, number>()
   #isClosed = false
 
@@ -64,7 +64,7 @@ export class Correspondence {
     this.#options.onDirty()
   }
 
-  /** `done` hears `undefined` when no answer came in time; never within this call. */
+  /** Calls `done` asynchronously with the response, or with `undefined` on timeout. */
   ask(
     question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
     done: (answer: Uint8Array | undefined) => void,
@@ -77,7 +77,6 @@ export class Correspondence {
     this.#options.onDirty()
   }
 
-  /** A message of this kind has arrived. */
   receive(message: DriverMessage): void {
     switch (message.type) {
       case 'forward':
@@ -95,7 +94,10 @@ export class Correspondence {
     }
   }
 
-  /** The answer precedes the entry, so the asker knows the index in time. A resent answer may be late. */
+  /**
+   * The response is sent before the entry, so the follower learns the index before it applies the entry. A
+   * retried response may arrive after it.
+   */
   #takeForward({ from: to, requestId, data }: Forward): void {
     const { self, term, propose, onAppendedFor } = this.#options
     const result = propose(data)
@@ -111,14 +113,14 @@ export class Correspondence {
     })
   }
 
-  /** What is to be sent now. */
+  /** Returns the messages to send now. */
   flush(): readonly WireMessage[] {
     const outgoing = this.#outgoing
     this.#outgoing = []
     return [...outgoing, ...this.#forwarding.flush()]
   }
 
-  /** The frame with this message was never sent. */
+  /** Reports that the transport dropped this message without sending it. */
   notSent(message: WireMessage): void {
     if (message.type === 'forward') this.#forwarding.notSent(message.requestId)
     if (message.type === 'question') this.#questions.notSent(message.requestId)
@@ -126,8 +128,8 @@ export class Correspondence {
   }
 
   /**
-   * Who asks waits, and the link may be gone for a moment only: the very change that was asked for may have
-   * moved the asker to another address.
+   * Retries a response. The link may be down only briefly, for example because the request changed the
+   * requester's own address.
    */
   #answerLater(message: WireMessage): void {
     const tries = (this.#tries.get(message) ?? 0) + 1
@@ -144,7 +146,7 @@ export class Correspondence {
     this.#forwarding.leaderChanged(leaderId)
   }
 
-  /** Ends what has waited too long. */
+  /** Fails requests that have timed out. */
   expire(): void {
     this.#forwarding.expire()
     this.#questions.expire()

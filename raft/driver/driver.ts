@@ -1,14 +1,14 @@
 /**
- * The edge of Raft: turns events into inputs of the core, and what the core asks for into effects.
+ * The I/O layer around the Raft core: feeds events to the core and carries out each Ready.
  *
- *   frames, proposals, reads, timers, disk acks ─▶ core ─▶ Ready ─▶ peers ∥ WAL ─▶ state machine ─▶ promises
+ *   frames, proposals, reads, timers, disk acks ─▶ core ─▶ Ready ─▶ peers ∥ WAL ─▶ apply ─▶ votes and acks
  *
- * One turn (`#pump`) runs after whatever happened in one event; proposals and reads of an event-loop turn
- * share one. The order within a Ready is the contract in `raw-node.ts` and nothing here reorders it:
- * messages leave before the disk write begins (the leader's disk works in parallel to its peers'), promises
- * leave when the write that they depend on is durable.
+ * One *turn* (`#pump`) runs after each event; proposals and reads from the same event-loop iteration share a
+ * turn. A Ready is handled in the order specified in `raw-node.ts`. Ordinary messages are sent before the
+ * disk write starts, so the leader writes in parallel with its peers. Votes and acks are sent only once the
+ * write they depend on is durable.
  *
- * What fails: a bug or a failed disk goes to `fatal`, after which this member does nothing more.
+ * A bug or a disk failure is reported to `fatal` and stops the member.
  */
 import { defined, messageOf } from '../../platform/assert.ts'
 import type { Timer } from '../../platform/clock.ts'
@@ -66,13 +66,13 @@ export interface DriverParts {
   /** The transport's settings; the driver adds its handlers. */
   readonly transport: Omit<TransportOptions, `on${string}` | 'rules'>
   readonly handshake: Omit<HandshakeRules, 'isRemoved' | 'onLevel'>
-  /** Frees what `openRaftNode` took. */
+  /** Releases the resources acquired by `openRaftNode`. */
   readonly release: () => void
 }
 
 export class Driver implements RaftNode {
   readonly id: MemberId
-  /** What each peer's release understands, as it last said. */
+  /** The protocol level last announced by each peer. */
   readonly #levels = new Map<MemberId, number>()
   readonly #parts: DriverParts
   readonly #core: RawNode
@@ -88,20 +88,20 @@ export class Driver implements RaftNode {
   readonly #transfers: Transfers
   readonly #tasks: TaskGroup
   #timer: Timer | undefined
-  /** When `#timer` fires; infinite while none is set. */
+  /** When `#timer` fires; Infinity if it is not set. */
   #tickMs = Number.POSITIVE_INFINITY
   #handlers: RaftHandlers | undefined
-  /** Proposals accepted since the metric was last told. */
+  /** Proposals accepted since the last metrics update. */
   #accepted = 0
   #isPumping = false
   /**
-   * It follows a leader, or has handed over. A removed member that is not relieved may be the only one that
-   * knows of its removal, so it answers vote requests until a peer refuses it.
+   * True if this member follows a leader or has transferred leadership. Otherwise, a removed member may be
+   * the only one that knows of its removal, so it keeps responding to vote requests until a peer rejects it.
    */
   #isRelieved = false
   #isPumpScheduled = false
   #removal: Timer | undefined
-  /** What others want done right before the next turn. */
+  /** Callbacks to run just before the next turn. */
   #beforeTurn: (() => void)[] = []
   #state: 'running' | 'ended' = 'running'
   #closing: Promise<void> | undefined
@@ -230,7 +230,7 @@ export class Driver implements RaftNode {
     else this.#parts.platform.clock.setTimer(0, () => done(undefined))
   }
 
-  /** A peer, or the log, says that this member was removed. What is on its way still leaves. */
+  /** Handles this member's removal, as reported by a peer or the log. Pending messages are still sent. */
   #removed(how: string): void {
     if (this.#removal || this.#state === 'ended') return
     this.#parts.platform.log.warn('this member was removed from the cluster', { how })
@@ -257,7 +257,7 @@ export class Driver implements RaftNode {
     if (!target || !this.#core.transferLeadership(target, this.#nowMs())) {
       return Promise.reject(
         new Error(
-          `cannot transfer leadership to ${target ?? 'anyone'}: this member does not lead, or there is no such voter`,
+          `cannot transfer leadership to ${target ?? 'another member'}: this member is not the leader, or there is no such voter`,
         ),
       )
     }
@@ -287,7 +287,7 @@ export class Driver implements RaftNode {
       confState,
       lastChange: this.#report.history.at(-1),
       history: this.#report.history,
-      // Asked for by people, not by the hot path that only wants the role.
+      // Computed lazily, because callers on the hot path need only the role.
       get fsyncP99Ms() {
         return latencies.quantile(0.99)
       },
@@ -312,7 +312,7 @@ export class Driver implements RaftNode {
     return this.#closing
   }
 
-  /** All messages of one frame from a peer. */
+  /** Handles the messages in one frame from a peer. */
   #receive(messages: readonly WireMessage[]): void {
     const nowMs = this.#nowMs()
     this.#run(() => {
@@ -330,14 +330,14 @@ export class Driver implements RaftNode {
     return { to: 'leader', id: leaderId, term }
   }
 
-  /** Messages to the peer were dropped. May be called from within a turn. */
+  /** Called when messages to the peer were dropped, possibly during a turn. */
   #peerLost(id: MemberId): void {
     if (this.#state === 'ended') return
     this.#parts.metrics.lostFrames.add(1, { peer: id })
     this.#core.unreachable(id)
   }
 
-  /** Every write up to `sequence` is on this member's disk. */
+  /** Called when every write up to `sequence` is durable. */
   durable(sequence: number): void {
     this.#parts.metrics.fsyncSeconds.observe(this.#parts.wal.latencies.last / 1000)
     this.#run(() => {
@@ -346,7 +346,6 @@ export class Driver implements RaftNode {
     })
   }
 
-  /** The WAL cannot be written. */
   walFailed(error: Error): void {
     this.#fatal(error)
   }
@@ -355,7 +354,7 @@ export class Driver implements RaftNode {
     return this.#parts.platform.clock.monotonicMs()
   }
 
-  /** Runs one event's work and what follows from it; an exception ends the member. */
+  /** Runs an event handler, then a turn. An exception is fatal. */
   #run(work: () => void): void {
     if (this.#state === 'ended') return
     try {
@@ -372,7 +371,7 @@ export class Driver implements RaftNode {
     this.#parts.platform.clock.setTimer(0, () => {
       const works = this.#beforeTurn
       this.#beforeTurn = []
-      // Also after the end: who gathered something is told then that it cannot be taken.
+      // Run these even after close, so that callers with batched work get a rejection.
       for (const work of works) work()
       this.#isPumpScheduled = false
       if (this.#beforeTurn.length > 0) this.#schedulePump()
@@ -380,7 +379,7 @@ export class Driver implements RaftNode {
     })
   }
 
-  /** Handles readies until there is none, or until it is time to let other events in. */
+  /** Handles Readys until none is left or it is time to yield to the event loop. */
   #pump(): void {
     if (this.#isPumping) {
       this.#schedulePump()
@@ -434,7 +433,7 @@ export class Driver implements RaftNode {
     this.#checkpoints.applied(last.entry.index)
   }
 
-  /** Sends one frame per peer, and keeps the order of that peer's messages. */
+  /** Sends one frame per peer, preserving message order. */
   #send(messages: readonly WireMessage[]): void {
     const byPeer = new Map<MemberId, WireMessage[]>()
     for (const message of messages) {
@@ -468,7 +467,7 @@ export class Driver implements RaftNode {
     return voters[0]?.[0]
   }
 
-  /** The next tick comes at the core's deadline, or after half a heartbeat; an earlier one stays. */
+  /** Schedules a tick at the core's deadline, at most half a heartbeat away. Keeps an earlier timer. */
   #armTimer(): void {
     if (this.#state === 'ended') return
     const nowMs = this.#nowMs()
@@ -487,19 +486,19 @@ export class Driver implements RaftNode {
     this.#correspondence.expire()
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
     this.#transport.tick()
-    if (this.#membership.isRemoved && this.#isRelieved) this.#removed('the log says so')
+    if (this.#membership.isRemoved && this.#isRelieved) this.#removed('the removal was applied from the log')
   }
 
   async #close(): Promise<void> {
     if (this.#state === 'running' && this.#core.status().role.kind === 'leader') {
       await this.transferLeadership().catch((error: unknown) => {
-        this.#parts.platform.log.info('closing without a successor', { reason: messageOf(error) })
+        this.#parts.platform.log.info('closing without transferring leadership', { reason: messageOf(error) })
       })
     }
     if (this.#state !== 'ended') await this.#end()
   }
 
-  /** Nothing happens after this. */
+  /** Stops all activity and releases resources. */
   async #end(): Promise<void> {
     this.#state = 'ended'
     this.#timer?.cancel()
@@ -516,7 +515,7 @@ export class Driver implements RaftNode {
     if (this.#state === 'ended') return
     const { fatal, log } = this.#parts.platform
     this.#closing = this.#end().catch((problem: unknown) => {
-      log.warn('raft did not end cleanly', { error: messageOf(problem) })
+      log.warn('raft did not shut down cleanly', { error: messageOf(problem) })
     })
     fatal(error instanceof Error ? error : new Error(String(error)))
   }

@@ -1,4 +1,3 @@
-/** Commands proposed on members that do not lead. */
 import t from 'tap'
 import type { ForwardResult } from '../raft-node.ts'
 import { toMemberId, toTerm } from '../types.ts'
@@ -24,23 +23,23 @@ function propose(member: SimMember, text: string): ForwardResult[] {
 }
 
 void t.test(
-  'a follower passes a command to the leader and learns its index before it is applied',
+  'a follower forwards a command to the leader and learns its index before applying it',
   async (t) => {
     const { cluster, leader, follower } = await withFollower(1n)
     const results = propose(follower, 'forwarded')
-    t.same(results, [], 'never within the call')
+    t.same(results, [], 'the callback is asynchronous')
     await cluster.world.runUntil(() => results.length > 0, 100, 0.05)
     t.match(results, [{ accepted: true, term: leader.node?.status().term }])
     const [result] = results
     t.ok(result?.accepted && (follower.node?.status().appliedIndex ?? 0) < result.index)
     await cluster.world.run(100)
     for (const { stateMachine } of cluster.members) t.ok(stateMachine?.commands.includes('forwarded'))
-    t.equal(propose(leader, 'own').length, 1, 'the leader answers within the call')
+    t.equal(propose(leader, 'own').length, 1, 'the leader responds synchronously')
   },
 )
 
 void t.test(
-  'a leader that dies without an answer leaves the outcome unknown, told soon and once',
+  'if the leader dies before responding, an unknown outcome is reported promptly and once',
   async (t) => {
     const { cluster, leader, follower } = await withFollower(2n)
     cluster.world.network.links.cut(leader.member.name, follower.member.name)
@@ -52,46 +51,40 @@ void t.test(
   },
 )
 
-void t.test(
-  'without a leader commands wait for the next one, and are given up as not written in time',
-  async (t) => {
-    const { cluster, leader, follower, other } = await withFollower(3n)
-    leader.kill()
-    await cluster.world.run(20)
-    const results = propose(follower, 'patient')
-    await cluster.world.runUntil(() => results.length > 0, 2000, 1)
-    t.match(results, [{ accepted: true }], 'a new leader came')
-    await cluster.world.run(200)
-    for (const each of [follower, other]) t.ok(each.stateMachine?.commands.includes('patient'))
-    const [last, gone] = follower.isLeader ? [other, follower] : [follower, other]
-    gone.kill()
-    await cluster.world.run(1000)
-    const late = propose(last, 'late')
-    await cluster.world.run(3500)
-    t.same(late, [])
-    await cluster.world.run(1000)
-    t.match(late, [{ accepted: false, reason: 'not-leader' }])
-  },
-)
+void t.test('commands wait for a leader, and fail as not written if none is elected in time', async (t) => {
+  const { cluster, leader, follower, other } = await withFollower(3n)
+  leader.kill()
+  await cluster.world.run(20)
+  const results = propose(follower, 'patient')
+  await cluster.world.runUntil(() => results.length > 0, 2000, 1)
+  t.match(results, [{ accepted: true }], 'a new leader was elected')
+  await cluster.world.run(200)
+  for (const each of [follower, other]) t.ok(each.stateMachine?.commands.includes('patient'))
+  const [last, gone] = follower.isLeader ? [other, follower] : [follower, other]
+  gone.kill()
+  await cluster.world.run(1000)
+  const late = propose(last, 'late')
+  await cluster.world.run(3500)
+  t.same(late, [])
+  await cluster.world.run(1000)
+  t.match(late, [{ accepted: false, reason: 'not-leader' }])
+})
 
-void t.test(
-  'while leadership is handed over commands wait on both sides, and each is appended once',
-  async (t) => {
-    const { cluster, leader, follower, other } = await withFollower(4n)
-    const transfer = leader.node?.transferLeadership(other.node?.id)
-    const results = [propose(leader, 'from the old leader'), propose(follower, 'from a follower')]
-    transfer?.catch(() => {})
-    await cluster.world.run(1000)
-    t.ok(other.isLeader)
-    t.match(results, [[{ accepted: true }], [{ accepted: true }]])
-    await cluster.settle()
-    cluster.check()
-    const commands = other.stateMachine?.commands ?? []
-    t.equal(commands.filter((text) => text.startsWith('from')).length, 2)
-  },
-)
+void t.test('commands wait during a leadership transfer, and each is appended once', async (t) => {
+  const { cluster, leader, follower, other } = await withFollower(4n)
+  const transfer = leader.node?.transferLeadership(other.node?.id)
+  const results = [propose(leader, 'from the old leader'), propose(follower, 'from a follower')]
+  transfer?.catch(() => {})
+  await cluster.world.run(1000)
+  t.ok(other.isLeader)
+  t.match(results, [[{ accepted: true }], [{ accepted: true }]])
+  await cluster.settle()
+  cluster.check()
+  const commands = other.stateMachine?.commands ?? []
+  t.equal(commands.filter((text) => text.startsWith('from')).length, 2)
+})
 
-void t.test('members learn the level of each other', async (t) => {
+void t.test('members learn the protocol levels of their peers', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3, levels: { m1: 3, m2: 3, m3: 3 } })
   const leader = await cluster.awaitLeader()
   await cluster.world.run(200)
@@ -103,7 +96,7 @@ void t.test('members learn the level of each other', async (t) => {
 })
 
 void t.test(
-  'whatever dies or is cut, a forwarded command is applied at most once, and surely when its index held',
+  'under faults, a forwarded command is applied at most once, and exactly once if its entry survives',
   async (t) => {
     for (let seed = 10n; seed < 14n; seed += 1n) {
       const cluster = new SimCluster({ seed, size: 3 })
@@ -130,7 +123,7 @@ void t.test(
   },
 )
 
-void t.test('more commands than can be remembered are refused as busy', async (t) => {
+void t.test('commands beyond the queue limit are rejected as busy', async (t) => {
   const cluster = new SimCluster({ seed: 6n, size: 1 })
   const { clock } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') }).platform
   const route: ForwardRoute = { to: 'leader', id: toMemberId('2'), term: toTerm(1) }
@@ -152,7 +145,7 @@ void t.test('more commands than can be remembered are refused as busy', async (t
   isKnown = true
   const [first, second] = forwarding.flush()
   t.equal(first?.requestId, 8)
-  // A frame that was never sent goes again under a new id; the old one's answer is nobody's.
+  // An unsent command is retried under a new id, and a response to the old id is ignored.
   forwarding.notSent(8)
   t.equal(forwarding.flush()[0]?.requestId, 12)
   const answer = { from: toMemberId('2'), to: toMemberId('1'), term: toTerm(1), type: 'forwarded' as const }
@@ -167,7 +160,7 @@ void t.test('more commands than can be remembered are refused as busy', async (t
     requestId: second?.requestId ?? 0,
     result: { accepted: false, reason: 'not-leader', leaderId: undefined },
   })
-  t.ok(forwarding.hasQueued, 'a leader no more: nothing was appended, the next one is asked')
+  t.ok(forwarding.hasQueued, 'a command rejected by a former leader is sent to the new leader')
   forwarding.close()
   t.same(outcomes, ['busy', 'closing', 'timeout', 'timeout', 'timeout'])
 })

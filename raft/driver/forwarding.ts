@@ -1,28 +1,25 @@
 /**
- * Commands proposed on a member that does not lead, on their way to the one that does.
+ * Forwards commands proposed on a follower to the leader.
  *
  *   follower   queue ─ forward ──────────▶ leader: append
- *              index known ◀── forwarded ── (index, term), or why nothing was appended
+ *              index known ◀── forwarded ── (index, term), or the reason for rejection
  *
- * A command leaves once. Only when the leader says that it has appended nothing, or when the frame could not
- * even be sent, does it go again; an answer that never comes leaves it unknown whether it was appended, and
- * the caller hears `timeout`. While no leader is known, or one hands over, commands wait here, within bounds.
+ * A command is retried only if it was certainly not appended: the leader rejected it, or the frame was never
+ * sent. If no response arrives, the outcome is unknown and the caller gets `timeout`. Commands wait in a
+ * bounded queue while there is no leader or leadership is being transferred.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Forward, Forwarded } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { MemberId, Term } from '../types.ts'
 
-/** Commands under way at most; further ones are refused as `busy`. */
+/** Maximum number of pending commands. Further commands are rejected as `busy`. */
 const commandsMax = 10_000
 const commandBytesMax = 64 * 1024 * 1024
-/**
- * A leader that hands over takes no command; it is asked again after so long, unless another one leads
- * before.
- */
+/** Retry delay after a rejection during a leadership transfer. A leader change ends the delay early. */
 const refusedMs = 10
 
-/** Where commands go now. `wait`: nobody can take them yet. */
+/** Where to send commands. `wait` means that no member can accept them yet. */
 export type ForwardRoute =
   | { readonly to: 'self' }
   | { readonly to: 'leader'; readonly id: MemberId; readonly term: Term }
@@ -32,10 +29,10 @@ export interface ForwardingOptions {
   readonly self: MemberId
   readonly clock: Clock
   readonly timeoutMs: number
-  /** Begins far from other lives' ids, so that an answer to a former life fits none. */
+  /** Must be far from the ids used before a restart, so that a stale response matches no request. */
   readonly firstRequestId: number
   readonly route: () => ForwardRoute
-  /** Appends here, when this member leads. */
+  /** Appends locally when this member is the leader. */
   readonly propose: (data: Uint8Array) => ProposeResult
 }
 
@@ -66,7 +63,7 @@ export class Forwarding {
     return this.#queue.length > 0
   }
 
-  /** Takes a command; `done` is called once, perhaps within this call. */
+  /** Queues a command. `done` is called once, possibly synchronously. */
   add(data: Uint8Array, done: (result: ForwardResult) => void): void {
     const isFull =
       this.#queue.length + this.#sent.size >= commandsMax || this.#bytes + data.length > commandBytesMax
@@ -79,7 +76,7 @@ export class Forwarding {
     this.#queue.push({ data, deadlineMs, done })
   }
 
-  /** The messages that may leave now; commands that need none are proposed here. */
+  /** Returns the messages to send. On the leader, proposes the queued commands locally instead. */
   flush(): readonly Forward[] {
     if (this.#queue.length === 0 || this.#options.clock.monotonicMs() < this.#refusedUntilMs) return []
     const route = this.#options.route()
@@ -104,14 +101,14 @@ export class Forwarding {
     else this.#finish(waiting, result)
   }
 
-  /** The frame with this command was never sent: it may go again. */
+  /** Requeues a command whose frame was never sent. */
   notSent(requestId: number): void {
     const sent = this.#sent.get(requestId)
     if (!sent || !this.#sent.delete(requestId)) return
     this.#queue.push(sent)
   }
 
-  /** The leader's answer; one to a question no longer open is ignored. */
+  /** Handles the leader's response. Ignores it if the request is no longer pending. */
   answered({ requestId, result }: Forwarded): void {
     const sent = this.#sent.get(requestId)
     if (!sent || !this.#sent.delete(requestId)) return
@@ -121,14 +118,14 @@ export class Forwarding {
     } else this.#finish(sent, result)
   }
 
-  /** Another leader, or none: who was asked before may have appended what it has not answered for. */
+  /** Handles a leader change. The old leader may have appended commands without responding. */
   leaderChanged(leaderId: MemberId | undefined): void {
     this.#refusedUntilMs = 0
     if (leaderId === undefined) return
     this.#end((sent) => sent.to !== leaderId)
   }
 
-  /** Ends what has waited too long. */
+  /** Fails commands that have timed out. */
   expire(): void {
     const nowMs = this.#options.clock.monotonicMs()
     this.#end((sent) => sent.deadlineMs <= nowMs)
@@ -161,7 +158,7 @@ export class Forwarding {
   }
 }
 
-/** Nothing was appended, and soon another member, or this one again, takes the command. */
+/** Whether the rejection is temporary. Nothing was appended, so a retry is safe. */
 function isPassing(reason: string): boolean {
   return reason === 'not-leader' || reason === 'transferring' || reason === 'closing'
 }

@@ -1,11 +1,11 @@
-/** Messages that wait for the disk: in the order of their readies, each with the write that it depends on. */
+/** A FIFO queue of votes and acks, each waiting for a WAL write to become durable. */
 import type { Message } from '../message.ts'
 
 export class HeldPromises {
   #held: { readonly after: number; readonly messages: readonly Message[] }[] = []
   #durable = 0
 
-  /** Takes promises that may leave once write `after` is durable; returns those that may leave at once. */
+  /** Holds messages until write `after` is durable. Returns those that can be sent immediately. */
   hold(after: number, messages: readonly Message[]): readonly Message[] {
     if (messages.length === 0) return messages
     if (after <= this.#durable) return messages
@@ -13,7 +13,7 @@ export class HeldPromises {
     return []
   }
 
-  /** Every write up to `sequence` is durable; returns the promises that this sets free, in order. */
+  /** Marks writes up to `sequence` as durable and returns the messages that can now be sent, in order. */
   release(sequence: number): readonly Message[] {
     this.#durable = Math.max(this.#durable, sequence)
     const count = this.#held.findIndex(({ after }) => after > this.#durable)

@@ -5,7 +5,7 @@ import { SimWorld } from '../../platform/sim/index.ts'
 import { toMemberId } from '../types.ts'
 import { Identity } from './identity.ts'
 
-void t.test('a peer is known once it is on the disk, not before', (t) => {
+void t.test('a peer is remembered only after it is written to disk', (t) => {
   const world = new SimWorld(1n)
   const { disk } = world.startProcess({ name: 'm', machine: world.machine('m') }).platform
   let isBroken = false

@@ -1,7 +1,7 @@
 /**
- * Who this data directory is, and whom it has met: `raft.json` beside the WAL segments. The store uuid is
- * drawn once per directory. Peers remember it, and so does this member theirs; a member that comes back with
- * another one has lost its promises (see transport/handshake).
+ * `raft.json`, stored beside the WAL segments, records the data directory's identity and each peer's store
+ * UUID. The UUID is generated once per directory. A member that returns with a different UUID has lost its
+ * votes and acknowledged entries (see `transport/handshake.ts`).
  */
 import { type Disk, DiskError } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
@@ -16,7 +16,7 @@ interface IdentityFile {
   readonly clusterId: string
   readonly memberId: MemberId
   readonly storeUuid: string
-  /** Set once the first WAL frame is durable: from then on a missing WAL is a loss. */
+  /** Set once the first WAL frame is durable. From then on, a missing WAL means data loss. */
   readonly isInitialised: boolean
   readonly peers: Readonly<Record<string, string>>
 }
@@ -32,7 +32,7 @@ export class Identity {
     this.#file = file
   }
 
-  /** Reads the identity, or makes a new one. @throws WalError when the directory belongs to another member */
+  /** Reads or creates the identity. @throws WalError if the directory belongs to another member */
   static open(options: {
     readonly disk: Disk
     readonly random: Random
@@ -80,7 +80,7 @@ export class Identity {
     if (!this.#file.isInitialised) this.#write({ ...this.#file, isInitialised: true })
   }
 
-  /** The store that `id` is known by; the first one that it names is remembered, durably. */
+  /** Returns the store UUID recorded for `id`. On first contact, durably records `storeUuid`. */
   rememberStore(id: MemberId, storeUuid: string): string {
     const known = this.#file.peers[id]
     if (known !== undefined) return known
@@ -106,7 +106,7 @@ function read(disk: Disk, path: string): IdentityFile | undefined {
   if (!file) {
     throw new WalError(
       'E_WAL_CORRUPT',
-      `cannot read ${path}: expected a Skedia raft identity of version 1 with its checksum. Restore the file, or remove this member from the cluster and add it anew with an empty data directory.`,
+      `cannot read ${path}: expected a version 1 Skedia raft identity with a valid checksum. Restore the file, or remove this member from the cluster and add it again with an empty data directory.`,
     )
   }
   return file

@@ -1,4 +1,4 @@
-/** Tells log, metrics and status of every change of role, term or leader. */
+/** Reports every change of role, term or leader in logs, metrics and status. */
 import type { Platform } from '../../platform/platform.ts'
 import type { LeadershipChange, TimedChange } from '../raft-node.ts'
 import type { RaftMetrics } from './metrics.ts'
@@ -15,7 +15,7 @@ export class LeadershipReport {
     this.#metrics = metrics
   }
 
-  /** The last changes, oldest first. */
+  /** The most recent changes, oldest first. */
   get history(): readonly TimedChange[] {
     return this.#history
   }
@@ -23,7 +23,7 @@ export class LeadershipReport {
   add(change: LeadershipChange): void {
     const { term, leaderId, role, reason } = change
     const { clock, log } = this.#platform
-    // Without a quorum a member campaigns without end, which would fill the log.
+    // Without a quorum, a member campaigns indefinitely and would flood the log.
     const isStillLeaderless = leaderId === undefined && this.#history.at(-1)?.leaderId === undefined
     log[isStillLeaderless ? 'debug' : 'info']('raft leadership changed', { ...change })
     this.#history = [...this.#history, { ...change, wallMs: clock.wallMs() }].slice(-historyMax)

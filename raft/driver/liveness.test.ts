@@ -1,4 +1,4 @@
-/** Nothing is lost in any of these, and no read is stale; but a cluster could stand still for good. */
+/** Scenarios that do not threaten safety but could stall a cluster indefinitely. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { RawCluster } from '../raw-cluster.fixture.ts'
@@ -11,7 +11,7 @@ function others(cluster: SimCluster, than: SimMember): readonly SimMember[] {
   return cluster.members.filter((member) => member !== than)
 }
 
-void t.test('a leader is found while each fdatasync takes 150 ms', async (t) => {
+void t.test('a leader is elected when each fdatasync takes 150 ms', async (t) => {
   for (const seed of [1n, 2n, 3n]) {
     const cluster = new SimCluster({ seed, size: 3 })
     const first = await cluster.awaitLeader()
@@ -22,7 +22,7 @@ void t.test('a leader is found while each fdatasync takes 150 ms', async (t) => 
   }
 })
 
-void t.test('members that stand still again and again find one, too', async (t) => {
+void t.test('members that pause repeatedly still elect a leader', async (t) => {
   for (const { runsMs, standsMs } of [
     { runsMs: 90, standsMs: 110 },
     { runsMs: 10, standsMs: 95 },
@@ -42,7 +42,7 @@ void t.test('members that stand still again and again find one, too', async (t) 
   }
 })
 
-void t.test('the only one that hears a quorum wins, though others insist that they go first', async (t) => {
+void t.test('the only member that reaches a quorum wins, even against lower ids', async (t) => {
   for (const seed of [1n, 2n, 3n]) {
     const cluster = new SimCluster({ seed, size: 5 })
     const [, , , m4, m5] = cluster.members
@@ -60,7 +60,7 @@ void t.test('the only one that hears a quorum wins, though others insist that th
   }
 })
 
-void t.test('reads at a follower are answered over links that take longer than a heartbeat', async (t) => {
+void t.test('follower reads complete when link latency exceeds the heartbeat interval', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3 })
   await cluster.awaitLeader()
   for (const { member: from } of cluster.members)
@@ -80,13 +80,13 @@ void t.test('reads at a follower are answered over links that take longer than a
   )
 })
 
-void t.test('commands wait for the end of a hand-over instead of going to and fro', async (t) => {
+void t.test('forwarded commands back off during a leadership transfer', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3 })
   const leader = await cluster.awaitLeader()
   await cluster.world.run(1000)
   const [target, asker] = others(cluster, leader)
   const node = defined(leader.node, 'leader')
-  // It lacks an entry and stands still, so the hand-over waits.
+  // The target lacks an entry and is paused, so the transfer stalls.
   cluster.world.pause(defined(target?.process, 'target'))
   node.propose(new Uint8Array(10))
   node.transferLeadership(target?.member.id).catch(() => {})
@@ -101,7 +101,7 @@ void t.test('commands wait for the end of a hand-over instead of going to and fr
   t.ok(leader.forwardedCount < 5000, `they arrived ${leader.forwardedCount} times`)
 })
 
-void t.test('a snapshot that takes longer than any leadership is installed', async (t) => {
+void t.test('a snapshot is installed even if sending it outlasts every leader', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3, tuning: { snapshotBytesPerSecond: 1000 } })
   const leader = await cluster.awaitLeader()
   const away = defined(others(cluster, leader)[0], 'follower')
@@ -118,7 +118,7 @@ void t.test('a snapshot that takes longer than any leadership is installed', asy
   t.ok(hasCaughtUp(), cluster.describe())
 })
 
-void t.test('a read that waits for a member which is removed meanwhile is answered', (t) => {
+void t.test('a read completes when the member it is waiting for is removed', (t) => {
   const core = {
     heartbeatMs: 50,
     electionTimeoutMs: 200,
@@ -153,7 +153,7 @@ void t.test('a read that waits for a member which is removed meanwhile is answer
   const acks = cluster.network.splice(0)
   cluster.read(leader)
   work(leader)
-  t.match(cluster.network.splice(0), [{ type: 'heartbeat' }], 'the question to the other one is lost')
+  t.match(cluster.network.splice(0), [{ type: 'heartbeat' }], 'the heartbeat to the peer is lost')
   acks.forEach((message) => cluster.deliver(message))
   work(leader)
   t.same(leader.core.status().confState.voters, ['1'])

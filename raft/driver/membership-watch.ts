@@ -1,8 +1,7 @@
 /**
- * Keeps the transport's peers to what the applied membership says, and notices that this member has none of
- * it any more. Addresses come from the state machine (`PeerBook`); what the
- * member was started with is tried after them, and counts alone where there are none (before the first leader
- * has replicated them).
+ * Keeps the transport's peers in sync with the applied configuration and detects this member's removal.
+ * Addresses replicated in the state machine (`PeerDirectory`) are tried first, then those given at startup.
+ * Until the first leader has replicated addresses, only the latter exist.
  */
 import * as joint from '../quorum/joint.ts'
 import type { RaftMember } from '../raft-node.ts'
@@ -20,7 +19,7 @@ export class MembershipWatch {
   readonly #options: MembershipWatchOptions
   #book: PeerBook | undefined
   #confState: ConfState | undefined
-  /** A member that is being added has not been one yet. */
+  /** False for a joining member until its addition is applied. */
   #wasMember = false
   #isMember = false
   #removed: ReadonlySet<MemberId> = new Set()
@@ -31,19 +30,19 @@ export class MembershipWatch {
   }
 
   /**
-   * Ids never to be talked to again. The state machine drops a replaced member when the joint configuration
-   * begins, but its vote may be needed until that is left.
+   * Ids that are permanently rejected. Excludes outgoing voters: the state machine drops a replaced member on
+   * entering the joint configuration, but its vote may be needed until the cluster leaves it.
    */
   get removed(): ReadonlySet<MemberId> {
     return this.#removed
   }
 
-  /** Whether this member was one and is one no more. */
+  /** Whether this member has left the configuration after being part of it. */
   get isRemoved(): boolean {
     return (this.#wasMember && !this.#isMember) || this.removed.has(this.#options.self)
   }
 
-  /** Something was applied. */
+  /** Call after applying entries. */
   refresh(confState: ConfState): void {
     const book = this.#options.book()
     if (book === this.#book && confState === this.#confState) return

@@ -1,4 +1,4 @@
-/** What a member tells Prometheus about its consensus. */
+/** Prometheus metrics for Raft. */
 import type { Counter, Gauge, Histogram, Metrics } from '../../platform/metrics.ts'
 
 export interface RaftMetrics {
@@ -13,7 +13,7 @@ export interface RaftMetrics {
   readonly fsyncSeconds: Histogram
 }
 
-/** How long peers take to answer, in milliseconds, by member. */
+/** Returns a function that records a peer's round-trip time. */
 export function createRoundTripMetric(metrics: Metrics): (peer: string, durationMs: number) => void {
   const histogram = metrics.histogram({
     name: 'etcd_network_peer_round_trip_time_seconds',
@@ -35,18 +35,18 @@ export function createRaftMetrics(metrics: Metrics): RaftMetrics {
       labels: ['role', 'reason'],
     }),
     term: metrics.gauge({ name: 'skedia_raft_term', help: 'The current term.' }),
-    isLeader: metrics.gauge({ name: 'skedia_raft_is_leader', help: '1 while this member leads.' }),
-    hasLeader: metrics.gauge({ name: 'skedia_raft_has_leader', help: '1 while a leader is known.' }),
+    isLeader: metrics.gauge({ name: 'skedia_raft_is_leader', help: '1 if this member is the leader.' }),
+    hasLeader: metrics.gauge({ name: 'skedia_raft_has_leader', help: '1 if a leader is known.' }),
     commitIndex: metrics.gauge({ name: 'skedia_raft_commit_index', help: 'The commit index.' }),
     appliedIndex: metrics.gauge({ name: 'skedia_raft_applied_index', help: 'The applied index.' }),
     proposals: metrics.counter({
       name: 'skedia_raft_proposals_total',
-      help: 'Commands proposed here, by outcome.',
+      help: 'Commands proposed on this member, by outcome.',
       labels: ['outcome'],
     }),
     lostFrames: metrics.counter({
       name: 'skedia_raft_dropped_sends_total',
-      help: 'Frames to peers that were dropped: no connection, or too much unsent in front.',
+      help: 'Frames to peers dropped because there was no connection or the send buffer was full.',
       labels: ['peer'],
     }),
     fsyncSeconds: metrics.histogram({

@@ -1,15 +1,15 @@
 /**
- * Starting a cluster over with one member, when the others are lost for good. The member keeps its whole log:
- * what lies beyond its commit index may have been acknowledged (the index on disk lags), so it is taken as
- * committed; then come entries that remove everyone else, one at a time, in a term of their own.
+ * Restarts a cluster from one member after the others are permanently lost. The member treats its whole log
+ * as committed: the commit index on disk lags, so later entries may have been acknowledged. It then appends
+ * entries in a new term that remove the other members one at a time.
  *
- *   log      1 ─────────── commit ······· last │ last+1 ─────── n
- *            kept          kept, perhaps never │ leave joint · vote · remove each other member
- *                          acknowledged        │ (committed by decree)
+ *   log   1 ────── commit ··············· last │ last+1 ─────── n
+ *         kept     kept, even if never         │ leave joint · make self a voter · remove the others
+ *                  acknowledged                │ (committed without a quorum)
  *
- * The removed ids can never come back, so members that were not lost after all are refused. Only safe when no
- * other member of the old cluster goes on. Source: etcd server.go, `--force-new-cluster`; unlike etcd,
- * entries after the commit index are kept.
+ * Removed ids are permanently rejected, in case a lost member returns. This is safe only if no other member
+ * of the old cluster keeps running. Source: `--force-new-cluster` in etcd's server.go. Unlike etcd, this
+ * keeps entries after the commit index.
  */
 import { assert } from '../../platform/assert.ts'
 import type { ConfChange, SingleChange } from '../conf-change.ts'
@@ -20,25 +20,25 @@ import type { ConfState, Entry, LogIndex, MemberId } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
 
 export interface NewClusterPlan {
-  /** As it was at the log's end. */
+  /** The configuration at the end of the log. */
   readonly confState: ConfState
-  /** Known here to be committed up to there, … */
+  /** The last index known to be committed. */
   readonly commitIndex: LogIndex
-  /** … kept up to there. */
+  /** The last index that is kept. */
   readonly lastIndex: LogIndex
-  /** Entries that end the old membership; none when this member is alone at the log's end already. */
+  /** Entries that remove the other members. Empty if this is already the only member. */
   readonly entries: readonly Entry[]
   readonly dropped: readonly MemberId[]
 }
 
 export interface NewClusterOptions {
-  /** What the state machine is to be told with the removal of a member. */
+  /** Builds the `ConfChange.context` for a member's removal. */
   readonly contextOf: (removed: MemberId) => Uint8Array
-  /** Called with the plan before anything is written. @throws to refuse it */
+  /** Called before anything is written. Throw to reject the plan. */
   readonly onPlan: (plan: NewClusterPlan) => void
 }
 
-/** What has to be written so that `self` is the cluster. Pure. */
+/** Computes the entries that make `self` the only member. Pure. */
 export function planNewCluster(
   restored: Restored,
   self: MemberId,
@@ -56,7 +56,7 @@ export function planNewCluster(
   return { confState, commitIndex, lastIndex, entries, dropped }
 }
 
-/** What the member starts from once the plan's entries and this hard state are on its disk. */
+/** Returns the core's initial state with the plan applied. The caller must persist it first. */
 export function withPlan(restored: Restored, { entries, lastIndex }: NewClusterPlan): Restored {
   const last = entries.at(-1)
   const hardState = last
@@ -75,7 +75,7 @@ function confStateAtEnd({ confState, entries, appliedIndex }: Restored): ConfSta
   return conf
 }
 
-/** A change that does not fit is no change, as when it is applied. */
+/** An invalid change is a no-op, as it is when applied. */
 function after(conf: ConfState, change: ConfChange): ConfState {
   const result = changeMembership(conf, change)
   return result.ok ? result.confState : conf
@@ -98,7 +98,7 @@ function changesTo(
   for (const id of joint.allMembers(conf)) if (id !== self) add([{ type: 'remove', id }], contextOf(id))
   assert(
     conf.voters.length === 1 && conf.voters[0] === self && joint.allMembers(conf).length === 1,
-    () => `the plan leaves ${JSON.stringify(conf)}, not ${self} alone`,
+    () => `the plan results in ${JSON.stringify(conf)}, expected only ${self}`,
   )
   return changes
 }

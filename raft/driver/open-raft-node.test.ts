@@ -4,7 +4,7 @@ import type { ReadIndexResult } from '../raft-node.ts'
 import { SimCluster } from './cluster.fixture.ts'
 import { FakeDisk } from './state-machine.fixture.ts'
 
-// On a busy machine the storms take longer than tap waits by default.
+// Randomized tests can exceed tap's default timeout on a busy machine.
 t.setTimeout(240_000)
 
 void t.test('three members elect one leader within a few heartbeats and replicate to all', async (t) => {
@@ -29,23 +29,26 @@ void t.test('a single member elects itself at once and commits alone', async (t)
   cluster.check()
 })
 
-void t.test('whatever dies, pauses or is cut, nothing acknowledged is lost, doubled or moved', async (t) => {
-  let acknowledged = 0
-  for (let seed = 0n; seed < 10n; seed += 1n) {
-    const cluster = new SimCluster({ seed, size: seed % 4n === 0n ? 5 : 3 })
-    const random = seededRandom(seed).fork('misfortune')
-    for (let i = 0; i < 25 && cluster.world.violations.length === 0; i += 1) {
-      await cluster.load(random.int(400), 5)
-      await cluster.misfortune(random)
+void t.test(
+  'crashes, pauses and partitions never lose, duplicate or reorder an acknowledged command',
+  async (t) => {
+    let acknowledged = 0
+    for (let seed = 0n; seed < 10n; seed += 1n) {
+      const cluster = new SimCluster({ seed, size: seed % 4n === 0n ? 5 : 3 })
+      const random = seededRandom(seed).fork('misfortune')
+      for (let i = 0; i < 25 && cluster.world.violations.length === 0; i += 1) {
+        await cluster.load(random.int(400), 5)
+        await cluster.misfortune(random)
+      }
+      await cluster.settle()
+      cluster.check()
+      acknowledged += cluster.acknowledged.length
     }
-    await cluster.settle()
-    cluster.check()
-    acknowledged += cluster.acknowledged.length
-  }
-  t.ok(acknowledged > 3000, `${acknowledged} commands acknowledged`)
-})
+    t.ok(acknowledged > 3000, `${acknowledged} commands acknowledged`)
+  },
+)
 
-void t.test('a member that was away too long gets a snapshot and then the rest', async (t) => {
+void t.test('a member behind the compacted log catches up with a snapshot and later entries', async (t) => {
   const cluster = new SimCluster({ seed: 5n, size: 3 })
   const leader = await cluster.awaitLeader()
   const away = cluster.members.find((member) => member !== leader)
@@ -57,7 +60,7 @@ void t.test('a member that was away too long gets a snapshot and then the rest',
   t.ok((away?.node?.status().firstIndex ?? 0) > 100)
 })
 
-void t.test('a snapshot that is interrupted goes on where it was', async (t) => {
+void t.test('an interrupted snapshot transfer resumes', async (t) => {
   const cluster = new SimCluster({ seed: 6n, size: 3, tuning: { snapshotBytesPerSecond: 5000 } })
   const leader = await cluster.awaitLeader()
   const away = cluster.members.find((member) => member !== leader)
@@ -77,7 +80,7 @@ void t.test('a snapshot that is interrupted goes on where it was', async (t) => 
   t.equal(cluster.world.logLines.filter((line) => line.includes('receiving snapshot')).length, 1)
 })
 
-void t.test('a power cut at any moment of a snapshot leaves a member that starts again', async (t) => {
+void t.test('a member restarts after power loss at any point in a snapshot install', async (t) => {
   let installs = 0
   for (let seed = 100n; seed < 120n; seed += 1n) {
     const cluster = new SimCluster({ seed, size: 3 })
@@ -97,38 +100,35 @@ void t.test('a power cut at any moment of a snapshot leaves a member that starts
   t.ok(installs > 1 && installs < 20, `${installs} of 20 had to install again`)
 })
 
-void t.test(
-  'a leader that dies is replaced within 150 ms, one that falls silent within half a second',
-  async (t) => {
-    for (const how of ['kill', 'pause', 'cut'] as const) {
-      const times: number[] = []
-      for (let seed = 200n; seed < 220n; seed += 1n) {
-        const cluster = new SimCluster({ seed, size: 3 })
-        const leader = await cluster.awaitLeader()
-        await cluster.load(300, 5)
-        const { process } = leader
-        if (how === 'kill') leader.kill()
-        else if (how === 'cut') cluster.isolate(leader)
-        else if (process) cluster.world.pause(process)
-        const startMs = cluster.world.nowMs
-        const others = cluster.members.filter((member) => member !== leader)
-        const before = cluster.acknowledged.length
-        while (cluster.acknowledged.length === before && cluster.world.nowMs < startMs + 3000) {
-          for (const other of others) if (other.isLeader) cluster.send(other)
-          await cluster.world.run(1)
-        }
-        times.push(cluster.world.nowMs - startMs)
+void t.test('a dead leader is replaced within 150 ms, and an unresponsive one within 500 ms', async (t) => {
+  for (const how of ['kill', 'pause', 'cut'] as const) {
+    const times: number[] = []
+    for (let seed = 200n; seed < 220n; seed += 1n) {
+      const cluster = new SimCluster({ seed, size: 3 })
+      const leader = await cluster.awaitLeader()
+      await cluster.load(300, 5)
+      const { process } = leader
+      if (how === 'kill') leader.kill()
+      else if (how === 'cut') cluster.isolate(leader)
+      else if (process) cluster.world.pause(process)
+      const startMs = cluster.world.nowMs
+      const others = cluster.members.filter((member) => member !== leader)
+      const before = cluster.acknowledged.length
+      while (cluster.acknowledged.length === before && cluster.world.nowMs < startMs + 3000) {
+        for (const other of others) if (other.isLeader) cluster.send(other)
+        await cluster.world.run(1)
       }
-      times.sort((a, b) => a - b)
-      const median = times[10] ?? 0
-      const most = times.at(-1) ?? 0
-      t.comment(`${how}: median ${median.toFixed(0)} ms, most ${most.toFixed(0)} ms`)
-      t.ok(how === 'kill' ? most < 150 : median < 350 && most < 500, `${how}: median ${median}, most ${most}`)
+      times.push(cluster.world.nowMs - startMs)
     }
-  },
-)
+    times.sort((a, b) => a - b)
+    const median = times[10] ?? 0
+    const most = times.at(-1) ?? 0
+    t.comment(`${how}: median ${median.toFixed(0)} ms, most ${most.toFixed(0)} ms`)
+    t.ok(how === 'kill' ? most < 150 : median < 350 && most < 500, `${how}: median ${median}, most ${most}`)
+  }
+})
 
-void t.test('two minutes of load on slow links bring no election beyond the first', async (t) => {
+void t.test('two minutes of load on slow links cause no extra election', async (t) => {
   const cluster = new SimCluster({
     seed: 7n,
     size: 3,
@@ -152,7 +152,7 @@ void t.test('two minutes of load on slow links bring no election beyond the firs
 })
 
 void t.test(
-  'etcd 15247, 13527, 14338: a leader whose disk stalls hands over, and its old self campaigns no more',
+  'etcd 15247, 13527, 14338: a leader with a stalled disk steps down and does not campaign',
   async (t) => {
     const cluster = new SimCluster({ seed: 8n, size: 3 })
     const leader = await cluster.awaitLeader()
@@ -169,7 +169,7 @@ void t.test(
 )
 
 void t.test(
-  'reads are answered by leader and follower, across a failover too, and fail without a quorum',
+  'reads succeed on leader and follower and across a failover, and fail without a quorum',
   async (t) => {
     const cluster = new SimCluster({ seed: 9n, size: 3 })
     const leader = await cluster.awaitLeader()
@@ -179,13 +179,13 @@ void t.test(
       for (const { node } of cluster.members) node?.readIndex((result) => results.push(result))
     }
     ask()
-    t.equal(results.length, 0, 'never from within the call')
+    t.equal(results.length, 0, 'the callback is asynchronous')
     await cluster.world.run(20)
     t.same(
       results.map((result) => result.ok && result.index >= cluster.acknowledged.length),
       [true, true, true],
     )
-    // Asked while the leader is dead: answered by the next one.
+    // A read issued while the leader is dead is confirmed by the next leader.
     leader.kill()
     results.length = 0
     ask()
@@ -194,7 +194,7 @@ void t.test(
       results.map(({ ok }) => ok),
       [true, true],
     )
-    // Without a quorum: an answer all the same, in time.
+    // Without a quorum, the read fails at its deadline.
     cluster.leader()?.kill()
     results.length = 0
     ask()
@@ -203,7 +203,7 @@ void t.test(
   },
 )
 
-void t.test('closing the leader hands over before it goes', async (t) => {
+void t.test('a leader transfers leadership when it closes', async (t) => {
   const cluster = new SimCluster({ seed: 10n, size: 3 })
   const leader = await cluster.awaitLeader()
   await cluster.load(100, 5)
@@ -220,26 +220,23 @@ void t.test('closing the leader hands over before it goes', async (t) => {
   t.match(node?.propose(new Uint8Array()), { accepted: false, reason: 'closing' })
 })
 
-void t.test(
-  'etcd 10166, 13509, 20269, 21178: a member whose disk was wiped is talked to by nobody',
-  async (t) => {
-    const cluster = new SimCluster({ seed: 11n, size: 3 })
-    const leader = await cluster.awaitLeader()
-    await cluster.load(300, 5)
-    const wiped = cluster.members.find((member) => member !== leader)
-    wiped?.kill()
-    wiped?.machine.disk.wipe()
-    if (wiped) wiped.stateDisk = new FakeDisk()
-    wiped?.start()
-    await cluster.load(2000, 5)
-    t.equal(wiped?.node?.status().lastIndex, 0)
-    t.equal(wiped?.node?.status().leaderId, undefined)
-    t.ok(cluster.world.logLines.some((line) => line.includes('came back with another data directory')))
-    t.equal(cluster.leader(), leader, 'and it disturbs nobody')
-  },
-)
+void t.test('etcd 10166, 13509, 20269, 21178: peers reject a member whose disk was wiped', async (t) => {
+  const cluster = new SimCluster({ seed: 11n, size: 3 })
+  const leader = await cluster.awaitLeader()
+  await cluster.load(300, 5)
+  const wiped = cluster.members.find((member) => member !== leader)
+  wiped?.kill()
+  wiped?.machine.disk.wipe()
+  if (wiped) wiped.stateDisk = new FakeDisk()
+  wiped?.start()
+  await cluster.load(2000, 5)
+  t.equal(wiped?.node?.status().lastIndex, 0)
+  t.equal(wiped?.node?.status().leaderId, undefined)
+  t.ok(cluster.world.logLines.some((line) => line.includes('came back with another data directory')))
+  t.equal(cluster.leader(), leader, 'it does not disrupt the cluster')
+})
 
-void t.test('links stand however rare heartbeats are', async (t) => {
+void t.test('connections stay open with a long heartbeat interval', async (t) => {
   const cluster = new SimCluster({
     seed: 1n,
     size: 3,
@@ -256,20 +253,20 @@ void t.test('links stand however rare heartbeats are', async (t) => {
   }
 })
 
-void t.test('a WAL that is gone, behind or foreign is refused with a remedy', async (t) => {
+void t.test('a missing, inconsistent or foreign WAL is rejected with recovery advice', async (t) => {
   const cluster = new SimCluster({ seed: 12n, size: 3 })
   const leader = await cluster.awaitLeader()
   await cluster.load(3000, 5)
   const [a, b] = cluster.members.filter((member) => member !== leader)
   if (!a || !b) return
-  // The segments are gone, the identity is not.
+  // Delete the segments but keep the identity.
   a.kill()
   const { disk } = cluster.world.startProcess({ name: 'surgeon', machine: a.machine }).platform
   for (const path of a.machine.disk.paths()) if (path.endsWith('.wal')) disk.remove(path)
   a.start()
   await cluster.world.run(50)
   t.match(a.refusal, { code: 'E_WAL_CORRUPT', message: /no WAL segments.*remove this member/is })
-  // The state machine went back to before the WAL's first entry.
+  // Roll the state machine back to before the WAL's first entry.
   b.kill()
   b.stateDisk = new FakeDisk()
   b.start()
@@ -277,7 +274,7 @@ void t.test('a WAL that is gone, behind or foreign is refused with a remedy', as
   t.match(b.refusal, { code: 'E_WAL_BEHIND', message: /has applied only entry 0, but the WAL begins after/ })
 })
 
-void t.test('work that is asked for within the work before a turn gets a turn of its own', async (t) => {
+void t.test('a beforeTurn callback registered by another one gets its own turn', async (t) => {
   const cluster = new SimCluster({ seed: 2n, size: 1 })
   const { node } = await cluster.awaitLeader()
   await cluster.world.run(500)

@@ -1,4 +1,4 @@
-/** Raft's way in: builds a member from powers and its directory. */
+/** Builds a Raft node from a platform and a data directory. */
 import { deferred } from '../../platform/deferred.ts'
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { RaftMember, RaftNode } from '../raft-node.ts'
@@ -20,7 +20,7 @@ import { planNewCluster, withPlan } from './new-cluster.ts'
 import type { RaftTuning } from './tuning.ts'
 import { completeTuning, coreOptions } from './tuning.ts'
 
-/** Links on which nothing is answered are dialled anew after so long, or longer where heartbeats are rare. */
+/** Minimum time before an unresponsive connection is redialed. Long heartbeat intervals raise it. */
 const silenceMsMin = 2_000
 
 export interface RaftNodeOptions {
@@ -29,33 +29,33 @@ export interface RaftNodeOptions {
   readonly clusterId: string
   /** The WAL and the identity live in `<directory>/wal`. */
   readonly directory: string
-  /** The initial members with their addresses, this one among them; all must be given the same ids. */
+  /** The initial members, including this one. Every member must be given the same ids. */
   readonly members: readonly RaftMember[]
   /**
-   * The voters before the first entry, if these are not `members`. A member that joins a cluster names those
-   * that it found there, without itself: it learns its own part by a snapshot.
+   * The voters before the first entry; defaults to `members`. A joining member lists the existing voters
+   * without itself, and learns its own role from a snapshot.
    */
   readonly initialVoters?: readonly MemberId[]
   readonly listenPeer: Address
-  /** Where peers find it, if not there. */
+  /** The address that peers dial; defaults to `listenPeer`. */
   readonly advertisePeer?: Address
-  /** `undefined`: plain connections. */
+  /** `undefined` disables TLS. */
   readonly tls: TlsIdentity | undefined
-  /** Must stand at what it has applied durably or not; see `StateMachine.applied`. */
+  /** Raft resumes after `stateMachine.applied()`, which need not be durable. */
   readonly stateMachine: StateMachine
   readonly tuning?: Partial<RaftTuning>
-  /** Starts the cluster over with this member alone; see `new-cluster`. */
+  /** Forces a new single-member cluster; see `new-cluster.ts`. */
   readonly newCluster?: NewClusterOptions
-  /** What somebody who would join is told when he asks on the peers' port; see `transport/introduction`. */
+  /** Builds the response to a joining member's discovery request; see `transport/discovery.ts`. */
   readonly introduction?: () => Uint8Array
-  /** What to announce to peers; default: what this release understands. */
+  /** The protocol level to announce to peers; defaults to this release's. */
   readonly level?: number
 }
 
 /**
- * Opens the WAL and checks it against the state machine. The node takes part from `start` on.
- * @throws WalError when the directory is damaged, foreign or does not fit the state machine; DiskError;
- *   RangeError for tuning that cannot work
+ * Opens the WAL and checks it against the state machine. The node is inactive until `start` is called.
+ * @throws WalError if the directory is corrupt, foreign or inconsistent with the state machine
+ * @throws DiskError, or RangeError for invalid tuning
  */
 export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> {
   const { platform, id, clusterId } = options
@@ -73,7 +73,7 @@ export async function openRaftNode(options: RaftNodeOptions): Promise<RaftNode> 
       directory,
       segmentBytes: tuning.walSegmentBytes,
       onDurable: (sequence) => driver?.durable(sequence),
-      // Until there is a driver, a failed write is this function's error.
+      // Until the driver exists, a failed write makes this function reject.
       onError: (error) => (driver ? driver.walFailed(error) : walFailure.resolve(error)),
     })
     if (identity.isInitialised && !wal.recovered) throw missingWal(directory)
@@ -109,7 +109,7 @@ function openWal(
   return wal
 }
 
-/** What the core starts from, by WAL and state machine together. */
+/** Derives the core's initial state from the WAL and the state machine. */
 function restore(options: RaftNodeOptions, wal: Wal, directory: string): Restored {
   const voters = options.initialVoters ?? options.members.map((member) => member.id)
   const applied = options.stateMachine.applied()
@@ -176,7 +176,7 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
     log,
     tls: options.tls,
     listenPeer: options.listenPeer,
-    // What a follower says is answered by the next heartbeat at the latest.
+    // A follower hears from its leader at least once per heartbeat.
     silenceMs: Math.max(silenceMsMin, 2 * tuning.heartbeatMs),
     lingerMs: 4 * tuning.electionTimeoutMs,
     introduction: options.introduction ?? (() => new Uint8Array(0)),
@@ -184,8 +184,8 @@ function transportSettings(options: RaftNodeOptions, tuning: RaftTuning): Driver
 }
 
 /**
- * Makes durable what the core starts from. A new WAL gets a first frame before the identity says that there
- * is one. With `newCluster`, entries follow that remove everyone else.
+ * Makes the core's initial state durable. A new WAL gets its first frame before the identity records that a
+ * WAL exists. With `newCluster`, also appends the entries that remove the other members.
  */
 async function prepare(
   { id, newCluster }: RaftNodeOptions,
@@ -213,6 +213,6 @@ function missingWal(directory: string): WalError {
     'E_WAL_CORRUPT',
     `cannot start with ${directory}: raft.json says that this member has run before, but there are no WAL segments. ` +
       'Its votes and acknowledgements are lost. Restore the segments, or remove this member from the cluster and ' +
-      'add it anew with an empty data directory.',
+      'add it again with an empty data directory.',
   )
 }

@@ -1,13 +1,13 @@
 /**
- * Questions between members that have nothing to do with the log: a follower hands the leader a request that
- * only a leader can judge, a leader asks a follower what it holds. The bytes are the store's; an answer that
- * does not come in time is `undefined`, and then it is not known whether the question arrived.
+ * Tracks requests between members that do not go through the log, such as a follower forwarding a leader-only
+ * operation or a leader collecting hashes. Payloads are opaque to Raft. On timeout the response is
+ * `undefined`, and the request may or may not have arrived.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Answer, Question } from '../message.ts'
 import type { MemberId, Term } from '../types.ts'
 
-/** Questions without an answer yet, at most; a further one is answered `undefined` at once. */
+/** Maximum number of pending requests. Further requests fail immediately with `undefined`. */
 const questionsMax = 1000
 
 type Done = (answer: Uint8Array | undefined) => void
@@ -31,7 +31,7 @@ export class Questions {
     this.#lastRequestId = options.firstRequestId
   }
 
-  /** The message that asks; undefined when too many questions are open, and `done` has been told. */
+  /** Returns the message to send. If too many requests are pending, calls `done` and returns undefined. */
   ask(
     question: {
       readonly to: MemberId
@@ -52,13 +52,13 @@ export class Questions {
     return { type: 'question', from: this.#options.self, to, term, requestId, data }
   }
 
-  /** An answer; one to a question no longer open is ignored. */
+  /** Handles a response. Ignores it if the request is no longer pending. */
   answered({ from, requestId, data }: Answer): void {
     const question = this.#open.get(requestId)
     if (question?.to === from) this.#finish(requestId, data)
   }
 
-  /** The frame with this question was never sent. */
+  /** Fails a request whose frame was never sent. */
   notSent(requestId: number): void {
     this.#finish(requestId, undefined)
   }

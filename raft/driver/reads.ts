@@ -1,6 +1,6 @@
 /**
- * Callers that wait for a read index. All that arrive between two turns of the driver share one context, one
- * round and one answer. Each is called exactly once, never from within its own call.
+ * Batches read index requests. All requests that arrive between two driver turns share one context and one
+ * heartbeat round. Each callback is called exactly once, asynchronously.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { ReadIndexResult } from '../raft-node.ts'
@@ -17,7 +17,7 @@ export class Reads {
   readonly #clock: Clock
   readonly #timeoutMs: number
   #gathering: Done[] = []
-  /** By context, in the order of their deadlines. */
+  /** Keyed by context, in deadline order. */
   readonly #waiting = new Map<number, Batch>()
   #lastContext = 0
 
@@ -30,7 +30,7 @@ export class Reads {
     this.#gathering.push(done)
   }
 
-  /** The context under which to ask for all that has gathered; undefined when nothing has. */
+  /** Closes the current batch and returns its context, or undefined if it is empty. */
   take(): number | undefined {
     if (this.#gathering.length === 0) return undefined
     this.#lastContext += 1
@@ -40,12 +40,12 @@ export class Reads {
     return this.#lastContext
   }
 
-  /** A context that timed out meanwhile is ignored. */
+  /** Ignores contexts that have already timed out. */
   confirm(contexts: readonly number[], index: LogIndex): void {
     for (const context of contexts) this.#finish(context, { ok: true, index })
   }
 
-  /** Fails what has waited too long; returns the contexts that nobody waits for any more. */
+  /** Fails batches that have timed out and returns their contexts. */
   expire(hasLeader: boolean): readonly number[] {
     const nowMs = this.#clock.monotonicMs()
     const expired: number[] = []

@@ -1,16 +1,16 @@
 /**
- * A snapshot on its own connection, after the handshake:
+ * The snapshot transfer protocol, which runs on a dedicated connection after the handshake:
  *
  *   sender    begin ─ chunk 0 ─ chunk 1 ─ … ─ end
  *   receiver            ack 0     ack 1         installing … installing ─ installed | refused
  *
- *   after a break:   resume ─ resumed ─ chunk n ─ …, on another connection, from the first chunk that is missing
+ *   after reconnecting:   resume ─ resumed ─ chunk n ─ …   (n is the first missing chunk)
  *
- * Both sides hear something within `stallMs` while the other lives: the receiver acknowledges each chunk and
- * repeats `installing` while it switches over. Silence means that the other machine is gone.
+ * The receiver acknowledges each chunk and repeats `installing` during the install, so a healthy connection
+ * is never idle for `stallMs`.
  *
- * A chunk is numbered and carries its CRC-32C: TLS protects the wire, this protects from what happens to
- * bytes between disk and wire on either side. At most `windowChunks` are on their way unacknowledged.
+ * Each chunk has a number and a CRC-32C. TLS protects the wire; the checksum detects corruption between disk
+ * and wire on either side. At most `windowChunks` chunks are unacknowledged.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { showValue } from '../../platform/msgpack.ts'
@@ -30,13 +30,13 @@ import type { Term } from '../types.ts'
 import { toLogIndex, toTerm } from '../types.ts'
 
 export const windowChunks = 8
-/** A side that hears nothing for so long takes the connection for broken. */
+/** A connection that is idle for this long is considered broken. */
 export const stallMs = 3000
-/** How often in a row a sender resumes without an acknowledged chunk in between. */
+/** Maximum number of consecutive resumes without an acknowledged chunk. */
 export const resumesMax = 5
-/** A receiver keeps what it has of a stream for so long after its connection broke. */
+/** How long the receiver keeps a partial snapshot after its connection breaks. */
 export const resumableMs = 10_000
-/** How often a receiver says that it is still switching over. */
+/** Interval between `installing` frames. */
 export const installingMs = 500
 
 export type SnapshotFrame =
@@ -44,11 +44,11 @@ export type SnapshotFrame =
       readonly type: 'begin'
       readonly senderTerm: Term
       readonly meta: SnapshotMeta
-      /** Names the stream when it is resumed; empty from releases that do not resume. */
+      /** Identifies the stream for resuming. Empty if the sender's release cannot resume. */
       readonly id: string
     }
   | { readonly type: 'resume'; readonly id: string; readonly senderTerm: Term }
-  /** The first chunk that is missing. */
+  /** `number` is the first missing chunk. */
   | { readonly type: 'resumed'; readonly number: number }
   | { readonly type: 'chunk'; readonly number: number; readonly data: Uint8Array }
   | { readonly type: 'end'; readonly chunks: number }
@@ -81,7 +81,7 @@ export function encodeSnapshotFrame(frame: SnapshotFrame): Uint8Array {
   }
 }
 
-/** @throws FrameError, also for a chunk whose checksum is wrong */
+/** @throws FrameError on a malformed frame or a checksum mismatch */
 export function decodeSnapshotFrame(frame: Uint8Array): SnapshotFrame {
   const f = list(unpack(frame))
   switch (f[0]) {

@@ -1,12 +1,12 @@
 /**
- * One snapshot on its way to one peer, over as many connections as it takes. What is not acknowledged is kept
- * (at most `windowChunks`), so that a broken connection costs a new one and a window, not the whole stream.
+ * Sends one snapshot to one peer, reconnecting as needed. Unacknowledged chunks (at most `windowChunks`) are
+ * buffered, so only those are resent after a connection breaks.
  *
  *   begin ─ chunk 0 ─ chunk 1 ─ ✂
  *                       resume ─▶ ◀─ resumed from 1 ─ chunk 1 ─ chunk 2 ─ … ─ end ─▶ ◀─ installed
  *
- * A receiver that refuses (it has another snapshot, it does not know this one any more, a chunk was damaged)
- * ends it for good.
+ * A refusal ends the transfer. The receiver refuses if it is busy with another snapshot, has discarded this
+ * one, or finds a corrupt chunk.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -33,11 +33,11 @@ export interface OutgoingSnapshotOptions {
   readonly reader: SnapshotReader
   readonly begin: SnapshotFrame & { readonly type: 'begin' }
   readonly dial: (signal: AbortSignal) => Promise<FrameConnection>
-  /** Resolves when so many bytes may leave. */
+  /** Resolves when the rate limit allows sending `sizeBytes`. */
   readonly pace: (sizeBytes: number, signal: AbortSignal) => Promise<void>
 }
 
-/** The receiver will not have it: no other connection helps. */
+/** The receiver refused the snapshot, so reconnecting will not help. */
 class Refused extends Error {
   constructor(reason: string) {
     super(`refused: ${reason}`)
@@ -53,7 +53,7 @@ interface Link {
 
 export class OutgoingSnapshot {
   readonly #options: OutgoingSnapshotOptions
-  /** Sent and not acknowledged, oldest first. */
+  /** Unacknowledged chunks, oldest first. */
   #window: (SnapshotFrame & { readonly type: 'chunk' })[] = []
   #chunks = 0
   #isRead = false
@@ -64,7 +64,7 @@ export class OutgoingSnapshot {
     this.#options = options
   }
 
-  /** Resolves when the peer has installed it. @throws when it has not; the signal's reason */
+  /** Resolves when the peer has installed the snapshot. Rejects on failure or abort. */
   async deliver(signal: AbortSignal): Promise<void> {
     const { clock, log } = this.#options
     for (let broken = 0; ; ) {
@@ -73,10 +73,10 @@ export class OutgoingSnapshot {
         await this.#overOneConnection(signal)
         return
       } catch (error) {
-        // What was acknowledged since makes it another break, not the same one again.
+        // Reset the failure count if this connection made progress.
         broken = this.#chunks - this.#window.length > before ? 1 : broken + 1
         if (signal.aborted || error instanceof Refused || broken > resumesMax) throw error
-        log.info('snapshot stream broke; it is resumed', { error: messageOf(error), chunks: this.#chunks })
+        log.info('snapshot stream interrupted; resuming', { error: messageOf(error), chunks: this.#chunks })
         await sleep(clock, resumePauseMs, signal)
       }
     }
@@ -98,7 +98,7 @@ export class OutgoingSnapshot {
     }
   }
 
-  /** Whether the peer had it installed already. */
+  /** Returns true if the peer has already installed the snapshot. */
   async #resume(link: Link): Promise<boolean> {
     const { id, senderTerm } = this.#options.begin
     send(link.connection, { type: 'resume', id, senderTerm })
@@ -107,7 +107,9 @@ export class OutgoingSnapshot {
     const next = answer.type === 'resumed' ? answer.number : 0
     const first = this.#window[0]?.number ?? this.#chunks
     if (next < first || next > this.#chunks)
-      throw new Refused(`it resumes at chunk ${next}, held are ${first} to ${this.#chunks}`)
+      throw new Refused(
+        `the receiver resumes at chunk ${next}, but only ${first} to ${this.#chunks} are buffered`,
+      )
     this.#window = this.#window.filter(({ number }) => number >= next)
     for (const chunk of this.#window) send(link.connection, chunk)
     return false
@@ -121,7 +123,7 @@ export class OutgoingSnapshot {
         break
       }
       const chunk = { type: 'chunk' as const, number: this.#chunks, data }
-      // Noted first: whatever breaks from here on, it is not lost.
+      // Buffer the chunk first, so that it can be resent after any later failure.
       this.#window.push(chunk)
       this.#chunks += 1
       this.sentBytes += data.length
@@ -139,7 +141,7 @@ export class OutgoingSnapshot {
     this.#window.shift()
   }
 
-  /** @throws Refused; another error when something else comes, or nothing in time */
+  /** @throws Refused, or another error on an unexpected frame or a timeout */
   async #expect(types: readonly SnapshotFrame['type'][], { answers, signal }: Link): Promise<SnapshotFrame> {
     const attempted = `snapshot stream, waiting for ${types.join(' or ')}`
     const options = { clock: this.#options.clock, timeoutMs: stallMs, attempted, parent: signal }

@@ -1,13 +1,13 @@
 /**
- * The follower's side of a snapshot. One at a time: a second sender is refused and tries again later.
+ * Receives snapshots on a follower, one at a time. A second sender is refused and retries later.
  *
- *   begin ─▶ chunks into a fresh place ─▶ end ─▶ core decides ─▶ marker in the WAL ─▶ switch over ─▶ installed
+ *   begin ─▶ stage chunks ─▶ end ─▶ core decides ─▶ marker in the WAL ─▶ switch state ─▶ installed
  *
- * A broken connection leaves what has come where it is for `resumableMs`: the same sender may go on with it
- * on another connection, from the first chunk that is missing.
+ * If the connection breaks, the staged chunks are kept for `resumableMs`, so that the same sender can
+ * reconnect and resume from the first missing chunk.
  *
- * The old state stands until the switch; a crash anywhere before leaves it as it was, a crash after finds the
- * marker (see driver/boot).
+ * A crash before the switch leaves the old state intact. After the switch, recovery relies on the marker (see
+ * `boot.ts`).
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -29,14 +29,14 @@ export interface SnapshotReceiverOptions {
   readonly log: Log
   readonly wants: (meta: SnapshotMeta & { readonly senderTerm: Term }) => boolean
   readonly beginInstall: (meta: SnapshotMeta) => SnapshotWriter
-  /** The snapshot is complete: tell the core, which may answer with an install. */
+  /** Passes a fully received snapshot to the core, which may request an install. */
   readonly onComplete: (arrival: { from: MemberId; senderTerm: Term; meta: SnapshotMeta }) => void
 }
 
 interface Reception {
   readonly from: MemberId
   readonly id: string
-  /** Undefined while it is broken. */
+  /** Undefined while disconnected. */
   connection: FrameConnection | undefined
   readonly senderTerm: Term
   readonly meta: SnapshotMeta
@@ -49,20 +49,20 @@ interface Reception {
 export class SnapshotReceiver {
   readonly #options: SnapshotReceiverOptions
   #reception: Reception | undefined
-  /** What became of the last one, for a sender that did not hear it. */
+  /** The outcome of the last transfer, in case its sender missed it. */
   #last: { readonly id: string; readonly verdict: SnapshotFrame } | undefined
 
   constructor(options: SnapshotReceiverOptions) {
     this.#options = options
   }
 
-  /** A peer has opened a snapshot connection. */
+  /** Accepts a snapshot connection from a peer. */
   accept(from: MemberId, connection: FrameConnection): void {
     connection.onFrame = (frame) => this.#receive(from, connection, frame)
     connection.onClose = () => this.#closed(connection)
   }
 
-  /** The complete snapshot that the core wants installed; undefined when there is none such. */
+  /** Returns the fully received snapshot that matches `meta`, if any, for installation. */
   takeComplete(meta: SnapshotMeta): SnapshotWriter | undefined {
     const reception = this.#reception
     if (!reception || reception.meta !== meta) return undefined
@@ -71,7 +71,7 @@ export class SnapshotReceiver {
     return reception.writer
   }
 
-  /** The installation that `takeComplete` began has ended. */
+  /** Reports the result of the install that followed `takeComplete`. */
   concluded(problem: Error | undefined): void {
     const reception = this.#reception
     this.#reception = undefined
@@ -90,7 +90,7 @@ export class SnapshotReceiver {
       else if (frame.type === 'resume') this.#resume(from, connection, frame)
       else this.#continue(connection, frame)
     } catch (error) {
-      this.#options.log.warn('snapshot reception failed', { peer: from, error: messageOf(error) })
+      this.#options.log.warn('failed to receive snapshot', { peer: from, error: messageOf(error) })
       if (this.#reception?.connection === connection) this.#giveUp(this.#reception, messageOf(error))
       else this.#answer(connection, { type: 'refused', reason: messageOf(error) })
     }
@@ -108,7 +108,7 @@ export class SnapshotReceiver {
       this.#answer(connection, { type: 'refused', reason: 'not needed, or from a former leader' })
       return
     }
-    if (reception) this.#giveUp(reception, 'another snapshot has begun')
+    if (reception) this.#giveUp(reception, 'superseded by another snapshot')
     log.info('receiving snapshot', { peer: from, index: meta.index, term: meta.term })
     const writer = beginInstall(meta)
     const timer = this.#watch()
@@ -137,11 +137,11 @@ export class SnapshotReceiver {
     }
     const isMeant = reception?.from === from && reception.id === id && reception.senderTerm === senderTerm
     if (!reception || !isMeant || id === '') {
-      this.#answer(connection, { type: 'refused', reason: 'nothing is known of this stream' })
+      this.#answer(connection, { type: 'refused', reason: 'unknown snapshot stream' })
       return
     }
     this.#options.log.info('snapshot stream resumed', { peer: from, chunks: reception.chunks })
-    // The old connection may not have been noticed to be broken yet.
+    // This side may not have detected yet that the old connection is broken.
     const old = reception.connection
     reception.connection = connection
     if (old !== connection) old?.close()
@@ -174,7 +174,7 @@ export class SnapshotReceiver {
     const { from, senderTerm, meta } = reception
     this.#options.onComplete({ from, senderTerm, meta })
     if (reception.isInstalling || this.#reception !== reception) return
-    // The core has caught up by other means meanwhile.
+    // The core has caught up in the meantime and no longer needs the snapshot.
     this.#reception = undefined
     reception.writer.abort()
     this.#conclude(reception, { type: 'installed' })
@@ -204,17 +204,17 @@ export class SnapshotReceiver {
     else this.#broken(reception)
   }
 
-  /** Its sender may come back, if it can. */
+  /** Keeps the partial snapshot if the sender can resume. */
   #broken(reception: Reception): void {
     reception.timer.cancel()
     reception.connection?.close()
     reception.connection = undefined
     if (reception.id === '') {
-      this.#giveUp(reception, 'its connection broke')
+      this.#giveUp(reception, 'the connection was lost')
       return
     }
     reception.timer = this.#options.clock.setTimer(resumableMs, () =>
-      this.#giveUp(reception, 'its sender did not come back'),
+      this.#giveUp(reception, 'the sender did not reconnect'),
     )
   }
 

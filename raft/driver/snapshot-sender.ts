@@ -1,6 +1,6 @@
 /**
- * The leader's side of a snapshot: which streams run, and how fast all of them together may be. What one
- * stream does is in `snapshot-outgoing`.
+ * Limits the number and combined rate of a leader's snapshot streams. `snapshot-outgoing.ts` implements a
+ * single stream.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -15,9 +15,9 @@ import type { ConfState, LogIndex, MemberId, Term } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import { OutgoingSnapshot } from './snapshot-outgoing.ts'
 
-/** More at once would compete for the same disk and link. */
+/** More concurrent streams would only compete for the same disk and network. */
 const streamsMax = 2
-/** So far ahead of its due time a chunk may leave: waiting for less is not worth a timer. */
+/** A chunk may be sent this early. Shorter waits are not worth a timer. */
 const paceSlackMs = 5
 
 export interface SnapshotSenderOptions {
@@ -26,29 +26,29 @@ export interface SnapshotSenderOptions {
   readonly log: Log
   readonly tasks: TaskGroup
   readonly chunkBytes: number
-  /** All streams together. */
+  /** Rate limit shared by all streams. */
   readonly bytesPerSecond: number
   readonly dial: (to: MemberId, signal: AbortSignal) => Promise<FrameConnection>
-  /** The stream has ended; called in an event of its own. */
+  /** Called asynchronously when a stream ends. */
   readonly onEnd: (to: MemberId, isOk: boolean) => void
 }
 
 export class SnapshotSender {
   readonly #options: SnapshotSenderOptions
   readonly #streams = new Map<MemberId, LogIndex>()
-  /** When the next chunk may leave. */
+  /** When the next chunk may be sent. */
   #dueMs = 0
 
   constructor(options: SnapshotSenderOptions) {
     this.#options = options
   }
 
-  /** Whether another stream, to `to`, may begin. */
+  /** Whether a new stream to `to` may start. */
   mayBegin(to: MemberId): boolean {
     return this.#streams.size < streamsMax && !this.#streams.has(to)
   }
 
-  /** The log must keep what follows the oldest snapshot under way: its receiver goes on from there. */
+  /** The index of the oldest snapshot being sent. Its receiver will need the log entries after it. */
   oldestIndex(): LogIndex {
     return toLogIndex(Math.min(Number.MAX_SAFE_INTEGER, ...this.#streams.values()))
   }
@@ -85,7 +85,7 @@ export class SnapshotSender {
         isOk = true
         log.info('snapshot installed by peer', { peer: to, index, bytes: outgoing.sentBytes })
       } catch (error) {
-        if (!signal.aborted) log.warn('snapshot not delivered', { peer: to, error: messageOf(error) })
+        if (!signal.aborted) log.warn('failed to send snapshot', { peer: to, error: messageOf(error) })
       } finally {
         reader.close()
         this.#streams.delete(to)
@@ -94,7 +94,7 @@ export class SnapshotSender {
     })
   }
 
-  /** Resolves when `sizeBytes` may leave. */
+  /** Resolves when the rate limit allows sending `sizeBytes`. */
   async #pace(sizeBytes: number, signal: AbortSignal): Promise<void> {
     const { clock, bytesPerSecond } = this.#options
     const nowMs = clock.monotonicMs()

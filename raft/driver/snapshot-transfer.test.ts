@@ -1,4 +1,4 @@
-/** Sender and receiver of a snapshot, over a pair of connections that the test can tamper with. */
+/** Tests the snapshot sender and receiver over connections that the test can tamper with. */
 import t from 'tap'
 import { silentLog } from '../../platform/log.ts'
 import type { FrameConnection } from '../../platform/network.ts'
@@ -65,11 +65,11 @@ class Bench {
   readonly completed: SnapshotMeta[] = []
   aborted = 0
   isWanted = true
-  /** What the core answers to a complete snapshot. */
+  /** Whether the core installs a complete snapshot. */
   isInstalled = true
   installMs = 10
   readonly bytesPerSecond: number
-  /** The connection of the moment, from the test's side. */
+  /** The current connection. */
   wire: Wire | undefined
   dials = 0
   readonly receiver: SnapshotReceiver
@@ -134,28 +134,31 @@ function readerOf(sizeBytes: number): SnapshotReader {
   }
 }
 
-void t.test('a snapshot arrives whole and in order, and its sender hears when it is installed', async (t) => {
-  const bench = new Bench()
-  await bench.stream(101)
-  t.same(
-    bench.received,
-    Array.from({ length: 101 }, (_, i) => i),
-  )
-  t.match(bench.completed, [meta])
-  t.same(bench.outcomes, [true])
-})
+void t.test(
+  'a snapshot arrives complete and in order, and the sender is notified of the install',
+  async (t) => {
+    const bench = new Bench()
+    await bench.stream(101)
+    t.same(
+      bench.received,
+      Array.from({ length: 101 }, (_, i) => i),
+    )
+    t.match(bench.completed, [meta])
+    t.same(bench.outcomes, [true])
+  },
+)
 
-void t.test('an empty state machine has a snapshot too', async (t) => {
+void t.test('an empty snapshot is transferred', async (t) => {
   const bench = new Bench()
   await bench.stream(0)
   t.same([bench.outcomes, bench.received], [[true], []])
 })
 
-void t.test('a flipped bit in any frame ends the stream; nothing damaged is installed', async (t) => {
+void t.test('a flipped bit in any frame ends the stream, and nothing corrupt is installed', async (t) => {
   for (let target = 0; target < 6; target += 1) {
     let count = 0
     const bench = new Bench((frame) => {
-      // The end of the first one is the stream's name, which may be any.
+      // The first frame ends with the stream id, where any value is valid, so corrupt an earlier byte.
       const at = target === 0 ? 3 : frame.length - 2
       if (count++ === target) frame[at] = (frame[at] ?? 0) ^ 4
       return frame
@@ -166,14 +169,14 @@ void t.test('a flipped bit in any frame ends the stream; nothing damaged is inst
   }
 })
 
-void t.test('a lost chunk is noticed by the next one', async (t) => {
+void t.test('a lost chunk is detected when the next one arrives', async (t) => {
   let count = 0
   const bench = new Bench((frame) => (count++ === 2 ? undefined : frame))
   await bench.stream(16)
   t.same([bench.outcomes, bench.aborted], [[false], 1])
 })
 
-void t.test('a receiver that installs for long says so, and the sender waits', async (t) => {
+void t.test('the sender keeps waiting during a long install', async (t) => {
   const bench = new Bench()
   bench.installMs = 20_000
   await bench.stream(16, 19_000)
@@ -182,26 +185,23 @@ void t.test('a receiver that installs for long says so, and the sender waits', a
   t.same(bench.outcomes, [true])
 })
 
-void t.test(
-  'a receiver that has vanished is given up after some silent connections, and so is a sender',
-  async (t) => {
-    let count = 0
-    const bench = new Bench((frame) => (count++ < 3 ? frame : undefined))
-    await bench.stream(100, 2500)
-    t.same([bench.outcomes, bench.dials], [[], 1])
-    await bench.world.run(1500)
-    t.same([bench.outcomes, bench.dials, bench.aborted], [[], 2, 0], 'what has come is kept for a while')
-    await bench.world.run(20_000)
-    t.same([bench.outcomes, bench.dials, bench.aborted], [[false], 6, 1])
-  },
-)
+void t.test('sender and receiver both give up on an unresponsive peer', async (t) => {
+  let count = 0
+  const bench = new Bench((frame) => (count++ < 3 ? frame : undefined))
+  await bench.stream(100, 2500)
+  t.same([bench.outcomes, bench.dials], [[], 1])
+  await bench.world.run(1500)
+  t.same([bench.outcomes, bench.dials, bench.aborted], [[], 2, 0], 'received chunks are kept for a while')
+  await bench.world.run(20_000)
+  t.same([bench.outcomes, bench.dials, bench.aborted], [[false], 6, 1])
+})
 
-void t.test('a stream goes on over another connection from the first chunk that is missing', async (t) => {
+void t.test('a stream resumes on a new connection from the first missing chunk', async (t) => {
   for (let breakAt = 0; breakAt < 30; breakAt += 1) {
     let count = 0
     const bench: Bench = new Bench((frame) => {
       count += 1
-      // The wire breaks beneath this very frame: it and what follows on it are gone.
+      // Break the connection at this frame, losing it and all later frames.
       if (count === breakAt) bench.wire?.sender.close()
       if (count === breakAt + 7) bench.wire?.receiver.close()
       return frame
@@ -216,7 +216,7 @@ void t.test('a stream goes on over another connection from the first chunk that 
   }
 })
 
-void t.test('a stream that nobody knows any more is refused, and begins anew', async (t) => {
+void t.test('resuming an unknown stream is refused, and the transfer restarts', async (t) => {
   let count = 0
   const bench: Bench = new Bench((frame) => {
     count += 1
@@ -233,7 +233,7 @@ void t.test('a stream that nobody knows any more is refused, and begins anew', a
   t.same([bench.outcomes, bench.received.length], [[false, true], 101])
 })
 
-void t.test('all streams together keep to the rate that they were given', async (t) => {
+void t.test('concurrent streams share the rate limit', async (t) => {
   const bench = new Bench((frame) => frame, 1000)
   const startMs = bench.world.nowMs
   await bench.stream(4000, 3900)
@@ -246,7 +246,7 @@ void t.test('all streams together keep to the rate that they were given', async 
   t.same([bench.outcomes, bench.received.length], [[true], 4000])
 })
 
-void t.test('what is not wanted, and a second stream at a time, is refused', async (t) => {
+void t.test('an unwanted snapshot and a second concurrent stream are refused', async (t) => {
   const bench = new Bench()
   bench.isWanted = false
   await bench.stream(16)
@@ -263,7 +263,7 @@ void t.test('what is not wanted, and a second stream at a time, is refused', asy
   t.equal(bench.sender.mayBegin(follower), true)
 })
 
-void t.test('a snapshot that the core needs no more is thrown away, and counts as delivered', async (t) => {
+void t.test('a snapshot that the core no longer needs is discarded and counts as delivered', async (t) => {
   const bench = new Bench()
   bench.isInstalled = false
   await bench.stream(16)

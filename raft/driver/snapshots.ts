@@ -1,6 +1,6 @@
 /**
- * Carries out what a Ready says about snapshots: streams them to peers, and installs one that has arrived
- * whole. `snapshot-sender.ts` and `snapshot-receiver.ts` move the chunks.
+ * Handles the snapshot fields of a Ready: sends snapshots to peers and installs received ones.
+ * `snapshot-sender.ts` and `snapshot-receiver.ts` transfer the chunks.
  */
 import type { FrameConnection } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -22,7 +22,7 @@ interface SnapshotParts {
   readonly stateMachine: StateMachine
   readonly transport: Transport
   readonly tasks: TaskGroup
-  /** Runs an input of the core as a turn of the driver. */
+  /** Runs a call into the core, followed by a driver turn. */
   readonly run: (work: () => void) => void
   readonly onSending: (to: MemberId) => void
   readonly onInstalled: () => void
@@ -57,12 +57,12 @@ export class Snapshots {
     })
   }
 
-  /** Of the snapshots that are being sent; the log after it must be kept. */
+  /** The index of the oldest snapshot being sent. Later log entries must be kept. */
   oldestIndex(): LogIndex {
     return this.#sender.oldestIndex()
   }
 
-  /** A peer has connected to send one. */
+  /** Accepts a snapshot connection from a peer. */
   accept(from: MemberId, connection: FrameConnection): void {
     this.#receiver.accept(from, connection)
   }
@@ -82,8 +82,8 @@ export class Snapshots {
   }
 
   /**
-   * The WAL's marker is durable before the state machine switches, so a crash leaves a log that fits the
-   * state.
+   * Makes the WAL marker durable before the state machine switches, so that the log and the state are
+   * consistent after a crash at any point.
    */
   install(meta: SnapshotMeta): void {
     const { core, wal, platform, run, onInstalled } = this.#parts
@@ -95,7 +95,7 @@ export class Snapshots {
     const position = { index: meta.index, term: meta.term }
     const conclude = (error: Error | undefined): void => {
       if (error) {
-        platform.log.error('snapshot not installed', { index: meta.index, error: error.message })
+        platform.log.error('failed to install snapshot', { index: meta.index, error: error.message })
         core.snapshotRefused()
       } else {
         core.snapshotInstalled()

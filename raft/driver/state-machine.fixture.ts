@@ -1,7 +1,6 @@
 /**
- * A state machine for Raft's own tests: a list of texts, with a disk of its own whose un-synced part a crash
- * forgets. It asserts what Raft promises it: consecutive indexes, each once, nothing while a snapshot is
- * switched over.
+ * A state machine for Raft's tests: a list of strings on a fake disk that loses unsynced state in a crash. It
+ * asserts Raft's guarantees: entries are applied once, consecutively, and never during a snapshot install.
  */
 import { assert } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -26,7 +25,7 @@ interface State {
 
 const empty: State = { index: toLogIndex(0), term: toTerm(0), confState: undefined, commands: [] }
 
-/** What survives the process; kept by the test, handed to each life. */
+/** State that survives a restart. */
 export class FakeDisk {
   durable: State = empty
 }
@@ -60,7 +59,7 @@ export class FakeStateMachine implements StateMachine {
   }
 
   apply(entries: readonly AppliedEntry[]): void {
-    assert(!this.#isInstalling, 'applied while a snapshot is switched over')
+    assert(!this.#isInstalling, 'entry applied during a snapshot install')
     let { index, term, confState } = this.#state
     const commands = [...this.#state.commands]
     for (const { entry, confState: next } of entries) {
@@ -122,7 +121,7 @@ export class FakeStateMachine implements StateMachine {
           const commands = parseTexts(text)
           this.#isInstalling = false
           if (!commands) {
-            done(new Error('the snapshot is not a list of texts'))
+            done(new Error('the snapshot is not a list of strings'))
             return
           }
           this.installs += 1

@@ -1,4 +1,4 @@
-/** Who waits for leadership to have moved. */
+/** Tracks callers that are waiting for a leadership transfer. */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
 import type { MemberId } from '../types.ts'
@@ -17,7 +17,7 @@ export class Transfers {
     this.#clock = clock
   }
 
-  /** Resolves when another member leads. @throws DeadlineExceeded; Error when the member closes meanwhile */
+  /** Resolves when another member is the leader. @throws DeadlineExceeded, or Error if this member closes */
   await(target: MemberId, timeoutMs: number): Promise<void> {
     return new Promise((resolve, reject) => {
       const timer = this.#clock.setTimer(timeoutMs, () =>
@@ -27,7 +27,7 @@ export class Transfers {
     })
   }
 
-  /** Another member leads now. */
+  /** Call when another member has become the leader. */
   moved(): void {
     for (const { resolve, timer } of this.#waiting.splice(0)) {
       timer.cancel()

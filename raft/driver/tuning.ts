@@ -1,44 +1,44 @@
 /**
- * Times and bounds of a member, with what they were chosen for. A follower campaigns after a silence drawn
- * from [E, 1.5 E): with three members the first of two does so after about 1.17 E. The narrow spread keeps
- * the slowest failover (1.5 E and two round trips) below half a second, and "having granted, stand back"
- * keeps split votes as rare as a wider one would.
+ * Raft timeouts and limits.
+ *
+ * A follower campaigns after a random timeout in [E, 1.5 E), where E is `electionTimeoutMs`. With three
+ * members, the first of the two followers times out after about 1.17 E. The narrow range keeps the slowest
+ * failover (1.5 E plus two round trips) under half a second. Split votes stay rare because a member postpones
+ * its own campaign after granting a vote.
  */
 import type { CoreOptions } from '../state.ts'
 
 export interface RaftTuning {
   readonly heartbeatMs: number
-  /** E above: at least three heartbeats, so that no single lost one matters. */
+  /** Must be at least three heartbeats, so that one lost heartbeat cannot start an election. */
   readonly electionTimeoutMs: number
   readonly maxInflightMessages: number
   readonly maxInflightBytes: number
-  /** An append carries about as much, and one entry at least. */
+  /** Approximate size limit of an append. A larger entry is sent alone. */
   readonly maxMessageBytes: number
-  /** Proposals are refused as `busy` while more than this waits for a quorum. */
+  /** Proposals are rejected as `busy` while uncommitted entries exceed this size. */
   readonly maxUncommittedBytes: number
-  /** Committed entries are applied in portions of about this size, with other events in between. */
+  /** Approximate size of an apply batch. The driver yields to the event loop between batches. */
   readonly maxApplyBytes: number
-  /** The longest that `pacing.ts` defers what a peer does not need at once. */
+  /** Maximum delay for non-urgent appends; see `pacing.ts`. */
   readonly pacingDelayMs: number
-  /** A checkpoint is asked for whenever so many entries were applied since the last one, … */
+  /** Number of applied entries that triggers a checkpoint. */
   readonly snapshotEntries: number
-  /** … or so many bytes of them: a member that was killed applies them again when it starts. */
+  /** Number of logged bytes that triggers a checkpoint. Bounds the replay after a crash. */
   readonly snapshotBytes: number
-  /**
-   * Entries kept behind the durable index, so that a follower that was away for a while needs no snapshot, …
-   */
+  /** Entries kept before the durable index, so that a lagging follower can catch up without a snapshot. */
   readonly catchUpEntries: number
-  /** … as long as they weigh no more than this. */
+  /** Size limit for `catchUpEntries`. */
   readonly catchUpBytes: number
-  /** Of the log, so much stays in memory; who lags more is served from the WAL. */
+  /** Size of the in-memory log tail. Older entries are read from the WAL. */
   readonly heldLogBytes: number
   readonly walSegmentBytes: number
   readonly snapshotChunkBytes: number
-  /** Snapshots to all peers together leave no faster: clients and the log share link and disk. */
+  /** Combined rate limit for outgoing snapshots, which share disk and network with clients and the log. */
   readonly snapshotBytesPerSecond: number
-  /** A read that no leader could confirm by then fails. */
+  /** How long a read waits for a leader to confirm it. */
   readonly readTimeoutMs: number
-  /** A command that no leader took, or answered for, by then is given up. */
+  /** How long a forwarded command waits for a leader's response. */
   readonly forwardTimeoutMs: number
 }
 
@@ -63,7 +63,7 @@ export const defaultTuning: RaftTuning = {
   forwardTimeoutMs: 4000,
 }
 
-/** The defaults with what was given. @throws RangeError when the times cannot work together */
+/** Fills in defaults. @throws RangeError if a value is invalid or the timeouts are inconsistent */
 export function completeTuning(given: Partial<RaftTuning> | undefined): RaftTuning {
   const tuning = { ...defaultTuning, ...given }
   for (const [name, value] of Object.entries(tuning)) {

@@ -1,18 +1,18 @@
 /**
- * Quorums of a membership, joint or not: while two configurations overlap, each decision needs a
- * majority of both, separately. Source: Raft paper 6, dissertation 4.3.
+ * Quorums of a possibly joint configuration. While it is joint, each decision needs separate majorities of
+ * the incoming and outgoing voters. Source: Raft paper 6, dissertation 4.3.
  */
 import type { ConfState, LogIndex, MemberId } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { VoteResult } from './majority.ts'
 import * as majority from './majority.ts'
 
-/** The voters of both halves, each once, sorted. */
+/** Returns the incoming and outgoing voters, sorted and without duplicates. */
 export function allVoters(conf: ConfState): readonly MemberId[] {
   return [...new Set([...conf.voters, ...conf.votersOutgoing])].sort()
 }
 
-/** Everyone who receives the log, sorted: voters of both halves and learners. */
+/** Returns all voters and learners, sorted. */
 export function allMembers(conf: ConfState): readonly MemberId[] {
   return [...new Set([...conf.voters, ...conf.votersOutgoing, ...conf.learners, ...conf.learnersNext])].sort()
 }
@@ -39,7 +39,7 @@ export function voteResult(conf: ConfState, voteOf: (id: MemberId) => boolean | 
   return incoming === 'won' && outgoing === 'won' ? 'won' : 'pending'
 }
 
-/** Whether those for whom `isMember` holds are a quorum. */
+/** Whether the members that satisfy `isMember` form a quorum. */
 export function hasQuorum(conf: ConfState, isMember: (id: MemberId) => boolean): boolean {
   return voteResult(conf, isMember) === 'won'
 }

@@ -1,12 +1,13 @@
 /**
  * Majorities of one set of voters. Source: Raft paper 5.2 and 5.3.
  *
- * An empty set agrees to everything: it is the missing half of a configuration that is not joint.
+ * An empty set agrees to everything, so a simple configuration behaves like a joint one with no outgoing
+ * voters.
  */
 import type { LogIndex, MemberId } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 
-/** How an election stands: `lost` when the missing votes can no longer win it. */
+/** An election is `lost` once the outstanding votes cannot produce a majority. */
 export type VoteResult = 'won' | 'lost' | 'pending'
 
 /** The smallest number of members that is more than half of `count`. */
@@ -14,7 +15,7 @@ function majorityOf(count: number): number {
   return Math.floor(count / 2) + 1
 }
 
-/** The highest index that a majority has reached; infinity for no voters at all. */
+/** The highest index that a majority has reached; Infinity if there are no voters. */
 export function committedIndex(
   voters: readonly MemberId[],
   matchIndexOf: (id: MemberId) => LogIndex,
@@ -24,7 +25,7 @@ export function committedIndex(
   return reached[majorityOf(voters.length) - 1] ?? toLogIndex(0)
 }
 
-/** Counts each voter once, whatever it said how often; `voteOf` is undefined for who has not answered. */
+/** Tallies one vote per voter. `voteOf` returns undefined for a voter that has not responded. */
 export function voteResult(
   voters: readonly MemberId[],
   voteOf: (id: MemberId) => boolean | undefined,

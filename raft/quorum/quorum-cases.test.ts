@@ -1,9 +1,9 @@
 /**
- * Commit indexes and votes case by case, as etcd-io/raft's `quorum/testdata` has them, and each case computed
- * a second time by another method: by trying every set of voters that is a majority.
+ * Table tests for commit indexes and votes, covering the cases in etcd-io/raft's `quorum/testdata`. Each case
+ * is cross-checked by enumerating all majorities.
  *
- *   voters 1 2 3, reached 5 7 _      voter 1 has reached 5, 2 has reached 7, of 3 nothing is known
- *   voters 1 2 3, said   y n _       likewise for votes
+ *   voters 1 2 3, reached 5 7 _      voter 1 has reached 5, voter 2 has reached 7, voter 3 is unknown
+ *   voters 1 2 3, votes   y n _      likewise for votes
  */
 import fc from 'fast-check'
 import t from 'tap'
@@ -39,13 +39,13 @@ function majorities(voters: readonly MemberId[]): readonly (readonly MemberId[])
   return sets.filter((set) => set.length * 2 > voters.length)
 }
 
-/** An index is committed when some majority has reached it: the best of all majorities' slowest. */
+/** The committed index is the maximum, over all majorities, of the slowest member's index. */
 function committedBySets(voters: readonly MemberId[], reached: (id: MemberId) => number): number {
   if (voters.length === 0) return Number.MAX_SAFE_INTEGER
   return Math.max(...majorities(voters).map((set) => Math.min(...set.map(reached))))
 }
 
-/** Won when some majority said yes; lost when every majority has somebody who said no. */
+/** Won if some majority voted yes; lost if every majority contains a no vote. */
 function voteBySets(voters: readonly MemberId[], said: (id: MemberId) => boolean | undefined): string {
   const sets = majorities(voters)
   if (voters.length === 0 || sets.some((set) => set.every((id) => said(id) === true))) return 'won'
@@ -100,10 +100,10 @@ const jointCommit: readonly CommitCase[] = [
 ]
 
 for (const [name, cases] of [
-  ['of one half', majorityCommit],
-  ['of both halves', jointCommit],
+  ['simple configuration', majorityCommit],
+  ['joint configuration', jointCommit],
 ] as const) {
-  void t.test(`what is committed by the voters ${name}, case by case`, async (t) => {
+  void t.test(`committed index: ${name}`, async (t) => {
     for (const [voters, outgoing, reached, committed] of cases) {
       const conf = confOf(voters, outgoing)
       const what = `voters ${voters}${outgoing && `, outgoing ${outgoing}`}, reached ${reached}`
@@ -154,10 +154,10 @@ const jointVote: readonly VoteCase[] = [
 ]
 
 for (const [name, cases] of [
-  ['of one half', majorityVote],
-  ['of both halves', jointVote],
+  ['simple configuration', majorityVote],
+  ['joint configuration', jointVote],
 ] as const) {
-  void t.test(`how a vote of the voters ${name} stands, case by case`, async (t) => {
+  void t.test(`vote result: ${name}`, async (t) => {
     for (const [voters, outgoing, said, result] of cases) {
       const conf = confOf(voters, outgoing)
       const what = `voters ${voters}${outgoing && `, outgoing ${outgoing}`}, said ${said}`
@@ -170,7 +170,7 @@ for (const [name, cases] of [
 const ids = ['1', '2', '3', '4', '5', '6', '7'].map(toMemberId)
 const halves = fc.tuple(fc.subarray(ids, { maxLength: 5 }), fc.subarray(ids, { maxLength: 5 }))
 
-void t.test('both methods agree on any two halves, whatever was reached and said', async (t) => {
+void t.test('both methods agree for any joint configuration, indexes and votes', async (t) => {
   const cells = fc.array(fc.constantFrom('_', 'y', 'n'), { minLength: 7, maxLength: 7 })
   const indexes = fc.array(fc.nat({ max: 5 }), { minLength: 7, maxLength: 7 })
   fc.assert(

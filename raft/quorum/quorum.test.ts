@@ -1,4 +1,4 @@
-/** Quorums against slow and obvious definitions. */
+/** Checks quorum computations against naive reference implementations. */
 import fc from 'fast-check'
 import t from 'tap'
 import { runs } from '../../platform/testing/runs.ts'
@@ -16,7 +16,7 @@ function lookup(values: readonly number[]): (id: MemberId) => LogIndex {
   return (id) => toLogIndex(values[ids.indexOf(id)] ?? 0)
 }
 
-/** The definition, word by word: the highest index that more than half have reached. */
+/** Returns the highest index that more than half of the voters have reached. */
 function slowCommitted(voters: readonly MemberId[], values: readonly number[]): number {
   const reached = lookup(values)
   for (let index = 9; index > 0; index -= 1) {
@@ -48,7 +48,7 @@ void t.test('while joint, an index is committed when both halves have committed 
 })
 
 void t.test(
-  'an election is won by more than half, lost when that cannot be any more, else pending',
+  'an election is won with a majority, lost once a majority is impossible, and pending otherwise',
   async (t) => {
     const votes = fc.array(fc.constantFrom(true, false, undefined), { minLength: 7, maxLength: 7 })
     fc.assert(
@@ -67,7 +67,7 @@ void t.test(
   },
 )
 
-void t.test('learners belong to the members and to no quorum', async (t) => {
+void t.test('learners are members but never count toward a quorum', async (t) => {
   const [one, two, three, four] = ids
   if (!one || !two || !three || !four) return
   const conf: ConfState = { ...initialConfState([three, one, two]), learners: [four] }

@@ -1,18 +1,14 @@
 /**
- * The candidate and the pre-candidate: count votes, give way to a leader, try again when nothing comes.
+ * The candidate and pre-candidate roles: count votes, yield to a leader, and retry on timeout.
  *
- * A pre-candidate asks again after one or two heartbeats, not after a whole election timeout: asking changes
- * nothing anywhere, and the usual reason for a refusal (the others have heard the leader a moment later than
- * we did) is gone by then.
+ * A pre-candidate retries after one or two heartbeats instead of a full election timeout. Pre-votes change no
+ * state, and they usually fail only because the other members time out slightly later.
  */
 import { campaign, countVote, mayCampaign } from '../election.ts'
 import type { Message } from '../message.ts'
 import type { CandidateRole, RaftState } from '../state.ts'
 
-/**
- * Handles a message of the own term, or a pre-vote's grant. A leader's messages never come here: see
- * `raw-node`.
- */
+/** Handles a message from the current term or a pre-vote grant. `raw-node.ts` handles a leader's messages. */
 export function stepCandidate(state: RaftState, role: CandidateRole, message: Message): void {
   if (message.type !== 'vote-response') return
   if (message.isPre !== (role.kind === 'pre-candidate')) return
@@ -21,10 +17,9 @@ export function stepCandidate(state: RaftState, role: CandidateRole, message: Me
   countVote(state, role, message)
 }
 
-/** Time has passed. */
 export function tickCandidate(state: RaftState, role: CandidateRole): void {
   if (state.nowMs < role.deadlineMs || state.nowMs < state.graceUntilMs) return
-  // While the own vote is on its way to the disk nobody has been asked yet.
+  // Do not retry while the candidate's own vote is being synced: no request has been sent yet.
   if (role.ownVoteSequence === undefined && mayCampaign(state)) {
     campaign(state, { isPre: true, isTransfer: false, reason: 'election-timeout' })
   } else {

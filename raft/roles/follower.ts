@@ -1,9 +1,9 @@
 /**
- * The follower: takes the leader's entries, keeps quiet while it hears it, campaigns when it does not.
+ * The follower role: accepts the leader's entries and campaigns after an election timeout.
  *
- * Its commit index never passes what it has *verified* to equal this leader's log: an index up to which an
- * append of this very term matched. A leader's commit index alone proves nothing about the entries here
- * (Raft paper, Figure 2, "min(leaderCommit, index of last new entry)"; etcd #5664).
+ * The commit index never exceeds the *verified* index, the last one matched by an append in this term. The
+ * leader's commit index alone does not show that the local entries match (Raft paper, Figure 2,
+ * "min(leaderCommit, index of last new entry)"; etcd #5664).
  */
 import { campaign, mayCampaign } from '../election.ts'
 import type { AppendRequest, Heartbeat, Message, TimeoutNow } from '../message.ts'
@@ -14,7 +14,7 @@ import { drawElectionTimeout, termOf } from '../state.ts'
 import type { Entry, LogPosition } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 
-/** Handles a message of the own term. */
+/** Handles a message from the current term. */
 export function stepFollower(state: RaftState, role: FollowerRole, message: Message): void {
   switch (message.type) {
     case 'append':
@@ -36,12 +36,11 @@ export function stepFollower(state: RaftState, role: FollowerRole, message: Mess
       receiveReadIndex(state, message)
       return
     default:
-      // Answers to a former role of this member.
+      // Responses to requests sent in an earlier role.
       return
   }
 }
 
-/** Time has passed. */
 export function tickFollower(state: RaftState, role: FollowerRole): void {
   if (role.leaderId) retryForwarded(state, role.leaderId)
   if (state.nowMs < role.deadlineMs || state.nowMs < state.graceUntilMs) return
@@ -86,9 +85,7 @@ function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest
   })
 }
 
-/**
- * The append without what is committed here already, which every leader's log contains (Leader Completeness).
- */
+/** Trims locally committed entries from an append. By Leader Completeness, they are known to match. */
 function afterCommit(
   state: RaftState,
   message: AppendRequest,

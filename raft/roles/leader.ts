@@ -1,6 +1,6 @@
 /**
- * The leader: heartbeats, answers, membership, and the three reasons to give up leading by itself: no quorum
- * heard, own disk stalled, removed from the membership.
+ * The leader role: heartbeats, responses and membership changes. A leader steps down voluntarily if it loses
+ * contact with a quorum, its disk stalls, or it is removed.
  */
 import { assert, unreachable } from '../../platform/assert.ts'
 import type { ConfChange } from '../conf-change.ts'
@@ -24,7 +24,7 @@ import type { Progress } from '../tracker/progress.ts'
 import type { Entry, EntryKind, LogIndex, MemberId } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 
-/** Handles a message of the own term. */
+/** Handles a message from the current term. */
 export function stepLeader(state: RaftState, leader: LeaderRole, message: Message): void {
   const progress = leader.progress.get(message.from)
   if (progress) progress.heardMs = state.nowMs
@@ -59,7 +59,6 @@ export function stepLeader(state: RaftState, leader: LeaderRole, message: Messag
   }
 }
 
-/** Time has passed. */
 export function tickLeader(state: RaftState, leader: LeaderRole): void {
   const { nowMs } = state
   if (leader.transfer && nowMs >= leader.transfer.deadlineMs) leader.transfer = undefined
@@ -74,18 +73,17 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
 }
 
 function whyToStepDown(state: RaftState, leader: LeaderRole): string | undefined {
-  // Alone there is nobody who could do better. And one that was removed leads on until the others know; see
-  // `resignIfRemoved`.
+  // A sole voter has no successor. `resignIfRemoved` decides when a removed leader steps down.
   if (isSoleVoter(state) || !joint.isVoter(state.confState, state.id)) return undefined
   const since = state.nowMs - longestElectionTimeoutMs(state.options)
   const isHeard = (id: MemberId) => id === state.id || (leader.progress.get(id)?.heardMs ?? since) > since
   if (!joint.hasQuorum(state.confState, isHeard)) return 'no-quorum'
-  // When all disks stall at once, as on a machine that they share, nobody could do better either.
+  // Step down only if other disks are making progress. If all stall together, a new leader would not help.
   const { overtakenSinceMs } = state.log
   return overtakenSinceMs !== undefined && overtakenSinceMs < since ? 'disk-stalled' : undefined
 }
 
-/** Appends one entry of the own term. */
+/** Appends one entry in the current term. */
 export function appendOwn(
   state: RaftState,
   leader: LeaderRole,
@@ -99,7 +97,7 @@ export function appendOwn(
   return index
 }
 
-/** Why a membership change may not be proposed now; undefined when it may. */
+/** Returns the reason that a membership change cannot be proposed now, if any. */
 export function whyNotChange(
   state: RaftState,
   leader: LeaderRole,
@@ -113,14 +111,14 @@ export function whyNotChange(
   return result.ok ? undefined : result
 }
 
-/** Appends a membership change that `whyNotChange` has nothing against. */
+/** Appends a membership change that has passed `checkConfChange`. */
 export function appendConfChange(state: RaftState, leader: LeaderRole, change: ConfChange): LogIndex {
   const index = appendOwn(state, leader, { kind: 'conf-change', data: encodeConfChange(change) })
   leader.pendingConfIndex = index
   return index
 }
 
-/** The membership has changed: follow new peers, forget removed ones. */
+/** Starts tracking added peers and stops tracking removed ones. */
 export function membershipChanged(state: RaftState, leader: LeaderRole): void {
   const progress = new Map<MemberId, Progress>()
   for (const id of otherMembers(state)) {
@@ -133,14 +131,14 @@ export function membershipChanged(state: RaftState, leader: LeaderRole): void {
   leader.pacing.chooseQuorum(state.confState, progress)
   if (leader.transfer && !joint.isVoter(state.confState, leader.transfer.to)) leader.transfer = undefined
   advanceCommit(state, leader)
-  // Whoever had not answered yet may be gone.
+  // The read round may have been waiting for a removed peer.
   concludeRound(state, leader)
 }
 
 /**
- * A leader that is no voter any more leads on, without counting itself, until a quorum of the new membership
- * knows that the change is committed; then it lets the best of them campaign. To stop at once could leave a
- * voter that still lives by the old membership and needs the vote of this longer log, for ever.
+ * Steps down a leader that is no longer a voter, once a quorum of the new configuration knows that the change
+ * is committed, and tells the most up-to-date voter to campaign. Stepping down earlier could strand a voter
+ * in the old configuration, where it needs this member's vote but has too short a log to get it.
  */
 function resignIfRemoved(state: RaftState, leader: LeaderRole): void {
   const { confState, confIndex } = state
@@ -153,7 +151,7 @@ function resignIfRemoved(state: RaftState, leader: LeaderRole): void {
   becomeFollower(state, { term: state.term, leaderId: undefined, reason: 'removed' })
 }
 
-/** Leaves a joint configuration that was to be left by itself, once nothing else is pending. */
+/** Leaves an `autoLeave` joint configuration once no other change is pending. */
 export function leaveJointIfDue(state: RaftState, leader: LeaderRole): void {
   const { confState, log } = state
   if (!joint.isJoint(confState) || !confState.autoLeave) return
@@ -161,7 +159,7 @@ export function leaveJointIfDue(state: RaftState, leader: LeaderRole): void {
   appendConfChange(state, leader, { transition: 'auto', changes: [] })
 }
 
-/** Begins to hand leadership to `to`; false when that is no voter that could take it. */
+/** Starts a leadership transfer. Returns false if `to` is not an eligible voter. */
 export function beginTransfer(state: RaftState, leader: LeaderRole, to: MemberId): boolean {
   if (!leader.progress.has(to) || !joint.isVoter(state.confState, to)) return false
   const deadlineMs = state.nowMs + longestElectionTimeoutMs(state.options)

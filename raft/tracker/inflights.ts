@@ -1,6 +1,6 @@
 /**
- * Appends that are under way to one follower, bounded by count and by bytes. Indexes only grow: an ack of
- * one append acks all before it.
+ * Tracks unacknowledged appends to one follower, bounded by count and size. Indexes only increase, so an ack
+ * also covers all earlier appends.
  */
 import { assert } from '../../platform/assert.ts'
 import type { LogIndex } from '../types.ts'
@@ -12,7 +12,7 @@ export interface InflightLimits {
 
 export class Inflights {
   readonly #limits: InflightLimits
-  /** A queue as two flat arrays from `#head` on, so that the hot path makes no objects. */
+  /** A queue stored as two parallel arrays starting at `#head`, to avoid allocations on the hot path. */
   #lastIndexes: number[] = []
   #sizes: number[] = []
   #head = 0
@@ -30,12 +30,12 @@ export class Inflights {
     return this.#bytes
   }
 
-  /** A single append larger than the byte limit still goes out, alone. */
+  /** The byte limit is soft, so that an append larger than it can still be sent. */
   get isFull(): boolean {
     return this.count >= this.#limits.messagesMax || this.#bytes >= this.#limits.bytesMax
   }
 
-  /** An append up to `lastIndex` left. */
+  /** Records a sent append that ends at `lastIndex`. */
   add(lastIndex: LogIndex, sizeBytes: number): void {
     assert(!this.isFull, () => `inflight append ${lastIndex} beyond the limit of ${this.count}`)
     const previous = this.#lastIndexes.at(-1) ?? 0
@@ -45,7 +45,7 @@ export class Inflights {
     this.#bytes += sizeBytes
   }
 
-  /** Everything up to `matchIndex` has arrived. */
+  /** Frees all appends up to `matchIndex`. */
   freeTo(matchIndex: LogIndex): void {
     while (this.#head < this.#lastIndexes.length && (this.#lastIndexes[this.#head] ?? 0) <= matchIndex) {
       this.#bytes -= this.#sizes[this.#head] ?? 0

@@ -13,17 +13,17 @@ function sent(p: Progress, lastIndex: number, sizeBytes = 1): void {
   p.sent({ lastIndex: index(lastIndex), sizeBytes, commitIndex: index(0) })
 }
 
-void t.test('a probing peer gets one append, then none until it answers', async (t) => {
+void t.test('a peer in probe state gets one append per response', async (t) => {
   const p = progress(10)
   t.equal(p.isPaused, false)
   sent(p, 12)
   t.equal(p.isPaused, true)
-  t.equal(p.nextIndex, 10, 'what it will accept is not known')
+  t.equal(p.nextIndex, 10, 'nextIndex does not advance while probing')
   p.accepted(index(12), index(1))
   t.same([p.state, p.matchIndex, p.nextIndex, p.isPaused], ['replicate', 12, 13, false])
 })
 
-void t.test('a replicating peer is sent ahead, up to the inflight limit', async (t) => {
+void t.test('appends to a peer in replicate state are pipelined up to the inflight limit', async (t) => {
   const p = progress(1)
   p.accepted(index(0), index(1))
   sent(p, 1)
@@ -33,7 +33,7 @@ void t.test('a replicating peer is sent ahead, up to the inflight limit', async 
   t.same([p.matchIndex, p.isPaused], [1, false])
 })
 
-void t.test('a rejection moves a probe back, never below what is certain', async (t) => {
+void t.test('a rejection moves a probe back, but never below the match index', async (t) => {
   const p = progress(10)
   sent(p, 12)
   t.equal(p.rejected(index(5), index(3)), false, 'an old rejection is ignored')
@@ -41,7 +41,7 @@ void t.test('a rejection moves a probe back, never below what is certain', async
   t.same([p.nextIndex, p.isPaused], [7, false])
   p.accepted(index(6), index(1))
   sent(p, 8)
-  t.equal(p.rejected(index(6), index(2)), false, 'what was accepted cannot be rejected')
+  t.equal(p.rejected(index(6), index(2)), false, 'accepted entries cannot be rejected')
   t.equal(p.rejected(index(8), index(2)), true)
   t.same([p.state, p.nextIndex], ['probe', 7])
 })
@@ -53,7 +53,7 @@ void t.test('a probe moves back at least one step for each rejection', async (t)
   t.equal(p.nextIndex, 4)
 })
 
-void t.test('a peer that needs a snapshot gets nothing else until that has ended', async (t) => {
+void t.test('a peer in snapshot state gets no appends until the transfer ends', async (t) => {
   const p = progress(5)
   p.becomeSnapshot(index(20))
   t.same([p.state, p.isPaused, p.nextIndex], ['snapshot', true, 21])
@@ -71,7 +71,7 @@ void t.test('a peer that needs a snapshot gets nothing else until that has ended
 })
 
 void t.test(
-  'an ack alone takes a peer out of the snapshot state, also when the snapshot was older than noted',
+  'an ack alone ends snapshot state, even for an older snapshot than the one recorded',
   async (t) => {
     const p = progress(5)
     p.becomeSnapshot(index(20))
@@ -82,7 +82,7 @@ void t.test(
   },
 )
 
-void t.test('an old ack moves nothing', async (t) => {
+void t.test('a stale ack is ignored', async (t) => {
   const p = progress(1)
   p.accepted(index(7), index(1))
   t.equal(p.accepted(index(3), index(1)), false)
@@ -102,7 +102,7 @@ void t.test(
     t.same(
       [inflights.isFull, inflights.bytes],
       [true, 11],
-      'full by bytes; a single large one may exceed them',
+      'full by bytes; one large append may exceed the limit',
     )
     t.throws(() => inflights.add(index(3), 1), /beyond the limit/)
     inflights.freeTo(index(1))

@@ -1,5 +1,5 @@
 /**
- * What the leader knows of one peer's log, and how it may send to it.
+ * The leader's view of one peer's log, and flow control for appends to it.
  *
  *            rejected, unreachable            needed entries are compacted
  *        ┌───────────────────────────┐      ┌──────────────────────────────┐
@@ -7,16 +7,19 @@
  *    ┌───────┐  accepted       ┌───────────┐│                        ┌──────────┐
  *    │ probe │────────────────▶│ replicate │┴──── (from probe too) ─▶│ snapshot │
  *    └───────┘                 └───────────┘                         └──────────┘
- *        ▲ ▲                        ▲         accepted >= first index      │ │
- *        │ │                        └──────────────────────────────────────┘ │
- *        │ └───────────────────── stream ended, done or failed ──────────────┘
+ *          ▲                        ▲         accepted >= first index      │ │
+ *          │                        └──────────────────────────────────────┘ │
+ *          └───────────────────── stream ended, done or failed ──────────────┘
  *
- *   probe      one append per answer (or heartbeat round): the match is still being searched
- *   replicate  appends stream ahead of their answers, up to the inflight limits
- *   snapshot   no appends at all; a snapshot is on its way
+ *   probe      the match index is unknown; send one append per response or heartbeat round
+ *   replicate  pipeline appends up to the inflight limits
+ *   snapshot   a snapshot is in flight; send no appends
  *
- * Invariants: matchIndex < nextIndex; matchIndex never falls within a term (durable acks are promises);
- * in `replicate`, matchIndex + 1 .. nextIndex - 1 is exactly what is in flight.
+ * Invariants:
+ * - matchIndex < nextIndex.
+ * - matchIndex never decreases within a term, because acknowledged entries are durable.
+ * - In `replicate`, exactly the entries matchIndex + 1 .. nextIndex - 1 are in flight.
+ *
  * Source: Raft paper 5.3; the states are etcd-io/raft's (tracker/progress.go).
  */
 import { assert } from '../../platform/assert.ts'
@@ -35,9 +38,9 @@ export class Progress {
   #isProbeSent = false
   #isNudged = false
   #snapshotIndex = toLogIndex(0)
-  /** The highest commit index sent so far: spares appends that would say nothing new. */
+  /** The highest commit index sent so far, used to avoid redundant appends. */
   sentCommitIndex = toLogIndex(0)
-  /** The peer's own commit index, as it last said. */
+  /** The commit index last reported by the peer. */
   knownCommitIndex = toLogIndex(0)
   /** When the last message of this term arrived from the peer (monotonic milliseconds). */
   heardMs: number
@@ -60,37 +63,37 @@ export class Progress {
     return this.#nextIndex
   }
 
-  /** The snapshot under way in state `snapshot`. */
+  /** The index of the snapshot in flight, in state `snapshot`. */
   get snapshotIndex(): LogIndex {
     return this.#snapshotIndex
   }
 
-  /** Whether entries may be sent now. */
+  /** Whether flow control currently blocks sending entries. */
   get isPaused(): boolean {
     if (this.#state === 'snapshot') return true
     return this.#state === 'probe' ? this.#isProbeSent : this.inflights.isFull
   }
 
-  /** Whether one append is due even with nothing new to say: the peer may have missed something. */
+  /** Whether to send an append even without new entries, because the peer may have missed one. */
   get isNudged(): boolean {
     return this.#isNudged && this.#state !== 'snapshot'
   }
 
-  /** Whether the peer was sent committed entries, and not that they are committed. */
+  /** Whether the peer has been sent entries but not yet the commit index that covers them. */
   lacksCommit(commitIndex: LogIndex): boolean {
     return this.#state === 'replicate' && this.sentCommitIndex < Math.min(commitIndex, this.#nextIndex - 1)
   }
 
   /**
-   * The peer lags although it answers: let one append go, empty if need be; a gap will be rejected and
-   * repaired.
+   * Forces one append, possibly empty, to a responsive but lagging peer. If its log has a gap, the rejection
+   * triggers a repair.
    */
   nudge(): void {
     this.#isProbeSent = false
     this.#isNudged = true
   }
 
-  /** An append with entries up to `lastIndex` (or none: `lastIndex` is nextIndex - 1) left. */
+  /** Records a sent append that ends at `lastIndex` (nextIndex - 1 for an empty append). */
   sent(options: { lastIndex: LogIndex; sizeBytes: number; commitIndex: LogIndex }): void {
     const { lastIndex, sizeBytes, commitIndex } = options
     this.#isNudged = false
@@ -104,8 +107,8 @@ export class Progress {
   }
 
   /**
-   * The peer has everything up to `matchIndex`. Returns false when that was known already.
-   * `firstIndex` is the leader's: a peer in `snapshot` whose match reaches it needs the snapshot no more.
+   * Records that the peer matches up to `matchIndex`. Returns false if that was already known. A peer leaves
+   * state `snapshot` once it can continue from `firstIndex`, the start of the leader's log.
    */
   accepted(matchIndex: LogIndex, firstIndex: LogIndex): boolean {
     const hasAdvanced = matchIndex > this.#matchIndex
@@ -123,8 +126,8 @@ export class Progress {
   }
 
   /**
-   * The peer has no entry `prevIndex` as sent; `hintIndex` is the next guess. Returns false for an old
-   * answer, which must not move anything.
+   * Records a rejection at `prevIndex`, with `hintIndex` as the next guess for the match. Ignores a stale
+   * rejection and returns false.
    */
   rejected(prevIndex: LogIndex, hintIndex: LogIndex): boolean {
     if (this.#state === 'snapshot') return false
@@ -140,7 +143,7 @@ export class Progress {
     return true
   }
 
-  /** Back to one append at a time, from just after what is certain. */
+  /** Switches to probing, starting after the last known match. */
   becomeProbe(): void {
     const after = this.#state === 'snapshot' ? this.#snapshotIndex : 0
     this.#reset('probe')
@@ -148,7 +151,7 @@ export class Progress {
     this.#check()
   }
 
-  /** A snapshot at `index` is about to be streamed to the peer. */
+  /** Records that a snapshot at `index` is about to be sent. */
   becomeSnapshot(index: LogIndex): void {
     this.#reset('snapshot')
     this.#snapshotIndex = index
@@ -156,7 +159,7 @@ export class Progress {
     this.#check()
   }
 
-  /** The stream ended. A failed one is tried again at the next heartbeat, not at once. */
+  /** Records the end of a snapshot transfer. A failed transfer is retried at the next heartbeat. */
   snapshotEnded(isOk: boolean): void {
     if (this.#state !== 'snapshot') return
     if (!isOk) this.#snapshotIndex = toLogIndex(0)

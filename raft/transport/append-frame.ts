@@ -1,14 +1,14 @@
 /**
- * The frame of appends of commands of one term, which is what nearly all bytes between members are: written
- * into one buffer of the right size, and only once where several peers are sent the same. `codec` reads it
- * like any other frame.
+ * A fast encoder for appends that contain only commands from one term, which make up nearly all peer traffic.
+ * It writes into a single preallocated buffer that peers can share. `codec.ts` decodes the result like any
+ * other frame.
  *
  *   9m · (98 · 01 term prevIndex prevTerm commitIndex · term 00 · dd n · (c6 length bytes) × n) × m
  */
 import type { AppendRequest, WireMessage } from '../message.ts'
 import type { Entry } from '../types.ts'
 
-/** Tags, six numbers, the count. */
+/** Enough for the tags, six numbers and the entry count. */
 const headBytesMax = 80
 /** Tag and length of an entry's bytes. */
 const entryHeadBytes = 5
@@ -28,7 +28,7 @@ function putUint32(into: Cursor, tag: number, value: number): void {
   into.at = into.bytes.writeUInt32BE(value, into.at)
 }
 
-/** Msgpack's uint32 where it suffices, else a double: below 2^53 nothing is lost. */
+/** Writes a msgpack uint32 if the value fits, or else a double, which is exact below 2^53. */
 function putNumber(into: Cursor, value: number): void {
   if (value < 0x1_0000_0000) {
     putUint32(into, 0xce, value)
@@ -38,10 +38,10 @@ function putNumber(into: Cursor, value: number): void {
   }
 }
 
-/** More messages need another tag; so many at once are rare. */
+/** The limit of a msgpack fixarray. Larger batches are rare. */
 const appendsMax = 15
 
-/** The frame that holds just these; undefined when they are not all appends of commands of one term. */
+/** Encodes the messages as one frame. Returns undefined unless all are appends of single-term commands. */
 export function encodeAppends(messages: readonly WireMessage[]): Uint8Array | undefined {
   if (messages.length === 0 || messages.length > appendsMax || !messages.every(isOfCommands)) return undefined
   const sizeBytesMax = messages.reduce((sum, { entries }) => sum + sizeOf(entries), 1)
@@ -78,10 +78,7 @@ function putAppend(into: Cursor, message: AppendRequest): void {
   }
 }
 
-/**
- * Whether two lists of messages have the same frame: appends of the same entries, not only equal ones, and
- * numbers.
- */
+/** Whether two lists of appends encode to the same frame. Entries are compared by identity. */
 export function areSameFrame(some: readonly WireMessage[], others: readonly WireMessage[]): boolean {
   if (some.length !== others.length) return false
   return some.every((one, i) => {

@@ -88,7 +88,7 @@ const message: fc.Arbitrary<WireMessage> = fc.oneof(
     }),
 )
 
-/** The same with bytes as lists of numbers. */
+/** Converts byte arrays to lists of numbers for comparison. */
 function plain(messages: readonly WireMessage[]): unknown {
   return messages.map((m) => {
     if (m.type === 'forward' || m.type === 'question' || m.type === 'answer')
@@ -98,7 +98,7 @@ function plain(messages: readonly WireMessage[]): unknown {
   })
 }
 
-void t.test('every message survives its frame', async (t) => {
+void t.test('every message round-trips through the codec', async (t) => {
   fc.assert(
     fc.property(fc.array(message, { maxLength: 5 }), (messages) => {
       const decoded = decodeMessages(encodeMessages(messages), ends)
@@ -123,7 +123,7 @@ void t.test('a snapshot announcement keeps its membership', async (t) => {
   t.same(decodeMessages(encodeMessages([sent]), ends), [sent])
 })
 
-void t.test('a frame that is none is refused as such, whatever it is', async (t) => {
+void t.test('any malformed frame is rejected with a FrameError', async (t) => {
   let refused = 0
   const attempt = (frame: Uint8Array) => {
     try {
@@ -162,7 +162,7 @@ void t.test('a frame that is none is refused as such, whatever it is', async (t)
 })
 
 void t.test(
-  'a handshake is refused for another cluster, another member, and a store that has changed',
+  'a handshake is refused for the wrong cluster, the wrong member or a changed store UUID',
   async (t) => {
     const known = new Map<string, string>()
     const levels = new Map<string, number>()
@@ -191,43 +191,40 @@ void t.test(
     t.equal(whyRefuse(rules, hello), undefined)
     t.equal(levels.get(ends.from), 3)
     const old = pack(['skedia-raft', 1, 'c1', ends.from, ends.to, 'store-1', 'raft'])
-    t.match(decodeHello(old), { level: 1, address: undefined }, 'a release that says none has the first')
+    t.match(decodeHello(old), { level: 1, address: undefined }, 'a missing level defaults to 1')
     const why = (changed: object) => whyRefuse(rules, { ...hello, ...changed })?.reason
     t.match(why({ clusterId: 'c2' }), /belongs to cluster c2/)
-    t.match(why({ to: toMemberId('9') }), /means 9, but this is 2/)
-    t.match(why({ storeUuid: 'store-x' }), /has forgotten what it promised/)
+    t.match(why({ to: toMemberId('9') }), /expected to reach 9, but this is 2/)
+    t.match(why({ storeUuid: 'store-x' }), /has lost its votes and log/)
     t.throws(() => decodeAnswer(encodeRefusal({ reason: 'no', isRemoved: false })), HandshakeRefused)
     const removed = whyRefuse(rules, { ...hello, from: toMemberId('7') })
     t.match(removed, { reason: /was removed from the cluster/, isRemoved: true })
     if (removed) t.throws(() => decodeAnswer(encodeRefusal(removed)), /was removed from the cluster/)
     t.throws(
       () => decodeHello(pack(['skedia-raft', 2, '', '', '', '', 'raft'])),
-      /speaks raft protocol 2, this member 1/,
+      /uses raft protocol 2, but this member uses 1/,
     )
     t.throws(() => decodeHello(pack(['hello'])), /not a Skedia/)
   },
 )
 
-void t.test(
-  'an append of commands of one term, with large numbers too, is read as it was written',
-  async () => {
-    const numbers = fc.record({ term, prevTerm: term, prevIndex: index, commitIndex: index })
-    const data = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 40 })
-    fc.assert(
-      fc.property(numbers, term, data, (rest, entryTerm, datas) => {
-        const entries = datas.map(
-          (each, i): Entry => ({
-            index: toLogIndex(rest.prevIndex + 1 + i),
-            term: entryTerm,
-            kind: 'normal',
-            data: each,
-          }),
-        )
-        const sent: Message = { ...ends, type: 'append', ...rest, entries }
-        const read = decodeMessages(encodeMessages([sent]), ends)
-        assert.deepEqual(plain(read), plain([sent]))
-      }),
-      { numRuns: runs(100) },
-    )
-  },
-)
+void t.test('a single-term append round-trips, including large numbers', async () => {
+  const numbers = fc.record({ term, prevTerm: term, prevIndex: index, commitIndex: index })
+  const data = fc.array(fc.uint8Array({ maxLength: 300 }), { minLength: 1, maxLength: 40 })
+  fc.assert(
+    fc.property(numbers, term, data, (rest, entryTerm, datas) => {
+      const entries = datas.map(
+        (each, i): Entry => ({
+          index: toLogIndex(rest.prevIndex + 1 + i),
+          term: entryTerm,
+          kind: 'normal',
+          data: each,
+        }),
+      )
+      const sent: Message = { ...ends, type: 'append', ...rest, entries }
+      const read = decodeMessages(encodeMessages([sent]), ends)
+      assert.deepEqual(plain(read), plain([sent]))
+    }),
+    { numRuns: runs(100) },
+  )
+})

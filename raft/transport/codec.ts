@@ -1,10 +1,10 @@
 /**
- * Messages as bytes. A frame is a msgpack array of messages, a message an array that begins with its type's
- * number and its term; sender and receiver are those of the connection. Field order is the format: it is
- * versioned by the handshake. Entries travel as columns, so that a batch costs three arrays, not one per
- * entry.
+ * The wire encoding of messages. A frame is a msgpack array of messages, and each message is an array that
+ * starts with its type code and term. The connection implies the sender and receiver. Field order is part of
+ * the format, which the handshake versions. Entries are encoded as columns, so a batch needs three arrays
+ * instead of one per entry.
  *
- * `useRecords: false`: a frame must be readable by itself, whatever was lost before it.
+ * `useRecords: false` keeps each frame decodable even if earlier frames were lost.
  */
 import { createPackr, showValue } from '../../platform/msgpack.ts'
 import type { Envelope, Forwarded, WireMessage } from '../message.ts'
@@ -12,7 +12,7 @@ import type { ConfState, Entry, EntryKind, LogIndex, MemberId, Term } from '../t
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { encodeAppends } from './append-frame.ts'
 
-/** A frame from a peer is not what this version speaks. */
+/** A frame from a peer is malformed or unsupported. */
 export class FrameError extends Error {
   readonly code = 'E_RAFT_FRAME'
   constructor(message: string) {
@@ -24,14 +24,14 @@ export class FrameError extends Error {
 const kinds: readonly EntryKind[] = ['normal', 'empty', 'conf-change']
 const packr = createPackr()
 
-/** Any plain value as bytes. */
+/** Encodes a plain value as msgpack. */
 export function pack(value: unknown): Uint8Array {
   return packr.pack(value)
 }
 
 /** @throws FrameError */
 export function unpack(frame: Uint8Array): unknown {
-  // A view that is no Buffer: then the bytes within are none either, whose `slice` would not copy.
+  // Decode from a plain Uint8Array so that byte fields are not Buffers, whose `slice` does not copy.
   const view = new Uint8Array(frame.buffer, frame.byteOffset, frame.byteLength)
   try {
     return packr.unpack(view)
@@ -40,7 +40,7 @@ export function unpack(frame: Uint8Array): unknown {
   }
 }
 
-/** One frame for messages of one sender to one receiver. */
+/** Encodes messages with the same sender and receiver as one frame. */
 export function encodeMessages(messages: readonly WireMessage[]): Uint8Array {
   return encodeAppends(messages) ?? pack(messages.map(encodeMessage))
 }
@@ -94,7 +94,7 @@ function encodeEntries(entries: readonly Entry[]): readonly unknown[] {
     kindCodes.push(kind)
     data.push(entry.data)
   }
-  // The usual batch is commands of one term: say so once.
+  // A batch usually has only commands from one term, so encode the term and kind once.
   return isUniform ? [terms[0] ?? 0, 0, data] : [terms, kindCodes, data]
 }
 
@@ -110,8 +110,8 @@ export function decodeMessages(
 }
 
 /**
- * Each message is one literal. Put together by spreading, an object gets another hidden class each time, and
- * V8 looks up whatever is read of it anew: under load that was a tenth of a leader's time.
+ * Builds each message as one object literal. Spreading creates a new hidden class each time and defeats V8's
+ * inline caches, which costs a loaded leader about 10% of its CPU time.
  */
 function decodeMessage(f: readonly unknown[], ends: { from: MemberId; to: MemberId }): WireMessage {
   const { from, to } = ends
@@ -250,12 +250,12 @@ function encodeProposeResult(result: Forwarded['result']): readonly unknown[] {
 function decodeProposeResult(f: readonly unknown[]): Forwarded['result'] {
   if (flag(f[3])) return { accepted: true, term: term(f[4]), index: index(f[5]) }
   const reason = refusals[number(f[4])]
-  if (!reason) throw new FrameError('unknown reason of a refusal')
+  if (!reason) throw new FrameError('unknown rejection reason')
   const leaderId = text(f[5])
   return { accepted: false, reason, leaderId: leaderId === '' ? undefined : toMemberId(leaderId) }
 }
 
-/** A membership as plain arrays. */
+/** Encodes a configuration as plain arrays. */
 export function encodeConfState(conf: ConfState): readonly unknown[] {
   return [conf.voters, conf.votersOutgoing, conf.learners, conf.learnersNext, conf.autoLeave]
 }
@@ -279,13 +279,13 @@ export function list(value: unknown): readonly unknown[] {
 
 export function number(value: unknown): number {
   if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) {
-    throw new FrameError(`expected a natural number, found ${showValue(value)}`)
+    throw new FrameError(`expected a non-negative integer, found ${showValue(value)}`)
   }
   return value
 }
 
 export function text(value: unknown): string {
-  if (typeof value !== 'string') throw new FrameError(`expected a text, found ${typeof value}`)
+  if (typeof value !== 'string') throw new FrameError(`expected a string, found ${typeof value}`)
   return value
 }
 

@@ -1,11 +1,11 @@
-/** One frame from a connection, awaited; and how large one may be. */
+/** The frame size limit, and a helper to await a single frame. */
 import type { FrameConnection } from '../../platform/network.ts'
 import { NetworkError } from '../../platform/network.ts'
 
-/** Frames beyond this close the connection; the largest append is far below. */
+/** A larger frame closes the connection. The largest valid append is much smaller. */
 export const frameBytesMax = 64 * 1024 * 1024
 
-/** The next frame. @throws NetworkError when the connection is closed first; the signal's reason */
+/** Awaits the next frame. @throws NetworkError if the connection closes, or the signal's reason */
 export function nextFrame(connection: FrameConnection, signal: AbortSignal): Promise<Uint8Array> {
   return new Promise((resolve, reject) => {
     connection.onFrame = (frame) => {

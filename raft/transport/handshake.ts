@@ -1,8 +1,10 @@
 /**
- * The first frame of each side. The dialler says who it is and whom it means; the other answers with the
- * same about itself, or says why it will not talk. Both check cluster, member and *store*: a random id that
- * is drawn with each new data directory. A member whose disk was wiped and who comes back under its old id
- * has forgotten its votes and its acks, so nobody talks to it (etcd #10166, #20269).
+ * The peer handshake. The dialer sends its identity and the id of the member it expects. The listener
+ * responds with its own identity or a refusal.
+ *
+ * Both sides check the cluster id, the member id and the store UUID, which is random for each data directory.
+ * A member that returns under its old id with a wiped disk has lost its votes and acknowledged entries, so
+ * peers reject it (etcd #10166, #20269).
  */
 import type { Address } from '../../platform/network.ts'
 import type { MemberId } from '../types.ts'
@@ -11,10 +13,10 @@ import { list, number, pack, text, unpack } from './codec.ts'
 
 export const protocolVersion = 1
 
-/** What this release understands, announced in every hello; see docs/decisions/upgrades.md. */
+/** This release's protocol level, announced in every hello; see docs/decisions/upgrades.md. */
 export const protocolLevel = 2
 
-/** What a connection is for: small messages must never wait behind a snapshot. */
+/** Snapshots use a separate connection so that they never delay Raft messages. */
 export type Channel = 'raft' | 'snapshot'
 
 export interface Hello {
@@ -25,7 +27,7 @@ export interface Hello {
   readonly channel: Channel
   /** See `protocolLevel`. */
   readonly level: number
-  /** Where the sender listens for peers; releases of level 1 do not say. */
+  /** The sender's peer address. Level 1 releases omit it. */
   readonly address: Address | undefined
 }
 
@@ -34,10 +36,10 @@ export interface Refusal {
   readonly isRemoved: boolean
 }
 
-/** The other side will not talk to this one, and why; trying again at once is useless. */
+/** The peer refused the handshake. An immediate retry will not help. */
 export class HandshakeRefused extends Error {
   readonly code = 'E_RAFT_HANDSHAKE'
-  /** The other side knows that this one was removed from the membership: it is useless for ever. */
+  /** The refusal is permanent because this member was removed from the cluster. */
   readonly isRemoved: boolean
   constructor(reason: string, options?: { readonly isRemoved: boolean }) {
     super(reason)
@@ -59,7 +61,9 @@ export function decodeHello(frame: Uint8Array): Hello {
     throw new HandshakeRefused('this is not a Skedia raft port, or not a Skedia peer')
   const version = number(f[1])
   if (version !== protocolVersion) {
-    throw new HandshakeRefused(`the peer speaks raft protocol ${version}, this member ${protocolVersion}`)
+    throw new HandshakeRefused(
+      `the peer uses raft protocol ${version}, but this member uses ${protocolVersion}`,
+    )
   }
   const channel = text(f[6])
   if (channel !== 'raft' && channel !== 'snapshot') throw new HandshakeRefused(`unknown channel ${channel}`)
@@ -78,14 +82,14 @@ export function encodeRefusal({ reason, isRemoved }: Refusal): Uint8Array {
   return pack(['refused', reason, isRemoved])
 }
 
-/** The answer to a hello: the other side's own hello. @throws HandshakeRefused, FrameError */
+/** Decodes the peer's response to a hello. @throws HandshakeRefused, FrameError */
 export function decodeAnswer(frame: Uint8Array): Hello {
   const f = list(unpack(frame))
   if (f[0] === 'refused') throw new HandshakeRefused(text(f[1]), { isRemoved: f[2] === true })
   return decodeHello(frame)
 }
 
-/** What this side knows about itself and expects of others. */
+/** The local identity, and the callbacks used to validate peers. */
 export interface HandshakeRules {
   readonly clusterId: string
   readonly id: MemberId
@@ -95,13 +99,13 @@ export interface HandshakeRules {
   /** Where this member listens for peers. */
   readonly address: Address
   readonly isRemoved: (id: MemberId) => boolean
-  /** A peer has told its level. */
+  /** Called when a peer announces its protocol level. */
   readonly onLevel: (id: MemberId, level: number) => void
-  /** Remembers a peer's store; returns the remembered one, which may differ from what it now says. */
+  /** Records a peer's store UUID on first contact. Returns the recorded UUID, which may differ. */
   readonly rememberStore: (id: MemberId, storeUuid: string) => string
 }
 
-/** Why `hello` must be refused; undefined when it is welcome. */
+/** Returns the reason to refuse `hello`, if any. */
 export function whyRefuse(rules: HandshakeRules, hello: Hello): Refusal | undefined {
   const { clusterId, from, to, storeUuid } = hello
   const refuse = (reason: string) => ({ reason, isRemoved: false })
@@ -111,18 +115,20 @@ export function whyRefuse(rules: HandshakeRules, hello: Hello): Refusal | undefi
     )
   }
   if (to !== rules.id) {
-    return refuse(`member ${from} means ${to}, but this is ${rules.id}: check the peers' addresses`)
+    return refuse(
+      `member ${from} expected to reach ${to}, but this is ${rules.id}: check the peers' addresses`,
+    )
   }
   if (rules.isRemoved(from)) {
     return {
-      reason: `member ${from} was removed from the cluster; its id is never used again`,
+      reason: `member ${from} was removed from the cluster; its id cannot be reused`,
       isRemoved: true,
     }
   }
   const known = rules.rememberStore(from, storeUuid)
   if (known !== storeUuid) {
     return refuse(
-      `member ${from} came back with another data directory (store ${storeUuid}, known is ${known}): it has forgotten what it promised. Remove it from the cluster and add it under a new id`,
+      `member ${from} came back with another data directory (store ${storeUuid}, expected ${known}) and has lost its votes and log. Remove it from the cluster and add it under a new id`,
     )
   }
   rules.onLevel(from, hello.level)

@@ -1,6 +1,6 @@
 /**
- * What somebody who is no member yet may ask on the peers' port: who the members are. A member that was added
- * finds its own id in the answer. The answer's bytes are the store's.
+ * Lets a joining member fetch the member list from a peer port before it has an identity. It finds its own id
+ * in the response, which is opaque to Raft.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { withDeadline } from '../../platform/clock.ts'
@@ -28,18 +28,18 @@ export function answerIntroduction(payload: Uint8Array): Uint8Array {
 export interface IntroductionOptions {
   readonly clock: Clock
   readonly network: Network
-  /** `undefined`: plain connections. */
+  /** `undefined` disables TLS. */
   readonly tls: TlsIdentity | undefined
   readonly address: Address
   readonly timeoutMs: number
 }
 
-/** Asks the member at `address`. @throws NetworkError, DeadlineExceeded, FrameError */
+/** Fetches the member list from `address`. @throws NetworkError, DeadlineExceeded, FrameError */
 export async function askIntroduction(options: IntroductionOptions): Promise<Uint8Array> {
   const { clock, network, tls, address, timeoutMs } = options
   const connection = await network.dialFrames({ address, tls, frameBytesMax, timeoutMs })
   try {
-    const attempted = `asking ${formatAddress(address)} who the members are`
+    const attempted = `fetching the member list from ${formatAddress(address)}`
     const answer = await withDeadline({ clock, timeoutMs, attempted }, (deadline) => {
       const frame = nextFrame(connection, deadline)
       connection.send(pack([word, version]))
@@ -48,7 +48,7 @@ export async function askIntroduction(options: IntroductionOptions): Promise<Uin
     const cells = list(unpack(answer))
     if (cells[0] !== word) {
       throw new FrameError(
-        `${formatAddress(address)} does not tell who the members are: its release may be too old`,
+        `${formatAddress(address)} did not return a member list: its release may be too old`,
       )
     }
     return bytes(cells[2])

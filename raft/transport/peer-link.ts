@@ -1,9 +1,8 @@
 /**
- * The outgoing connection to one peer: dials, shakes hands, and dials again when it is closed, for ever.
- * Sending never waits: without a connection, or when too much lies unsent in front, the frame is dropped.
- * Raft bears the loss; what it cannot bear is to wait.
+ * The outgoing connection to one peer, redialed whenever it closes. Sending never blocks: a frame is dropped
+ * if there is no connection or the send buffer is full. Raft tolerates loss but must not stall.
  *
- *   dial ─▶ handshake ─▶ connected ─▶ closed ─▶ pause 10 … 100 ms ─▶ dial
+ *   dial ─▶ handshake ─▶ connected ─▶ closed ─▶ back off 10 … 100 ms ─▶ dial
  */
 import type { Clock } from '../../platform/clock.ts'
 import { sleep, withDeadline } from '../../platform/clock.ts'
@@ -17,20 +16,20 @@ import { frameBytesMax, nextFrame } from './frames.ts'
 import type { Channel, HandshakeRules } from './handshake.ts'
 import { decodeAnswer, encodeHello, HandshakeRefused, whyRefuse } from './handshake.ts'
 
-/** With more unsent than this the peer is too slow: frames to it are dropped. */
+/** Frames are dropped while the send buffer exceeds this size. */
 const bufferedBytesMax = 16 * 1024 * 1024
 const pauseMinMs = 10
 const pauseMaxMs = 100
 const connectTimeoutMs = 1000
 
-/** Between two round trips that are told. */
+/** Minimum interval between round-trip samples. */
 const roundTripEveryMs = 1_000
 
 export interface LinkPeer {
   readonly id: MemberId
   readonly name: string
   readonly address: Address
-  /** Tried in turn when the peer cannot be reached there. */
+  /** Fallback addresses, tried in order. */
   readonly others?: readonly Address[]
 }
 
@@ -39,17 +38,17 @@ export interface LinkOptions {
   readonly random: Random
   readonly network: Network
   readonly log: Log
-  /** `undefined`: plain connections. */
+  /** `undefined` disables TLS. */
   readonly tls: TlsIdentity | undefined
   readonly rules: HandshakeRules
   readonly peer: LinkPeer
-  /** A connection that stood is gone, and its port now refuses: the process has ended. */
+  /** Called when a previously connected peer refuses connections, which means that its process exited. */
   readonly onGone: (id: MemberId) => void
-  /** Frames to the peer may have been lost. */
+  /** Called when frames to the peer may have been lost. */
   readonly onLost: (id: MemberId) => void
-  /** The peer knows that this member was removed. */
+  /** Called when the peer reports that this member was removed. */
   readonly onRemoved: (reason: string) => void
-  /** From the oldest frame since the peer was last heard to the next that it sent; about once a second. */
+  /** Reports, about once a second, the time from the oldest unanswered frame to the peer's next frame. */
   readonly onRoundTrip: (id: MemberId, durationMs: number) => void
 }
 
@@ -58,14 +57,14 @@ export class PeerLink {
   #peer: LinkPeer
   #connectedSinceMs = 0
   #connection: FrameConnection | undefined
-  /** When the oldest frame was sent since the peer was last heard; undefined when it answered since. */
+  /** When the oldest unanswered frame was sent; undefined if there is none. */
   #unansweredSinceMs: number | undefined
   #roundTripToldMs = 0
-  /** Which of its addresses is dialled; another one after each failure. */
+  /** Selects the address to dial. Advances after each failure. */
   #turn = 0
-  /** By address: why the last dial there failed. Empty: one stands. */
+  /** The last dial error for each address. Empty while connected. */
   readonly #problems = new Map<string, string>()
-  /** Ends the current connection's service. */
+  /** Resolves `#serve` for the current connection. */
   #closed: (() => void) | undefined
 
   constructor(options: LinkOptions) {
@@ -77,18 +76,18 @@ export class PeerLink {
     return this.#connection !== undefined
   }
 
-  /** The peer at the address that is dialled now. */
+  /** The peer, with the address currently being dialed. */
   get peer(): LinkPeer {
     const { address, others = [] } = this.#peer
     return { ...this.#peer, address: [address, ...others][this.#turn % (1 + others.length)] ?? address }
   }
 
-  /** How long the connection has stood; undefined without one. */
+  /** The age of the connection; undefined while disconnected. */
   get connectedMs(): number | undefined {
     return this.#connection && this.#options.clock.monotonicMs() - this.#connectedSinceMs
   }
 
-  /** The peer is elsewhere now: dials there. */
+  /** Switches to the peer's new addresses. */
   moveTo(peer: LinkPeer): void {
     const before = formatAddress(this.#peer.address)
     this.#peer = peer
@@ -111,7 +110,7 @@ export class PeerLink {
     return true
   }
 
-  /** Something arrived from the peer. */
+  /** Records that a frame arrived from the peer. */
   heard(): void {
     const since = this.#unansweredSinceMs
     if (since === undefined) return
@@ -123,8 +122,8 @@ export class PeerLink {
   }
 
   /**
-   * Gives up a connection on which nothing has been answered for `silenceMs`: after a cut a fresh connection
-   * works at once, while the old one waits for TCP's next retransmission.
+   * Drops a connection that has had no response for `silenceMs`. After a partition heals, a new connection
+   * works immediately, while the old one must wait for TCP's next retransmission.
    */
   dropIfSilent(silenceMs: number): void {
     const since = this.#unansweredSinceMs
@@ -173,7 +172,7 @@ export class PeerLink {
       }
       this.#closed = end
       connection.onClose = end
-      // Nothing comes back on this connection but its end.
+      // The connection is one-way, so only its closing matters.
       connection.onFrame = () => {}
       signal.addEventListener('abort', end, { once: true })
     })
@@ -188,7 +187,7 @@ export class PeerLink {
     this.#options.log.info('raft peer connected', { peer: name, address: formatAddress(address) })
   }
 
-  /** Logs a problem when it is new, not at each of ten tries a second. */
+  /** Logs an error only when it changes, because dials repeat ten times a second. */
   #noteProblem(problem: string): void {
     const { name, address } = this.peer
     const at = formatAddress(address)
@@ -199,7 +198,7 @@ export class PeerLink {
 }
 
 /**
- * Dials a peer and shakes hands.
+ * Dials a peer and performs the handshake.
  * @throws NetworkError, HandshakeRefused, FrameError, or the signal's reason
  */
 export async function dialPeer(
@@ -231,7 +230,7 @@ export async function dialPeer(
     )
     const hello = decodeAnswer(answer)
     if (hello.from !== peer.id)
-      throw new HandshakeRefused(`${peer.name} answers as ${hello.from}, expected ${peer.id}`)
+      throw new HandshakeRefused(`${peer.name} identifies as ${hello.from}, expected ${peer.id}`)
     const refusal = whyRefuse(rules, hello)
     if (refusal) throw new HandshakeRefused(refusal.reason)
     return connection

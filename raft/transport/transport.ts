@@ -1,8 +1,7 @@
 /**
- * Everything between this member and its peers: one listener, one outgoing link per peer (as many as the
- * membership of the moment has), and incoming connections by channel. Between two members each direction has
- * a connection of its own for messages, and snapshots have theirs, so that a heartbeat never waits behind a
- * snapshot's bytes.
+ * The peer transport: one listener, and one outgoing link per peer in the current configuration. Each
+ * direction between two members has its own connection. Snapshots use additional connections so that they
+ * never delay heartbeats.
  */
 import type { Timer } from '../../platform/clock.ts'
 import type { FrameConnection, Listener } from '../../platform/network.ts'
@@ -19,40 +18,40 @@ import { answerIntroduction, isIntroduction } from './introduction.ts'
 import type { LinkOptions, LinkPeer } from './peer-link.ts'
 import { dialPeer, PeerLink } from './peer-link.ts'
 
-/** An incoming connection that has not said hello by then is closed. */
+/** An incoming connection is closed if it sends no hello within this time. */
 const helloTimeoutMs = 2000
-/** Diallers that this member has not heard of by the log yet, and answers nevertheless, at most. */
+/** Maximum number of links to peers that are not yet in the applied configuration. */
 const strangersMax = 8
 
 export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
   readonly listenPeer: RaftMember['peerAddress']
-  /** A connection on which no question was answered for so long is dialled anew. */
+  /** A connection with no response for this long is redialed. */
   readonly silenceMs: number
-  /** How long links to members that are none any more stay: they are to hear the last of it. */
+  /** How long to keep the link to a removed member, so that it receives its final messages. */
   readonly lingerMs: number
-  /** What is told to somebody who would join and asks who the members are. */
+  /** Builds the response to a joining member's discovery request. */
   readonly introduction: () => Uint8Array
   /** Called with all messages of one frame. */
   readonly onMessages: (messages: readonly WireMessage[]) => void
-  /** A peer has opened a snapshot connection; set its handlers now. */
+  /** Called when a peer opens a snapshot connection. Must set the connection's handlers synchronously. */
   readonly onSnapshotConnection: (from: MemberId, connection: FrameConnection) => void
-  /** Messages to the peer may have been lost. */
+  /** Called when messages to the peer may have been lost. */
   readonly onLost: (id: MemberId) => void
 }
 
 export class Transport {
   readonly #options: TransportOptions
   readonly #links = new Map<MemberId, { readonly link: PeerLink; readonly end: AbortController }>()
-  /** Peers that dialled before the log has told of them. */
+  /** Peers that connected before appearing in the applied configuration. */
   readonly #strangers = new Set<MemberId>()
   #leaving = new Map<MemberId, Timer>()
   readonly #incoming = new Map<MemberId, FrameConnection>()
   readonly #connections = new Set<FrameConnection>()
-  /** Why a peer was last refused. */
+  /** The last refusal reason for each peer. */
   readonly #refusals = new Map<MemberId, string>()
   readonly #tasks: TaskGroup
   #listener: Listener | undefined
-  /** The appends sent last, and their frame. */
+  /** Caches the most recently encoded appends. */
   #lastAppends: { readonly messages: readonly WireMessage[]; readonly frame: Uint8Array } | undefined
   #isStarted = false
 
@@ -66,7 +65,7 @@ export class Transport {
   /** @throws NetworkError when the address cannot be listened on */
   async start(): Promise<void> {
     const { network, tls, listenPeer } = this.#options
-    // Alone there is nobody to talk to, but the address still belongs to this member.
+    // Listen even without peers, to reserve the address.
     this.#listener = await network.listenFrames({
       address: listenPeer,
       tls,
@@ -77,7 +76,7 @@ export class Transport {
     for (const id of this.#links.keys()) this.#startLink(id)
   }
 
-  /** The peers are these from now on, this member aside. */
+  /** Replaces the set of peers, ignoring this member's own entry. */
   update(peers: readonly RaftMember[]): void {
     const { rules, clock, lingerMs } = this.#options
     const wanted = new Set(peers.map(({ id }) => id))
@@ -122,21 +121,21 @@ export class Transport {
   #forget(id: MemberId): void {
     this.#leaving.delete(id)
     this.#strangers.delete(id)
-    this.#links.get(id)?.end.abort(new Error('no member any more'))
+    this.#links.get(id)?.end.abort(new Error('no longer a member'))
     this.#links.delete(id)
     const incoming = this.#incoming.get(id)
     this.#incoming.delete(id)
     if (incoming) this.#drop(incoming)
   }
 
-  /** Sends messages that are all for `to`, as one frame; false when it was dropped. */
+  /** Sends messages to `to` as one frame. Returns false if it was dropped. */
   send(to: MemberId, messages: readonly WireMessage[]): boolean {
     const isSent = this.#links.get(to)?.link.send(this.#encode(messages)) ?? false
     if (!isSent) this.#options.onLost(to)
     return isSent
   }
 
-  /** Peers that are equally far are sent the same bytes. */
+  /** Peers at the same log position share one encoded frame. */
   #encode(messages: readonly WireMessage[]): Uint8Array {
     const last = this.#lastAppends
     if (last && areSameFrame(last.messages, messages)) return last.frame
@@ -149,7 +148,7 @@ export class Transport {
     return this.#links.get(id)?.link.isConnected ?? false
   }
 
-  /** For how long each peer that is connected has been. */
+  /** Returns the connection age of each connected peer. */
   connectedMs(): ReadonlyMap<MemberId, number> {
     const since = new Map<MemberId, number>()
     for (const [id, { link }] of this.#links) {
@@ -159,7 +158,7 @@ export class Transport {
     return since
   }
 
-  /** To be called now and then. */
+  /** Drops unresponsive connections. Call periodically. */
   tick(): void {
     for (const { link } of this.#links.values()) link.dropIfSilent(this.#options.silenceMs)
   }
@@ -227,8 +226,8 @@ export class Transport {
   }
 
   /**
-   * A member that was added a moment ago may speak before this one has applied that: to answer it, its vote
-   * requests above all, it must be dialled back (dissertation 4.1: servers bear with those they do not know).
+   * Dials back an unknown peer. A new member may send requests, notably for votes, before this member has
+   * applied its addition, and it must get responses (dissertation 4.1).
    */
   #meet({ from: id, address }: Hello): void {
     if (this.#links.has(id) || !address || this.#strangers.size >= strangersMax) return
@@ -236,7 +235,7 @@ export class Transport {
     this.#link({ id, name: id, address })
   }
 
-  /** A refused peer dials ten times a second; one line says it. */
+  /** Logs a refusal once, because a refused peer redials ten times a second. */
   #noteRefusal(peer: MemberId, reason: string): void {
     if (this.#refusals.get(peer) === reason) return
     this.#refusals.set(peer, reason)

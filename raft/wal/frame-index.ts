@@ -1,7 +1,6 @@
 /**
- * Where the WAL's frames lie, so that entries can be read back. Ordered by the first entry that each frame
- * holds: a frame takes the location of those whose entries it replaces, and of one that it replaces in part
- * only the rest counts.
+ * Maps log indexes to WAL frames so that entries can be read back. Frames are ordered by their first entry. A
+ * new frame supersedes any entries that it overwrites in earlier frames.
  *
  *   frame 1 [1 2 3]   frame 2 [4 5 6]   frame 3 [5' 6']      entry 4: frame 2 · entry 5: frame 3
  */
@@ -17,22 +16,22 @@ export interface FrameHolder {
 export interface FrameLocation {
   readonly firstIndex: LogIndex
   readonly segment: FrameHolder
-  /** Of its first byte in the segment. */
+  /** The frame's byte offset in the segment. */
   readonly position: number
   readonly sizeBytes: number
 }
 
 export class FrameIndex {
-  /** Each with what all frames before it weigh. */
+  /** `bytesBefore` is the total size of all earlier frames. */
   #frames: (FrameLocation & { readonly bytesBefore: number })[] = []
   #bytes = 0
 
-  /** What all frames weigh that were ever added. Never falls. */
+  /** The total size of all frames ever added. Never decreases. */
   get addedBytes(): number {
     return this.#bytes
   }
 
-  /** A frame was written after all others. */
+  /** Records the most recently written frame. */
   add(location: FrameLocation): void {
     while ((this.#frames.at(-1)?.firstIndex ?? 0) >= location.firstIndex) this.#frames.pop()
     const { firstIndex, segment, position, sizeBytes } = location
@@ -40,7 +39,7 @@ export class FrameIndex {
     this.#bytes += sizeBytes
   }
 
-  /** The frame that holds the entry at `index`, and the first entry that the next one holds. */
+  /** Returns the frame that contains `index`, and the first index of the next frame. */
   find(
     index: LogIndex,
   ): { readonly location: FrameLocation; readonly nextIndex: LogIndex | undefined } | undefined {
@@ -49,18 +48,18 @@ export class FrameIndex {
     return location && { location, nextIndex: this.#frames[next]?.firstIndex }
   }
 
-  /** The least index after which frames of at most `bytesMax` follow; undefined when not even one does. */
+  /** Returns the lowest index followed by at most `bytesMax` of frames; undefined if no frame fits. */
   indexBefore(bytesMax: number): LogIndex | undefined {
     const first = this.#frames[this.#firstWhere(({ bytesBefore }) => this.#bytes - bytesBefore <= bytesMax)]
     return first && toLogIndex(first.firstIndex - 1)
   }
 
-  /** The frames of this segment are gone; it is the oldest. */
+  /** Removes the frames of a segment, which must be the oldest. */
   forget(segment: FrameHolder): void {
     this.#frames = this.#frames.slice(this.#firstWhere(({ segment: { path } }) => path !== segment.path))
   }
 
-  /** Where those begin for which `isLater` holds: it holds for all after the first one. */
+  /** Binary search for the first frame that satisfies `isLater`, which must be monotonic. */
   #firstWhere(isLater: (location: FrameLocation & { readonly bytesBefore: number }) => boolean): number {
     let [from, to] = [0, this.#frames.length]
     while (from < to) {

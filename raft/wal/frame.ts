@@ -1,48 +1,49 @@
 /**
- * The WAL's bytes. A segment is a header and then frames, each starting at a multiple of 8, then zeros or, in
- * a file that is used again, what it held before:
+ * The WAL's on-disk format. A segment is a header followed by 8-byte-aligned frames. The rest of the file is
+ * zeros or, in a recycled file, stale data.
  *
- *   segment  0 'SKEDIAWL' · 8 u16 version · 10 u16 size · 12 u32 salt · 16 f64 sequence · 24 u32 owner · 28
- *            u32 crc
- *   frame    0 u32 payload length · 4 u32 crc of the frame before · 8 u32 ordinal · 12 u32 crc · 16 payload
+ *   segment  0 'SKEDIAWL' · 8 u16 version · 10 u16 size · 12 u32 salt · 16 f64 sequence · 24 u32 owner ·
+ *            28 u32 crc
+ *   frame    0 u32 payload length · 4 u32 previous frame's crc · 8 u32 ordinal · 12 u32 crc · 16 payload
  *
- * All little-endian. The size is in units of 4 KiB, rounded down. A frame's crc covers its header and payload
- * and starts from the segment's random salt, so that neither a stored value nor a frame of the file's former
- * life can pass for one, and each frame can be verified by itself: that is how recovery tells a torn tail
- * (nothing valid follows) from damage in the middle. The crc of the frame before chains all frames, over
- * segments too.
+ * All fields are little-endian. The size is in units of 4 KiB, rounded down.
  *
- * One frame is everything that one sync covers. A crash can therefore damage the last frame only.
+ * A frame's CRC covers its header and payload. It is seeded with the segment's random salt, so neither a
+ * stored value nor a stale frame can be mistaken for a valid frame. Each frame can be verified independently,
+ * which lets recovery distinguish a torn tail (no valid frame follows) from corruption. The previous frame's
+ * CRC chains all frames, including across segments.
+ *
+ * Each sync covers exactly one frame, so a crash can tear only the last frame.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 
-/** 1: zeros follow the last frame. */
+/** In version 1, only zeros follow the last frame. */
 const segmentVersion = 2
 export const segmentHeaderBytes = 32
-/** A segment's size stands in its header in whole units of this. */
+/** The unit of the size field in the segment header. */
 const sizeUnitBytes = 4096
 export const frameHeaderBytes = 16
-/** Of the smallest one, up to where the next may start. */
+/** The size of the smallest frame, including padding. */
 const frameBytesMin = 24
-/** No writer makes a larger frame; a larger length found on disk is damage. */
+/** Writers never exceed this, so a larger length on disk indicates corruption. */
 const framePayloadBytesMax = 256 * 1024 * 1024
 
 const magic = new TextEncoder().encode('SKEDIAWL')
 
 export interface SegmentHeader {
   readonly salt: number
-  /** 1, 2, 3 … over the life of the WAL. */
+  /** Consecutive, starting at 1. */
   readonly sequence: number
-  /** Checksum of cluster id and member id: notices a segment copied from elsewhere. */
+  /** A checksum of the cluster and member ids, to detect a segment copied from another member. */
   readonly owner: number
   /**
-   * Bytes that the file was made with, rounded down to whole units: all of them are durable before the first
-   * frame, so a used segment that is shorter has lost its end.
+   * The preallocated size, rounded down to whole units. It is durable before the first frame is written, so a
+   * used segment that is shorter has been truncated.
    */
   readonly sizeBytes: number
 }
 
-/** Why a header cannot be used. */
+/** A decoded header, or the reason it is unusable. */
 export type SegmentHeaderResult =
   | { readonly ok: true; readonly header: SegmentHeader }
   | { readonly ok: false; readonly reason: 'damaged' | 'newer-version' }
@@ -75,12 +76,12 @@ export function decodeSegmentHeader(bytes: Uint8Array): SegmentHeaderResult {
   return { ok: true, header }
 }
 
-/** `bytes` rounded up to where the next frame may start. */
+/** Rounds `bytes` up to the frame alignment. */
 export function aligned(bytes: number): number {
   return (bytes + 7) & ~7
 }
 
-/** A frame as found on disk; `payload` is a view into what was read. */
+/** A frame read from disk. `payload` is a view into the read buffer. */
 export interface Frame {
   readonly payload: Uint8Array
   readonly previousCrc: number
@@ -90,7 +91,7 @@ export interface Frame {
   readonly end: number
 }
 
-/** Fills in the header of a frame whose payload already stands at byte 16; returns its crc. */
+/** Fills in the header of a frame whose payload is already at byte 16, and returns its CRC. */
 export function sealFrame(
   frame: Uint8Array,
   fields: { readonly previousCrc: number; readonly ordinal: number; readonly salt: number },
@@ -104,10 +105,7 @@ export function sealFrame(
   return crc
 }
 
-/**
- * What a frame's header says, whether or not the frame is intact; undefined when no writer can have written
- * that.
- */
+/** Decodes a frame header without checking the CRC. Returns undefined if its values are impossible. */
 export function frameHeaderAt(
   view: DataView,
   at: number,
@@ -137,9 +135,8 @@ function frameCrc(frame: Uint8Array, salt: number): number {
 }
 
 /**
- * Where the first intact frame at or after `from` starts, or undefined. `ordinal`: of the frame that would
- * start at `from`; the numbers that a later one can have are so few that hardly anything else is put to the
- * checksum.
+ * Returns the offset of the first intact frame at or after `from`, if any. `ordinal` is the ordinal expected
+ * at `from`. It limits the plausible ordinals of later frames, so few offsets need a CRC check.
  */
 export function findFrame(
   segment: Uint8Array,

@@ -1,4 +1,4 @@
-/** The last sync durations, for status and the watchdog's log lines. */
+/** Recent sync durations, for status and logs. */
 const kept = 1024
 
 export class Latencies {
@@ -10,7 +10,7 @@ export class Latencies {
     this.#count += 1
   }
 
-  /** How many durations there were. */
+  /** The number of recorded durations. */
   get count(): number {
     return this.#count
   }
@@ -20,7 +20,7 @@ export class Latencies {
     return this.#count === 0 ? 0 : (this.#ring[(this.#count - 1) % kept] ?? 0)
   }
 
-  /** Whether each of the last `count` took less than `ms`; false while there were not so many. */
+  /** Whether the last `count` durations were all below `ms`. False if there are fewer than `count`. */
   areBelow(ms: number, count: number): boolean {
     if (this.#count < count) return false
     for (let i = 1; i <= count; i += 1) {
@@ -29,7 +29,7 @@ export class Latencies {
     return true
   }
 
-  /** The value that `fraction` of the last 1024 durations do not exceed; 0 before the first. */
+  /** Returns a quantile of the last 1024 durations, or 0 if there are none. */
   quantile(fraction: number): number {
     const length = Math.min(this.#count, kept)
     if (length === 0) return 0

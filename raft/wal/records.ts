@@ -1,14 +1,14 @@
 /**
- * What a frame's payload says: records, one after another.
+ * A frame's payload is a sequence of records:
  *
  *   1 hard state   f64 term · f64 commit index · u8 length · vote (ASCII, empty: none)
- *   2 entries      f64 first index · f64 term of the entry before · u32 count · count × (f64 term · u8 kind ·
+ *   2 entries      f64 first index · f64 previous entry's term · u32 count · count × (f64 term · u8 kind ·
  *                  u32 length · data)
- *   3 marker       f64 index · f64 term: the log may begin anew after this snapshot
- *   4 position     f64 index · f64 term: the log's end when this segment was begun
+ *   3 marker       f64 index · f64 term: the log may restart after this snapshot
+ *   4 position     f64 index · f64 term: the end of the log when this segment was started
  *
- * Entries replace what the log holds from their first index on. Integers are stored as doubles, exact to
- * 2^53. `RecordWriter` encodes into one buffer that is used again: no allocation per entry.
+ * Entries replace any existing entries from their first index on. Integers are stored as doubles, exact to
+ * 2^53. `RecordWriter` reuses one buffer to avoid allocating per entry.
  */
 import { assert } from '../../platform/assert.ts'
 import type { Entry, EntryKind, HardState, LogPosition, Term } from '../types.ts'
@@ -25,10 +25,10 @@ const kinds: readonly EntryKind[] = ['normal', 'empty', 'conf-change']
 const entryHeaderBytes = 13
 const initialBytes = 64 * 1024
 
-/** Room that a writer keeps from one frame to the next, whether that needs it or not. */
+/** A buffer up to this size is always kept for the next frame. */
 const keptBytesMax = 1024 * 1024
 
-/** Builds one frame: 16 bytes left free for its header, then records. */
+/** Builds one frame: 16 bytes reserved for the header, then records. */
 export class RecordWriter {
   #bytes = new Uint8Array(initialBytes)
   #view = viewOf(this.#bytes)
@@ -47,7 +47,7 @@ export class RecordWriter {
     return this.#bytes.subarray(0, this.#at)
   }
 
-  /** Begins anew. Room that only a rush needed is given back once frames are small again. */
+  /** Resets the writer. A buffer that grew during a burst is released once frames are small again. */
   clear(): void {
     const isNeeded = this.#at > this.#bytes.length / 4
     this.#at = frameHeaderBytes
@@ -133,7 +133,7 @@ export class RecordWriter {
   }
 }
 
-/** The records of an intact frame. Data is copied: a small entry must not keep a whole segment in memory. */
+/** Decodes an intact frame. Copies the data so that a small entry does not pin a whole segment in memory. */
 export function decodeRecords(payload: Uint8Array): readonly WalRecord[] {
   const reader = new Reader(payload)
   const records: WalRecord[] = []
@@ -141,7 +141,7 @@ export function decodeRecords(payload: Uint8Array): readonly WalRecord[] {
   return records
 }
 
-/** The entries that an intact frame leaves in the log, by index. */
+/** Returns an intact frame's entries in index order, without those that it overwrites itself. */
 export function entriesOf(payload: Uint8Array): readonly Entry[] {
   const entries: Entry[] = []
   for (const record of decodeRecords(payload)) {
@@ -156,7 +156,7 @@ function decodeRecord(reader: Reader): WalRecord {
   const type = reader.u8()
   if (type === 1) return { type: 'hard-state', hardState: decodeHardState(reader) }
   if (type === 2) return decodeEntries(reader)
-  assert(type === 3 || type === 4, () => `a WAL frame with a good checksum has a record of type ${type}`)
+  assert(type === 3 || type === 4, () => `a WAL frame with a valid checksum has unknown record type ${type}`)
   const position = { index: toLogIndex(reader.f64()), term: toTerm(reader.f64()) }
   return { type: type === 3 ? 'marker' : 'position', position }
 }
@@ -176,7 +176,7 @@ function decodeEntries(reader: Reader): WalRecord {
   for (let i = 0; i < count; i += 1) {
     const term = toTerm(reader.f64())
     const kind = kinds[reader.u8()]
-    assert(kind !== undefined, 'a WAL frame with a good checksum has an entry of an unknown kind')
+    assert(kind !== undefined, 'a WAL frame with a valid checksum has an entry of an unknown kind')
     entries.push({ index: toLogIndex(firstIndex + i), term, kind, data: reader.take(reader.u32()).slice() })
   }
   return { type: 'entries', prev: { index: toLogIndex(firstIndex - 1), term: prevTerm }, entries }

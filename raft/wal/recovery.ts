@@ -1,12 +1,11 @@
 /**
- * Reading a WAL after a crash. Every frame that a sync has confirmed is there and is believed; a frame that
- * no sync has confirmed may be torn, and the next one takes its place; anything else is damage, and a member
- * with a damaged log must not guess: it refuses, naming file, offset and remedy, for a vote given with a
- * shortened log can lose what others have acknowledged.
+ * WAL recovery. Every synced frame must be intact. The last frame may be torn if it was never synced; the
+ * next write overwrites it. Anything else is corruption, and recovery fails with the file, offset and remedy.
+ * It never truncates a corrupt log, because voting with a shortened log can lose acknowledged entries.
  *
- *   … frame frame ▒▒▒▒ ·········    nothing valid follows: a torn tail
- *   … frame ▒▒▒▒▒ frame ········    a later sync succeeded, so this one had too: damage, refuse
- *   … frame ▒▒▒▒▒ ······ │ frame    the same: the next segment's first frame continues one that is not there
+ *   … frame frame ▒▒▒▒ ·········    torn tail: no valid frame follows
+ *   … frame ▒▒▒▒▒ frame ········    corrupt: a later frame exists, so the bad one had been synced
+ *   … frame ▒▒▒▒▒ ······ │ frame    corrupt: the next segment's first frame chains to a missing frame
  */
 import type { Disk } from '../../platform/disk.ts'
 import type { Entry, HardState, LogPosition } from '../types.ts'
@@ -25,7 +24,7 @@ import type { FrameLocation } from './frame-index.ts'
 import type { WalRecord } from './records.ts'
 import { decodeRecords } from './records.ts'
 
-/** The WAL cannot be used as it is. The message says what was found, where, and what to do. */
+/** The WAL is unusable. The message gives the problem, its location and the remedy. */
 export class WalError extends Error {
   readonly code: 'E_WAL_CORRUPT' | 'E_WAL_FOREIGN' | 'E_WAL_VERSION' | 'E_WAL_BEHIND' | 'E_WAL_FAILED'
   constructor(code: WalError['code'], message: string, options?: { readonly cause?: unknown }) {
@@ -35,16 +34,16 @@ export class WalError extends Error {
   }
 }
 
-/** Of damage. */
+/** The advice appended to corruption errors. */
 export const remedy =
-  'Nothing was changed. If other members hold a quorum, remove this member from the cluster and add it anew ' +
-  'with an empty data directory; else restore the directory from a copy.'
+  'Nothing was changed. If other members hold a quorum, remove this member from the cluster and add it again ' +
+  'with an empty data directory; otherwise restore the directory from a backup.'
 
 /** A segment that stays in use. */
 export interface RecoveredSegment {
   readonly path: string
   readonly header: SegmentHeader
-  /** The highest entry index ever written into it; 0 when none was. */
+  /** The highest entry index ever written to the segment; 0 if none. */
   readonly lastIndex: number
   readonly sizeBytes: number
 }
@@ -54,12 +53,12 @@ export interface RecoveredWal {
   /** The entry before `entries`. */
   readonly offset: LogPosition
   readonly entries: readonly Entry[]
-  /** Snapshots that were about to be installed, in order: the log may begin after any of them instead. */
+  /** Snapshots whose install had started, in order. The log may restart after any of them. */
   readonly markers: readonly LogPosition[]
   readonly segments: readonly RecoveredSegment[]
-  /** Those that hold entries, in order. */
+  /** The frames that contain entries, in order. */
   readonly frames: readonly FrameLocation[]
-  /** Where the next frame goes in the last segment, and what it chains to. */
+  /** The append position in the last segment, and the frame to chain to. */
   readonly tail: {
     readonly position: number
     readonly ordinal: number
@@ -67,7 +66,7 @@ export interface RecoveredWal {
     /** Where the last frame begins. */
     readonly lastFrameAt: number
   }
-  /** What a torn last frame says that it held, if its beginning is there; for the log. */
+  /** The size claimed by a torn last frame's header, if readable. Used only for logging. */
   readonly tornBytes: number
 }
 
@@ -115,7 +114,7 @@ export function recoverWal(disk: Disk, directory: string, owner: number): Recove
   return { ...replay.result(), segments, frames, tail: end, tornBytes }
 }
 
-/** Removes trailing segments that hold no frame: prepared ahead, or their first one was torn. */
+/** Removes trailing segments with no frames: preallocated ones, and those whose first frame was torn. */
 function dropUnused(disk: Disk, paths: readonly string[]): readonly string[] {
   const kept = [...paths]
   for (;;) {
@@ -134,7 +133,7 @@ function dropUnused(disk: Disk, paths: readonly string[]): readonly string[] {
 
 /** Whether a segment holds a frame, or may have held one. */
 function isUsed(bytes: Uint8Array): boolean {
-  // A header that is only partly there was being written when the machine stopped: no frame ever was.
+  // With only zeros after the header, no frame was ever written, even if the header itself is torn.
   if (isZeroFrom(bytes, segmentHeaderBytes)) return false
   const result = decodeSegmentHeader(bytes)
   if (!result.ok || bytes.length < result.header.sizeBytes) return true
@@ -172,7 +171,7 @@ function checkHeader(segment: {
   if (segment.bytes.length < header.sizeBytes) {
     throw new WalError(
       'E_WAL_CORRUPT',
-      `cannot read WAL segment ${path}: it ends at byte ${segment.bytes.length}, and was made with at least ${header.sizeBytes}: what stood after that is lost. ${remedy}`,
+      `cannot read WAL segment ${path}: it is truncated at byte ${segment.bytes.length}, expected at least ${header.sizeBytes} bytes. ${remedy}`,
     )
   }
   if (!segment.isFirst && header.sequence !== segment.expectedSequence) {
@@ -184,7 +183,7 @@ function checkHeader(segment: {
   return header
 }
 
-/** Where a segment's frames end: what the next one needs. */
+/** The end of a segment's frames, which the next segment must chain to. */
 interface FramesEnd {
   readonly path: string
   readonly position: number
@@ -197,10 +196,10 @@ function readFrames(segment: {
   readonly bytes: Uint8Array
   readonly path: string
   readonly header: SegmentHeader
-  /** Of the segment before. */
+  /** The end of the previous segment. */
   readonly before: FramesEnd | undefined
   readonly replay: Replay
-  /** Takes what is found. */
+  /** Output: the locations of the frames read. */
   readonly frames: FrameLocation[]
 }): { readonly end: FramesEnd; readonly lastIndex: number } {
   const { bytes, path, header, before, replay } = segment
@@ -215,7 +214,7 @@ function readFrames(segment: {
     if (frame.ordinal !== count || (crc !== undefined && frame.previousCrc !== crc)) {
       const predecessor =
         count === 0 && before
-          ? `what ${before.path} holds up to byte ${before.position}: a frame that stood there is damaged`
+          ? `${before.path}, where the frame at byte ${before.position} is damaged`
           : `frame ${count - 1}`
       throw new WalError(
         'E_WAL_CORRUPT',
@@ -246,8 +245,8 @@ function readFrames(segment: {
 }
 
 /**
- * What follows the last frame: a torn one, whose size this gives, or nothing of this segment.
- * @throws WalError when a sync must have confirmed it
+ * Checks the bytes after the last valid frame, and returns the size of the torn frame there, if any.
+ * @throws WalError if the bad frame must have been synced
  */
 function checkTail(bytes: Uint8Array, { salt }: SegmentHeader, end: FramesEnd): number {
   const { path, position, ordinal, crc } = end
@@ -255,26 +254,25 @@ function checkTail(bytes: Uint8Array, { salt }: SegmentHeader, end: FramesEnd): 
   if (follower !== undefined) {
     throw new WalError(
       'E_WAL_CORRUPT',
-      `cannot read WAL segment ${path}: frame ${ordinal} at byte ${position} is damaged, and a valid frame follows at byte ${follower}: this is no torn write. ${remedy}`,
+      `cannot read WAL segment ${path}: frame ${ordinal} at byte ${position} is damaged, and a valid frame follows at byte ${follower}, so this is not a torn write. ${remedy}`,
     )
   }
   const torn = frameHeaderAt(viewOf(bytes), position)
   return torn?.ordinal === ordinal && torn.previousCrc === crc ? torn.length : 0
 }
 
-/** Whether `positions` has one of this index and term. */
 export function hasPosition(positions: readonly LogPosition[], { index, term }: LogPosition): boolean {
   return positions.some((position) => position.index === index && position.term === term)
 }
 
-/** The log as the records leave it. */
+/** Rebuilds the log from WAL records. */
 class Replay {
   #hardState: HardState = { term: toTerm(0), vote: undefined, commitIndex: toLogIndex(0) }
   #offset: LogPosition | undefined
   #entries: Entry[] = []
   readonly #markers: LogPosition[] = []
 
-  /** Takes one record; returns what is wrong with it, if anything. */
+  /** Applies one record. Returns an error description if it is inconsistent. */
   take(record: WalRecord): string | undefined {
     switch (record.type) {
       case 'hard-state':
@@ -304,7 +302,7 @@ class Replay {
     if (heldTerm === prev.term) {
       this.#entries.length = held
     } else if (held < 0 || hasPosition(this.#markers, prev)) {
-      // Before the first segment that is left, or after an installed snapshot: the log begins anew here.
+      // The log starts here: this is the oldest remaining segment, or a snapshot was installed.
       this.#offset = prev
       this.#entries = []
     } else {

@@ -1,14 +1,14 @@
 /**
- * The segment files of a WAL before and after their use. The next one is made ready while the current one is
- * in use: of its full size, so that a sync never has to move the file's end, and under its name only once
- * header, size and name are durable. Recovery may then take a segment without frames for unused, and damage
- * in front of a used one for damage.
+ * Preallocates and recycles WAL segment files. The next segment is prepared while the current one is in use.
+ * It is allocated at full size, so a sync never has to extend the file, and it is used only once its header,
+ * size and name are durable. Recovery can therefore treat a segment without frames as unused, and a bad
+ * header in a used segment as corruption.
  *
  *   new ─ zeros, sync ─▶ spare ─ header, sync ─▶ renamed: ready ─▶ in use ─▶ retired ─ renamed ─▶ spare
  *
- * Released segments are used again, with what they hold, which their new salt makes void: their blocks on the
- * disk are there, and making and removing files would hold up every sync of the journal. Nothing here waits
- * for the disk on the caller's thread, but the zeros' way into the page cache.
+ * Released segments are recycled, because creating and deleting files delays other syncs through the file
+ * system's journal. A new salt invalidates their old frames. Only the writes to the page cache block the
+ * calling thread.
  */
 import type { Disk, DiskError, DiskFile } from '../../platform/disk.ts'
 import type { Random } from '../../platform/random.ts'
@@ -16,9 +16,9 @@ import type { SegmentHeader } from './frame.ts'
 import { encodeSegmentHeader, segmentHeaderBytes } from './frame.ts'
 import { segmentPath } from './recovery.ts'
 
-/** Written in one event, and synced by itself. */
+/** The unit of preallocation. Each piece is written and synced separately. */
 const zeros = new Uint8Array(1024 * 1024)
-/** More are removed: about as many as one checkpoint releases. */
+/** About as many segments as one checkpoint releases. Extra spares are deleted. */
 const sparesMax = 4
 const spareName = /\.spare$/
 
@@ -30,11 +30,11 @@ export interface Segment {
 }
 
 interface Preparation {
-  /** Under the name that it has until it is ready. */
+  /** The file, under its temporary name. */
   readonly spare: DiskFile
   readonly header: SegmentHeader
   filledBytes: number
-  /** Once it is ready. */
+  /** Set once the segment is ready. */
   segment: Segment | undefined
 }
 
@@ -57,13 +57,13 @@ export class SegmentMaker {
         readonly use: (segment: Segment) => void
       }
     | undefined
-  /** Files of the usual size that are free to be used again. */
+  /** Files of the standard size that can be recycled. */
   readonly #spares: string[] = []
   #sparesMade = 0
-  /** Segments that nobody needs any more, oldest first; one at a time loses its name. */
+  /** Released segments, oldest first. They are renamed or deleted one at a time. */
   readonly #retired: { readonly path: string; readonly sizeBytes: number }[] = []
   #isRetiring = false
-  /** Effects that the disk has not answered yet. */
+  /** Number of pending disk operations. */
   #inFlight = 0
   #onIdle: (() => void) | undefined
   #isClosed = false
@@ -72,13 +72,11 @@ export class SegmentMaker {
   constructor(options: SegmentMakerOptions) {
     this.#options = options
     const { disk, directory } = options
-    // A crash may have left any of them half filled, and of any size.
+    // Delete old spares, because a crash may have left them partly written.
     for (const name of disk.list(directory)) if (spareName.test(name)) disk.remove(`${directory}/${name}`)
   }
 
-  /**
-   * Begins to prepare the segment with this sequence number, in the background. No-op while one is prepared.
-   */
+  /** Starts preparing the given segment in the background. No-op if one is already being prepared. */
   prepare(sequence: number, sizeBytesMin = 0): void {
     if (this.#next || this.#isClosed) return
     this.#guard(() => {
@@ -94,22 +92,20 @@ export class SegmentMaker {
     })
   }
 
-  /** Hands over the next segment, which has room for `sizeBytesMin`, once it is durable. */
+  /** Calls `use` with the next segment, of at least `sizeBytesMin`, once it is durable. */
   take(sequence: number, sizeBytesMin: number, use: (segment: Segment) => void): void {
     this.#waiting = { sequence, sizeBytesMin, use }
     this.prepare(sequence, sizeBytesMin)
     this.#handOver()
   }
 
-  /** Takes back a segment that is not needed any more, and was closed. Give the oldest first. */
+  /** Recycles or deletes a closed segment. Segments must be retired oldest first. */
   retire(segment: { readonly path: string; readonly sizeBytes: number }): void {
     this.#retired.push(segment)
     this.#retireNext()
   }
 
-  /**
-   * Ends. Resolves when no name changes any more; a segment that was not used stays, for recovery to remove.
-   */
+  /** Resolves when pending renames have finished. An unused segment is left for recovery to remove. */
   close(): Promise<void> {
     this.#isClosed = true
     return new Promise((resolve) => {
@@ -129,8 +125,8 @@ export class SegmentMaker {
   }
 
   /**
-   * One piece at a time, each of which must be on the disk before the next: a whole segment's zeros at once
-   * would hold up every other sync for many milliseconds.
+   * Writes and syncs zeros one piece at a time. Syncing a whole segment at once would delay other syncs by
+   * many milliseconds.
    */
   #fill(next: Preparation): void {
     const piece = zeros.subarray(0, Math.min(zeros.length, next.header.sizeBytes - next.filledBytes))
@@ -152,7 +148,7 @@ export class SegmentMaker {
     this.#afterwards(
       (done) => disk.renameSoon(spare.path, path, done),
       () => {
-        // Anew, so that whatever is said of the file names it as it is called now.
+        // Reopen the file so that errors report its new name.
         next.segment = { path, header, file: disk.open(path), sizeBytes: header.sizeBytes }
         spare.close()
         this.#handOver()
@@ -165,7 +161,7 @@ export class SegmentMaker {
     if (!segment || !waiting) return
     this.#next = undefined
     if (segment.sizeBytes < waiting.sizeBytesMin) {
-      // Made before anybody knew of so large a frame: the one that is made now takes its name.
+      // The prepared segment is too small for this frame, so replace it with a larger one.
       segment.file.close()
       this.prepare(waiting.sequence, waiting.sizeBytesMin)
       return
@@ -174,7 +170,7 @@ export class SegmentMaker {
     waiting.use(segment)
   }
 
-  /** In order: were a later segment gone and an earlier one there, the WAL would have a hole. */
+  /** Retires segments in order, so that a crash cannot leave a gap in the WAL. */
   #retireNext(): void {
     const segment = this.#isRetiring || this.#isClosed ? undefined : this.#retired.shift()
     if (!segment) return
@@ -184,7 +180,7 @@ export class SegmentMaker {
     const sparePath = this.#newSparePath()
     this.#afterwards(
       (done) => {
-        // A spare's new name is durable before anything is written over what the old one stood for.
+        // The rename must be durable before the segment's contents are overwritten.
         if (isKept) disk.renameSoon(segment.path, sparePath, done)
         else disk.removeSoon(segment.path, done)
       },
@@ -196,7 +192,7 @@ export class SegmentMaker {
     )
   }
 
-  /** Begins what the disk does by itself; `then` when it is done, unless this has ended meanwhile. */
+  /** Starts an asynchronous disk operation and calls `then` on completion, unless closed in the meantime. */
   #afterwards(effect: (done: (error: DiskError | undefined) => void) => void, then: () => void): void {
     this.#inFlight += 1
     effect((error) => {

@@ -1,4 +1,4 @@
-/** Thousands of lives of a WAL, each drawn from a seed, beside a model of what its user knows. */
+/** Checks thousands of seeded sequences of WAL operations and crashes against a model. */
 import fc from 'fast-check'
 import t from 'tap'
 import { assert } from '../../platform/assert.ts'
@@ -9,14 +9,14 @@ import { toLogIndex } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { entry, hard, Bench, indexesOf } from './wal.fixture.ts'
 
-// On a busy machine the storms take longer than tap waits by default.
+// Randomized tests can exceed tap's default timeout on a busy machine.
 t.setTimeout(240_000 * runs(1))
 
-/** What a user of the WAL knows: the log as handed over, and how much of it is durable. */
+/** The caller's view of the WAL: the submitted log and its durable prefix. */
 class Model {
   entries: Entry[] = []
   hardState = hard(0)
-  /** Entries up to here are not needed any more. */
+  /** Entries up to this index have been released. */
   released = 0
   #handed: {
     readonly sequence: number
@@ -28,7 +28,7 @@ class Model {
     this.#handed.push({ sequence, entries: [...this.entries], hardState: this.hardState })
   }
 
-  /** Lets go of some entries that stay as they are whatever happens. */
+  /** Releases a random number of entries that can no longer change. */
   release(durable: number, random: Random): number {
     const settled = this.#handed.findLast(({ sequence }) => sequence <= durable)?.entries ?? []
     const changed = settled.findIndex((each, i) => this.entries[i] !== each)
@@ -36,7 +36,7 @@ class Model {
     return this.released
   }
 
-  /** After a crash the WAL must be at one of the states from the last durable one on. */
+  /** Whether the recovered WAL equals the last durable state or a later one. */
   matches(recovered: RecoveredWal | undefined, durable: number): boolean {
     const candidates = this.#handed.filter(({ sequence }) => sequence >= durable)
     const states = durable === 0 ? [this.#start, ...candidates] : candidates
@@ -56,7 +56,7 @@ class Model {
     return true
   }
 
-  /** What the last start found. */
+  /** The state recovered at the last start. */
   #start: { sequence: number; entries: readonly Entry[]; hardState: HardState } = {
     sequence: 0,
     entries: [],
@@ -68,7 +68,7 @@ function keysOf(entries: readonly Entry[]): readonly string[] {
   return entries.map(({ index, term, data }) => `${index}/${term}/${data.length}`)
 }
 
-/** One life: random appends, some replacing a suffix, at random moments. */
+/** Performs random appends at random times. Some overwrite a suffix of the log. */
 async function live(bench: Bench, model: Model, random: Random): Promise<void> {
   for (let i = random.int(30); i >= 0; i -= 1) {
     const { length } = model.entries
@@ -89,7 +89,7 @@ async function live(bench: Bench, model: Model, random: Random): Promise<void> {
 }
 
 void t.test(
-  'in any order of appends, syncs, releases, kills and power cuts, nothing durable is lost and nothing is made up',
+  'no sequence of appends, syncs, releases, kills and power losses loses durable data or invents data',
   async (t) => {
     let lives = 0
     await fc.assert(
@@ -117,7 +117,7 @@ void t.test(
   },
 )
 
-void t.test('entries are read back as the log has them, after replacements and power cuts too', async (t) => {
+void t.test('entries are read back correctly after overwrites and power loss', async (t) => {
   let checked = 0
   await fc.assert(
     fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
@@ -141,7 +141,7 @@ void t.test('entries are read back as the log has them, after replacements and p
           assert(found.length === 1 || weight(found.length) <= bytesMax, () => `more than ${bytesMax} bytes`)
           assert(
             found.length === expected.length || weight(found.length + 1) > bytesMax,
-            () => 'fewer than fit',
+            () => 'read fewer entries than the limit allows',
           )
           checked += 1
         }

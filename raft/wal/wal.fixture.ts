@@ -1,4 +1,4 @@
-/** A WAL in a simulated world, and entries to write into it. */
+/** A WAL on a simulated disk, and entry builders. */
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Disk } from '../../platform/disk.ts'
 import { type SimMachine, type SimProcess, SimWorld } from '../../platform/sim/index.ts'
@@ -27,7 +27,7 @@ export function hard(term: number, vote?: string): HardState {
   }
 }
 
-/** A WAL in a simulated world, with what its user remembers of it. */
+/** A simulated WAL and the caller's view of it. */
 export class Bench {
   readonly world: SimWorld
   readonly machine: SimMachine
@@ -70,7 +70,7 @@ export class Bench {
     return { wal, disk, process }
   }
 
-  /** Appends one hand-over; returns its sequence. */
+  /** Appends one write and returns its sequence number. */
   append(entries: readonly Entry[], prevTerm = 0, hardState?: HardState): number {
     this.#sequence += 1
     this.wal.append({ sequence: this.#sequence, hardState, prevTerm: toTerm(prevTerm), entries })
@@ -83,13 +83,12 @@ export class Bench {
     await this.world.runUntil(() => this.durable >= target || this.error !== undefined, 1000, 1)
   }
 
-  /** The power fails, and comes back. */
   powerCycle(): void {
     this.world.cutPower(this.machine)
     this.#reopen()
   }
 
-  /** The process is killed and starts again; the power stays. */
+  /** Kills and restarts the process, keeping the page cache. */
   async kill(): Promise<void> {
     this.world.kill(this.process)
     this.#reopen()
@@ -110,7 +109,7 @@ export class Bench {
     this.process = opened.process
   }
 
-  /** The process ends in order and starts again. */
+  /** Closes the WAL cleanly and reopens it. */
   restart(): void {
     void this.wal.close()
     this.powerCycle()

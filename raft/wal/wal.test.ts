@@ -9,7 +9,7 @@ import type { RecoveredWal } from './recovery.ts'
 import { recoverWal, segmentPath, WalError } from './recovery.ts'
 import { directory, owner, entry, hard, Bench, indexesOf } from './wal.fixture.ts'
 
-/** Reads segments given as bytes, as recovery would find them on a disk. */
+/** Runs recovery on the given segment contents. */
 function recoverFrom(segments: ReadonlyMap<string, Uint8Array>): RecoveredWal | undefined {
   const world = new SimWorld(1n)
   const { disk } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
@@ -30,7 +30,7 @@ async function sample(count: number): Promise<{ path: string; bytes: Uint8Array;
   return { path, bytes: bench.disk.readFile(path), ends }
 }
 
-void t.test('what was synced is there after a power cut', async (t) => {
+void t.test('synced entries survive power loss', async (t) => {
   const bench = new Bench(3n)
   bench.append([entry(1, 1), entry(2, 1)], 0, hard(1, '0000000000000001'))
   await bench.settle()
@@ -50,7 +50,7 @@ void t.test('what was synced is there after a power cut', async (t) => {
   t.equal(new TextDecoder().decode(recovered?.entries[1]?.data), 'entry 2 of term 1')
 })
 
-void t.test('entries replace what the log held from their first index on', async (t) => {
+void t.test('new entries overwrite the log from their first index on', async (t) => {
   const bench = new Bench(4n)
   bench.append([entry(1, 1), entry(2, 1), entry(3, 1)])
   await bench.settle()
@@ -84,18 +84,18 @@ void t.test('appends that arrive during a sync share the next one', async (t) =>
 })
 
 void t.test(
-  'torn at any byte, the WAL keeps exactly the frames before the tear; a shortened file is refused',
+  'a tear at any byte keeps exactly the earlier frames, and a truncated file is rejected',
   async (t) => {
     const { path, bytes, ends } = await sample(6)
     let checked = 0
     for (let cut = segmentHeaderBytes; cut <= bytes.length && cut <= (ends.at(-1) ?? 0) + 16; cut += 1) {
       const whole = ends.filter((end) => cut >= end - 7 && isWhole(bytes, end, cut)).length
-      // The file had its size before its first frame: one that ends at the cut has lost what stood there.
+      // Segments are preallocated, so a short file means data loss and not a torn write.
       const shortened = new Map([[path, bytes.slice(0, cut)]])
       if (bytes.subarray(segmentHeaderBytes, cut).some((byte) => byte !== 0)) {
         t.throws(() => recoverFrom(shortened), {
           code: 'E_WAL_CORRUPT',
-          message: /what stood after that is lost/,
+          message: /it is truncated at byte/,
         })
       }
       const zeroed = bytes.slice()
@@ -111,7 +111,7 @@ void t.test(
   },
 )
 
-/** Whether all meaningful bytes of the frame that ends at `end` (padding aside) lie before `cut`. */
+/** Whether the frame that ends at `end`, excluding its padding, is entirely before `cut`. */
 function isWhole(bytes: Uint8Array, end: number, cut: number): boolean {
   for (let at = cut; at < end; at += 1) if (bytes[at] !== 0) return false
   return true
@@ -121,7 +121,7 @@ function range(count: number): readonly number[] {
   return Array.from({ length: count }, (_, i) => i + 1)
 }
 
-void t.test('a torn last frame is cut, whatever bytes it left behind', async (t) => {
+void t.test('a torn last frame is discarded regardless of its contents', async (t) => {
   const { path, bytes, ends } = await sample(4)
   const random = seededRandom(9n)
   const start = ends[2] ?? 0
@@ -134,27 +134,30 @@ void t.test('a torn last frame is cut, whatever bytes it left behind', async (t)
   t.pass('3 frames or 4, never an error')
 })
 
-void t.test('a flipped bit before the last frame is damage: refused, with file and byte', async (t) => {
-  const { path, bytes, ends } = await sample(5)
-  const lastStart = ends[3] ?? 0
-  let refused = 0
-  for (let at = 0; at < lastStart; at += 1) {
-    const flipped = bytes.slice()
-    flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8))
-    const outcome = outcomeOf(() => recoverFrom(new Map([[path, flipped]])))
-    if (outcome instanceof WalError) {
-      refused += 1
-      assert(outcome.message.includes(path) && outcome.message.includes('byte'), outcome.message)
-    } else {
-      // Only padding between frames may be flipped without harm.
-      assert(
-        indexesOf(outcome).length === 5,
-        () => `flip at ${at}: silently found ${indexesOf(outcome).join()}`,
-      )
+void t.test(
+  'a flipped bit before the last frame is reported as corruption, with file and offset',
+  async (t) => {
+    const { path, bytes, ends } = await sample(5)
+    const lastStart = ends[3] ?? 0
+    let refused = 0
+    for (let at = 0; at < lastStart; at += 1) {
+      const flipped = bytes.slice()
+      flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8))
+      const outcome = outcomeOf(() => recoverFrom(new Map([[path, flipped]])))
+      if (outcome instanceof WalError) {
+        refused += 1
+        assert(outcome.message.includes(path) && outcome.message.includes('byte'), outcome.message)
+      } else {
+        // Only padding between frames may be flipped without harm.
+        assert(
+          indexesOf(outcome).length === 5,
+          () => `flip at ${at}: silently found ${indexesOf(outcome).join()}`,
+        )
+      }
     }
-  }
-  t.ok(refused > lastStart * 0.9, `${refused} of ${lastStart} flips refused`)
-})
+    t.ok(refused > lastStart * 0.9, `${refused} of ${lastStart} flips refused`)
+  },
+)
 
 function outcomeOf(work: () => RecoveredWal | undefined): RecoveredWal | undefined | WalError {
   try {
@@ -165,7 +168,7 @@ function outcomeOf(work: () => RecoveredWal | undefined): RecoveredWal | undefin
   }
 }
 
-void t.test('a damaged frame in an earlier segment is refused even when it is the last there', async (t) => {
+void t.test('a corrupt last frame in an earlier segment is rejected', async (t) => {
   const bench = new Bench(6n, 512)
   for (let i = 1; i <= 30; i += 1) {
     bench.append([entry(i, 1)], i === 1 ? 0 : 1)
@@ -181,7 +184,7 @@ void t.test('a damaged frame in an earlier segment is refused even when it is th
   t.throws(() => recoverFrom(new Map([...segments, [first, damaged]])), { code: 'E_WAL_CORRUPT' })
 })
 
-void t.test('a frame missing at the end of an earlier segment is noticed by the chain', async (t) => {
+void t.test('the CRC chain detects a frame missing from the end of an earlier segment', async (t) => {
   const bench = new Bench(13n, 512)
   for (let i = 1; i <= 30; i += 1) {
     bench.append([entry(i, 1)], i === 1 ? 0 : 1)
@@ -207,7 +210,7 @@ void t.test('a frame missing at the end of an earlier segment is noticed by the 
   })
 })
 
-void t.test('a missing segment, a foreign one and a newer version are told apart', async (t) => {
+void t.test('missing, foreign and newer-version segments give distinct errors', async (t) => {
   const bench = new Bench(7n, 512)
   for (let i = 1; i <= 30; i += 1) {
     bench.append([entry(i, 1)], i === 1 ? 0 : 1)
@@ -225,45 +228,42 @@ void t.test('a missing segment, a foreign one and a newer version are told apart
   t.throws(() => recoverFrom(new Map([...segments, [paths[0] ?? '', newer]])), { code: 'E_WAL_VERSION' })
 })
 
-void t.test(
-  'released segments go; what is left, and what a power cut brings back, stands alone',
-  async (t) => {
-    const offsets = new Set<number>()
-    for (let seed = 0n; seed < 20n; seed += 1n) {
-      const bench = new Bench(seed, 512)
-      for (let i = 1; i <= 60; i += 1) {
-        bench.append([entry(i, 1)], i === 1 ? 0 : 1, i === 1 ? hard(1, '0000000000000003') : undefined)
-        await bench.settle()
-      }
-      const before = bench.wal.segmentPaths()
-      bench.wal.release(toLogIndex(40))
-      const left = bench.wal.segmentPaths()
-      t.ok(before.length - left.length > 2, `${before.length - left.length} segments are released`)
-      t.same(left, before.slice(-left.length))
-      // The power fails while they lose their names one after the other, or after that.
-      await bench.world.run(Number(seed) / 5)
-      bench.powerCycle()
-      const { recovered } = bench.wal
-      const offset = recovered?.offset.index ?? 0
-      t.ok(offset <= 40)
-      t.equal(recovered?.offset.term, offset === 0 ? 0 : 1)
-      t.same(
-        indexesOf(recovered),
-        Array.from({ length: 60 - offset }, (_, i) => offset + 1 + i),
-        'no entry is missing',
-      )
-      t.equal(
-        recovered?.hardState.vote,
-        '0000000000000003',
-        'a vote outlives the segment that it was written to',
-      )
-      offsets.add(offset)
+void t.test('the WAL stays recoverable when power is lost while segments are released', async (t) => {
+  const offsets = new Set<number>()
+  for (let seed = 0n; seed < 20n; seed += 1n) {
+    const bench = new Bench(seed, 512)
+    for (let i = 1; i <= 60; i += 1) {
+      bench.append([entry(i, 1)], i === 1 ? 0 : 1, i === 1 ? hard(1, '0000000000000003') : undefined)
+      await bench.settle()
     }
-    t.ok(offsets.size > 2, `they began after ${[...offsets].join(', ')}`)
-  },
-)
+    const before = bench.wal.segmentPaths()
+    bench.wal.release(toLogIndex(40))
+    const left = bench.wal.segmentPaths()
+    t.ok(before.length - left.length > 2, `${before.length - left.length} segments are released`)
+    t.same(left, before.slice(-left.length))
+    // Lose power during or after the renames.
+    await bench.world.run(Number(seed) / 5)
+    bench.powerCycle()
+    const { recovered } = bench.wal
+    const offset = recovered?.offset.index ?? 0
+    t.ok(offset <= 40)
+    t.equal(recovered?.offset.term, offset === 0 ? 0 : 1)
+    t.same(
+      indexesOf(recovered),
+      Array.from({ length: 60 - offset }, (_, i) => offset + 1 + i),
+      'no entry is missing',
+    )
+    t.equal(
+      recovered?.hardState.vote,
+      '0000000000000003',
+      'a vote outlives the segment that it was written to',
+    )
+    offsets.add(offset)
+  }
+  t.ok(offsets.size > 2, `they began after ${[...offsets].join(', ')}`)
+})
 
-void t.test('a segment stays until something durable stands in the next one', async (t) => {
+void t.test('a segment is kept until the next one has a durable frame', async (t) => {
   const vote = '0000000000000003'
   let cutInTime = 0
   for (let seed = 0n; seed < 300n; seed += 1n) {
@@ -282,7 +282,7 @@ void t.test('a segment stays until something durable stands in the next one', as
   t.ok(cutInTime > 100, `in ${cutInTime} of 300 runs the power failed before the next segment held anything`)
 })
 
-void t.test('a new segment while a snapshot is installed knows where the log may begin anew', async (t) => {
+void t.test('a segment started during a snapshot install repeats the marker', async (t) => {
   const bench = new Bench(12n)
   for (let i = 1; i <= 5; i += 1) {
     bench.append([entry(i, 1)], i === 1 ? 0 : 1)
@@ -294,7 +294,7 @@ void t.test('a new segment while a snapshot is installed knows where the log may
     isMarked = true
   })
   await bench.world.runUntil(() => isMarked, 1000, 1)
-  // Terms go by, and take the marker's segment up.
+  // Fill the marker's segment with hard state updates.
   const before = bench.wal.segmentPaths()
   for (let term = 4; bench.wal.segmentPaths().length === before.length; term += 1) {
     bench.append([], 0, hard(term))
@@ -324,7 +324,7 @@ void t.test('a frame larger than a segment gets a segment of its own size', asyn
   )
 })
 
-void t.test('a full disk ends the member with a message that says what to do', async (t) => {
+void t.test('a full disk is fatal, and the error gives the remedy', async (t) => {
   const bench = new Bench(11n, 512)
   bench.append([entry(1, 1)])
   await bench.settle()
@@ -334,25 +334,22 @@ void t.test('a full disk ends the member with a message that says what to do', a
   t.match(bench.error, { code: 'E_WAL_FAILED', message: /ENOSPC.*free space/ })
 })
 
-void t.test(
-  'what a start finds is on the disk before anybody is told of it, also after a failed sync',
-  async (t) => {
-    const bench = new Bench(13n)
-    bench.append([entry(1, 1)])
-    await bench.settle()
-    bench.machine.disk.faults.failsSyncs = true
-    bench.append([entry(2, 1)], 1)
-    await bench.settle()
-    t.match(bench.error, { code: 'E_WAL_FAILED', message: /EIO/ })
-    bench.machine.disk.faults.failsSyncs = false
-    await bench.kill()
-    t.same(indexesOf(bench.wal.recovered), [1, 2], 'the kernel shows it')
-    bench.powerCycle()
-    t.same(indexesOf(bench.wal.recovered), [1, 2])
-  },
-)
+void t.test('recovered data is made durable before it is used, even after a failed sync', async (t) => {
+  const bench = new Bench(13n)
+  bench.append([entry(1, 1)])
+  await bench.settle()
+  bench.machine.disk.faults.failsSyncs = true
+  bench.append([entry(2, 1)], 1)
+  await bench.settle()
+  t.match(bench.error, { code: 'E_WAL_FAILED', message: /EIO/ })
+  bench.machine.disk.faults.failsSyncs = false
+  await bench.kill()
+  t.same(indexesOf(bench.wal.recovered), [1, 2], 'the frame is in the page cache')
+  bench.powerCycle()
+  t.same(indexesOf(bench.wal.recovered), [1, 2])
+})
 
-void t.test('released segments are used again, and what they held stays away', async (t) => {
+void t.test('released segments are recycled, and their old frames are ignored', async (t) => {
   const bench = new Bench(21n, 512)
   const names = () => bench.machine.disk.paths().filter((path) => path.startsWith(directory))
   const spares = new Set<string>()
@@ -363,16 +360,16 @@ void t.test('released segments are used again, and what they held stays away', a
     for (const name of names()) if (name.endsWith('.spare')) spares.add(name)
   }
   t.ok(names().length < 10, `${names().length} files after 400 entries of which the last few are kept`)
-  t.ok(spares.size > 20, `${spares.size} were spare for a while`)
+  t.ok(spares.size > 20, `${spares.size} spare files were seen`)
   bench.powerCycle()
   t.equal(indexesOf(bench.wal.recovered).at(-1), 400)
   t.notOk(
     names().some((name) => name.endsWith('.spare')),
-    'what a crash may have left half filled is removed',
+    'spare files are removed at startup',
   )
 })
 
-void t.test('an entry that cannot be read back is refused, naming file and byte', async (t) => {
+void t.test('an unreadable entry is reported with file and offset', async (t) => {
   const bench = new Bench(22n)
   bench.append([entry(1, 1), entry(2, 1)])
   await bench.settle()

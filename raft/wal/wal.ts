@@ -1,15 +1,15 @@
 /**
- * The write-ahead log: what this member must remember before it speaks.
+ * The write-ahead log, which persists Raft's hard state and entries.
  *
- * Group commit without a timer: while one fdatasync is under way, everything that arrives gathers into the
- * next frame, which is written and synced as soon as the first returns. One frame is under way at a time, so
- * a crash can tear the last frame only.
+ * Group commit needs no timer: appends that arrive during an fdatasync are batched into the next frame, which
+ * is written as soon as that sync returns. Only one frame is in flight at a time, so a crash can tear only
+ * the last frame.
  *
  *   append #1 ─ write ─ sync ··········· durable 1
- *      append #2 #3 #4  gather ········· write ─ sync ······ durable 4
+ *      append #2 #3 #4  batch ·········· write ─ sync ······ durable 4
  *
- * A failed write or sync is never tried again: the kernel may have dropped the pages and report success next
- * time. The member ends instead (`onError`).
+ * A failed write or sync is fatal (`onError`) and never retried, because the kernel may have dropped the
+ * dirty pages and report success the next time.
  */
 import { assert, defined, messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -28,13 +28,13 @@ import { recoverWal, remedy, WalError } from './recovery.ts'
 import type { Segment } from './segments.ts'
 import { SegmentMaker } from './segments.ts'
 
-/** Frames up to this size are those of a few clients, … */
+/** Frames up to this size indicate light load and may be synced inline; see `#shouldSyncInline`. */
 const briefFrameBytesMax = 8 * 1024
-/** … and are synced on this thread when each of the last so many syncs took less than this. */
+/** Inline syncs require this many consecutive syncs faster than `inlineSyncMs`. */
 const briefSyncCount = 16
 const briefSyncMs = 1
 
-/** Appends beyond this size gather into a further frame. */
+/** A batch that exceeds this size is closed, and later appends start a new frame. */
 const frameBytesSoft = 4 * 1024 * 1024
 
 export interface WalOptions {
@@ -45,21 +45,21 @@ export interface WalOptions {
   readonly clusterId: string
   readonly memberId: string
   readonly segmentBytes: number
-  /** Everything up to this hand-over sequence is durable. Called in an event of its own. */
+  /** Called asynchronously when all writes up to `sequence` are durable. */
   readonly onDurable: (sequence: number) => void
-  /** A write failed; the WAL does nothing more. */
+  /** Called when a write fails. The WAL is unusable afterwards. */
   readonly onError: (error: Error) => void
 }
 
-/** A segment begins with what holds as of its first frame, so that older ones can go. */
+/** State repeated at the start of each segment, so that older segments can be released. */
 interface Preamble {
   readonly hardState: HardState
   readonly logEnd: LogPosition
-  /** A snapshot that is being installed: the log may begin anew after it. */
+  /** The snapshot being installed, after which the log may restart. */
   readonly marker: LogPosition | undefined
 }
 
-/** Room for a preamble in a new segment's first frame. */
+/** Space reserved for the preamble in a new segment's first frame. */
 const preambleBytesMax = 512
 
 /** Appends that share one frame and one sync. */
@@ -68,7 +68,7 @@ interface Batch {
   /** As of just before this batch. */
   before: Preamble
   sequence: number
-  /** The least and the greatest of its entries; the former undefined when there are none. */
+  /** The batch's lowest entry index; undefined if it has no entries. */
   firstIndex: LogIndex | undefined
   lastIndex: number
   readonly callbacks: (() => void)[]
@@ -79,7 +79,7 @@ interface ReleasableSegment {
   readonly salt: number
   readonly sizeBytes: number
   lastIndex: number
-  /** Its first frame, which repeats what the earlier ones say, is known to be durable: they may go. */
+  /** True once the segment's preamble is durable, so that earlier segments can be released. */
   standsAlone: boolean
 }
 
@@ -124,21 +124,21 @@ export class Wal {
     if (this.#recovered) this.#continue(this.#recovered)
   }
 
-  /** What was on the disk; undefined for a new WAL, and once it was taken over. */
+  /** The recovered contents. Undefined for a new WAL and after `dropRecovered`. */
   get recovered(): RecoveredWal | undefined {
     return this.#recovered
   }
 
   /**
-   * Makes durable what was found: a process that was killed may have written it without having synced it, and
-   * somebody may be told of it from now on. `done` comes when it is. To be called before anything is written.
+   * Makes the recovered contents durable, then calls `done`. A killed process may have left them unsynced,
+   * and peers are about to rely on them. Call this before any write.
    *
-   * The last frame is written again. If the last process ended because its sync had failed, Linux still shows
-   * the frame, takes it for written, and would not write it now (fsync(2): an error is told once).
+   * The last frame is rewritten first. After a failed sync, Linux keeps the pages readable but marks them
+   * clean, so another sync alone would not write them (see fsync(2)).
    */
   confirm(done: () => void): void {
     const { file } = defined(this.#current, 'a recovered WAL')
-    const { position, lastFrameAt } = defined(this.#recovered, 'what was recovered').tail
+    const { position, lastFrameAt } = defined(this.#recovered, 'the recovered WAL').tail
     file.write(file.read(lastFrameAt, position - lastFrameAt), lastFrameAt)
     file.sync((error) => {
       if (error) this.#fail(error)
@@ -149,12 +149,12 @@ export class Wal {
     })
   }
 
-  /** The core has what was on the disk, or reads it back: tens of megabytes need not be held here, too. */
+  /** Frees the recovered contents, possibly tens of megabytes, once the core has loaded them. */
   takenOver(): void {
     this.#recovered = undefined
   }
 
-  /** Gathers one hand-over of the core; nothing is written before `flush`. */
+  /** Adds a write to the current batch. Nothing is written until `flush`. */
   append(write: DiskWrite): void {
     const { sequence } = write
     this.#gather(write)
@@ -166,7 +166,7 @@ export class Wal {
     if (this.#gathering.writer.sizeBytes >= frameBytesSoft) this.#closeBatch()
   }
 
-  /** Writes entries before there is a core that hands any over; `done` when they are durable. */
+  /** Writes entries before the core exists, and calls `done` when they are durable. */
   amend(write: Omit<DiskWrite, 'sequence'>, done: () => void): void {
     this.#gather(write)
     this.#gathering.callbacks.push(done)
@@ -191,8 +191,8 @@ export class Wal {
   }
 
   /**
-   * Notes durably that the log may begin anew after this snapshot, then calls `done`. To be called before
-   * the state machine switches: a crash at any moment then leaves a log that fits the state.
+   * Writes a durable snapshot marker, then calls `done`. Call this before the state machine switches to the
+   * snapshot, so that the log and the state are consistent after a crash at any point.
    */
   mark(position: LogPosition, done: () => void): void {
     this.#gathering.writer.marker(position)
@@ -201,13 +201,13 @@ export class Wal {
     this.flush()
   }
 
-  /** Sets where the log ends and clears the marker: at the start, and after a snapshot is installed. */
+  /** Sets the end of the log and clears the marker. Called at startup and after a snapshot install. */
   resetTo(position: LogPosition): void {
     this.#latest = { ...this.#latest, logEnd: position, marker: undefined }
     this.#gathering.before = { ...this.#gathering.before, logEnd: position, marker: undefined }
   }
 
-  /** Writes and syncs what has gathered, unless a sync is under way: then it follows by itself. */
+  /** Writes and syncs the current batch. If a sync is in flight, the batch follows it automatically. */
   flush(): void {
     if (this.#underway || this.#state !== 'open') return
     if (this.#full.length === 0) {
@@ -221,9 +221,9 @@ export class Wal {
   }
 
   /**
-   * Lets go of segments whose every entry is at or before `index`, oldest first, as long as what follows them
-   * stands alone. They lose their names soon after: a power cut may bring back the newest of them, which fit
-   * what is left.
+   * Releases segments with no entries after `index`, oldest first, provided that the next segment's preamble
+   * is durable. Files are retired asynchronously. Power loss may bring back the newest of them, which is safe
+   * because they are contiguous with the rest.
    */
   release(index: LogIndex): void {
     if (this.#state !== 'open') return
@@ -236,19 +236,20 @@ export class Wal {
     }
   }
 
-  /** What was ever written here, about. Never falls. */
+  /** The approximate total number of bytes written. Never decreases. */
   get writtenBytes(): number {
     return this.#frames.addedBytes
   }
 
-  /** The least index after which about `bytesMax` were written. */
+  /** Returns the lowest index followed by about `bytesMax` of data. */
   indexBefore(bytesMax: number): LogIndex {
     return this.#frames.indexBefore(bytesMax) ?? this.#latest.logEnd.index
   }
 
   /**
-   * Entries from `from` to `to`, about `bytesMax` in all but one at least, read back from the disk. They must
-   * be durable and not released. @throws WalError when they are not there as they were written; DiskError
+   * Reads entries in [from, to] from disk: about `bytesMax` in total, but at least one. They must be durable
+   * and not released.
+   * @throws WalError if they are missing or corrupt; DiskError
    */
   read(from: LogIndex, to: LogIndex, bytesMax: number): readonly Entry[] {
     const entries: Entry[] = []
@@ -283,7 +284,7 @@ export class Wal {
     const where = location ? `${location.segment.path} at byte ${location.position}` : this.#options.directory
     return new WalError(
       'E_WAL_CORRUPT',
-      `cannot read entry ${index} back from ${where}: what was written there is not there any more. ${remedy}`,
+      `cannot read entry ${index} back from ${where}: the data is missing or corrupt. ${remedy}`,
     )
   }
 
@@ -293,13 +294,13 @@ export class Wal {
   }
 
   /**
-   * Ends without writing what has only gathered: nobody was promised anything about it. Resolves when the
-   * directory does not change any more. Idempotent.
+   * Closes the WAL and discards unwritten batches, which were never acknowledged. Resolves when pending
+   * directory changes have finished. Idempotent.
    */
   async close(): Promise<void> {
     if (this.#state === 'closed') return
     this.#state = 'closed'
-    // A sync under way still holds the file; its callback closes it.
+    // If a sync is in flight, its callback closes the file.
     if (!this.#underway) this.#current?.file.close()
     await this.#maker.close()
   }
@@ -310,7 +311,7 @@ export class Wal {
     assert(last !== undefined, 'a recovered WAL has a segment')
     for (const segment of segments) {
       const { path, header, lastIndex, sizeBytes } = segment
-      // What the last one holds may not have been synced; see `confirm`.
+      // The last segment may be unsynced; see `confirm`.
       this.#segments.push({ path, salt: header.salt, lastIndex, sizeBytes, standsAlone: segment !== last })
     }
     for (const frame of frames) this.#frames.add(frame)
@@ -331,7 +332,7 @@ export class Wal {
     this.#gathering = newBatch(writer, this.#latest, batch.sequence)
   }
 
-  /** Finds room for the frame, in the current segment or the next. */
+  /** Writes the frame to the current segment if it fits, or else to the next. */
   #writeBatch(batch: Batch): void {
     const size = batch.writer.sizeBytes
     if (this.#current && this.#position + size <= this.#current.sizeBytes) {
@@ -343,7 +344,7 @@ export class Wal {
     this.#maker.take(sequence, sizeBytesMin, (segment) => this.#guard(() => this.#begin(segment, batch)))
   }
 
-  /** Switches to a new segment; its first frame repeats the hard state, so that it can stand alone. */
+  /** Switches to a new segment, whose first frame starts with the preamble. */
   #begin(segment: Segment, batch: Batch): void {
     this.#current?.file.close()
     this.#current = segment
@@ -391,8 +392,8 @@ export class Wal {
   }
 
   /**
-   * A small frame on a disk that has been fast for a while: nobody else writes, and a thread of its own would
-   * cost as much as the sync.
+   * Whether to sync on this thread. For a small frame on a fast disk, there are few other writers to block,
+   * and a trip to the thread pool would cost as much as the sync.
    */
   #isBrief(frameBytes: number): boolean {
     return frameBytes <= briefFrameBytesMax && this.latencies.areBelow(briefSyncMs, briefSyncCount)
@@ -423,7 +424,7 @@ export class Wal {
   #fail(error: unknown): void {
     if (this.#state !== 'open') return
     this.#state = 'failed'
-    const message = `cannot write the WAL in ${this.#options.directory}: ${messageOf(error)}. The member ends, for what it cannot write it must not promise; free space or replace the disk, then start it again.`
+    const message = `cannot write the WAL in ${this.#options.directory}: ${messageOf(error)}. The member is stopping because it cannot persist its log; free space or replace the disk, then start it again.`
     this.#options.onError(new WalError('E_WAL_FAILED', message, { cause: error }))
   }
 }

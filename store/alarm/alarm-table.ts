@@ -1,31 +1,33 @@
 /**
- * Alarms as replicated: which member raised which. `nospace` makes every member refuse puts and lease grants
- * as entries are applied; `corrupt` makes the member that it names refuse all service at its door (one that
- * names nobody: every member), while it goes on applying, so that its log stays short and its data can be
- * looked at.
- * Source: etcd `alarm/alarms.go`, apply.go `Alarm`; there `corrupt` stops the whole cluster.
+ * The replicated table of alarms.
+ *
+ * - `nospace` makes every member reject puts and lease grants at apply time.
+ * - `corrupt` makes the named member (or all members, if it names none) reject client requests. The member
+ *   keeps applying entries, so that its log stays short and its data can be inspected.
+ *
+ * Source: etcd `alarm/alarms.go` and `Alarm` in apply.go. In etcd, `corrupt` stops the whole cluster.
  */
 
-/** `none` stands for any in questions, and for nothing in commands. */
+/** `none` matches any type in a query and has no effect in a command. */
 export type AlarmType = 'none' | 'nospace' | 'corrupt'
 
 export interface Alarm {
-  /** 16 hex digits; all zero: no member in particular. */
+  /** 16 hex digits, or `anyMember`. */
   readonly memberId: string
   readonly alarm: Exclude<AlarmType, 'none'>
-  /** The member raised it by itself and takes it back by itself. */
+  /** The member raised this alarm automatically and will clear it automatically. */
   readonly isAutomatic: boolean
 }
 
-/** An alarm that names nobody. */
+/** The member id of an alarm that applies to no specific member. */
 export const anyMember = '0000000000000000'
-/** Members and those that asked by hand, at most. */
+/** Maximum number of alarms, including those raised by clients. */
 const alarmsMax = 1_000
 
 export class AlarmTable {
   readonly #alarms = new Map<string, Alarm>()
 
-  /** Of a type, or all with `none`; by type and member. */
+  /** Returns alarms of the given type (all for `none`), sorted by type and member. */
   list(type: AlarmType = 'none'): readonly Alarm[] {
     const all = [...this.#alarms.entries()].sort(([a], [b]) => (a < b ? -1 : 1)).map(([, alarm]) => alarm)
     return type === 'none' ? all : all.filter(({ alarm }) => alarm === type)
@@ -44,7 +46,7 @@ export class AlarmTable {
     return this.#alarms.get(keyOf(memberId, type))
   }
 
-  /** Gives the alarm when it was not there. */
+  /** Returns the alarm, or undefined if it was already active. */
   activate(alarm: Alarm): Alarm | undefined {
     const key = keyOf(alarm.memberId, alarm.alarm)
     if (this.#alarms.has(key) || this.#alarms.size >= alarmsMax) return undefined
@@ -52,7 +54,7 @@ export class AlarmTable {
     return alarm
   }
 
-  /** Gives the alarm when it was there. */
+  /** Returns the alarm, or undefined if it was not active. */
   deactivate(memberId: string, type: Alarm['alarm']): Alarm | undefined {
     const key = keyOf(memberId, type)
     const found = this.#alarms.get(key)

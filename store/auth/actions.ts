@@ -1,7 +1,7 @@
 /**
- * What a log entry can do to users and roles. Passwords come hashed: hashing draws salt, and applying must
- * give the same bytes on every member. Each action is a list of cells, the first its number (30–59 of
- * `command.ts`; 30 is the envelope of a caller).
+ * Log commands that change users and roles. Passwords are hashed before proposing, because hashing uses a
+ * random salt and apply must be deterministic. Each action is encoded as a list that starts with its command
+ * number (31–59 in `command.ts`; 30 wraps a command with its caller).
  */
 import { unreachable } from '../../platform/assert.ts'
 import { showValue } from '../../platform/msgpack.ts'
@@ -9,7 +9,7 @@ import { Refusal } from '../errors.ts'
 import { fromKeyText, toKeyText } from '../mvcc/key.ts'
 import { parseBytes, parseCount, parseList, parseOptionalText, parseText } from '../parse.ts'
 
-/** Who asks, and the auth revision that his credentials were checked against. */
+/** An authenticated user, and the auth revision at which the credentials were checked. */
 export interface Caller {
   readonly user: string
   readonly authRevision: number
@@ -17,20 +17,20 @@ export interface Caller {
 
 export type PermissionType = 'read' | 'write' | 'readwrite'
 
-/** Keys as text, one character per byte (`mvcc/key`). */
+/** Keys are strings with one character per byte; see `mvcc/key.ts`. */
 export interface Permission {
   readonly type: PermissionType
   readonly key: string
-  /** Exclusive. Empty: the one key. One zero byte: all keys from `key` on. */
+  /** Exclusive. Empty means the single key; one zero byte means all keys from `key` on. */
   readonly rangeEnd: string
 }
 
 export type AuthAction =
   | { readonly type: 'enable' }
   | { readonly type: 'disable' }
-  /** The password was right at `authRevision`; the token is `<prefix>.<log index>`, or the issuer's own. */
+  /** Records a successful password check. A simple token is `<prefix>.<log index>`. */
   | { readonly type: 'authenticate'; readonly user: string; readonly tokenPrefix: string }
-  /** `passwordHash` undefined: a user without password, who can only come by certificate or token. */
+  /** A user without a `passwordHash` can authenticate only by certificate or token. */
   | { readonly type: 'user-add'; readonly user: string; readonly passwordHash: string | undefined }
   | { readonly type: 'user-delete'; readonly user: string }
   | { readonly type: 'user-change-password'; readonly user: string; readonly passwordHash: string }
@@ -48,7 +48,7 @@ export type AuthAction =
 
 /** The number of the command that runs another one as a user. */
 export const callerCommand = 30
-/** Numbers of the actions; they are in logs, so none is ever used for another. */
+/** The range of auth command numbers. They are stored in logs and must never be reassigned. */
 export const authCommands = { first: 31, last: 59 } as const
 
 const permissionTypes = ['read', 'write', 'readwrite'] as const
@@ -123,7 +123,7 @@ export function parseAction(cells: readonly unknown[]): AuthAction {
         rangeEnd: parseKey(cells[3], 'range end'),
       }
     default:
-      throw new Refusal('invalid-argument', `auth command ${showValue(cells[0])} is not known here`)
+      throw new Refusal('invalid-argument', `unknown auth command ${showValue(cells[0])}`)
   }
 }
 
@@ -134,7 +134,7 @@ export function permissionCells({ type, key, rangeEnd }: Permission): readonly u
 /** The inverse of `permissionCells`. @throws Refusal `invalid-argument` */
 export function parsePermission(cells: readonly unknown[]): Permission {
   const type = permissionTypes[parseCount(cells[0], 'permission type')]
-  if (type === undefined) throw new Refusal('invalid-argument', 'the permission type is not known here')
+  if (type === undefined) throw new Refusal('invalid-argument', 'unknown permission type')
   return { type, key: parseKey(cells[1], 'key'), rangeEnd: parseKey(cells[2], 'range end') }
 }
 
@@ -142,7 +142,6 @@ function parseKey(value: unknown, what: string): string {
   return toKeyText(parseBytes(value, what))
 }
 
-/** The caller as cells. */
 export function callerCells({ user, authRevision }: Caller): readonly unknown[] {
   return [user, authRevision]
 }

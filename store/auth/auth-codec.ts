@@ -1,5 +1,5 @@
 /**
- * Users and roles as a cell of the metadata (`metadata.ts`). Format by position:
+ * Encodes users and roles as one cell of the metadata (`metadata.ts`):
  *
  *   [enabled, revision, [[name, passwordHash | nil, [role, …]], …], [[name, [permission, …]], …]]
  */
@@ -7,7 +7,7 @@ import { parseCount, parseFlag, parseList, parseOptionalText, parseText } from '
 import { parsePermission, permissionCells } from './actions.ts'
 import type { AuthContents, Role, User } from './auth-state.ts'
 
-/** Null while nobody has ever used auth: then the cell is as in states written before it was. */
+/** Returns null if auth has never been used, which matches metadata written before auth existed. */
 export function authCells({ isEnabled, revision, users, roles }: AuthContents): readonly unknown[] | null {
   if (!isEnabled && revision === 1) return null
   return [
@@ -18,7 +18,7 @@ export function authCells({ isEnabled, revision, users, roles }: AuthContents): 
   ]
 }
 
-/** @throws Refusal when the cell has another shape */
+/** @throws Refusal if the cell is malformed */
 export function parseAuthContents(value: unknown): AuthContents | undefined {
   if (value === null || value === undefined) return undefined
   const cells = parseList(value, 'auth')

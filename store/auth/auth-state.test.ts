@@ -6,7 +6,7 @@ import { AuthFixture, permit } from './auth.fixture.ts'
 
 const refusedWith = (code: string) => ({ ok: false, refusal: { code } })
 
-void t.test('auth cannot be turned on before root is there and has the role root', (t) => {
+void t.test('enabling auth requires a root user with the root role', (t) => {
   const fixture = new AuthFixture()
   t.match(fixture.act({ type: 'enable' }), refusedWith('root-user-not-exist'))
   fixture.act({ type: 'user-add', user: 'root', passwordHash: 'x' })
@@ -18,7 +18,7 @@ void t.test('auth cannot be turned on before root is there and has the role root
 })
 
 void t.test(
-  "what is there twice, or not at all, is refused with etcd's condition and changes nothing",
+  "duplicate and missing users and roles are rejected with etcd's errors and change nothing",
   (t) => {
     const fixture = new AuthFixture()
     fixture.addUser('joe', permit('read', 'a'))
@@ -53,7 +53,7 @@ void t.test(
   },
 )
 
-void t.test('while auth is on, root keeps his place', (t) => {
+void t.test('root cannot be deleted or demoted while auth is enabled', (t) => {
   const fixture = new AuthFixture()
   fixture.enable()
   const root: readonly AuthAction[] = [
@@ -69,7 +69,7 @@ void t.test('while auth is on, root keeps his place', (t) => {
   t.end()
 })
 
-void t.test('a role that is deleted is taken from all who had it', (t) => {
+void t.test('deleting a role revokes it from all users', (t) => {
   const fixture = new AuthFixture()
   fixture.addUser('ann')
   fixture.addUser('joe')
@@ -91,7 +91,7 @@ void t.test('granting the same range again changes its type; granting a role aga
   t.end()
 })
 
-void t.test('a user without password keeps none and cannot be authenticated', (t) => {
+void t.test('a user without a password cannot be given one or authenticate with one', (t) => {
   const fixture = new AuthFixture()
   fixture.act({ type: 'user-add', user: 'cert', passwordHash: undefined })
   fixture.act({ type: 'user-change-password', user: 'cert', passwordHash: 'x' })
@@ -101,7 +101,7 @@ void t.test('a user without password keeps none and cannot be authenticated', (t
   t.end()
 })
 
-void t.test('an entry tells which auth actions it carried out, and leaves out a refused one', (t) => {
+void t.test('an entry reports its successful auth actions and omits rejected ones', (t) => {
   const fixture = new AuthFixture()
   fixture.addUser('joe')
   fixture.enable()
@@ -120,28 +120,25 @@ void t.test('an entry tells which auth actions it carried out, and leaves out a 
   t.end()
 })
 
-void t.test(
-  'the same entries give the same bytes, also when auth is turned on among them (etcd 14571)',
-  (t) => {
-    const bytesOf = () => {
-      const fixture = new AuthFixture()
-      fixture.addUser('joe', permit('readwrite', 'a', 'b'))
-      fixture.txnAs(undefined, put('a'))
-      fixture.enable()
-      fixture.txnAs(undefined, put('a'))
-      fixture.txnAs('joe', put('a'))
-      fixture.txnAs('joe', put('c'))
-      return { bytes: encodeMetadata(fixture.real.state, { withTables: true }), state: fixture.real.state }
-    }
-    const first = bytesOf()
-    t.strictSame(first.bytes, bytesOf().bytes)
-    t.equal(first.state.mvcc.revision, 3)
-    t.end()
-  },
-)
+void t.test('apply is deterministic when auth is enabled midway (etcd 14571)', (t) => {
+  const bytesOf = () => {
+    const fixture = new AuthFixture()
+    fixture.addUser('joe', permit('readwrite', 'a', 'b'))
+    fixture.txnAs(undefined, put('a'))
+    fixture.enable()
+    fixture.txnAs(undefined, put('a'))
+    fixture.txnAs('joe', put('a'))
+    fixture.txnAs('joe', put('c'))
+    return { bytes: encodeMetadata(fixture.real.state, { withTables: true }), state: fixture.real.state }
+  }
+  const first = bytesOf()
+  t.strictSame(first.bytes, bytesOf().bytes)
+  t.equal(first.state.mvcc.revision, 3)
+  t.end()
+})
 
 void t.test(
-  'a checkpoint brings users, roles, hashes and auth revision back; one without them brings none',
+  'a checkpoint restores users, roles, password hashes and the auth revision, or their absence',
   (t) => {
     const fixture = new AuthFixture()
     fixture.addUser('joe', permit('readwrite', '\xff\0', '\0'), permit('read', 'a', 'b'))

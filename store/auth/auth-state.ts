@@ -1,13 +1,12 @@
 /**
- * Users, roles and what they may touch: a part of the replicated state (`apply.ts`), in each checkpoint and
- * snapshot. Pure and deterministic: the same actions in the same order give the same users, roles and auth
- * revision on every member (etcd 14571: enabling auth was not). Whether auth is on is part of it, so that all
- * members begin to check at the same log entry.
+ * Users, roles and permissions. They are part of the replicated state (`apply.ts`) and of every checkpoint
+ * and snapshot. Changes are deterministic, so all members reach the same state and auth revision (etcd
+ * 14571). The enabled flag is replicated too, so all members start enforcing auth at the same log entry.
  *
- * The auth revision grows with each change; a request that was checked against an older one is refused
- * (`auth-old-revision`), so that a right taken away in between is not used once more.
+ * Each change increments the auth revision. A request checked at an older revision is rejected with
+ * `auth-old-revision`, so it cannot use a permission that has since been revoked.
  *
- * Source: etcd server/auth/store.go; rules for `root` from there.
+ * Source: etcd server/auth/store.go, including the rules for `root`.
  */
 import { unreachable } from '../../platform/assert.ts'
 import { Refusal } from '../errors.ts'
@@ -17,7 +16,7 @@ import { coversRange, type KeyRanges, mergeRanges } from './key-ranges.ts'
 
 export interface User {
   readonly name: string
-  /** bcrypt, in its usual text form; undefined: no password. */
+  /** A bcrypt hash string; undefined if the user has no password. */
   readonly passwordHash: string | undefined
   /** Sorted, unique. */
   readonly roles: readonly string[]
@@ -25,14 +24,14 @@ export interface User {
 
 export interface Role {
   readonly name: string
-  /** By key, as granted. */
+  /** Sorted by key and not merged. */
   readonly permissions: readonly Permission[]
 }
 
-/** The user and the role that may do everything. */
+/** The name of the superuser and of its role. */
 export const root = 'root'
 
-/** All there is, for checkpoints and snapshots. */
+/** The complete auth state, for checkpoints and snapshots. */
 export interface AuthContents {
   readonly isEnabled: boolean
   readonly revision: number
@@ -48,7 +47,7 @@ interface Rights {
 export class AuthState {
   readonly #users = new Map<string, User>()
   readonly #roles = new Map<string, Role>()
-  /** Merged ranges by user; emptied by each change. */
+  /** Caches each user's merged key ranges. Cleared on every change. */
   readonly #rights = new Map<string, Rights>()
   #isEnabled = false
   #revision = 1
@@ -57,7 +56,7 @@ export class AuthState {
     return this.#isEnabled
   }
 
-  /** 1 at first, as etcd's. */
+  /** Starts at 1, as in etcd. */
   get revision(): number {
     return this.#revision
   }
@@ -89,7 +88,7 @@ export class AuthState {
     }
   }
 
-  /** Takes the state of a checkpoint or snapshot in place of this one. */
+  /** Replaces the state with that of a checkpoint or snapshot. */
   restore(contents: AuthContents): void {
     this.#users.clear()
     this.#roles.clear()
@@ -102,12 +101,12 @@ export class AuthState {
 
   // ── Checks ────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Any user who exists. @throws Refusal `user-empty`, `user-not-found` */
+  /** Requires an existing user. @throws Refusal `user-empty`, `user-not-found` */
   checkUser(caller: Caller | undefined): void {
     if (this.#isEnabled) this.#userOf(caller)
   }
 
-  /** Only those with the role `root`. @throws Refusal `user-empty`, `user-not-found`, `permission-denied` */
+  /** Requires the `root` role. @throws Refusal `user-empty`, `user-not-found`, `permission-denied` */
   checkAdmin(caller: Caller | undefined): void {
     if (!this.#isEnabled) return
     const user = this.#userOf(caller)
@@ -117,7 +116,7 @@ export class AuthState {
   }
 
   /**
-   * Whether the caller may read, or write, every key of a range.
+   * Requires read or write permission on every key in the range.
    * @throws Refusal `user-empty`, `auth-old-revision`, `permission-denied`
    */
   checkRange(caller: Caller | undefined, access: 'read' | 'write', range: KeyRange): void {
@@ -132,12 +131,12 @@ export class AuthState {
     const user = this.#users.get(name)
     if (user?.roles.includes(root)) return
     if (user !== undefined && coversRange(this.#rightsOf(user)[access], range)) return
-    throw new Refusal('permission-denied', `user ${name} may not ${access} the keys asked for`)
+    throw new Refusal('permission-denied', `user ${name} may not ${access} the requested keys`)
   }
 
   #named(caller: Caller | undefined): Caller {
     if (caller === undefined || caller.user === '') {
-      throw new Refusal('user-empty', 'auth is on, and the request names no user')
+      throw new Refusal('user-empty', 'auth is enabled, but the request has no user')
     }
     return caller
   }
@@ -164,7 +163,7 @@ export class AuthState {
 
   // ── Changes ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** Carries out one action; nothing is changed when it is refused. @throws Refusal */
+  /** Applies one action. A rejected action changes nothing. @throws Refusal */
   apply(action: AuthAction): void {
     switch (action.type) {
       case 'enable':
@@ -179,7 +178,7 @@ export class AuthState {
         return this.#deleteUser(action.user)
       case 'user-change-password': {
         const user = this.#existing(action.user)
-        // A user without password keeps none, as etcd has it.
+        // As in etcd, a user created without a password cannot be given one.
         const passwordHash = user.passwordHash === undefined ? undefined : action.passwordHash
         return this.#change({ ...user, passwordHash })
       }
@@ -213,9 +212,13 @@ export class AuthState {
   #enable(): void {
     if (this.#isEnabled) return
     const user = this.#users.get(root)
-    if (user === undefined) throw new Refusal('root-user-not-exist', 'auth needs a user root first')
+    if (user === undefined)
+      throw new Refusal('root-user-not-exist', 'cannot enable auth: the root user does not exist')
     if (!user.roles.includes(root)) {
-      throw new Refusal('root-role-not-exist', 'auth needs the user root to have the role root first')
+      throw new Refusal(
+        'root-role-not-exist',
+        'cannot enable auth: the root user does not have the root role',
+      )
     }
     this.#isEnabled = true
   }
@@ -227,7 +230,7 @@ export class AuthState {
   }
 
   #authenticate(action: Extract<AuthAction, { type: 'authenticate' }>): void {
-    if (!this.#isEnabled) throw new Refusal('auth-not-enabled', 'auth is off: no token is needed')
+    if (!this.#isEnabled) throw new Refusal('auth-not-enabled', 'auth is disabled; no token is needed')
     const user = this.#users.get(action.user)
     if (user?.passwordHash === undefined) throw authFailed(action.user)
   }
@@ -239,13 +242,13 @@ export class AuthState {
   }
 
   #addUser({ user: name, passwordHash }: Extract<AuthAction, { type: 'user-add' }>): void {
-    if (name === '') throw new Refusal('user-empty', 'a user needs a name')
-    if (this.#users.has(name)) throw new Refusal('user-already-exists', `user ${name} exists already`)
+    if (name === '') throw new Refusal('user-empty', 'user name is empty')
+    if (this.#users.has(name)) throw new Refusal('user-already-exists', `user ${name} already exists`)
     this.#change({ name, passwordHash, roles: [] })
   }
 
   #deleteUser(name: string): void {
-    if (this.#isEnabled && name === root) throw keepsRoot('the user root cannot be deleted')
+    if (this.#isEnabled && name === root) throw keepsRoot('the root user cannot be deleted')
     this.#existing(name)
     this.#users.delete(name)
     this.#changed()
@@ -260,7 +263,7 @@ export class AuthState {
 
   #revokeRole({ user: name, role }: Extract<AuthAction, { type: 'user-revoke-role' }>): void {
     if (this.#isEnabled && name === root && role === root) {
-      throw keepsRoot('the role root cannot be taken from the user root')
+      throw keepsRoot('the root role cannot be revoked from the root user')
     }
     const user = this.#existing(name)
     if (!user.roles.includes(role)) {
@@ -271,19 +274,19 @@ export class AuthState {
 
   #existingRole(name: string): Role {
     const role = this.#roles.get(name)
-    if (role === undefined) throw new Refusal('role-not-found', `there is no role ${name}`)
+    if (role === undefined) throw new Refusal('role-not-found', `role ${name} does not exist`)
     return role
   }
 
   #addRole(name: string): void {
-    if (name === '') throw new Refusal('role-empty', 'a role needs a name')
-    if (this.#roles.has(name)) throw new Refusal('role-already-exists', `role ${name} exists already`)
+    if (name === '') throw new Refusal('role-empty', 'role name is empty')
+    if (this.#roles.has(name)) throw new Refusal('role-already-exists', `role ${name} already exists`)
     this.#roles.set(name, { name, permissions: [] })
     this.#changed()
   }
 
   #deleteRole(name: string): void {
-    if (this.#isEnabled && name === root) throw keepsRoot('the role root cannot be deleted')
+    if (this.#isEnabled && name === root) throw keepsRoot('the root role cannot be deleted')
     this.#existingRole(name)
     this.#roles.delete(name)
     for (const user of [...this.#users.values()]) {
@@ -333,14 +336,14 @@ function rangeOfPermission({ key, rangeEnd }: RangeOfKeys): KeyRange {
   return { start: key, end: rangeEnd === '\0' ? undefined : rangeEnd }
 }
 
-/** A range that could hold no key is refused (etcd `isValidPermissionRange`). */
+/** Rejects an empty range (etcd `isValidPermissionRange`). */
 function checkPermissionRange({ key, rangeEnd }: RangeOfKeys): void {
   const isValid = key !== '' && (rangeEnd === '' || rangeEnd === '\0' || key < rangeEnd)
-  if (!isValid) throw new Refusal('invalid-auth-management', 'a permission on a range that holds no key')
+  if (!isValid) throw new Refusal('invalid-auth-management', 'the permission range is empty')
 }
 
 function noUser(name: string): Refusal {
-  return new Refusal('user-not-found', `there is no user ${name}`)
+  return new Refusal('user-not-found', `user ${name} does not exist`)
 }
 
 function authFailed(name: string): Refusal {
@@ -348,5 +351,5 @@ function authFailed(name: string): Refusal {
 }
 
 function keepsRoot(what: string): Refusal {
-  return new Refusal('invalid-auth-management', `${what} while auth is on`)
+  return new Refusal('invalid-auth-management', `${what} while auth is enabled`)
 }

@@ -1,4 +1,4 @@
-/** Users and roles for the tests of this folder, over the real replicated state. */
+/** Sets up users and roles on the real replicated state, for tests. */
 import type { TxnRequest } from '../client/store-client.ts'
 import type { CommandOutcome } from '../machine/apply.ts'
 import type { PlainCommand } from '../machine/command.ts'
@@ -13,12 +13,12 @@ export class AuthFixture {
     return this.real.state.auth
   }
 
-  /** As the leader's own, unchecked. */
+  /** Applies an action as an internal command, without permission checks. */
   act(action: AuthAction): CommandOutcome {
     return this.real.command({ kind: 'auth', action })
   }
 
-  /** A user with a role of his own name and these permissions. */
+  /** Adds a user, and a role of the same name with these permissions. */
   addUser(user: string, ...permissions: Permission[]): void {
     this.act({ type: 'user-add', user, passwordHash: `hash of ${user}` })
     this.act({ type: 'role-add', role: user })
@@ -48,7 +48,7 @@ export class AuthFixture {
   }
 }
 
-/** A permission on `[key, rangeEnd)`, or on the one key. */
+/** Returns a permission on `[key, rangeEnd)`, or on the single key. */
 export function permit(type: Permission['type'], key: string, rangeEnd = ''): Permission {
   return { type, key, rangeEnd }
 }

@@ -33,7 +33,7 @@ const keys = (key: string, rangeEnd?: string) => ({
 const all = (...success: Operation[]): TxnRequest => ({ compare: [], success, failure: [] })
 const nested = (request: TxnRequest): TxnRequest => all({ type: 'txn', request })
 
-void t.test('security: a nested transaction needs the rights of each operation and compare in it', (t) => {
+void t.test('security: every operation and compare in a nested transaction is authorized', (t) => {
   const fixture = make(permit('readwrite', 'a'))
   const compare: Compare = { ...keys('b'), operator: '=', target: 'version', value: 0 }
   const requests = [
@@ -49,7 +49,7 @@ void t.test('security: a nested transaction needs the rights of each operation a
   t.end()
 })
 
-void t.test('security: prev_kv needs the right to read, in a put and in a delete, nested or not', (t) => {
+void t.test('security: prev_kv requires read permission in puts and deletes, including nested ones', (t) => {
   const fixture = make(permit('write', 'a'), permit('readwrite', 'b'))
   const remove = (key: string): Operation => ({ type: 'delete', ...keys(key), prevKv: true })
   for (const wrap of [all, (...operations: Operation[]) => nested(all(...operations))]) {
@@ -62,7 +62,7 @@ void t.test('security: prev_kv needs the right to read, in a put and in a delete
   t.end()
 })
 
-void t.test("security: nobody attaches a key to a lease, or revokes one, that holds others' keys", (t) => {
+void t.test('security: attaching to or revoking a lease requires write permission on all its keys', (t) => {
   const fixture = make(permit('readwrite', 'a'))
   fixture.real.command({ kind: 'lease-grant', id: lease, ttlMs: 1e9 })
   t.match(fixture.txnAs('joe', all(put('a', { lease }))), allowed)
@@ -77,7 +77,7 @@ void t.test("security: nobody attaches a key to a lease, or revokes one, that ho
   t.end()
 })
 
-void t.test('security: who may read one key may not watch or read all keys from it on', (t) => {
+void t.test('security: permission on one key does not allow an open-ended range or watch from it', (t) => {
   const fixture = make(permit('read', 'k'))
   const check = (key: string, rangeEnd?: string) =>
     checkRead(fixture.real.state, fixture.caller('joe'), keys(key, rangeEnd))
@@ -89,7 +89,7 @@ void t.test('security: who may read one key may not watch or read all keys from 
   t.end()
 })
 
-void t.test('security: what only root may do is refused to others and to nobody', (t) => {
+void t.test('security: admin operations are denied to other users and anonymous callers', (t) => {
   const fixture = make(permit('readwrite', '\0', '\0'))
   const { state } = fixture.real
   t.throws(() => state.auth.checkAdmin(fixture.caller('joe')), { code: 'permission-denied' })
@@ -104,7 +104,7 @@ void t.test('security: what only root may do is refused to others and to nobody'
   t.end()
 })
 
-void t.test('security: while an alarm is up, rights are checked as before', (t) => {
+void t.test('security: permissions are still checked while an alarm is active', (t) => {
   const fixture = make(permit('readwrite', 'a'))
   const alarm = { memberId: 'm1', alarm: 'nospace', isAutomatic: false } as const
   fixture.real.command({ kind: 'alarm', action: 'activate', ...alarm })
@@ -115,14 +115,17 @@ void t.test('security: while an alarm is up, rights are checked as before', (t) 
   t.end()
 })
 
-void t.test('a write proposed while auth was off is refused when auth is on where it is applied', (t) => {
-  const fixture = make()
-  t.match(fixture.txnAs(undefined, all(put('a'))), { refusal: { code: 'user-empty' } })
-  t.match(fixture.txnAs(undefined, all()), { refusal: { code: 'user-empty' } })
-  t.end()
-})
+void t.test(
+  'a write proposed with auth disabled is rejected if auth is enabled before it is applied',
+  (t) => {
+    const fixture = make()
+    t.match(fixture.txnAs(undefined, all(put('a'))), { refusal: { code: 'user-empty' } })
+    t.match(fixture.txnAs(undefined, all()), { refusal: { code: 'user-empty' } })
+    t.end()
+  },
+)
 
-void t.test('a right taken away between check and apply is not used: the auth revision is older', (t) => {
+void t.test('a permission revoked between check and apply cannot be used', (t) => {
   const fixture = make(permit('readwrite', 'a'))
   const caller = fixture.caller('joe')
   fixture.as('root', {
@@ -136,14 +139,14 @@ void t.test('a right taken away between check and apply is not used: the auth re
   t.end()
 })
 
-void t.test('while auth is off, anyone may do anything', (t) => {
+void t.test('everything is allowed while auth is disabled', (t) => {
   const fixture = new AuthFixture()
   t.match(fixture.txnAs('ann', all(put('a'))), allowed)
   t.doesNotThrow(() => checkRead(fixture.real.state, undefined, keys('\0', '\0')))
   t.end()
 })
 
-// ── The slow model: a range is permitted when each point of it that could matter is ─────────────────
+// A naive reference model that checks a range point by point.
 
 interface Need {
   readonly access: 'read' | 'write'
@@ -168,7 +171,7 @@ function needsOf(request: TxnRequest): Need[] {
   return needs
 }
 
-/** Membership only changes at bounds, so a range is covered when its start and each bound in it are. */
+/** Permission changes only at range bounds, so it is enough to check the start and each bound inside. */
 function isPermitted(permissions: readonly Permission[], need: Need): boolean {
   const granted = permissions
     .filter(({ type }) => type === need.access || type === 'readwrite')
@@ -212,25 +215,22 @@ const { anyTxn } = fc.letrec<{ anyTxn: TxnRequest; operation: Operation }>((tie)
   ),
 }))
 
-void t.test(
-  'the permission matrix: every transaction is permitted exactly when the slow model says so',
-  (t) => {
-    const verdicts = { allowed: 0, denied: 0 }
-    fc.assert(
-      fc.property(fc.array(anyPermission, { maxLength: 5 }), anyTxn, (permissions, request) => {
-        const unique = new Map(permissions.map((each) => [`${each.key} ${each.rangeEnd}`, each]))
-        const fixture = make(...unique.values())
-        const { revision } = fixture.real.state.mvcc
-        const outcome = fixture.txnAs('joe', request)
-        const isExpected = needsOf(request).every((need) => isPermitted([...unique.values()], need))
-        const code = outcome.ok ? 'ok' : outcome.refusal.code
-        verdicts[isExpected ? 'allowed' : 'denied'] += 1
-        if (isExpected) return code !== 'permission-denied'
-        return code === 'permission-denied' && fixture.real.state.mvcc.revision === revision
-      }),
-      { numRuns: runs(500) },
-    )
-    t.ok(verdicts.allowed > 50 && verdicts.denied > 50, JSON.stringify(verdicts))
-    t.end()
-  },
-)
+void t.test('random transactions are permitted exactly when the reference model permits them', (t) => {
+  const verdicts = { allowed: 0, denied: 0 }
+  fc.assert(
+    fc.property(fc.array(anyPermission, { maxLength: 5 }), anyTxn, (permissions, request) => {
+      const unique = new Map(permissions.map((each) => [`${each.key} ${each.rangeEnd}`, each]))
+      const fixture = make(...unique.values())
+      const { revision } = fixture.real.state.mvcc
+      const outcome = fixture.txnAs('joe', request)
+      const isExpected = needsOf(request).every((need) => isPermitted([...unique.values()], need))
+      const code = outcome.ok ? 'ok' : outcome.refusal.code
+      verdicts[isExpected ? 'allowed' : 'denied'] += 1
+      if (isExpected) return code !== 'permission-denied'
+      return code === 'permission-denied' && fixture.real.state.mvcc.revision === revision
+    }),
+    { numRuns: runs(500) },
+  )
+  t.ok(verdicts.allowed > 50 && verdicts.denied > 50, JSON.stringify(verdicts))
+  t.end()
+})

@@ -1,11 +1,13 @@
 /**
- * Whether a caller may do what a request says: once before it is proposed, for an early answer, and again
- * when it is applied, alike on every member, against users and roles as they are then. Pure.
+ * Pure authorization checks. A request is checked before it is proposed, to fail early, and again on every
+ * member when it is applied, against the users and roles at that point.
  *
- * A transaction is checked whole, both branches and everything nested in them, before a compare is looked at:
- * which branch would be taken is itself an answer. Source: etcd apply_auth.go and v3_server.go; the bypasses
- * that it had (nested transactions; prev_kv and leases of nested puts; watches from a single key on;
- * maintenance calls, compaction and leases without a user) are tests here.
+ * Both branches of a transaction, including nested ones, are checked before any compare is evaluated, because
+ * the choice of branch itself leaks data.
+ *
+ * Source: etcd apply_auth.go and v3_server.go. The tests cover etcd's past bypasses: nested transactions,
+ * prev_kv and leases in nested puts, open-ended watches, and anonymous maintenance, compaction and lease
+ * calls.
  */
 import type { Compare, Operation, TxnRequest } from '../client/store-client.ts'
 import type { PlainCommand } from '../machine/command.ts'
@@ -13,7 +15,7 @@ import { type KeyRange, toKeyRange } from '../mvcc/key.ts'
 import type { Caller } from './actions.ts'
 import type { AuthState } from './auth-state.ts'
 
-/** What checks look at: users and roles, and the keys of a lease. */
+/** The part of the state that authorization reads. */
 export interface CheckedState {
   readonly auth: AuthState
   readonly keysOfLease: (id: string) => readonly string[]
@@ -22,7 +24,7 @@ export interface CheckedState {
 /** @throws Refusal */
 export function checkTxnAccess(state: CheckedState, caller: Caller | undefined, request: TxnRequest): void {
   if (!state.auth.isEnabled) return
-  // A transaction without keys in it must still be somebody's.
+  // Even a transaction with no keys requires a valid user.
   state.auth.checkUser(caller)
   for (const compare of request.compare) checkCompare(state, caller, compare)
   for (const operation of request.success) checkOperation(state, caller, operation)
@@ -52,14 +54,14 @@ function checkOperation(state: CheckedState, caller: Caller | undefined, operati
 }
 
 /**
- * For attaching a key to a lease, and for renewing or revoking one: every key that hangs on it must be
- * writable, since it goes when the lease goes. @throws Refusal
+ * Authorizes attaching a key to a lease, renewing it or revoking it. All attached keys must be writable,
+ * because they are deleted with the lease. @throws Refusal
  */
 export function checkLeaseWrite(state: CheckedState, caller: Caller | undefined, lease: string): void {
   checkLeaseKeys(state, caller, { lease, access: 'write' })
 }
 
-/** For being told a lease's keys, or a list of leases. @throws Refusal */
+/** Authorizes listing a lease or its keys. @throws Refusal */
 export function checkLeaseRead(state: CheckedState, caller: Caller | undefined, lease: string): void {
   checkLeaseKeys(state, caller, { lease, access: 'read' })
 }
@@ -76,10 +78,7 @@ function checkLeaseKeys(
   }
 }
 
-/**
- * For ranges and watches: every key of the range, so a watch needs as much as a range does.
- * @throws Refusal
- */
+/** Authorizes a range or watch. Every key in the range must be readable. @throws Refusal */
 export function checkRead(
   state: CheckedState,
   caller: Caller | undefined,
@@ -91,9 +90,9 @@ export function checkRead(
 }
 
 /**
- * What a command needs of its caller when it is applied. Without a caller it is the leader's own (the lease
- * clock, expiry, compaction by the clock, alarms), or was proposed while auth was off: then what belongs to a
- * user is refused. @throws Refusal
+ * Authorizes a command at apply time. A command without a caller is either internal (lease clock, expiry,
+ * auto-compaction, alarms) or was proposed while auth was disabled. The latter is rejected if it now requires
+ * a user. @throws Refusal
  */
 export function checkCommand(
   state: CheckedState,

@@ -1,7 +1,7 @@
 /**
- * JSON Web Tokens as etcd issues them (`--auth-token jwt,…`): claims `username`, `revision` (the auth
- * revision) and `exp`, signed. No member keeps them: whoever has the public key can check one. After
- * any change of users or roles a token is too old (`auth-old-revision`) and the client authenticates anew.
+ * etcd-compatible JSON Web Tokens (`--auth-token jwt,…`) with the claims `username`, `revision` (the auth
+ * revision) and `exp`. They are stateless: any member with the public key can verify one. Any change to users
+ * or roles makes a token stale (`auth-old-revision`), and the client must authenticate again.
  *
  * Source: etcd server/auth/jwt.go, RFC 7519.
  */
@@ -12,9 +12,9 @@ import type { Caller } from './actions.ts'
 
 export interface JwtOptions {
   readonly method: SignMethod
-  /** PEM, or HMAC's secret in base64; undefined: this member can only check tokens. */
+  /** A PEM key or a base64 HMAC secret. If undefined, this member can only verify tokens. */
   readonly privateKey: string | undefined
-  /** PEM, or HMAC's secret again. */
+  /** A PEM key, or the same HMAC secret. */
   readonly publicKey: string
   readonly ttlMs: number
 }
@@ -24,7 +24,7 @@ interface Verified {
   readonly expiresAtMs: number
 }
 
-/** Tokens whose signature was found right, at most: an RSA check is some 20 µs. */
+/** Size of the cache of verified tokens. An RSA verification takes about 20 µs. */
 const verifiedMax = 10_000
 
 export class Jwt {
@@ -51,14 +51,14 @@ export class Jwt {
     if (privateKey === undefined) {
       return new StoreError(
         'invalid-auth-management',
-        'this member has only the public key of --auth-token and cannot issue tokens: give priv-key too, or ask another',
+        'this member has only the public key of --auth-token and cannot issue tokens: set priv-key too, or use another member',
       )
     }
     const exp = Math.floor((this.#wallMs() + ttlMs) / 1000)
     return signJwt(this.#crypto, { method, privateKey }, { exp, revision: authRevision, username: user })
   }
 
-  /** Whose token it is; undefined for any that is not ours, or over. */
+  /** Returns the token's user, or undefined if the token is invalid or expired. */
   callerOf(token: string): Caller | undefined {
     const known = this.#verified.get(token) ?? this.#verify(token)
     if (known === undefined) return undefined

@@ -1,16 +1,13 @@
-/** Sets of keys as disjoint half-open ranges, for "may this user touch all of that". Pure. */
+/** Sets of keys as disjoint half-open ranges, for permission checks. */
 import type { KeyRange } from '../mvcc/key.ts'
 
-/**
- * Sorted, disjoint, never touching: neighbours are merged, so a range that is covered lies within one of
- * them.
- */
+/** Sorted and disjoint. Adjacent ranges are merged, so a covered range is always within a single one. */
 export type KeyRanges = readonly KeyRange[]
 
 const isBefore = (a: string | undefined, b: string | undefined): boolean =>
   a !== undefined && (b === undefined || a < b)
 
-/** Any ranges, in any order, as one set. Empty ones (end not after start) hold no key. */
+/** Merges ranges in any order into one set, ignoring empty ones. */
 export function mergeRanges(ranges: readonly KeyRange[]): KeyRanges {
   const sorted = ranges
     .filter(({ start, end }) => isBefore(start, end))
@@ -24,12 +21,12 @@ export function mergeRanges(ranges: readonly KeyRange[]): KeyRanges {
   return merged
 }
 
-/** Whether every key of `range` is in the set. A range that holds no key counts as its first one. */
+/** Whether the set contains every key in `range`. An empty range is treated as its start key. */
 export function coversRange(ranges: KeyRanges, range: KeyRange): boolean {
   const end = isBefore(range.start, range.end) ? range.end : `${range.start}\0`
   let low = 0
   let high = ranges.length
-  // The last one that starts at or before `range.start`.
+  // Find the last range that starts at or before `range.start`.
   while (low < high) {
     const middle = (low + high) >>> 1
     const at = ranges[middle]

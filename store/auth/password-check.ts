@@ -1,17 +1,16 @@
 /**
- * Passwords against their hashes, each pair hashed at most once while it is remembered: clients that
- * authenticate again and again (etcd 9615) cost a digest. What is remembered is a digest keyed with a secret
- * of this process, never a password, and only of those that were right.
+ * Verifies passwords and caches successes, so that a client that authenticates repeatedly costs a digest
+ * instead of a bcrypt run (etcd 9615). The cache holds digests keyed with a per-process secret, never
+ * passwords.
  */
 import type { Crypto, PasswordError } from '../../platform/crypto.ts'
 
-/** Passwords remembered at most. */
 const rememberedMax = 1_000
 
 export class PasswordCheck {
   readonly #crypto: Crypto
   readonly #secret: string
-  /** Digests of (hash, password), in the order in which they were found right. */
+  /** Digests of verified (hash, password) pairs, oldest first. */
   readonly #right = new Set<string>()
 
   constructor(crypto: Crypto) {
@@ -19,7 +18,7 @@ export class PasswordCheck {
     this.#secret = Buffer.from(crypto.randomBytes(32)).toString('hex')
   }
 
-  /** `done` may come within the call. */
+  /** `done` may be called synchronously. */
   verify(
     pair: { readonly password: string; readonly hash: string },
     done: (result: boolean | PasswordError) => void,

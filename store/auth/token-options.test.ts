@@ -1,7 +1,7 @@
 import t from 'tap'
 import { parseTokenOptions } from './token-options.ts'
 
-void t.test('simple and jwt are understood, with their options', (t) => {
+void t.test('simple and jwt options are parsed', (t) => {
   t.strictSame(parseTokenOptions('simple'), { type: 'simple' })
   t.strictSame(parseTokenOptions('jwt,sign-method=RS256,pub-key=/a,priv-key=/b,ttl=1h1.5m'), {
     type: 'jwt',
@@ -17,13 +17,13 @@ void t.test('simple and jwt are understood, with their options', (t) => {
   t.end()
 })
 
-void t.test('anything else is refused with the part that is wrong', (t) => {
+void t.test('invalid options are rejected with an error that names the bad part', (t) => {
   const cases: readonly (readonly [string, RegExp])[] = [
     ['', /found ; give simple/],
     ['nop', /found nop/],
     ['jwt', /sign-method is not given/],
-    ['jwt,sign-method=none,priv-key=/k', /sign-method is none; give one of RS256, /],
-    ['jwt,sign-method=HS256,pub-key=/k', /one secret for signing and checking/],
+    ['jwt,sign-method=none,priv-key=/k', /sign-method is none; expected one of RS256, /],
+    ['jwt,sign-method=HS256,pub-key=/k', /one secret to sign and verify/],
     ['jwt,sign-method=RS256', /neither pub-key nor priv-key/],
     ['jwt,sign-method=RS256,pub-key=/a,ttl=soon', /ttl is soon/],
     ['jwt,sign-method=RS256,pub-key=/a,pub-key=/b', /given twice/],

@@ -7,7 +7,7 @@ function make() {
   return { clock, tokens: new SimpleTokens({ nowMs: () => clock.nowMs }) }
 }
 
-void t.test('a token lives for five minutes after its last use', (t) => {
+void t.test('a token expires five minutes after its last use', (t) => {
   const { clock, tokens } = make()
   tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'abc' }, 7)
   clock.nowMs = tokenTtlMs - 1
@@ -20,7 +20,7 @@ void t.test('a token lives for five minutes after its last use', (t) => {
   t.end()
 })
 
-void t.test('tokens of a changed user go, others stay; all go when auth is turned off', (t) => {
+void t.test('changing a user revokes only their tokens, and disabling auth revokes all', (t) => {
   const { tokens } = make()
   tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'a' }, 1)
   tokens.applied({ type: 'authenticate', user: 'ann', tokenPrefix: 'b' }, 2)
@@ -31,7 +31,7 @@ void t.test('tokens of a changed user go, others stay; all go when auth is turne
   t.end()
 })
 
-void t.test('tokens that are over are let go of when others are issued', (t) => {
+void t.test('expired tokens are dropped when new ones are issued', (t) => {
   const { clock, tokens } = make()
   for (let index = 0; index < 100; index += 1) {
     tokens.applied({ type: 'authenticate', user: 'joe', tokenPrefix: 'a' }, index)
@@ -42,7 +42,7 @@ void t.test('tokens that are over are let go of when others are issued', (t) => 
   t.end()
 })
 
-void t.test('a token names the log index that issued it; other texts name none', (t) => {
+void t.test('the log index is parsed only from well-formed tokens', (t) => {
   const prefix = newTokenPrefix(seededRandom(1n))
   t.match(prefix, /^[a-zA-Z]{16}$/)
   t.equal(indexOfToken(tokenOf(prefix, 42)), 42)

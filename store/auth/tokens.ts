@@ -1,16 +1,17 @@
 /**
- * Simple tokens, as one member holds them: who showed a right password may come back with the token for five
- * minutes after he last did. They are issued by a log entry, so every member knows each (`<random>.<log
- * index>`), but live in memory: a member that restarts, or was given a snapshot, knows the older ones no
- * more, and the client authenticates anew. Not replicated state: what runs out when differs between members.
+ * One member's simple tokens. A token is valid for five minutes after its last use. It is issued by a log
+ * entry as `<random>.<log index>`, so every member learns it.
+ *
+ * Tokens are kept only in memory and expire independently on each member. After a restart or a snapshot
+ * install, a member may not know a token, and the client must authenticate again.
  *
  * Source: etcd server/auth/simple_token.go.
  */
 import type { AuthAction } from './actions.ts'
 
-/** Life of a token after its last use. */
+/** How long a token stays valid after its last use. */
 export const tokenTtlMs = 300_000
-/** Tokens at most; beyond them the least recently used go. */
+/** Beyond this limit, the least recently used tokens are evicted. */
 const tokensMax = 100_000
 
 interface Held {
@@ -24,7 +25,7 @@ export class SimpleTokens {
   readonly #nowMs: () => number
   readonly #ttlMs: number
 
-  /** `nowMs`: monotonic. */
+  /** `nowMs` must be monotonic. */
   constructor(options: { readonly nowMs: () => number; readonly ttlMs?: number }) {
     this.#nowMs = options.nowMs
     this.#ttlMs = options.ttlMs ?? tokenTtlMs
@@ -34,7 +35,7 @@ export class SimpleTokens {
     return this.#tokens.size
   }
 
-  /** Issues or revokes tokens for an action that the log entry `index` has carried out. */
+  /** Issues or revokes tokens for an action applied at log index `index`. */
   applied(action: AuthAction, index: number): void {
     if (action.type === 'authenticate') this.#issue(tokenOf(action.tokenPrefix, index), action.user)
     else if (action.type === 'disable') this.#tokens.clear()
@@ -49,7 +50,9 @@ export class SimpleTokens {
     this.#tokens.set(token, { user, expiresAtMs: this.#nowMs() + this.#ttlMs })
   }
 
-  /** The user of a token, whose life begins anew. Undefined: never issued here, over, or taken back. */
+  /**
+   * Returns the token's user and renews the token. Returns undefined if it is unknown, expired or revoked.
+   */
   use(token: string): string | undefined {
     const held = this.#tokens.get(token)
     if (held === undefined) return undefined
@@ -60,7 +63,7 @@ export class SimpleTokens {
     return held.user
   }
 
-  /** The least recently used come first, and all live equally long. */
+  /** All tokens have the same TTL, so the expired ones are at the front of the map. */
   #expire(): void {
     const nowMs = this.#nowMs()
     for (const [token, { expiresAtMs }] of this.#tokens) {
@@ -75,7 +78,7 @@ export function tokenOf(prefix: string, index: number): string {
   return `${prefix}.${index}`
 }
 
-/** The log index that must be applied before this member can know a simple token; undefined: it is none. */
+/** Returns the log index that issued a simple token, or undefined if the token is malformed. */
 export function indexOfToken(token: string): number | undefined {
   const match = /^[A-Za-z]+\.(\d{1,15})$/.exec(token)
   return match === null ? undefined : Number(match[1])
@@ -87,7 +90,7 @@ const letters = 'abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ'
 export function newTokenPrefix(random: { bytes(length: number): Uint8Array }): string {
   let prefix = ''
   while (prefix.length < 16) {
-    // Bytes from 208 on would favour some letters.
+    // Reject bytes of 208 and above to avoid modulo bias.
     for (const byte of random.bytes(32)) if (byte < 208 && prefix.length < 16) prefix += letters[byte % 52]
   }
   return prefix

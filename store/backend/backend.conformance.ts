@@ -1,6 +1,4 @@
-/**
- * What every backend keeps. Exported as a function that takes a factory, and run over each body.
- */
+/** Conformance tests that every backend implementation must pass. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { BackendError } from '../errors.ts'
@@ -24,7 +22,7 @@ function checkpoint(backend: Backend): Promise<void> {
 
 type MakeHost = () => Promise<BackendHost>
 
-/** `makeHost` gives a host over a fresh place each time. */
+/** `makeHost` must return a host with empty storage each time. */
 export function backendConformance(name: string, makeHost: MakeHost): void {
   readConformance(name, makeHost)
   lifeConformance(name, makeHost)
@@ -38,7 +36,7 @@ function readConformance(name: string, makeHost: MakeHost): void {
   const events = eventsOf([])
   const open = async () => (await makeHost()).open('db-1', events)
 
-  void t.test(`${name}: a write is read at once, and the last one of a key counts`, async (t) => {
+  void t.test(`${name}: writes are visible immediately, and the last write to a key wins`, async (t) => {
     const backend = await open()
     backend.write([put('a', '1'), put('b', '1')])
     backend.write([put('a', '2'), remove('b')])
@@ -48,7 +46,7 @@ function readConformance(name: string, makeHost: MakeHost): void {
     await backend.close()
   })
 
-  void t.test(`${name}: rewriting a range changes nothing that is read`, async (t) => {
+  void t.test(`${name}: compacting a range does not change its contents`, async (t) => {
     const backend = await open()
     backend.write(['a', 'b', 'c', 'd'].map((key) => put(key, key)))
     backend.write([remove('b')])
@@ -61,7 +59,7 @@ function readConformance(name: string, makeHost: MakeHost): void {
   })
 
   void t.test(
-    `${name}: a scan gives a half-open range in byte order and sees every write before it`,
+    `${name}: a scan returns a half-open range in byte order and sees all earlier writes`,
     async (t) => {
       const backend = await open()
       backend.write(['b', 'a', 'c', 'aa', 'd'].map((key) => put(key, key)))
@@ -72,7 +70,7 @@ function readConformance(name: string, makeHost: MakeHost): void {
     },
   )
 
-  void t.test(`${name}: a scan of many entries gives each once`, async (t) => {
+  void t.test(`${name}: a large scan returns each entry once`, async (t) => {
     const backend = await open()
     const keys = Array.from({ length: 2500 }, (_, i) => `k${String(i).padStart(5, '0')}`)
     for (const key of keys) backend.write([put(key, 'v')])
@@ -83,22 +81,19 @@ function readConformance(name: string, makeHost: MakeHost): void {
     await backend.close()
   })
 
-  void t.test(
-    `${name}: a snapshot stays as it was when it was opened, un-flushed writes included`,
-    async (t) => {
-      const backend = await open()
-      backend.write([put('a', '1'), put('b', '1')])
-      const snapshot = backend.openSnapshot()
-      backend.write([put('a', '2'), remove('b'), put('c', '2')])
-      await checkpoint(backend)
-      t.same(
-        ['a', 'b', 'c'].map((key) => text(snapshot.get(bytes(key)))),
-        ['1', '1', undefined],
-      )
-      snapshot.close()
-      await backend.close()
-    },
-  )
+  void t.test(`${name}: a snapshot includes unflushed writes and ignores later ones`, async (t) => {
+    const backend = await open()
+    backend.write([put('a', '1'), put('b', '1')])
+    const snapshot = backend.openSnapshot()
+    backend.write([put('a', '2'), remove('b'), put('c', '2')])
+    await checkpoint(backend)
+    t.same(
+      ['a', 'b', 'c'].map((key) => text(snapshot.get(bytes(key)))),
+      ['1', '1', undefined],
+    )
+    snapshot.close()
+    await backend.close()
+  })
 }
 
 function lifeConformance(name: string, makeHost: MakeHost): void {
@@ -106,7 +101,7 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
   const events = eventsOf(failures)
   const open = async () => (await makeHost()).open('db-1', events)
 
-  void t.test(`${name}: a checkpoint that is under way when the backend is closed is answered`, async (t) => {
+  void t.test(`${name}: a checkpoint in progress calls back when the backend is closed`, async (t) => {
     for (const isRemoved of [false, true]) {
       const host = await makeHost()
       const backend = await host.open('db-1', events)
@@ -116,13 +111,13 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
         (error: unknown) => (error instanceof BackendError ? 'refused' : String(error)),
       )
       await backend.close()
-      // As after a snapshot install, when nobody needs the old database.
+      // A snapshot install removes the old database like this.
       if (isRemoved) await host.remove('db-1')
       t.match(await answered, /^(done|refused)$/)
     }
   })
 
-  void t.test(`${name}: what was written before close is there after opening again`, async (t) => {
+  void t.test(`${name}: writes survive closing and reopening`, async (t) => {
     const host = await makeHost()
     const backend = await host.open('db-1', events)
     backend.write([put('a', '1')])
@@ -139,7 +134,7 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
     await backend.close()
   })
 
-  void t.test(`${name}: databases are apart, listed in order, and removed whole`, async (t) => {
+  void t.test(`${name}: databases are isolated, listed in order, and removed completely`, async (t) => {
     const host = await makeHost()
     const one = await host.open('db-1', events)
     const two = await host.open('db-2', events)
@@ -153,7 +148,7 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
     await two.close()
   })
 
-  void t.test(`${name}: a checkpoint under way does not hold up reads and writes`, async (t) => {
+  void t.test(`${name}: a checkpoint does not block reads or writes`, async (t) => {
     const backend = await open()
     backend.write([put('a', '1')])
     const flushed = checkpoint(backend)
@@ -165,7 +160,7 @@ function lifeConformance(name: string, makeHost: MakeHost): void {
     await backend.close()
   })
 
-  void t.test(`${name}: status tells a size above zero`, async (t) => {
+  void t.test(`${name}: status reports a positive size`, async (t) => {
     const backend = await open()
     backend.write([put('a', '1')])
     t.same(backend.status().sizeBytes > 0, true)

@@ -1,24 +1,21 @@
 /**
- * Where applied state lies, as a power: ordered keys, one atomic batch, snapshots, checkpoints. Bodies:
- * `level/` (LevelDB) on real machines, `memory/` in the simulation; `conformance.ts` is what both keep.
+ * The storage interface for applied state: ordered keys, atomic batches, snapshots and checkpoints. `level/`
+ * implements it with LevelDB and `memory/` for the simulation. Both must pass `backend.conformance.ts`.
  *
- * A write is an effect: it returns at once and every read after it sees it. What survives a power cut:
- * everything written before a checkpoint that reported success; of the later batches any subset, each
- * whole or not at all, holes in the middle included (LevelDB 1.20 closes a log un-synced when it
- * switches memtables). A recovery must therefore go back to the checkpoint and replay (`state-machine`).
+ * A write returns immediately and is visible to all later reads. Everything written before a successful
+ * checkpoint survives power loss. Of the later batches, *any subset* may survive, each atomically, because
+ * LevelDB 1.20 closes its log without syncing when it switches memtables. Recovery must therefore roll back
+ * to the checkpoint and replay the Raft log (see `machine/state-machine.ts`).
  */
 import type { BackendError } from '../errors.ts'
 
 export interface BackendWrite {
   readonly key: Uint8Array
-  /** Undefined: remove the key. The bytes belong to the backend from here on. */
+  /** Undefined deletes the key. The backend takes ownership of the bytes. */
   readonly value: Uint8Array | undefined
 }
 
-/**
- * Bytes of a write. The entry itself counts as 256 of them: however short it is, it takes a call and some
- * objects.
- */
+/** Returns a write's size in bytes, plus 256 for the fixed cost of a call and its objects. */
 export function weightOf({ key, value }: BackendWrite): number {
   return 256 + key.length + (value?.length ?? 0)
 }
@@ -31,41 +28,38 @@ export interface BackendRange {
 
 export type BackendEntry = readonly [key: Uint8Array, value: Uint8Array]
 
-/** A consistent view as of its opening. Close it: it holds back the disk's space. */
+/** A consistent point-in-time view. It pins disk space until it is closed. */
 export interface BackendSnapshot {
   get(key: Uint8Array): Uint8Array | undefined
   close(): void
 }
 
 export interface BackendStatus {
-  /** Bytes on disk, roughly. */
+  /** Approximate size on disk. */
   readonly sizeBytes: number
-  /** What was written and is not handed to the disk yet, by its weight (`weightOf`). */
+  /** The total `weightOf` the writes still buffered in memory. */
   readonly pendingBytes: number
-  /** The disk has no room: writes gather in memory, reads go on. Ends by itself when there is room again. */
+  /** While the disk is full, writes are buffered in memory and reads continue. Clears automatically. */
   readonly isFull: boolean
 }
 
 export interface Backend {
-  /** The newest value. Synchronous. @throws BackendError when it cannot be read */
+  /** Reads the latest value synchronously. @throws BackendError */
   get(key: Uint8Array): Uint8Array | undefined
   /** One atomic batch. */
   write(batch: readonly BackendWrite[]): void
   /**
-   * Makes everything written so far durable, off the hot path. One at a time. `done` comes as an event of
-   * its own; with an error nothing more is known to be durable than before.
+   * Makes all earlier writes durable in the background, then calls `done` asynchronously. Only one checkpoint
+   * may run at a time. After an error, assume that nothing new is durable.
    */
   checkpoint(done: (error: BackendError | undefined) => void): void
-  /**
-   * Rewrites the files of a range without what was removed from it, off the hot path. `done` as for
-   * checkpoints.
-   */
+  /** Rewrites a range's files in the background to reclaim space, then calls `done` asynchronously. */
   compactRange(range: BackendRange, done: (error: BackendError | undefined) => void): void
   openSnapshot(): BackendSnapshot
   /** All entries of a range in key order, batch by batch; sees all writes made before the call. */
   scan(range: BackendRange): AsyncIterable<readonly BackendEntry[]>
   status(): BackendStatus
-  /** Waits for what is under way, then releases the files. Idempotent. Un-synced batches may be lost. */
+  /** Waits for pending operations and releases the files. Idempotent. Unsynced batches may be lost. */
   close(): Promise<void>
 }
 
@@ -81,6 +75,6 @@ export interface BackendHost {
 }
 
 export interface BackendEvents {
-  /** The disk failed for good (other than being full). The member must halt. */
+  /** Called on a permanent disk failure other than lack of space. The member must halt. */
   readonly onFailure: (error: BackendError) => void
 }

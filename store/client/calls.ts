@@ -1,7 +1,7 @@
 /**
- * The requests of one client: which member each was given to, and what may be done when that member goes
- * silent. A read may be asked again anywhere. A write that was sent is asked again only after a member has
- * said that nothing was written; otherwise its outcome is unknown and the caller must look.
+ * Routes, tracks and retries a native client's requests. A read can be retried on any member. A write that
+ * has been sent is retried only if a member confirms that nothing was written. Otherwise its outcome is
+ * unknown and the caller must read to find out.
  */
 import { assert } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -11,21 +11,18 @@ import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'
 
 export interface CallRequest {
-  /**
-   * Reads go to the leader when there is one, else anywhere; writes to the leader, or by another member to
-   * it.
-   */
+  /** Reads prefer the leader but may go to any member. Writes go to the leader, directly or forwarded. */
   readonly kind: 'read' | 'write'
-  /** What is asked, in words: made only for an error. */
+  /** Describes the request. Called only to build an error message. */
   readonly attempted: () => string
   readonly message: (id: number) => Message
   readonly timeoutMs: number
   readonly signal: AbortSignal | undefined
-  /** Only this member may answer. */
+  /** Pins the request to this member. */
   readonly only?: Endpoint
 }
 
-/** A request under way. A class with fixed fields: there is one for each request of the hot path. */
+/** A pending request. A class with fixed fields, because one is allocated per request on the hot path. */
 class Call {
   readonly request: CallRequest
   readonly id: number
@@ -33,13 +30,13 @@ class Call {
   readonly resolve: (message: Message) => void
   readonly reject: (error: Error) => void
   onAbort: (() => void) | undefined = undefined
-  /** Where it is now; undefined: nowhere, it waits. */
+  /** The endpoint it was sent to; undefined while it waits to be sent. */
   at: Endpoint | undefined = undefined
-  /** The term of the leader that was known when it was sent. */
+  /** The latest known term when it was sent. */
   term = 0
-  /** Why the last try came to nothing. */
+  /** The error from the last attempt. */
   lastError: StoreError | undefined = undefined
-  /** Endpoint of the last try, to try another one first. */
+  /** The endpoint of the last attempt. A retry prefers a different one. */
   avoid: Endpoint | undefined = undefined
 
   constructor(
@@ -56,21 +53,21 @@ class Call {
 }
 
 export interface Routes {
-  /** The endpoint that leads, when known and up. */
+  /** The leader's endpoint, if it is known and connected. */
   readonly leader: () => Endpoint | undefined
-  /** One that takes writes for a leader that cannot be reached from here. */
+  /** An endpoint that can forward writes when this client cannot reach the leader. */
   readonly detour: () => Endpoint | undefined
-  /** Any endpoint that is up, `avoid` only when there is no other. */
+  /** Any connected endpoint. Returns `avoid` only if there is no other. */
   readonly any: (avoid: Endpoint | undefined) => Endpoint | undefined
   readonly term: () => number
 }
 
-/** Requests under way at most. */
+/** Maximum number of pending requests. */
 const callsMax = 100_000
 const sweepMs = 50
-/** After a refusal that says "not now". */
+/** Retry delay after a transient error. */
 const retryMs = 10
-/** What a silent old leader is given, once there is a new one, to say that nothing was written. */
+/** How long to wait for the old leader's response after a leader change. */
 const graceMs = 50
 
 export class Calls {
@@ -88,14 +85,14 @@ export class Calls {
     this.#routes = routes
   }
 
-  /** Sends a request and resolves with the member's answer. @throws StoreError; the signal's reason */
+  /** Sends a request and resolves with the response. @throws StoreError, or the signal's reason */
   call(request: CallRequest): Promise<Message> {
     return new Promise((resolve, reject) => {
       if (this.#isClosed) return reject(new StoreError('closed', 'the store client is closed'))
       if (request.signal?.aborted) return reject(request.signal.reason)
       if (this.#calls.size >= callsMax) {
         return reject(
-          new StoreError('too-many-requests', `${callsMax} requests are under way in this client`),
+          new StoreError('too-many-requests', `this client already has ${callsMax} requests in flight`),
         )
       }
       const deadlineMs = this.#clock.monotonicMs() + request.timeoutMs
@@ -135,12 +132,12 @@ export class Calls {
     return leader && leader !== call.avoid ? leader : this.#routes.any(call.avoid)
   }
 
-  /** A leader or a connection came up: what waits is tried again. */
+  /** Retries waiting requests. Call when a leader or a connection becomes available. */
   dispatchWaiting(): void {
     for (const call of [...this.#waiting]) this.#dispatch(call)
   }
 
-  /** A member's answer to a request; ids of watches and pings are not known here. */
+  /** Handles a response. Ignores unknown ids, such as those of watches and pings. */
   answered(from: Endpoint, message: Message): void {
     const id = message[1]
     const call = typeof id === 'number' ? this.#calls.get(id) : undefined
@@ -165,7 +162,7 @@ export class Calls {
     this.#again(call)
   }
 
-  /** Waits a moment, or until a leader is known, and is tried again. */
+  /** Schedules a retry after a short delay, or when a leader is known. */
   #again(call: Call): void {
     call.avoid = call.at
     call.at = undefined
@@ -176,19 +173,19 @@ export class Calls {
     })
   }
 
-  /** A connection is gone, with all that was under way on it. */
+  /** Retries or fails the requests that were in flight on a lost connection. */
   endpointDown(endpoint: Endpoint, reason: string): void {
     this.#abandon((call) => call.at === endpoint, reason)
   }
 
-  /** There is a new leader: what an older one has not answered soon is given up there. */
+  /** Abandons requests to earlier leaders that get no response within `graceMs`. */
   leaderChanged(term: number): void {
     this.dispatchWaiting()
     this.#clock.setTimer(graceMs, () => {
       const leader = this.#routes.leader()
       const isStale = (call: Call) =>
         call.at !== undefined && call.at !== leader && call.term < term && !call.request.only
-      this.#abandon(isStale, 'another member leads now')
+      this.#abandon(isStale, 'the leader changed')
     })
   }
 
@@ -218,7 +215,7 @@ export class Calls {
 
   #expire(call: Call): void {
     const { kind, attempted, timeoutMs } = call.request
-    const late = `no answer within ${timeoutMs} ms`
+    const late = `no response within ${timeoutMs} ms`
     if (kind === 'write' && call.at) this.#fail(call, unknownOutcome(call, late))
     else if (call.at)
       this.#fail(call, new StoreError('timeout', `${attempted()}: ${late} from ${call.at.name}`))
@@ -261,7 +258,7 @@ export class Calls {
     assert(this.#calls.size === 0 && this.#waiting.size === 0, 'calls are left after close')
   }
 
-  /** An id for a watch, apart from those of calls. */
+  /** Returns an id for a watch that does not collide with request ids. */
   newId(): number {
     this.#nextId += 1
     return this.#nextId - 1

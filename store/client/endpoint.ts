@@ -1,7 +1,7 @@
 /**
- * A client's connection to one member: dialled again whenever it is gone, pinged while it is silent, since
- * a cut link is silence and not an error. Messages of one turn of the event loop share a frame: to send the
- * first one at once would give the member two turns' work, and two syncs, for what needs one.
+ * A client's connection to one member. It reconnects automatically and pings when idle, because a network
+ * partition produces no error. Messages from one event-loop iteration share a frame; sending the first one
+ * immediately would cost the member two syncs instead of one.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -27,9 +27,9 @@ import {
 } from '../native-protocol.ts'
 
 export interface EndpointEvents {
-  /** It can be used. */
+  /** Called when the connection is ready. */
   readonly onUp: (endpoint: Endpoint) => void
-  /** It cannot be used any more: what was under way has no answer. */
+  /** Called when the connection is lost. Requests in flight will get no response. */
   readonly onDown: (endpoint: Endpoint, reason: string) => void
   readonly onLeader: (
     endpoint: Endpoint,
@@ -48,7 +48,7 @@ const dialTimeoutMs = 1_000
 const redialMinMs = 50
 const redialMaxMs = 1_000
 const pingEveryMs = 500
-/** Silence for so long, pings unanswered, means that the link is dead. */
+/** The connection is considered dead after this long without a message, despite pings. */
 const silenceMaxMs = 1_500
 
 type EndpointPlatform = { readonly clock: Clock; readonly network: Network }
@@ -75,7 +75,7 @@ export class Endpoint {
     this.#events = events
   }
 
-  /** The member behind it, once it has said hello. */
+  /** The member's id, known after the handshake. */
   get memberId(): string | undefined {
     return this.#hello?.memberId
   }
@@ -88,12 +88,12 @@ export class Endpoint {
     return this.#hello !== undefined
   }
 
-  /** Whether it is up and takes writes for the leader. */
+  /** Whether the member is connected and can forward writes to the leader. */
   get passesOn(): boolean {
     return this.#hello?.passesOn === true
   }
 
-  /** Why it is down, in words. */
+  /** The reason the connection is down. */
   get lastError(): string {
     return this.#lastError
   }
@@ -162,11 +162,11 @@ export class Endpoint {
     this.#timer = clock.setTimer(pingEveryMs, () => {
       if (this.#connection !== connection) return
       const nowMs = clock.monotonicMs()
-      // This process stood still itself, and what the member said meanwhile is not read yet: ask, and listen.
+      // This process was paused, so messages may be waiting unread. Ping again before giving up.
       if (nowMs - setMs > 1.5 * pingEveryMs) this.#heardMs = nowMs - pingEveryMs
       const silentMs = nowMs - this.#heardMs
       if (silentMs >= silenceMaxMs) {
-        this.#down(`no answer for ${Math.round(silentMs)} ms`)
+        this.#down(`no response for ${Math.round(silentMs)} ms`)
         return
       }
       if (silentMs >= pingEveryMs && this.#hello) this.send(['ping', 0])
@@ -180,7 +180,7 @@ export class Endpoint {
     try {
       for (const message of decodeMessages(frame)) this.#message(message)
     } catch (error) {
-      this.#down(`it answered what cannot be understood: ${messageOf(error)}`)
+      this.#down(`malformed response: ${messageOf(error)}`)
     }
   }
 

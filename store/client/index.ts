@@ -1,4 +1,4 @@
-/** The store's front door for its users: the apiserver and the CLI import nothing else of the store. */
+/** Entry point for store clients. The apiserver imports nothing else from the store. */
 export { createEtcdClient, type EtcdClientOptions } from './etcd/etcd-client.ts'
 export { type KeyPrefixes, withKeyPrefix } from './key-prefix.ts'
 export { createStoreClient, type StoreClientOptions } from './native-client.ts'

@@ -43,7 +43,7 @@ rangeConformance(name, prefixed)
 txnConformance(name, prefixed)
 watchConformance(name, prefixed)
 
-void t.test('keys lie below the other prefix, and others where they are', async (t) => {
+void t.test('keys under the prefix are remapped, and other keys are unchanged', async (t) => {
   const cluster = new ClusterFixture({ seed: 400n, members: 1 })
   await cluster.start()
   const client = cluster.client()

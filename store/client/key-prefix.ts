@@ -1,6 +1,6 @@
 /**
- * A store seen under another prefix: keys that begin with `from` lie in the store below `to`. Keys that do
- * not begin so are left alone. A range must not reach from one side of the prefix to the other.
+ * Wraps a store so that keys with the prefix `from` are stored under the prefix `to`. Other keys are
+ * unchanged. A range must not cross the prefix's boundary.
  */
 import type {
   Compare,
@@ -22,7 +22,7 @@ export interface KeyPrefixes {
 
 type KeyMap = (key: Uint8Array) => Uint8Array
 
-/** `close` closes `store`. */
+/** Closing the returned client closes `store`. */
 export function withKeyPrefix(store: StoreClient, { from, to }: KeyPrefixes): StoreClient {
   const encoder = new TextEncoder()
   const outer = encoder.encode(from)

@@ -1,17 +1,17 @@
-/** Clients live for months: members are restored, cut off and replaced around them. */
+/** Tests that a long-lived client survives restores and partitions. */
 import t from 'tap'
 import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'
 
 t.setTimeout(120_000)
 
-void t.test('a client writes to the cluster that was restored at the addresses of its old one', async (t) => {
+void t.test('a client can write to a cluster restored at the same addresses', async (t) => {
   const cluster = new ClusterFixture({ seed: 9n })
   const { world } = cluster
   await cluster.start()
   const client = cluster.client()
   await cluster.settle(client.txn(putOf('a', '1')))
-  // Elections, so that the old cluster's term is the higher one.
+  // Force elections so that the old cluster has the higher term.
   for (let i = 0; i < 3; i += 1) {
     const leader = await cluster.waitForLeader()
     leader.member?.transferLeadership().catch(() => {})
@@ -34,7 +34,7 @@ void t.test('a client writes to the cluster that was restored at the addresses o
   t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 0)
 })
 
-void t.test('a client that only the leader cannot hear writes by way of another member', async (t) => {
+void t.test('a client partitioned from only the leader writes through another member', async (t) => {
   const cluster = new ClusterFixture({ seed: 14n })
   const { links } = cluster.world.network
   await cluster.start()
@@ -43,7 +43,7 @@ void t.test('a client that only the leader cannot hear writes by way of another 
   const leader = await cluster.waitForLeader()
   links.cut('far', leader.name)
   links.cut(leader.name, 'far')
-  // What is under way when the link is cut may have been written.
+  // A write in flight when the link is cut has an unknown outcome.
   await t.rejects(cluster.settle(client.txn(putOf('a', '2'))), { code: 'unknown-outcome' })
   for (let i = 0; i < 3; i += 1) await cluster.settle(client.txn(putOf('a', '3')))
   t.equal(cluster.leader(), leader)
@@ -53,13 +53,13 @@ void t.test('a client that only the leader cannot hear writes by way of another 
   t.same(cluster.world.violations, [])
 })
 
-void t.test('an outage that is over does not send later writes astray', async (t) => {
+void t.test('a past outage does not affect the routing of later writes', async (t) => {
   const cluster = new ClusterFixture({ seed: 15n })
   const { links } = cluster.world.network
   await cluster.start()
   const client = cluster.client('far')
   const leader = await cluster.waitForLeader()
-  // Long enough for the client to miss the leader, too short for a detour.
+  // Long enough for the client to lose the leader, but too short for it to start forwarding.
   links.cut('far', leader.name)
   links.cut(leader.name, 'far')
   await cluster.world.run(2100)
@@ -74,7 +74,7 @@ void t.test('an outage that is over does not send later writes astray', async (t
   t.equal(cluster.leader(), leader)
   cluster.kill(leader)
   await cluster.world.run(5)
-  // Nobody leads yet: they wait for who will.
+  // These writes wait for the next leader.
   const writes = Array.from({ length: 5 }, (_, i) => client.txn(putOf(`k${i}`, '2')))
   await t.resolves(cluster.settle(Promise.all(writes)))
 })

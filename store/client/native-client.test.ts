@@ -4,7 +4,7 @@ import { ClusterFixture } from '../cluster.fixture.ts'
 import { storeClientConformance } from './conformance/store-client.conformance.ts'
 import type { StoreUnderTest } from './conformance/store-under-test.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
 let seed = 100n

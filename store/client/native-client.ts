@@ -1,6 +1,6 @@
 /**
- * The native client: connected to every endpoint, so that the next leader is a connection that stands
- * already. Members tell of a new leader the moment they know, and waiting writes leave in the same turn.
+ * The native protocol client. It stays connected to every member, so failover needs no new connection.
+ * Members announce a new leader as soon as they learn of it, and waiting writes are sent immediately.
  */
 import { defined } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -30,22 +30,20 @@ import {
 import { WatchStream } from './watch-stream.ts'
 
 export interface StoreClientOptions {
-  /** Client addresses of the members; all of them, for failover without a search. */
+  /** The members' client addresses. List all of them for the fastest failover. */
   readonly endpoints: readonly Address[]
-  /** Undefined: plain text. Without a certificate: only where the members demand none. */
+  /** Undefined disables TLS. A certificate is needed only if the members require one. */
   readonly tls: Partial<TlsIdentity> | undefined
 }
 
 const defaultTimeoutMs = 5_000
 const statusTimeoutMs = 2_000
-/** Members beyond those that were given, at most. */
+/** Maximum number of discovered endpoints, in addition to the configured ones. */
 const learnedMax = 16
 const attachRetryMs = 20
-/**
- * After so long without a connection to the leader, which the others still follow, they are given its writes.
- */
+/** If a live leader is unreachable for this long, writes are forwarded through another member. */
 const detourAfterMs = 500
-/** Watches of one client at most. */
+/** Maximum number of watches per client. */
 const watchesMax = 10_000
 
 const nobody: LeaderHint = { leaderId: undefined, term: 0, host: undefined, port: 0 }
@@ -59,10 +57,10 @@ export function createStoreClient(platform: ClientPlatform, options: StoreClient
 
 class NativeClient implements StoreClient {
   readonly #clock: Clock
-  /** Those that were given, and those of members that were heard of since. */
+  /** The configured and discovered endpoints. */
   #endpoints: readonly Endpoint[]
   readonly #newEndpoint: (address: Address) => Endpoint
-  /** Which member each of the latter is of. */
+  /** The member id of each discovered endpoint. */
   readonly #learned = new Map<Endpoint, string>()
   readonly #calls: Calls
   readonly #streams = new Set<WatchStream>()
@@ -70,7 +68,7 @@ class NativeClient implements StoreClient {
   readonly #attached = new Map<number, WatchStream>()
   #leader: LeaderHint = nobody
   #clusterId: string | undefined
-  /** Since when somebody has wanted the leader, which is known, and it has not been connected. */
+  /** When a request first found the known leader disconnected. */
   #missedSinceMs: number | undefined
   #turn = 0
   #attachTimer: Timer | undefined
@@ -120,7 +118,7 @@ class NativeClient implements StoreClient {
   }
 
   #up({ clusterId }: Endpoint): void {
-    // At the old addresses is another cluster, restored from a snapshot: its terms begin anew.
+    // A cluster restored from a snapshot has taken over these addresses, and its terms start over.
     if (clusterId !== this.#clusterId) {
       this.#clusterId = clusterId
       this.#leader = nobody
@@ -136,12 +134,12 @@ class NativeClient implements StoreClient {
     for (const stream of [...this.#streams]) if (stream.at === endpoint) stream.detach()
   }
 
-  /** Members know of leaders at different times; the highest term is right. */
+  /** Members learn of a new leader at different times, so trust the hint with the highest term. */
   #heardOfLeader(from: Endpoint, hint: LeaderHint): void {
     if (hint.term < this.#leader.term) return
     if (hint.leaderId === undefined) {
-      // Some other member may have lost a leader that is there: not so if that says it itself, or cannot be
-      // reached.
+      // One member may have lost contact with a healthy leader. Trust a "no leader" hint only if it comes
+      // from the leader itself or the leader is unreachable.
       const leader = this.#leaderEndpoint()
       if (!leader || leader === from) this.#leader = { ...this.#leader, leaderId: undefined }
       return
@@ -153,9 +151,9 @@ class NativeClient implements StoreClient {
     this.#calls.leaderChanged(hint.term)
   }
 
-  /** So that a client outlives all members that it was told of, if they are replaced one by one. */
+  /** Follows membership changes, so that the client survives the replacement of all configured members. */
   #heardOfMembers(term: number, memberEndpoints: readonly MemberEndpoint[]): void {
-    // Nothing: a member of an older release, or a cluster that has just begun.
+    // The list is empty if the member runs an older release or the cluster has just started.
     if (memberEndpoints.length === 0 || term < this.#leader.term || this.#isClosed) return
     for (const [endpoint, id] of this.#learned) {
       if (!memberEndpoints.some((member) => member.id === id && formatAddress(member) === endpoint.name))
@@ -178,7 +176,7 @@ class NativeClient implements StoreClient {
     this.#learned.delete(endpoint)
     this.#endpoints = this.#endpoints.filter((other) => other !== endpoint)
     endpoint.close()
-    this.#down(endpoint, 'no member any more')
+    this.#down(endpoint, 'no longer a member')
   }
 
   #message(endpoint: Endpoint, message: Message): void {
@@ -200,13 +198,13 @@ class NativeClient implements StoreClient {
   }
 
   async range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse> {
-    if (request.key.length === 0) throw new StoreError('key-not-provided', 'range: a key is not given')
+    if (request.key.length === 0) throw new StoreError('key-not-provided', 'range: key is not provided')
     const first = await this.#page(request, options)
     const wanted = request.limit ?? 0
     const kvs: KeyValue[] = first.records.map(toKeyValue)
     let page = first
     if (isSortedOrFiltered(request)) return { ...first, kvs }
-    // A member answers in pages of bounded size; together they are one answer at one revision.
+    // Members limit the size of a response, so fetch the remaining pages at the same revision.
     while (page.more && !request.countOnly && (wanted === 0 || kvs.length < wanted)) {
       const last = recordKeyText(defined(page.records[page.records.length - 1], 'last record of a page'))
       const rest = {
@@ -282,7 +280,7 @@ class NativeClient implements StoreClient {
     if (this.#isClosed) stream.fail(new StoreError('closed', 'the store client is closed'))
     else if (this.#streams.size >= watchesMax) {
       stream.fail(
-        new StoreError('too-many-requests', `this client has ${watchesMax} watches, which is the most`),
+        new StoreError('too-many-requests', `this client has reached the limit of ${watchesMax} watches`),
       )
     } else {
       this.#streams.add(stream)

@@ -1,9 +1,9 @@
 /**
- * The store as its users see it: etcd v3's model (revisions, ranges, transactions, watches, leases). The
- * apiserver knows the store by this interface alone; bodies: the native protocol (`native-client`) and,
- * for those who outgrow Skedia's store, etcd's gRPC.
+ * The store's client interface, following etcd v3's model: revisions, ranges, transactions, watches and
+ * leases. The apiserver depends only on this interface. `native-client.ts` implements it for Skedia's store,
+ * and `etcd/` over etcd's gRPC API.
  *
- * Keys and values are bytes; the ends of ranges are exclusive; revisions are integers below 2^53.
+ * Keys and values are bytes, range ends are exclusive, and revisions are integers below 2^53.
  * Source: etcd API reference v3.5 (`rpc.proto`, `kv.proto`).
  */
 export interface KeyValue {
@@ -19,21 +19,19 @@ export interface KeyValue {
 
 export interface RangeRequest {
   readonly key: Uint8Array
-  /** Exclusive end; undefined: the one key. See `prefixEnd`. */
+  /** Exclusive end. If undefined, only `key` is read. See `prefixEnd`. */
   readonly rangeEnd?: Uint8Array
   /** 0 or undefined: no limit. */
   readonly limit?: number
-  /** Undefined: now. @see StoreError `compacted`, `future-revision` */
+  /** Defaults to the current revision. @see StoreError `compacted`, `future-revision` */
   readonly revision?: number
   readonly keysOnly?: boolean
   readonly countOnly?: boolean
-  /** Answer from the asked member's own state, possibly stale. Default false: linearizable. */
+  /** Read the member's local state, which may be stale. Reads are linearizable by default. */
   readonly serializable?: boolean
-  /**
-   * Undefined: by key, ascending. With one, and with the bounds below, `limit` cuts what is left after them.
-   */
+  /** Defaults to ascending key order. `limit` applies after sorting and filtering. */
   readonly sort?: RangeSort
-  /** Keys whose revisions lie outside of these (inclusive) bounds are left out; `count` counts them still. */
+  /** Inclusive revision filters. Keys that are filtered out are still included in `count`. */
   readonly minModRevision?: number
   readonly maxModRevision?: number
   readonly minCreateRevision?: number
@@ -46,17 +44,17 @@ export interface RangeSort {
 }
 
 export interface RangeResponse {
-  /** The store's revision when the answer was made. */
+  /** The store's revision at the time of the response. */
   readonly revision: number
   readonly kvs: readonly KeyValue[]
   readonly more: boolean
-  /** Keys in the range, whatever the limit. */
+  /** The number of keys in the range, ignoring the limit. */
   readonly count: number
 }
 
 /**
- * Holds when it holds for the key, or for every key of the range. Where there is none: numbers count as 0,
- * the lease as none, and a compare of the value does not hold, whatever the operator (etcd's `applyCompare`).
+ * A condition that must hold for the key, or for every key in the range. If no key exists, numbers compare as
+ * 0, the lease as none, and a value compare is false for every operator (etcd's `applyCompare`).
  */
 export type Compare = {
   readonly key: Uint8Array
@@ -65,7 +63,7 @@ export type Compare = {
 } & (
   | { readonly target: 'mod' | 'create' | 'version'; readonly value: number }
   | { readonly target: 'value'; readonly value: Uint8Array }
-  /** 16 hex digits, all zero: none. Ordered as etcd's signed 64-bit ids are. */
+  /** 16 hex digits, all zero for no lease. Compared as a signed 64-bit integer, as in etcd. */
   | { readonly target: 'lease'; readonly value: string }
 )
 
@@ -88,7 +86,7 @@ export type Operation =
       readonly prevKv?: boolean
     }
   | ({ readonly type: 'range' } & RangeRequest)
-  /** Nested; its compares look at the state before the whole transaction. */
+  /** A nested transaction. Its compares see the state before the outermost transaction. */
   | { readonly type: 'txn'; readonly request: TxnRequest }
 
 export interface TxnRequest {
@@ -112,12 +110,12 @@ export interface TxnResponse {
 export interface WatchRequest {
   readonly key: Uint8Array
   readonly rangeEnd?: Uint8Array
-  /** First revision to deliver; undefined: from the next change on. */
+  /** The first revision to deliver. Defaults to the next change. */
   readonly startRevision?: number
   readonly prevKv?: boolean
-  /** Also deliver empty batches that tell how far the watch has come. */
+  /** Also deliver periodic empty batches that report progress. */
   readonly progressNotify?: boolean
-  /** Leave out puts, or deletes. */
+  /** Filters out puts. `noDelete` does the same for deletes. */
   readonly noPut?: boolean
   readonly noDelete?: boolean
 }
@@ -138,21 +136,22 @@ export interface WatchBatch {
 
 export interface Watch {
   /**
-   * The next batch; undefined after `cancel`. Survives the loss of a member: it resumes elsewhere from where
-   * it was, without gap or duplicate. @throws StoreError `compacted` when that is no longer possible
+   * Returns the next batch, or undefined after `cancel`. If a member is lost, the watch resumes on another
+   * without gaps or duplicates.
+   * @throws StoreError `compacted` if the next revision is no longer available
    */
   read(): Promise<WatchBatch | undefined>
   /**
-   * Asks for a progress batch soon. @returns false when this store cannot tell progress safely (etcd before
-   * 3.4.31 and 3.5.13): none will come
+   * Requests a progress batch. Returns false, and none will arrive, if the store cannot report progress
+   * reliably (etcd before 3.4.31 and 3.5.13).
    */
   requestProgress(): boolean
   cancel(): void
 }
 
-/** Conditions, each with etcd's text at the gRPC edge (`rpctypes/error.go`). */
+/** Error codes. The gRPC API maps each to etcd's error text (`rpctypes/error.go`). */
 export type StoreErrorCode =
-  /** The revision was compacted; `revision` says up to where, always for a watch. */
+  /** The requested revision was compacted; see `StoreError.revision`. */
   | 'compacted'
   | 'future-revision'
   /** Nothing was written; try again. */
@@ -177,7 +176,7 @@ export type StoreErrorCode =
   | 'corrupt'
   | 'invalid-argument'
   | 'closed'
-  /** Not now: some member of the cluster is too old, or this one is not ready. */
+  /** Temporarily unavailable: this member is not ready, or some member's release is too old. */
   | 'unavailable'
   | MembershipErrorCode
   | AuthErrorCode
@@ -217,10 +216,7 @@ export type AuthErrorCode =
 
 export class StoreError extends Error {
   readonly code: StoreErrorCode
-  /**
-   * For `compacted`: the compact revision; undefined where the store does not tell it (a read refused by an
-   * etcd).
-   */
+  /** The compact revision of a `compacted` error. Always set for a watch; etcd omits it for a read. */
   readonly revision: number | undefined
   constructor(code: StoreErrorCode, message: string, options?: { revision?: number; cause?: unknown }) {
     super(message, { cause: options?.cause })
@@ -243,18 +239,18 @@ export interface MemberStatus {
   readonly dbSizeBytes: number
   readonly fsyncP99Ms: number
   readonly version: string
-  /** The last leadership change in words (role, reason). */
+  /** A description of the last leadership change (role and reason). */
   readonly lastChange: string
-  /** Bytes of the records held, of which `dbSizeBytes` is never less. */
+  /** The size of the stored records. Never exceeds `dbSizeBytes`. */
   readonly dbSizeInUseBytes: number
-  /** 0: none, or not told. */
+  /** 0 if there is no quota or it is not reported. */
   readonly quotaBytes: number
-  /** `nospace` or `corrupt`, and the member's id. */
+  /** Each alarm's type (`nospace` or `corrupt`) and member id. */
   readonly alarms: readonly string[]
   readonly isLearner: boolean
-  /** The cluster level: what every member's release understands. */
+  /** The cluster level, which every member's release supports. */
   readonly level: number
-  /** The last 16 changes of role, term or leader that this member saw, oldest first: when, what and why. */
+  /** The last 16 changes of role, term or leader on this member, oldest first, with time and reason. */
   readonly changes: readonly string[]
 }
 
@@ -267,17 +263,19 @@ export interface CallOptions {
 export interface StoreClient {
   range(request: RangeRequest, options?: CallOptions): Promise<RangeResponse>
   /**
-   * Applied atomically at one revision. A read-only transaction takes the read path.
-   * Retried by itself only while it is certain that nothing was written; else `unknown-outcome`.
+   * Applies a transaction atomically at one revision. A read-only transaction takes the read path. A write is
+   * retried only if it certainly had no effect; otherwise it fails with `unknown-outcome`.
    */
   txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse>
   watch(request: WatchRequest): Watch
-  /** @returns the lease id, 16 hex digits; its keys vanish `ttlSeconds` after the grant unless kept alive. */
+  /**
+   * Returns the lease id as 16 hex digits. Attached keys are deleted after `ttlSeconds` unless it is renewed.
+   */
   leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string>
   leaseRevoke(lease: string, options?: CallOptions): Promise<void>
-  /** Forgets history before `revision`; later reads of it fail with `compacted`. */
+  /** Discards history before `revision`. Later reads of that history fail with `compacted`. */
   compact(revision: number, options?: CallOptions): Promise<void>
-  /** One entry per configured endpoint; `error` where it did not answer. */
+  /** Returns one entry per configured endpoint, with `error` set if it did not respond. */
   status(
     options?: CallOptions,
   ): Promise<
@@ -293,7 +291,7 @@ export function prefixEnd(prefix: Uint8Array): Uint8Array {
   for (let length = prefix.length; length > 0; length -= 1) {
     const last = prefix[length - 1] ?? 0xff
     if (last < 0xff) {
-      // A copy: `slice` of a Buffer is a view.
+      // Copy explicitly, because `slice` on a Buffer returns a view.
       const end = new Uint8Array(prefix.subarray(0, length))
       end[length - 1] = last + 1
       return end

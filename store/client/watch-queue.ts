@@ -1,10 +1,10 @@
 /**
- * What lies between the member that serves a watch and its reader: batches not read yet, up to a bound, and
- * how the watch ended. An error comes after what is unread; a cancel at once.
+ * A bounded queue of a watch's unread batches. An error is delivered after the unread batches; cancellation
+ * takes effect immediately.
  */
 import type { StoreError, WatchBatch } from './store-client.ts'
 
-/** Unread batches and bytes beyond which the member is told to stop. */
+/** Beyond these limits, the watch detaches from its member until the reader catches up. */
 const unreadBatchesMax = 1_000
 const unreadBytesMax = 16 * 1024 * 1024
 
@@ -14,7 +14,7 @@ interface Unread {
 }
 
 export class WatchQueue {
-  /** Called when a read has made room in a queue, full or not. */
+  /** Called whenever a read frees space, even if the queue was not full. */
   readonly #onRoom: () => void
   #unread: Unread[] = []
   #unreadBytes = 0
@@ -34,7 +34,7 @@ export class WatchQueue {
     return this.#isEnded
   }
 
-  /** `sizeBytes`: what it holds, about. It is taken even beyond the bound: look at `isFull` afterwards. */
+  /** Adds a batch of about `sizeBytes`, even beyond the limit. Check `isFull` afterwards. */
   push(batch: WatchBatch, sizeBytes: number): void {
     if (this.#isEnded) return
     if (this.#reader) {
@@ -47,7 +47,7 @@ export class WatchQueue {
     this.#unreadBytes += sizeBytes
   }
 
-  /** The next batch; undefined after `cancel`. One read at a time. @throws StoreError that it failed with */
+  /** Returns the next batch, or undefined after `cancel`. Only one read may be pending. @throws StoreError */
   read(): Promise<WatchBatch | undefined> {
     const first = this.#unread.shift()
     if (first) {
@@ -62,7 +62,7 @@ export class WatchQueue {
     })
   }
 
-  /** Ends with an error, after what is unread. */
+  /** Ends the queue with an error, which is delivered after any unread batches. */
   fail(error: StoreError): void {
     if (this.#isEnded) return
     this.#isEnded = true
@@ -71,7 +71,7 @@ export class WatchQueue {
     this.#reader = undefined
   }
 
-  /** Ends at once; what is unread is dropped. */
+  /** Ends the queue immediately and drops unread batches. */
   cancel(): void {
     if (this.#isEnded) return
     this.#isEnded = true

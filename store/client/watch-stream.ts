@@ -1,9 +1,8 @@
 /**
- * A watch as its reader sees it: one unbroken stream, whichever members serve it in turn. The cursor is the
- * next revision wanted; every member is asked from there, so nothing is missed, and what comes below it is
- * dropped, so nothing comes twice.
+ * A native watch that appears as one continuous stream across member failures. It tracks the next expected
+ * revision. Resuming from there prevents gaps, and dropping earlier events prevents duplicates.
  *
- *   detached ──attach──▶ asked ──watched──▶ attached ──member gone──▶ detached
+ *   detached ──attach──▶ requested ──watched──▶ attached ──member lost──▶ detached
  */
 import { type Message, parseError } from '../native-protocol.ts'
 import { parseBytes, parseCount, parseList, parseOptionalBytes } from '../parse.ts'
@@ -20,11 +19,11 @@ import {
 import { WatchQueue } from './watch-queue.ts'
 
 export interface WatchHost {
-  /** A fresh id for the stream on the wire; messages with an older one are no longer for it. */
+  /** Assigns the stream a new wire id. Messages with its old ids are ignored. */
   readonly newId: (stream: WatchStream) => number
-  /** A member to serve watch number `id`, another than `avoid` if there is one. */
+  /** Picks a member to serve watch `id`, other than `avoid` if possible. */
   readonly route: (id: number, avoid: Endpoint | undefined) => Endpoint | undefined
-  /** Asks to be attached again, soon. */
+  /** Schedules an attempt to reattach. */
   readonly attachLater: (stream: WatchStream) => void
   readonly onEnd: (stream: WatchStream) => void
 }
@@ -57,7 +56,7 @@ export class WatchStream implements Watch {
     return this.#at
   }
 
-  /** Finds a member and asks it; nothing happens when attached already, full, or over. */
+  /** Starts the watch on a member. No-op if it is already attached, full or ended. */
   attach(): void {
     if (this.#at || this.#queue.isEnded || this.#queue.isFull) return
     const endpoint = this.#host.route(this.#id, this.#avoid)
@@ -70,14 +69,14 @@ export class WatchStream implements Watch {
     if (this.#wantsProgress) endpoint.send(['progress', this.#id])
   }
 
-  /** The member is gone. */
+  /** Called when the member is lost. */
   detach(): void {
     this.#avoid = this.#at
     this.#at = undefined
     if (!this.#queue.isEnded) this.#host.attachLater(this)
   }
 
-  /** A message that bears this watch's id, from the member it is attached to. */
+  /** Handles a message for this watch from the attached member. */
   take(message: Message): void {
     switch (message[0]) {
       case 'watched':
@@ -125,7 +124,7 @@ export class WatchStream implements Watch {
     this.fail(new StoreError(wire, text, revision === undefined ? {} : { revision }))
   }
 
-  /** Ends with an error, after what is unread. */
+  /** Ends the watch with an error, which is delivered after any unread batches. */
   fail(error: StoreError): void {
     if (this.#queue.isEnded) return
     this.#queue.fail(error)
@@ -155,7 +154,7 @@ export class WatchStream implements Watch {
   }
 }
 
-/** Another member may well serve the watch. */
+/** Whether the error is specific to one member, so that another may be able to serve the watch. */
 function isOfOneMember(code: string): boolean {
   return ['no-leader', 'closed', 'timeout', 'too-many-requests', 'corrupt'].includes(code)
 }

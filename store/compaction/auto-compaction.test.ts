@@ -3,7 +3,7 @@ import { AutoCompactor } from './auto-compaction.ts'
 
 const minuteMs = 60_000
 
-/** What is compacted in `minutes`, one revision a second, as `minute:revision`. */
+/** Simulates `minutes` at one revision per second and returns the compactions as `minute:revision`. */
 function run(
   compactor: AutoCompactor,
   minutes: number,
@@ -19,25 +19,25 @@ function run(
   return found
 }
 
-void t.test('periodic, five minutes: every five minutes what was current five minutes ago', (t) => {
+void t.test('periodic mode with 5m retention compacts every five minutes', (t) => {
   const compactor = new AutoCompactor({ mode: 'periodic', retentionMs: 5 * minuteMs }, 0)
   t.same(run(compactor, 16), ['10:301', '15:601'])
   t.end()
 })
 
-void t.test('periodic, two hours: every hour what was current two hours ago', (t) => {
+void t.test('periodic mode with 2h retention compacts hourly to the revision from two hours ago', (t) => {
   const compactor = new AutoCompactor({ mode: 'periodic', retentionMs: 120 * minuteMs }, 0)
   t.same(run(compactor, 250), ['180:3601', '240:7201'])
   t.end()
 })
 
-void t.test('by revision: every five minutes all but the newest', (t) => {
+void t.test('revision mode compacts all but the newest revisions every five minutes', (t) => {
   const compactor = new AutoCompactor({ mode: 'revision', retention: 100 }, 0)
   t.same(run(compactor, 11), ['5:201', '10:501'])
   t.end()
 })
 
-void t.test('only the leader compacts, and a new one has samples from before', (t) => {
+void t.test('only the leader compacts, and a new leader uses the samples it took as a follower', (t) => {
   const compactor = new AutoCompactor({ mode: 'periodic', retentionMs: 5 * minuteMs }, 0)
   t.same(
     run(compactor, 16, (minute) => minute > 12),

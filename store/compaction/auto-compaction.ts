@@ -1,16 +1,14 @@
 /**
- * Compaction by the clock, decided on the leader. Pure but for its own memory: `tick` is told the time and
- * the revision and says what to compact.
+ * Decides when the leader compacts automatically. It does no I/O: `tick` takes the time and the current
+ * revision, and returns the revision to compact.
  *
- *   periodic  samples the revision ten times per interval; compacts, every min(period, 1 h), what was current
- *             a period ago
- *   revision  every five minutes, all but the newest `retention` revisions
+ *   periodic  every min(retention, 1 h), compacts to the revision that was current one retention period
+ *             ago; samples the revision ten times per interval
+ *   revision  every five minutes, compacts all but the newest `retention` revisions
  *
  * Source: etcd `v3compactor/periodic.go`, `v3compactor/revision.go`.
  */
-/**
- * `periodic`: history older than `retentionMs` goes; `revision`: all but the latest `retention` revisions.
- */
+/** `periodic` keeps `retentionMs` of history; `revision` keeps the latest `retention` revisions. */
 export type AutoCompaction =
   | { readonly mode: 'periodic'; readonly retentionMs: number }
   | { readonly mode: 'revision'; readonly retention: number }
@@ -36,7 +34,7 @@ export class AutoCompactor {
     this.#lastCompactionMs = nowMs
   }
 
-  /** The revision to compact now, if any. Call every second or so, on the leader and elsewhere. */
+  /** Returns the revision to compact now, if any. Call about once a second on every member. */
   tick(now: {
     readonly atMs: number
     readonly revision: number

@@ -21,7 +21,7 @@ async function after(entries: readonly (readonly Command[])[]) {
 const finish = (bench: Bench) => bench.world.runUntil(() => bench.collect() === 'idle', 20_000)
 
 void t.test(
-  'a tombstone outlives what it hides: removed only after a checkpoint that covers that',
+  'a tombstone is removed only after a checkpoint covers the removal of the puts it hides',
   async (t) => {
     const { bench, isStored } = await after([[put('k')], [remove('k')], [put('other'), compact(4)]])
     const seen = []
@@ -37,30 +37,27 @@ void t.test(
   },
 )
 
-void t.test(
-  'after a power cut at any point of a round the state is the same, and the rest is removed',
-  async (t) => {
-    const entries = [
-      ['a', 'x', 'y'].map(put),
-      ['b', 'c', 'z'].map(put),
-      [remove('a')],
-      [remove('b'), put('c')],
-      [compact(10)],
-    ]
-    for (let units = 0; units < 14; units += 1) {
-      for (let seed = 0; seed < 8; seed += 1) {
-        const { bench, machine, wal } = await after(entries)
-        const wanted = [picture(machine), machine.state.mvcc.hash.at(10), 0]
-        for (let i = 0; i < units; i += 1) if (bench.collect(1) === 'waiting') await bench.world.run(500)
-        const again = await bench.crash(seed)
-        apply(again, wal.slice(again.applied().index))
-        await finish(bench)
-        const { hash, garbage } = again.state.mvcc
-        t.same([picture(again), hash.at(10), garbage.pendingCount], wanted, `${units} units, seed ${seed}`)
-      }
+void t.test('power loss at any point in a round preserves the state, and collection resumes', async (t) => {
+  const entries = [
+    ['a', 'x', 'y'].map(put),
+    ['b', 'c', 'z'].map(put),
+    [remove('a')],
+    [remove('b'), put('c')],
+    [compact(10)],
+  ]
+  for (let units = 0; units < 14; units += 1) {
+    for (let seed = 0; seed < 8; seed += 1) {
+      const { bench, machine, wal } = await after(entries)
+      const wanted = [picture(machine), machine.state.mvcc.hash.at(10), 0]
+      for (let i = 0; i < units; i += 1) if (bench.collect(1) === 'waiting') await bench.world.run(500)
+      const again = await bench.crash(seed)
+      apply(again, wal.slice(again.applied().index))
+      await finish(bench)
+      const { hash, garbage } = again.state.mvcc
+      t.same([picture(again), hash.at(10), garbage.pendingCount], wanted, `${units} units, seed ${seed}`)
     }
-  },
-)
+  }
+})
 
 void t.test('a compaction that comes during a round waits for a checkpoint of its own', async (t) => {
   const { bench, machine, isStored } = await after([[put('k')], [put('k'), compact(3)]])
@@ -72,31 +69,31 @@ void t.test('a compaction that comes during a round waits for a checkpoint of it
   t.equal(isStored(3), false)
 })
 
-void t.test('nothing is removed while checkpoints fail, and all when the disk has room again', async (t) => {
-  const { bench, isStored } = await after([[put('k')], [put('k'), compact(3)]])
-  bench.host.setFull(true)
-  t.same([await finish(bench), isStored(2)], [false, true])
-  bench.host.setFull(false)
-  t.same([await finish(bench), isStored(2)], [true, false])
-})
-
 void t.test(
-  'a snapshot that is sent and installed in the middle of rounds loses its garbage, too',
+  'collection pauses while checkpoints fail and completes when disk space is available',
   async (t) => {
-    const [sender, receiver] = [await filled(1n), await filled(2n)]
-    for (const { bench, machine } of [sender, receiver]) {
-      await bench.checkpoint(machine)
-      t.equal(bench.collect(5), 'working')
-    }
-    const reader = sender.machine.openSnapshot()
-    await finish(sender.bench)
-    const writer = receiver.machine.beginInstall(reader.meta)
-    for (let chunk = reader.read(1000); chunk; chunk = reader.read(1000)) writer.write(chunk)
-    const replaced = receiver.machine.state
-    writer.finish((error) => t.error(error))
-    t.ok(await receiver.bench.world.runUntil(() => receiver.machine.state !== replaced, 1000))
-    await finish(receiver.bench)
-    t.equal(picture(receiver.machine), picture(sender.machine))
-    t.equal(receiver.machine.state.mvcc.sizeBytes, sender.machine.state.mvcc.sizeBytes)
+    const { bench, isStored } = await after([[put('k')], [put('k'), compact(3)]])
+    bench.host.setFull(true)
+    t.same([await finish(bench), isStored(2)], [false, true])
+    bench.host.setFull(false)
+    t.same([await finish(bench), isStored(2)], [true, false])
   },
 )
+
+void t.test('garbage in a snapshot taken or installed during a round is also collected', async (t) => {
+  const [sender, receiver] = [await filled(1n), await filled(2n)]
+  for (const { bench, machine } of [sender, receiver]) {
+    await bench.checkpoint(machine)
+    t.equal(bench.collect(5), 'working')
+  }
+  const reader = sender.machine.openSnapshot()
+  await finish(sender.bench)
+  const writer = receiver.machine.beginInstall(reader.meta)
+  for (let chunk = reader.read(1000); chunk; chunk = reader.read(1000)) writer.write(chunk)
+  const replaced = receiver.machine.state
+  writer.finish((error) => t.error(error))
+  t.ok(await receiver.bench.world.runUntil(() => receiver.machine.state !== replaced, 1000))
+  await finish(receiver.bench)
+  t.equal(picture(receiver.machine), picture(sender.machine))
+  t.equal(receiver.machine.state.mvcc.sizeBytes, sender.machine.state.mvcc.sizeBytes)
+})

@@ -1,30 +1,30 @@
 /**
- * Removes from index and backend what compaction has made unreachable. Each member does so at its own pace,
- * and no reader can tell how far it is. One round covers one compact revision:
+ * Removes compacted records from the index and the backend. Each member does this at its own pace, invisibly
+ * to readers. One round covers one compact revision:
  *
  *   checkpoint ─▶ remove superseded puts ─▶ checkpoint ─▶ remove tombstones
  *
- * The two checkpoints make a crash harmless, whatever subset of the removals the backend keeps:
+ * The two checkpoints make a crash safe, whichever subset of the removals survives:
  *
- *  - The first covers the compaction's own log entry, so a replay never reads a record that is gone.
- *  - The second covers the removal of all that the tombstones hide. If a tombstone were gone and the put
- *    before it were still there, the key would come back.
+ * - The first covers the compaction's log entry, so replay never reads a removed record.
+ * - The second covers the removal of the puts. If a tombstone were removed while the put before it survived,
+ *   the deleted key would reappear.
  */
 import type { Platform } from '../../platform/platform.ts'
 import type { StoreState } from '../machine/apply.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { GarbageKind } from '../mvcc/garbage.ts'
 
-/** `working`: there is more to do now. `waiting`: for the disk. `idle`: no garbage is left. */
+/** `working`: more can be done now. `waiting`: blocked on the disk. `idle`: no garbage is left. */
 export type CollectorState = 'working' | 'waiting' | 'idle'
 
 /** Yields after each unit of work, which is one record or one block, and whenever it has to wait. */
 type Work = Generator<Exclude<CollectorState, 'idle'>, void>
 
-/** Ends a step also where the clock stands still, as in the simulation. */
+/** Bounds a step even if the clock does not advance, as in the simulation. */
 const unitsPerStepMax = 2_000
 const checkpointRetryMs = 5_000
-/** Removal waits while the backend is so far behind. Puts are refused only far beyond (`server/space.ts`). */
+/** Removal pauses above this backend backlog, well before puts are rejected (see `server/space.ts`). */
 const pendingBytesMax = 8 * 1024 * 1024
 
 export interface CollectorOptions {
@@ -54,8 +54,8 @@ export class GarbageCollector {
   }
 
   /**
-   * Works for about `budgetMs`, and on one record or block at least.
-   * @throws BackendError when a block is missing or damaged: the member must halt
+   * Works for about `budgetMs`, processing at least one record or block.
+   * @throws BackendError if a block is missing or corrupt; the member must halt
    */
   step(budgetMs: number): CollectorState {
     const { clock } = this.#platform
@@ -71,7 +71,7 @@ export class GarbageCollector {
     return 'working'
   }
 
-  /** A snapshot has replaced the state, and may have brought its sender's garbage. */
+  /** Restarts collection after a snapshot install, which may include the sender's garbage. */
   #startOver(): void {
     this.#state = this.#machine.state
     this.#round = undefined
@@ -92,7 +92,7 @@ export class GarbageCollector {
     this.#collectedRevision = revision
   }
 
-  /** Drops all records in memory first, so that each block is written once, however many it loses. */
+  /** Drops all records in memory first, so that each affected block is written only once. */
   *#remove(kind: GarbageKind, revision: number): Work {
     const { records, backend } = this.#machine
     const { garbage } = this.#state.mvcc
@@ -109,9 +109,7 @@ export class GarbageCollector {
     }
   }
 
-  /**
-   * Ends when a checkpoint that began after this call has succeeded. A full disk may delay that for any time.
-   */
+  /** Waits for a checkpoint started after this call to succeed. A full disk can delay that indefinitely. */
   *#checkpoint(): Work {
     const { clock, log } = this.#platform
     for (;;) {
@@ -120,7 +118,7 @@ export class GarbageCollector {
       while (outcomes.length === 0) yield 'waiting'
       const [error] = outcomes
       if (error === undefined) return
-      log.warn('a checkpoint failed; what compaction freed stays for now', { error: error.message })
+      log.warn('checkpoint failed; postponing removal of compacted records', { error: error.message })
       const retryAtMs = clock.monotonicMs() + checkpointRetryMs
       while (clock.monotonicMs() < retryAtMs) yield 'waiting'
     }

@@ -1,8 +1,8 @@
 /**
- * Gives room back to the disk while the member serves. LevelDB frees what was removed only when it rewrites
- * the tables that hold it, and has no reason of its own to rewrite old ones. So it is asked to, a range of
- * revisions at a time: for all records on request, and for the range of removed ones when they are many. One
- * run at a time; requests that come during a run share the next.
+ * Reclaims disk space while the member keeps serving. LevelDB frees deleted data only when it rewrites the
+ * tables that contain it, and nothing makes it rewrite old tables. This forces a rewrite, one range of
+ * revisions at a time: of all records on request, and of the affected range after many removals. Only one run
+ * is active; requests that arrive during it share the next run.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
@@ -11,11 +11,11 @@ import type { BackendError } from '../errors.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 
-/** Files of about so many bytes are rewritten in one step. */
+/** Approximate number of bytes rewritten per step. */
 const stepBytes = 16 * 1024 * 1024
 const stepsMax = 256
 const stepPauseMs = 20
-/** Records removed before their range is tidied. */
+/** Number of removals that triggers an automatic rewrite. */
 const tidyAfterRemovals = 20_000
 
 export interface Defragmented {
@@ -31,7 +31,7 @@ export interface DefragmentOptions {
 
 type Done = (result: Defragmented | StoreError) => void
 
-/** Both ends belong to it. */
+/** An inclusive range of revisions. */
 interface RevisionSpan {
   readonly low: number
   readonly high: number
@@ -48,7 +48,7 @@ export class Defragmenter {
     this.#options = options
   }
 
-  /** Of all records; answers when done, which may take minutes. */
+  /** Rewrites all records and responds when done, which may take minutes. */
   defragment(answer: Done): void {
     this.#waiting.push(answer)
     if (!this.#isRunning) this.#all()
@@ -68,7 +68,7 @@ export class Defragmenter {
     })
   }
 
-  /** A record of this revision was removed. */
+  /** Records the removal of a record at this revision. */
   noteRemoved(revision: number): void {
     this.#removed ??= { low: revision, high: revision, count: 0 }
     this.#removed.low = Math.min(this.#removed.low, revision)
@@ -76,16 +76,16 @@ export class Defragmenter {
     this.#removed.count += 1
   }
 
-  /** Rewrites the range of the removed records, if they are many. */
+  /** Rewrites the range of removed records if enough have accumulated. */
   tidy(): void {
     if (this.#isRunning || !this.#removed || this.#removed.count < tidyAfterRemovals) return
     const { low, high, count } = this.#removed
     this.#removed = undefined
-    // The size only decides the number of steps, so a kilobyte a record is exact enough.
+    // The size only determines the number of steps, so 1 kB per record is a good enough estimate.
     this.#run({ low, high }, count * 1_000, () => {})
   }
 
-  /** One step after the other, with room for other events between. */
+  /** Runs the steps in sequence, pausing between them. */
   #run(
     { low, high }: RevisionSpan,
     sizeBytes: number,
@@ -98,13 +98,13 @@ export class Defragmenter {
     this.#isRunning = true
     const end = (error: BackendError | undefined) => {
       const tookMs = Math.round(clock.monotonicMs() - startedMs)
-      log.info('gave room back to the disk', { steps, tookMs, error: error?.message })
+      log.info('reclaimed disk space', { steps, tookMs, error: error?.message })
       this.#isRunning = false
       done(error)
       if (this.#waiting.length > 0) this.#all()
     }
     const step = (at: number) => {
-      // A snapshot has taken the state's place, in files of its own.
+      // Stop early if a snapshot install has replaced the backend.
       if (at === steps || machine.isClosed || machine.backend !== backend) {
         end(undefined)
         return

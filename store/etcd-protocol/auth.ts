@@ -1,4 +1,4 @@
-/** Service Auth. Source: etcd `api/etcdserverpb/rpc.proto`, `api/authpb/auth.proto`. */
+/** Messages of the Auth service. Source: etcd `api/etcdserverpb/rpc.proto`, `api/authpb/auth.proto`. */
 import { header } from './header.ts'
 import { bytes, choice, enumKind, flag, repeated, text, uint } from '../../platform/protobuf/field.ts'
 import { message, nested } from '../../platform/protobuf/message.ts'
@@ -25,7 +25,7 @@ export const UserAddRequest = message({
   options: nested(3, () => UserAddOptions),
   hashedPassword: text(4, 'hashedPassword'),
 })
-/** Of UserGet, UserDelete, RoleAdd. */
+/** Used by UserGet, UserDelete and RoleAdd. */
 export const NameRequest = message({ name: text(1) })
 export const UserChangePasswordRequest = message({
   name: text(1),
@@ -34,12 +34,12 @@ export const UserChangePasswordRequest = message({
 })
 export const UserGrantRoleRequest = message({ user: text(1), role: text(2) })
 export const UserRevokeRoleRequest = message({ name: text(1), role: text(2) })
-/** Of RoleGet, RoleDelete. */
+/** Used by RoleGet and RoleDelete. */
 export const RoleRequest = message({ role: text(1) })
 export const RoleGrantPermissionRequest = message({ name: text(1), perm: nested(2, () => Permission) })
 export const RoleRevokePermissionRequest = message({ role: text(1), key: bytes(2), rangeEnd: bytes(3) })
 
-/** Of UserGet, RoleList. */
+/** Used by UserGet and RoleList. */
 export const RolesResponse = message({ header, roles: repeated(text(2)) })
 export const UserListResponse = message({ header, users: repeated(text(2)) })
 export const RoleGetResponse = message({ header, perm: repeated(nested(2, () => Permission)) })

@@ -1,4 +1,4 @@
-/** Service Cluster. Source: etcd `api/etcdserverpb/rpc.proto`. */
+/** Messages of the Cluster service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
 import { flag, repeated, text, unsignedId } from '../../platform/protobuf/field.ts'
 import { message, nested } from '../../platform/protobuf/message.ts'
@@ -20,7 +20,7 @@ export const MemberUpdateRequest = message({
   id: unsignedId(1, 'ID'),
   peerUrls: repeated(text(2, 'peerURLs')),
 })
-/** Of remove and promote. */
+/** Used by MemberRemove and MemberPromote. */
 export const MemberIdRequest = message({ id: unsignedId(1, 'ID') })
 
 export const MemberAddResponse = message({
@@ -28,5 +28,5 @@ export const MemberAddResponse = message({
   member: nested(2, () => Member),
   members: repeated(nested(3, () => Member)),
 })
-/** Of list, remove, update and promote. */
+/** Used by MemberList, MemberRemove, MemberUpdate and MemberPromote. */
 export const MembersResponse = message({ header, members: repeated(nested(2, () => Member)) })

@@ -1,5 +1,5 @@
 /**
- * Services Lock and Election. Source: etcd `server/etcdserver/api/v3lock/v3lockpb`,
+ * Messages of the Lock and Election services. Source: etcd `server/etcdserver/api/v3lock/v3lockpb`,
  * `v3election/v3electionpb`.
  */
 import { header } from './header.ts'

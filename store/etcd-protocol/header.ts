@@ -1,4 +1,4 @@
-/** What every reply begins with. Source: etcd `api/etcdserverpb/rpc.proto`. */
+/** The common response header. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { int, uint, unsignedId } from '../../platform/protobuf/field.ts'
 import { message, nested } from '../../platform/protobuf/message.ts'
 
@@ -12,8 +12,6 @@ export const ResponseHeader = message({
 /** The header field: number 1 in every reply. */
 export const header = nested(1, () => ResponseHeader)
 
-/** A request without fields. */
 export const Empty = message({})
 
-/** A reply of nothing but a header. */
 export const HeaderOnly = message({ header })

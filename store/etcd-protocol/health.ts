@@ -1,4 +1,4 @@
-/** Service Health. Source: grpc.io `grpc/health/v1/health.proto`. */
+/** Messages of the Health service. Source: grpc.io `grpc/health/v1/health.proto`. */
 import { choice, enumKind, repeated, text } from '../../platform/protobuf/field.ts'
 import { message, nested } from '../../platform/protobuf/message.ts'
 
@@ -7,6 +7,6 @@ export const HealthCheckResponse = message({
   status: choice(1, enumKind(['UNKNOWN', 'SERVING', 'NOT_SERVING', 'SERVICE_UNKNOWN'])),
 })
 
-/** A map travels as a list of such pairs. */
+/** Protobuf encodes a map as repeated key-value entries. */
 const HealthEntry = message({ key: text(1), value: nested(2, () => HealthCheckResponse) })
 export const HealthListResponse = message({ statuses: repeated(nested(1, () => HealthEntry)) })

@@ -1,6 +1,4 @@
-/**
- * Service KV, and the records of `mvccpb`. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`.
- */
+/** Messages of the KV service. Source: etcd `api/etcdserverpb/rpc.proto`, `api/mvccpb/kv.proto`. */
 import { header, type ResponseHeader } from './header.ts'
 import { bytes, choice, enumKind, flag, int, repeated, signedId } from '../../platform/protobuf/field.ts'
 import { type Message, message, nested, type Read, type Written } from '../../platform/protobuf/message.ts'
@@ -76,7 +74,7 @@ export const Compare = message({
   rangeEnd: bytes(64),
 })
 
-/** One of its fields is set. Named, for it nests in itself. */
+/** A oneof. Declared explicitly because the type is recursive. */
 export interface ReadRequestOp {
   readonly requestRange: Read<typeof RangeRequest> | undefined
   readonly requestPut: Read<typeof PutRequest> | undefined

@@ -1,4 +1,4 @@
-/** Service Lease. Source: etcd `api/etcdserverpb/rpc.proto`. */
+/** Messages of the Lease service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
 import { bytes, flag, int, repeated, signedId, text } from '../../platform/protobuf/field.ts'
 import { message, nested } from '../../platform/protobuf/message.ts'
@@ -11,7 +11,7 @@ export const LeaseGrantResponse = message({
   error: text(4),
 })
 
-/** Of revoke and keep-alive. */
+/** Used by LeaseRevoke and LeaseKeepAlive. */
 export const LeaseIdRequest = message({ id: signedId(1, 'ID') })
 export const LeaseKeepAliveResponse = message({ header, id: signedId(2, 'ID'), ttl: int(3, 'TTL') })
 

@@ -1,4 +1,4 @@
-/** Service Maintenance. Source: etcd `api/etcdserverpb/rpc.proto`. */
+/** Messages of the Maintenance service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
 import {
   bytes,

@@ -1,7 +1,6 @@
 /**
- * Every method of etcd's API: its gRPC path, what goes in and out, what is a stream, and its paths on the
- * JSON gateway. Source: etcd `api/etcdserverpb/rpc.proto` and its siblings (their `google.api.http`), 3.4 to
- * 3.7.
+ * Every method of etcd's API, with its gRPC path, message types, streaming mode and JSON gateway paths.
+ * Source: `api/etcdserverpb/rpc.proto` and related files (`google.api.http` options) in etcd 3.4 to 3.7.
  */
 import * as auth from './auth.ts'
 import * as cluster from './cluster.ts'
@@ -14,18 +13,18 @@ import * as maintenance from './maintenance.ts'
 import type { Message } from '../../platform/protobuf/message.ts'
 import * as watch from './watch.ts'
 
-/** A message of which only bytes and JSON matter. */
+/** A type-erased message, for converting between protobuf and JSON. */
 export interface AnyMessage {
-  /** JSON as grpc-gateway takes it, to bytes. @throws ProtoError */
+  /** Converts grpc-gateway JSON to protobuf. @throws ProtoError */
   bytesFromJson(json: unknown): Uint8Array
-  /** Bytes to JSON as grpc-gateway prints it. @throws ProtoError */
+  /** Converts protobuf to grpc-gateway JSON. @throws ProtoError */
   jsonFromBytes(bytes: Uint8Array): Readonly<Record<string, unknown>>
 }
 
 export interface EtcdMethod {
   /** As in gRPC's `:path`. */
   readonly path: string
-  /** Paths on the gateway, all by POST; empty where it has none. */
+  /** The method's POST paths on the JSON gateway, if any. */
   readonly http: readonly string[]
   readonly request: AnyMessage
   readonly response: AnyMessage
@@ -235,7 +234,7 @@ const healths: readonly EtcdMethod[] = [
   }),
 ]
 
-/** All of them, by `:path`. */
+/** All methods, keyed by `:path`. */
 export const etcdMethods: ReadonlyMap<string, EtcdMethod> = new Map(
   [...keyValue, ...leases, ...members, ...upkeep, ...access, ...locks, ...healths].map((method) => [
     method.path,

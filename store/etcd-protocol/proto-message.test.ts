@@ -11,7 +11,7 @@ import { WatchRequest, WatchResponse } from './watch.ts'
 const hex = (bytes: Uint8Array) => Buffer.from(bytes).toString('hex')
 const bytes = (text: string) => new TextEncoder().encode(text)
 
-/** An independent reader and writer of the same shapes. */
+/** The same messages in an independent protobuf implementation. */
 const oracle = protobuf.parse(
   `syntax = "proto3";
    message Header { uint64 clusterId = 1; uint64 memberId = 2; int64 revision = 3; uint64 raftTerm = 4; }
@@ -23,22 +23,26 @@ const oracle = protobuf.parse(
   { keepCase: true },
 ).root
 
-void t.test('the bytes are those of the format, field by field', (t) => {
+void t.test('each field type has the standard wire encoding', (t) => {
   t.equal(hex(kv.CompactionRequest.encode({ revision: 300, physical: true })), '08ac021001')
   t.equal(hex(kv.PutRequest.encode({ key: bytes('k'), value: bytes('v') })), '0a016b120176')
   t.equal(hex(kv.PutRequest.encode({})), '')
   t.equal(
     hex(LeaseGrantResponse.encode({ ttl: -1 })),
     '18ffffffffffffffffff01',
-    'ten bytes for a negative one',
+    'a negative integer takes ten bytes',
   )
   t.equal(hex(WatchResponse.encode({ watchId: 'ffffffffffffffff' })), '10ffffffffffffffffff01')
   t.equal(hex(WatchResponse.encode({ watchId: '8000000000000000' })), '1080808080808080808001')
-  t.equal(hex(WatchRequest.encode({ progressRequest: {} })), '1a00', 'an empty message is there')
+  t.equal(
+    hex(WatchRequest.encode({ progressRequest: {} })),
+    '1a00',
+    'an empty nested message is still encoded',
+  )
   t.end()
 })
 
-void t.test('integers at the edges of each length come back as they went', (t) => {
+void t.test('integers round-trip at each varint length boundary', (t) => {
   const edges = [0, 1, 127, 128, 16383, 16384, 2 ** 21, 2 ** 28 - 1, 2 ** 28, 2 ** 31, 2 ** 32 - 1, 2 ** 32]
   for (const edge of [...edges, 2 ** 35, 2 ** 42 - 1, 2 ** 49, Number.MAX_SAFE_INTEGER]) {
     for (const value of [edge, -edge, edge - 1]) {
@@ -58,7 +62,7 @@ void t.test('integers at the edges of each length come back as they went', (t) =
   t.end()
 })
 
-void t.test('another implementation reads what is written, and writes what is read', (t) => {
+void t.test('encoding and decoding agree with protobufjs', (t) => {
   const theirs = oracle.lookupType('WatchResponse')
   const random = seededRandom(7n)
   const int = (below: number) => random.int(below)
@@ -101,7 +105,7 @@ void t.test('another implementation reads what is written, and writes what is re
   t.end()
 })
 
-void t.test('repeated numbers are read packed and one by one', (t) => {
+void t.test('repeated numbers are decoded both packed and unpacked', (t) => {
   const packed = oracle
     .lookupType('Filters')
     .encode({ filters: [1, 0] })
@@ -117,7 +121,7 @@ void t.test('repeated numbers are read packed and one by one', (t) => {
   t.end()
 })
 
-void t.test('a message cut short, or of wrong types, or nested without end is refused', (t) => {
+void t.test('truncated, mistyped and too deeply nested messages are rejected', (t) => {
   const whole = kv.TxnRequest.encode({
     compare: [{ result: 'EQUAL', target: 'MOD', key: bytes('k'), modRevision: 7 }],
     success: [{ requestPut: { key: bytes('k'), value: bytes('v'), lease: '00000000000000ff' } }],
@@ -133,7 +137,7 @@ void t.test('a message cut short, or of wrong types, or nested without end is re
       t.ok(error instanceof ProtoError)
     }
   }
-  t.equal(boundaries.size, 2, 'only between fields it is whole')
+  t.equal(boundaries.size, 2, 'truncation is valid only at field boundaries')
   t.throws(() => kv.PutRequest.decode(Buffer.from('0801', 'hex')), { code: 'proto', message: /wireType = 0/ })
   t.throws(() => kv.PutRequest.decode(Buffer.from('00', 'hex')), { message: /illegal tag 0/ })
   t.throws(() => kv.PutRequest.decode(Buffer.from('3b', 'hex')), { message: /illegal wireType 3/ })
@@ -144,7 +148,7 @@ void t.test('a message cut short, or of wrong types, or nested without end is re
   t.end()
 })
 
-void t.test('fields of numbers not known are passed over, whatever their type', (t) => {
+void t.test('unknown fields of any wire type are skipped', (t) => {
   const known = kv.CompactionRequest.encode({ revision: 5 })
   const unknown = Buffer.from(
     'f80601' + 'f906' + '00'.repeat(8) + 'fa0602aabb' + 'fd06' + '00'.repeat(4),
@@ -154,7 +158,7 @@ void t.test('fields of numbers not known are passed over, whatever their type', 
   t.end()
 })
 
-void t.test('a message given away is not touched by those written after it', (t) => {
+void t.test('an encoded message is not overwritten by later ones', (t) => {
   const first = kv.PutRequest.encode({ key: bytes('first'), value: new Uint8Array(9000).fill(1) })
   const before = hex(first)
   for (let round = 0; round < 50; round += 1) kv.PutRequest.encode({ value: new Uint8Array(3000).fill(2) })
@@ -164,32 +168,35 @@ void t.test('a message given away is not touched by those written after it', (t)
   t.end()
 })
 
-void t.test("JSON is grpc-gateway's: base64, 64 bits as text, enum names, no zeros", (t) => {
-  const range = etcdMethods.get('/etcdserverpb.KV/Range')
-  const asked = range?.request.bytesFromJson({
-    key: 'Zm9v',
-    range_end: 'Zm9w',
-    limit: '5',
-    sortOrder: 'DESCEND',
-  })
-  t.match(kv.RangeRequest.decode(asked ?? bytes('')), { key: bytes('foo'), limit: 5, sortOrder: 'DESCEND' })
-  const answer = kv.RangeResponse.encode({
-    header: { clusterId: 'ffffffffffffffff', revision: 3 },
-    kvs: [{ key: bytes('foo'), value: bytes(''), lease: 'ffffffffffffffff', version: 1 }],
-    count: 1,
-  })
-  t.same(range?.response.jsonFromBytes(answer), {
-    header: { cluster_id: '18446744073709551615', revision: '3' },
-    kvs: [{ key: 'Zm9v', version: '1', lease: '-1' }],
-    count: '1',
-  })
-  t.same(StatusResponse.toJson(StatusResponse.decode(StatusResponse.encode({ dbSize: 1, raftIndex: 2 }))), {
-    dbSize: '1',
-    raftIndex: '2',
-  })
-  t.same(range?.request.bytesFromJson({ nonsense: 1 }), new Uint8Array(0))
-  t.throws(() => range?.request.bytesFromJson({ key: 5 }), ProtoError)
-  t.throws(() => range?.request.bytesFromJson([]), ProtoError)
-  t.throws(() => range?.request.bytesFromJson({ limit: 'many' }), ProtoError)
-  t.end()
-})
+void t.test(
+  'JSON follows grpc-gateway: base64, 64-bit integers as strings, enum names, no zero values',
+  (t) => {
+    const range = etcdMethods.get('/etcdserverpb.KV/Range')
+    const asked = range?.request.bytesFromJson({
+      key: 'Zm9v',
+      range_end: 'Zm9w',
+      limit: '5',
+      sortOrder: 'DESCEND',
+    })
+    t.match(kv.RangeRequest.decode(asked ?? bytes('')), { key: bytes('foo'), limit: 5, sortOrder: 'DESCEND' })
+    const answer = kv.RangeResponse.encode({
+      header: { clusterId: 'ffffffffffffffff', revision: 3 },
+      kvs: [{ key: bytes('foo'), value: bytes(''), lease: 'ffffffffffffffff', version: 1 }],
+      count: 1,
+    })
+    t.same(range?.response.jsonFromBytes(answer), {
+      header: { cluster_id: '18446744073709551615', revision: '3' },
+      kvs: [{ key: 'Zm9v', version: '1', lease: '-1' }],
+      count: '1',
+    })
+    t.same(StatusResponse.toJson(StatusResponse.decode(StatusResponse.encode({ dbSize: 1, raftIndex: 2 }))), {
+      dbSize: '1',
+      raftIndex: '2',
+    })
+    t.same(range?.request.bytesFromJson({ nonsense: 1 }), new Uint8Array(0))
+    t.throws(() => range?.request.bytesFromJson({ key: 5 }), ProtoError)
+    t.throws(() => range?.request.bytesFromJson([]), ProtoError)
+    t.throws(() => range?.request.bytesFromJson({ limit: 'many' }), ProtoError)
+    t.end()
+  },
+)

@@ -1,6 +1,6 @@
 /**
- * The store's errors in etcd's words: code and text of `rpctypes`, byte for byte, because clients compare the
- * text. Exhaustive: a new code does not compile until it has its line here.
+ * Maps the store's error codes to etcd's gRPC codes and texts. The texts must match exactly, because clients
+ * compare them. The table is exhaustive, so a new code does not compile until it is added here.
  *
  * Source: etcd `api/v3rpc/rpctypes/error.go`, 3.4 to 3.7.
  */
@@ -9,7 +9,7 @@ import type { StoreErrorCode } from '../client/store-client.ts'
 
 type Code = keyof typeof grpcCodes
 
-/** A status of etcd's own. */
+/** Builds a status with etcd's message prefix. */
 export function etcdStatus(code: Code, text: string): GrpcStatus {
   return { code: grpcCodes[code], message: `etcdserver: ${text}` }
 }
@@ -82,7 +82,7 @@ const codesByText: ReadonlyMap<string, StoreErrorCode> = new Map(
   }),
 )
 
-/** The store's code for etcd's text; undefined for a text that is none of the table's. */
+/** Returns the error code for an etcd error text, or undefined if the text is unknown. */
 export function codeOfText(text: string): StoreErrorCode | undefined {
   return codesByText.get(text)
 }

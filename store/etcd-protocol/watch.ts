@@ -1,4 +1,4 @@
-/** Service Watch. Source: etcd `api/etcdserverpb/rpc.proto`. */
+/** Messages of the Watch service. Source: etcd `api/etcdserverpb/rpc.proto`. */
 import { header } from './header.ts'
 import { Event } from './kv.ts'
 import {

@@ -7,7 +7,7 @@ import { LeaseClock } from '../server/lease-clock.ts'
 
 const id = '00000000000000ff'
 
-void t.test('an expired lease takes its keys along, at one revision', (t) => {
+void t.test('an expired lease deletes its keys at one revision', (t) => {
   const real = new Real()
   real.command({ kind: 'lease-grant', id, ttlMs: 5000 }, 1000)
   real.txn(putOf('a', '1', { lease: id }))
@@ -23,7 +23,7 @@ void t.test('an expired lease takes its keys along, at one revision', (t) => {
   t.end()
 })
 
-void t.test('a lease that was renewed before the expiry was applied stays', (t) => {
+void t.test('a lease survives if it is renewed before its expiry is applied', (t) => {
   const real = new Real()
   real.command({ kind: 'lease-grant', id, ttlMs: 5000 }, 0)
   real.command({ kind: 'lease-keep-alive', id }, 4000)
@@ -34,7 +34,7 @@ void t.test('a lease that was renewed before the expiry was applied stays', (t) 
   t.end()
 })
 
-void t.test('the lease clock never goes back, whatever an entry of an older leader says', (t) => {
+void t.test('an entry with an older timestamp does not move the lease clock back', (t) => {
   const real = new Real()
   real.command({ kind: 'tick' }, 4000)
   real.command({ kind: 'tick' }, 1000)
@@ -54,7 +54,7 @@ void t.test('a revoked lease cannot be renewed or revoked again', (t) => {
   t.end()
 })
 
-void t.test('a key put without a lease, or with another, leaves the first', (t) => {
+void t.test('a put with no lease or another lease detaches the key from its old lease', (t) => {
   const real = new Real()
   const other = '00000000000000aa'
   for (const each of [id, other]) real.command({ kind: 'lease-grant', id: each, ttlMs: 2000 })
@@ -72,7 +72,7 @@ void t.test('a key put without a lease, or with another, leaves the first', (t) 
   t.end()
 })
 
-void t.test('etcd 12291: the lease clock is deaf to the wall clock', (t) => {
+void t.test('etcd 12291: the lease clock ignores the wall clock', (t) => {
   let monotonicMs = 1_000
   let wallMs = 1e12
   const clock = {
@@ -82,7 +82,7 @@ void t.test('etcd 12291: the lease clock is deaf to the wall clock', (t) => {
   }
   const leaseClock = new LeaseClock(clock, () => 5_000)
   leaseClock.lead(toTerm(3))
-  t.equal(leaseClock.nowMs(), 5_000, 'before an entry of the own term time stands')
+  t.equal(leaseClock.nowMs(), 5_000, 'the clock stops until an entry from the current term is applied')
   leaseClock.applied(toTerm(3))
   wallMs += 1e10
   monotonicMs += 700
@@ -92,7 +92,7 @@ void t.test('etcd 12291: the lease clock is deaf to the wall clock', (t) => {
   t.end()
 })
 
-void t.test('the leases that are over are found whenever one was granted, renewed or ended before', (t) => {
+void t.test('expired leases are found after any sequence of grants, renewals and revocations', (t) => {
   const table = new LeaseTable()
   const ids = (clockMs: number, countMax = 9) => table.expired(clockMs, countMax).map((lease) => lease.id)
   table.grant('a', 5_000)

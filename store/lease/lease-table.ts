@@ -1,15 +1,15 @@
 /**
- * Leases as replicated. Expiry is counted on the lease clock, not on anyone's wall clock: the sum of the
- * time that leaders have led, in milliseconds. Every log entry carries its leader's reading of it, also when
- * another member passed the commands on (`withLeaseClock`), and applying the entry moves the clock forward
- * on all members alike.
+ * The replicated lease table. Expiry uses the *lease clock*, the total time in milliseconds that the cluster
+ * has had a leader, instead of any wall clock. The leader stamps every command frame with it, including
+ * forwarded ones (`withLeaseClock`), and applying the entry advances the clock on all members.
  *
- *   leader m1        |---- 4 s ----|             m1 dies; the last entry it sent said 4,000
- *   leader m2                         |-- 3 s --|  starts from 4,000, not from 0
- *   lease of 6 s     granted at 1,000 expires at 7,000: one second after m2 has led for 2 s more
+ *   leader m1      |---- 4 s ----|               m1 dies; its last entry was stamped 4,000
+ *   leader m2                      |-- 3 s --|   continues from 4,000
+ *   6 s lease      granted at 1,000, expires at 7,000, after m2 has led for 3 s
  *
- * So a change of leader neither resets a lease (etcd 9888) nor ends it early: the clock can only lag, by
- * the time since the last entry. While leases exist the leader sends an entry a second (`lease-keeper`).
+ * A leader change therefore neither resets a lease (etcd 9888) nor expires it early. The clock can only lag,
+ * by the time since the last entry. While leases exist, the leader proposes an entry at least once a second
+ * (`server/leases.ts`).
  */
 import { Refusal } from '../errors.ts'
 
@@ -20,13 +20,13 @@ export interface Lease {
   readonly expiresAtMs: number
 }
 
-/** Leases at most; the state of each lies in memory and in every checkpoint. */
+/** Limited because every lease is kept in memory and written to every checkpoint. */
 const leasesMax = 1_000_000
 
 export class LeaseTable {
   readonly #leases = new Map<string, Lease>()
   #clockMs = 0
-  /** No lease ends before; many may be there, and somebody asks a few times a second. */
+  /** A lower bound on the next expiry, so that frequent polling need not scan all leases. */
   #noneBeforeMs = 0
 
   /** The lease clock as of the last applied entry. */
@@ -38,7 +38,7 @@ export class LeaseTable {
     return this.#leases.size
   }
 
-  /** Takes the reading that an entry carries. The clock never goes back. */
+  /** Advances the clock to an entry's timestamp. The clock never goes back. */
   advance(clockMs: number): void {
     this.#clockMs = Math.max(this.#clockMs, clockMs)
   }
@@ -53,9 +53,9 @@ export class LeaseTable {
 
   /** @throws Refusal when the id is taken or there are too many */
   grant(id: string, ttlMs: number): void {
-    if (this.#leases.has(id)) throw new Refusal('lease-exists', `lease ${id} exists already`)
+    if (this.#leases.has(id)) throw new Refusal('lease-exists', `lease ${id} already exists`)
     if (this.#leases.size >= leasesMax) {
-      throw new Refusal('too-many-requests', `there are ${leasesMax} leases, which is the most; revoke some`)
+      throw new Refusal('too-many-requests', `the limit of ${leasesMax} leases has been reached; revoke some`)
     }
     this.restore({ id, ttlMs, expiresAtMs: this.#clockMs + ttlMs })
   }
@@ -80,29 +80,29 @@ export class LeaseTable {
     return lease
   }
 
-  /** Takes a lease from a checkpoint or snapshot. */
+  /** Restores a lease from a checkpoint or snapshot. */
   restore(lease: Lease): void {
     this.#leases.set(lease.id, lease)
     this.#noneBeforeMs = Math.min(this.#noneBeforeMs, lease.expiresAtMs)
   }
 
-  /** All leases, by id. */
+  /** Returns all leases, sorted by id. */
   list(): readonly Lease[] {
     return [...this.#leases.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
 
-  /** Whether a lease is there and its time is over on the replicated clock. */
+  /** Whether the lease exists and has expired on the replicated clock. */
   isExpired(id: string): boolean {
     const lease = this.#leases.get(id)
     return lease !== undefined && lease.expiresAtMs <= this.#clockMs
   }
 
-  /** Leases whose time is over at `clockMs`, at most `countMax`, the longest overdue first. */
+  /** Returns up to `countMax` leases that have expired at `clockMs`, most overdue first. */
   expired(clockMs: number, countMax: number): readonly Lease[] {
     if (clockMs < this.#noneBeforeMs) return []
     const over = [...this.#leases.values()].filter((lease) => lease.expiresAtMs <= clockMs)
     over.sort((a, b) => a.expiresAtMs - b.expiresAtMs || (a.id < b.id ? -1 : 1))
-    // Looked at once: until the next one can be due there is nothing to look for.
+    // Skip further scans until the next lease can expire.
     if (over.length === 0) this.#noneBeforeMs = this.#earliestMs()
     return over.slice(0, countMax)
   }

@@ -1,10 +1,10 @@
 /**
- * The replicated state and what a log entry does to it. Deterministic: the same entries in the same order
- * give the same bytes on every member and on every replay. No clock, no randomness, no I/O except reading
- * records; what is to be written comes back as records.
+ * The replicated state and the logic that applies log entries to it. Apply is deterministic: the same entries
+ * produce the same bytes on every member and on every replay. It uses no clock, no randomness and no I/O
+ * except reading records; new records are returned for the caller to write.
  *
- * Errors: a `Refusal` is part of the state machine (every member refuses alike; the entry counts as
- * applied). Anything else thrown here is this member's own trouble and halts it.
+ * A `Refusal` is deterministic, so the entry still counts as applied. Any other exception is a local failure
+ * and halts the member.
  */
 import { unreachable } from '../../platform/assert.ts'
 import type { AppliedEntry } from '../../raft/state-machine.ts'
@@ -24,18 +24,17 @@ import { hasPut } from '../txn/validate.ts'
 import { initialLevel, knownLevel } from './cluster-level.ts'
 import { type Command, decodeFrame, type PlainCommand } from './command.ts'
 
-/** What one command came to. */
 export type CommandOutcome =
   | ({ readonly ok: true; readonly revision: number } & Effects)
   | { readonly ok: false; readonly refusal: Refusal }
 
-/** What the proposer wants to know of what its command did. */
+/** The results that are returned to a command's proposer. */
 interface Effects {
   readonly txn?: TxnOutcome
   readonly lease?: Lease
-  /** Of an auth command: where it lies in the log, and the auth revision after it. */
+  /** For an auth command: its log index and the resulting auth revision. */
   readonly auth?: { readonly index: LogIndex; readonly revision: number }
-  /** The alarms that were raised or ended. */
+  /** The alarms that were raised or cleared. */
   readonly alarms?: readonly Alarm[]
 }
 
@@ -44,18 +43,20 @@ const nothing: Effects = {}
 export interface EntryOutcome {
   readonly index: LogIndex
   readonly term: Term
-  /** One per command of the entry, in order; none when nobody waits for them. */
+  /** One per command, in order. Empty unless `wantsResults` was set. */
   readonly outcomes: readonly CommandOutcome[]
-  /** Those that were carried out. Every member follows them with its tokens, which are not replicated. */
+  /** The successful auth actions. Each member uses them to update its local tokens. */
   readonly authActions: readonly AuthAction[]
 }
 
-/** Takes a revision's changes before the next command is applied: that one may read them. */
+/** Receives a revision's changes before the next command, which may read them, is applied. */
 export type ChangeSink = (changes: RevisionChanges) => void
 
 interface ApplyOptions {
   readonly sink: ChangeSink
-  /** True only on the member that proposed the entry. The others skip reads that only its answers need. */
+  /**
+   * True only on the member that proposed the entry. Other members skip reads that only the response needs.
+   */
   readonly wantsResults: boolean
   /** Collects `EntryOutcome.authActions`. */
   readonly authActions: AuthAction[]
@@ -65,7 +66,7 @@ export class StoreState {
   readonly mvcc: Mvcc
   readonly leases = new LeaseTable()
   readonly auth = new AuthState()
-  /** Who the members are and where; whether they vote is in `confState`. */
+  /** Member names and addresses. Voting status is in `confState`. */
   readonly members = new MemberTable()
   readonly alarms = new AlarmTable()
   /** See `cluster-level.ts`. */
@@ -73,7 +74,7 @@ export class StoreState {
   index: LogIndex = toLogIndex(0)
   term: Term = toTerm(0)
   confState: ConfState | undefined
-  /** Log index of the newest compaction: what it made unreachable is removed once a checkpoint covers it. */
+  /** The log index of the latest compaction. Its garbage is removed once a checkpoint covers this index. */
   compactIndex = 0
 
   constructor(read: RecordSource) {
@@ -93,7 +94,7 @@ export class StoreState {
     const data = entry.kind === 'normal' ? entry.data : context
     const authActions: AuthAction[] = []
     const outcomes = data ? this.#applyFrame(data, { sink, wantsResults, authActions }) : []
-    // Raft gives no context with a change that no longer fitted the membership, and was not made.
+    // Raft omits the context if the change had become invalid and was applied as a no-op.
     if (entry.kind === 'conf-change' && !context) outcomes.push({ ok: false, refusal: overtaken() })
     return { index: entry.index, term: entry.term, outcomes, authActions }
   }
@@ -189,12 +190,15 @@ export class StoreState {
   #compact(revision: number): void {
     const { mvcc } = this
     if (revision > mvcc.revision) {
-      throw new Refusal('future-revision', `cannot compact revision ${revision}, now is ${mvcc.revision}`)
+      throw new Refusal(
+        'future-revision',
+        `cannot compact revision ${revision}: the current revision is ${mvcc.revision}`,
+      )
     }
     if (revision <= mvcc.compactRevision) {
       throw new Refusal(
         'compacted',
-        `revision ${revision} was compacted already, up to ${mvcc.compactRevision}`,
+        `revision ${revision} is already compacted (compact revision ${mvcc.compactRevision})`,
         {
           revision: mvcc.compactRevision,
         },
@@ -208,10 +212,10 @@ export class StoreState {
 function noSpace(): Refusal {
   return new Refusal(
     'no-space',
-    'a member has no room for more (alarm nospace): delete keys and compact; the alarm ends by itself when there is room',
+    'a member is out of space (alarm nospace): delete keys and compact; the alarm clears automatically once space is available',
   )
 }
 
 function overtaken(): Refusal {
-  return new Refusal('unavailable', 'another change of the membership came first; nothing was changed')
+  return new Refusal('unavailable', 'a conflicting membership change was applied first; nothing was changed')
 }

@@ -1,7 +1,6 @@
 /**
- * Opens a member's state: back to the last checkpoint, the index rebuilt from the records in revision
- * order, every record's checksum verified. Later records are taken out: the replay of the log writes them
- * again.
+ * Opens a member's state at its last checkpoint. Rebuilds the index from the records in revision order and
+ * verifies every checksum. Records after the checkpoint are deleted; replaying the log writes them again.
  */
 import { BackendError } from '../errors.ts'
 import { checkRecord, allRecordKeys, type RecordWithId, type RecordId } from '../mvcc/record.ts'
@@ -26,15 +25,15 @@ import {
 
 const firstDatabase = 'db-1'
 
-/** @throws BackendError, DiskError: the message says what to do */
+/** @throws BackendError or DiskError, with recovery advice in the message */
 export async function openStoreMachine(
   platform: MachinePlatform,
   options: MachineOptions,
 ): Promise<StoreMachine> {
   const file =
     readCheckpointFile(platform.disk, options.directory) ?? (await firstCheckpoint(platform, options))
-  // The process that wrote it may have been killed before its name was durable, and older states are removed
-  // because of it.
+  // The previous process may have died before the checkpoint file's rename was durable. Sync it before
+  // deleting the older databases.
   platform.disk.syncDirectory(options.directory)
   const path = `${options.directory}/${file.database}`
   const databases = await options.host.list()
@@ -75,8 +74,8 @@ interface Loading {
 }
 
 /**
- * Loads the checkpoint; gives the index that earlier runs had applied, and notes it in case this run is
- * short.
+ * Loads the checkpoint and returns the highest index applied before the restart. That index is also stored,
+ * in case the member restarts again before replay reaches it.
  */
 async function loadState(into: StateOnBackend, loading: Loading): Promise<number> {
   const { records, state, backend } = into
@@ -93,12 +92,12 @@ async function loadState(into: StateOnBackend, loading: Loading): Promise<number
   loader.end()
   if (metadata) restoreMetadata(state, metadata)
   const reachedIndex = Math.max(lastIndex, logIndex, file.index, furthestIndex(backend, path))
-  // In one batch: what told of the index is removed here.
+  // Use one batch, because the records being deleted are the only other evidence of that index.
   backend.write(reachedIndex > file.index ? [...later, furthestWrite(reachedIndex)] : later)
   return reachedIndex
 }
 
-/** Takes the records of a checkpoint in their order, and misses none. */
+/** Loads a checkpoint's records in order and detects missing ones. */
 class RecordLoader {
   readonly #into: StateOnBackend
   readonly #path: string
@@ -128,7 +127,7 @@ class RecordLoader {
     this.#missNone(this.#revision)
   }
 
-  /** After the compact revision every revision has a first record. */
+  /** Every revision after the compact revision must have a first record. */
   #missNone(upTo: number): void {
     const next = this.#previous.main + 1
     if (next <= upTo && upTo >= this.#compactRevision) {

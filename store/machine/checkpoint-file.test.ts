@@ -5,7 +5,7 @@ import { readCheckpointFile, writeCheckpointFile, writeCheckpointFileSoon } from
 
 const old = { database: 'db-1', index: 3, metadata: Uint8Array.of(1) }
 
-void t.test('a checkpoint that a full disk refuses leaves the old one, and no file open', (t) => {
+void t.test('a checkpoint that fails on a full disk keeps the old file and leaks no file handle', (t) => {
   const world = new SimWorld(1n)
   const machine = world.machine('m1')
   const { disk } = world.startProcess({ name: 'm1', machine }).platform

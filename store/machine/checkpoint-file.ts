@@ -1,11 +1,10 @@
 /**
- * The file `checkpoint` in the data directory: which database of the backend is current, up to which log
- * entry it is known to survive a power cut, and all state as of that entry that is not in records. Replaced
- * atomically; a snapshot install switches databases by it. JSON with a checksum; the database is its field
- * `generation`, the metadata are its field `point`.
+ * The `checkpoint` file in the data directory. It records the current backend database (field `generation`),
+ * the log index up to which that database is durable, and the metadata at that index (field `point`). It is
+ * checksummed JSON and is replaced atomically, which is also how a snapshot install switches databases.
  *
- * The metadata lie here and not in the backend. There they would be a key that is rewritten far from the
- * newest records: every table of LevelDB would overlap all others, and be merged with them instead of moved.
+ * The metadata is kept out of LevelDB on purpose. A frequently rewritten key far from the newest records
+ * would make every table overlap all others, forcing LevelDB to merge tables instead of moving them.
  */
 import { messageOf } from '../../platform/assert.ts'
 import { type Disk, DiskError } from '../../platform/disk.ts'
@@ -15,7 +14,7 @@ import { BackendError } from '../errors.ts'
 export interface CheckpointFile {
   /** A database's name, `db-<n>`. */
   readonly database: string
-  /** Log index of the checkpoint; 0: the empty state. */
+  /** The checkpoint's log index; 0 for the empty state. */
   readonly index: number
   /** Encoded by `metadata.ts`; empty at index 0. */
   readonly metadata: Uint8Array
@@ -43,14 +42,14 @@ export function readCheckpointFile(disk: Disk, directory: string): FoundCheckpoi
   } catch (error) {
     throw new BackendError(
       'corrupt',
-      `${path} cannot be understood (${messageOf(error)}); restore the file, or remove this member's data ` +
+      `cannot parse ${path} (${messageOf(error)}); restore the file, or remove this member's data ` +
         'directory and add it to the cluster as a new member',
     )
   }
 }
 
 function parse(value: unknown): FoundCheckpoint {
-  if (typeof value !== 'object' || value === null) throw new Error('it holds no object')
+  if (typeof value !== 'object' || value === null) throw new Error('not a JSON object')
   const {
     format,
     generation: database,
@@ -63,12 +62,12 @@ function parse(value: unknown): FoundCheckpoint {
     point: undefined,
     ...value,
   }
-  if (format !== 1 && format !== 2) throw new Error(`format ${String(format)} is not known here`)
-  if (typeof database !== 'string' || !/^db-\d+$/.test(database)) throw new Error('generation is not given')
+  if (format !== 1 && format !== 2) throw new Error(`unknown format ${String(format)}`)
+  if (typeof database !== 'string' || !/^db-\d+$/.test(database)) throw new Error('generation is missing')
   if (typeof index !== 'number' || !Number.isSafeInteger(index) || index < 0)
-    throw new Error('index is not given')
+    throw new Error('index is missing')
   if (format === 1) return { database, index, metadata: undefined }
-  if (typeof metadata !== 'string') throw new Error('point is not given')
+  if (typeof metadata !== 'string') throw new Error('point is missing')
   return { database, index, metadata: new Uint8Array(Buffer.from(metadata, 'base64')) }
 }
 
@@ -78,8 +77,8 @@ export function writeCheckpointFile(disk: Disk, directory: string, file: Checkpo
 }
 
 /**
- * The same without holding up the caller while the disk is busy: even a rename waits for it, where the file
- * system gives the old file's blocks back at once. Nobody else may write the file before `done`.
+ * The asynchronous form of `writeCheckpointFile`. Even a rename can block on a busy disk if the file system
+ * frees the old file's blocks synchronously. Nothing else may write the file until `done` is called.
  */
 export function writeCheckpointFileSoon(
   disk: Disk,
@@ -90,7 +89,7 @@ export function writeCheckpointFileSoon(
   },
 ): void {
   const { file, done } = options
-  // Not the name that `replaceFile` uses.
+  // Must differ from the temporary name that `replaceFile` uses.
   const path = `${checkpointPath(directory)}.next`
   try {
     disk.remove(path)

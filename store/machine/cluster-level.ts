@@ -1,8 +1,8 @@
 /**
- * The cluster level is replicated state that says which commands and formats every member understands. The
- * leader raises it when all members, learners too, have announced a higher one in Raft's handshake. It never
- * falls. A release with a new command or format increments `levelOfRelease` and uses the novelty only once
- * `state.level` has reached it (docs/decisions/upgrades.md).
+ * The cluster level is replicated state that identifies the commands and formats that every member supports.
+ * The leader raises it once all members, including learners, have announced a higher level in the Raft
+ * handshake. It never decreases. A release that adds a command or format increments `levelOfRelease` and uses
+ * the addition only once `state.level` has reached that value (docs/decisions/upgrades.md).
  */
 import type { RaftStatus } from '../../raft/raft-node.ts'
 import { BackendError } from '../errors.ts'
@@ -10,10 +10,10 @@ import { BackendError } from '../errors.ts'
 /** The level of an empty state. */
 export const initialLevel = 2
 
-/** The highest level that this release understands. */
+/** The highest level that this release supports. */
 export const levelOfRelease = 2
 
-/** The level to raise the cluster to, if it is time. */
+/** Returns the level that the cluster can now be raised to, if any. */
 export function levelToRaise(
   level: number,
   { role, confState, peerLevels }: Pick<RaftStatus, 'role' | 'confState' | 'peerLevels'>,
@@ -25,11 +25,11 @@ export function levelToRaise(
   return isReady ? levelOfRelease : undefined
 }
 
-/** Gives `level` back. @throws BackendError when it is too high: the member must halt, or it would diverge */
+/** Returns `level`. @throws BackendError if it is unsupported; the member must halt rather than diverge */
 export function knownLevel(level: number): number {
   if (level <= levelOfRelease) return level
   throw new BackendError(
     'unavailable',
-    `the cluster is at level ${level}, and this release understands level ${levelOfRelease}: start this member with a newer release`,
+    `the cluster is at level ${level}, but this release supports only level ${levelOfRelease}: start this member with a newer release`,
   )
 }

@@ -1,12 +1,12 @@
 import t from 'tap'
 import { type Command, decodeFrame, encodeFrame, withLeaseClock, whyUnreadable } from './command.ts'
 
-/** As another member, or this one after a restart, reads what was proposed. */
+/** Encodes and decodes commands, as replication or a restart would. */
 function readBack(commands: readonly Command[]): readonly Command[] {
   return decodeFrame(encodeFrame({ leaseClockMs: 1, commands }).slice()).commands
 }
 
-void t.test('a log that holds a renewal or an end of lease 0 is read', async (t) => {
+void t.test('a log that renews or revokes lease 0 can be decoded', async (t) => {
   const commands: readonly Command[] = [
     { kind: 'lease-keep-alive', id: '0000000000000000' },
     { kind: 'lease-revoke', id: '0000000000000000' },
@@ -14,7 +14,7 @@ void t.test('a log that holds a renewal or an end of lease 0 is read', async (t)
   t.same(readBack(commands), commands)
 })
 
-void t.test('whether a command can be read back is known before it is proposed', async (t) => {
+void t.test('an undecodable command is detected before it is proposed', async (t) => {
   const unreadable: Command = { kind: 'compact', revision: -1 }
   t.throws(() => readBack([unreadable]), { code: 'invalid-argument' })
   t.match(whyUnreadable(unreadable), { code: 'invalid-argument' })
@@ -24,7 +24,7 @@ void t.test('whether a command can be read back is known before it is proposed',
   t.equal(whyUnreadable({ kind: 'compact', revision: 1 }), undefined)
 })
 
-void t.test('a frame gets another reading of the lease clock, whatever it said and holds', async (t) => {
+void t.test('the lease clock of any frame can be replaced', async (t) => {
   const keepAlive: Command = { kind: 'lease-keep-alive', id: '00000000000000aa' }
   const txn: Command = { kind: 'txn', request: new Uint8Array([1, 2, 3]) }
   for (const leaseClockMs of [0, 127, 128, 255, 256, 65_535, 65_536, 2 ** 32 - 1, 2 ** 32, 2 ** 50, 12.5]) {

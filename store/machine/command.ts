@@ -1,7 +1,8 @@
 /**
- * What a log entry says: a frame of commands, and its leader's reading of the lease clock. Time and random
- * values (lease ids) travel inside, so applying an entry needs nothing but the entry and the state.
- * Format 1 (msgpack, no records): [1, leaseClockMs, [command, …]].
+ * The contents of a log entry: a frame of commands and the leader's lease clock. Times and random values such
+ * as lease ids are part of the entry, so applying it depends only on the entry and the state.
+ *
+ * Format 1 (msgpack without the record extension): [1, leaseClockMs, [command, …]].
  */
 import { unreachable } from '../../platform/assert.ts'
 import { showValue } from '../../platform/msgpack.ts'
@@ -28,7 +29,7 @@ import { parseBytes, parseCount, parseFlag, parseLeaseId, parseList, parseMs, pa
 
 const format = 1
 
-/** A command as it goes into the log. `as` names the user whose rights are checked when it is applied. */
+/** A logged command. `as` wraps a command with the user to authorize at apply time. */
 export type Command =
   | PlainCommand
   | { readonly kind: 'as'; readonly caller: Caller; readonly command: PlainCommand }
@@ -39,20 +40,20 @@ export type PlainCommand =
   | { readonly kind: 'lease-grant'; readonly id: string; readonly ttlMs: number }
   | { readonly kind: 'lease-keep-alive'; readonly id: string }
   | { readonly kind: 'lease-revoke'; readonly id: string }
-  /** The leader saw these run out; unlike `lease-revoke`, those that were renewed meanwhile stay. */
+  /** Leases that the leader found expired. Unlike `lease-revoke`, this skips any that were renewed since. */
   | { readonly kind: 'lease-expire'; readonly ids: readonly string[] }
   | { readonly kind: 'compact'; readonly revision: number }
-  /** Nothing but the lease clock. */
+  /** Only advances the lease clock. */
   | { readonly kind: 'tick' }
-  /** Users, roles, and whether they matter. */
+  /** Changes users or roles, or enables or disables auth. */
   | { readonly kind: 'auth'; readonly action: AuthAction }
-  /** Names, addresses, and what goes with a change of the membership. */
+  /** Changes the member table. */
   | { readonly kind: 'member'; readonly action: MemberAction }
   | ({ readonly kind: 'alarm'; readonly action: 'activate' | 'deactivate' } & Alarm)
-  /** Every member understands what `level` brought: it may be used from here on (`cluster-level`). */
+  /** Enables the features of `level`, which every member supports; see `cluster-level.ts`. */
   | { readonly kind: 'raise-level'; readonly level: number }
 
-/** The command in a caller's name, or as it is when there is none. */
+/** Wraps the command with its caller, if there is one. */
 export function commandAs(caller: Caller | undefined, command: PlainCommand): Command {
   return caller === undefined ? command : { kind: 'as', caller, command }
 }
@@ -70,12 +71,10 @@ export function encodeFrame({ leaseClockMs, commands }: CommandFrame, sizeBytes 
   return packCells([format, leaseClockMs, commands.map(commandCells)], sizeBytes)
 }
 
-/** Bytes of a msgpack number by its first; of any other it is the number. */
+/** The encoded size of a msgpack number, by its first byte. Any other first byte is a one-byte fixint. */
 const numberBytes: Readonly<Record<number, number>> = { 0xcb: 9, 0xcc: 2, 0xcd: 3, 0xce: 5, 0xcf: 9 }
 
-/**
- * The same frame with another lease clock, without decoding its commands: for frames that followers forward.
- */
+/** Replaces a forwarded frame's lease clock without decoding its commands. */
 export function withLeaseClock(bytes: Uint8Array, leaseClockMs: number): Uint8Array {
   const commands = bytes.subarray(2 + (numberBytes[bytes[2] ?? 0] ?? 1))
   const frame = new Uint8Array(11 + commands.length)
@@ -117,13 +116,13 @@ function commandCells(command: Command): readonly unknown[] {
   }
 }
 
-/** @throws Refusal when the bytes are no frame of a known format: never for frames made by `encodeFrame` */
+/** @throws Refusal if the frame is malformed or has an unknown format */
 export function decodeFrame(bytes: Uint8Array): CommandFrame {
   const cells = unpackCells(bytes, 'a command frame')
   if (cells[0] !== format) {
     throw new Refusal(
       'invalid-argument',
-      `command frame format ${showValue(cells[0])} is not known here; this member's release is too old for its log`,
+      `unknown command frame format ${showValue(cells[0])}; this member's release is too old for its log`,
     )
   }
   return {
@@ -133,8 +132,8 @@ export function decodeFrame(bytes: Uint8Array): CommandFrame {
 }
 
 /**
- * Why a member could not read the command back from its log; undefined: it can. To be asked before proposing:
- * an entry that is committed and cannot be read ends every member, and again at each start.
+ * Returns the error that decoding this command would produce, if any. Call it before proposing: a committed
+ * entry that cannot be decoded halts every member, again after each restart.
  */
 export function whyUnreadable(command: Command): Refusal | undefined {
   try {
@@ -173,7 +172,7 @@ function parsePlain(cells: readonly unknown[]): PlainCommand {
         id: parseLeaseId(cells[1], 'lease id'),
         ttlMs: parseCount(cells[2], 'ttl'),
       }
-    // Any text: a log may hold the id 0, which names no lease. That is refused where it is applied.
+    // Accept any string. A log may contain the invalid lease id 0, which is rejected at apply time.
     case 2:
       return { kind: 'lease-keep-alive', id: parseText(cells[1], 'lease id') }
     case 3:
@@ -185,30 +184,29 @@ function parsePlain(cells: readonly unknown[]): PlainCommand {
       }
     case 5:
       return { kind: 'compact', revision: parseCount(cells[1], 'revision') }
-    // 7 is retired. Old logs hold it, and it changes nothing but the lease clock.
+    // Command 7 is retired. It still appears in old logs, where it only advances the lease clock.
     case 6:
     case 7:
       return { kind: 'tick' }
     case 8: {
       const action = alarmActions[parseCount(cells[1], 'alarm action')]
-      if (action === undefined) throw new Refusal('invalid-argument', 'the action on an alarm is not known')
+      if (action === undefined) throw new Refusal('invalid-argument', 'unknown alarm action')
       return { kind: 'alarm', action, ...parseAlarm(cells.slice(2)) }
     }
     case 9:
       return { kind: 'raise-level', level: parseCount(cells[1], 'level') }
     default:
-      throw new Refusal('invalid-argument', `command ${number} is not known here`)
+      throw new Refusal('invalid-argument', `unknown command ${number}`)
   }
 }
 
-/** The cells of an alarm. */
 export function alarmCells({ memberId, alarm, isAutomatic }: Alarm): readonly unknown[] {
   return [memberId, alarmTypes.indexOf(alarm), isAutomatic]
 }
 
-/** The inverse. @throws Refusal */
+/** The inverse of `alarmCells`. @throws Refusal */
 export function parseAlarm(cells: readonly unknown[]): Alarm {
   const alarm = alarmTypes[parseCount(cells[1], 'alarm type')]
-  if (alarm === undefined) throw new Refusal('invalid-argument', 'the type of an alarm is not known')
+  if (alarm === undefined) throw new Refusal('invalid-argument', 'unknown alarm type')
   return { memberId: parseText(cells[0], 'member id'), alarm, isAutomatic: parseFlag(cells[2]) }
 }

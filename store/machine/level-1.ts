@@ -1,15 +1,15 @@
 /**
- * Converts data of cluster level 1 when a member starts; no other file knows their layout. Release 0.1.0
- * began each cluster at level 1 and raised it once all members had started, so any of its directories may
- * hold some.
+ * Converts cluster level 1 data at startup. No other file depends on that layout. Release 0.1.0 started each
+ * cluster at level 1 and raised it once all members were running, so any of its data directories may contain
+ * level 1 data.
  *
- *                             level 1                          level 2
- *   records                   one per entry of the backend     in blocks
- *   a checkpoint's metadata   in the backend, key c‹index›     in the file `checkpoint`
- *   metadata                  format 1                         format 2: with level and alarms
+ *                         level 1                          level 2
+ *   records               one per backend entry            in blocks
+ *   checkpoint metadata   in the backend, key c‹index›     in the file `checkpoint`
+ *   metadata              format 1                         format 2: adds level and alarms
  *
- * Each write replaces one value by another of the same meaning. A crash may therefore keep any subset of
- * them, and the next start converts the rest.
+ * Each write replaces a value with an equivalent one. Any subset of the writes may therefore survive a crash,
+ * and the next start converts the rest.
  */
 import type { Disk } from '../../platform/disk.ts'
 import type { Backend, BackendEntry, BackendWrite } from '../backend/backend.ts'
@@ -22,7 +22,7 @@ import { sealCells, unsealCells } from './metadata.ts'
 import { appliedKey } from './state-on-backend.ts'
 
 const checkpointPrefix = 0x63 // 'c'
-/** The cells that both formats of the metadata have after the format's number. */
+/** Number of cells after the format number that both metadata formats share. */
 const commonCells = 10
 
 interface DataDirectory {
@@ -31,7 +31,7 @@ interface DataDirectory {
   readonly backend: Backend
 }
 
-/** Converts all but the records, and gives the checkpoint. @throws BackendError, DiskError */
+/** Converts everything except the records, and returns the checkpoint. @throws BackendError, DiskError */
 export async function convertMetadata(
   { disk, directory, backend }: DataDirectory,
   found: FoundCheckpoint,
@@ -68,7 +68,7 @@ function toFormat2(bytes: Uint8Array, what: string): Uint8Array {
   return sealCells([2, ...Array.from({ length: commonCells }, (_, i) => cells[i] ?? null), level, alarms])
 }
 
-/** Passes a scan of the records on. A record that lies alone becomes a block of one, under the same key. */
+/** Wraps a record scan, converting each bare record to a one-record block under the same key. */
 export async function* convertRecords(
   backend: Backend,
   scan: AsyncIterable<readonly BackendEntry[]>,
@@ -85,7 +85,7 @@ export async function* convertRecords(
   }
 }
 
-/** Undefined for anything but an intact record: the reader of blocks reports what is damaged. */
+/** Returns undefined unless the value is an intact record. The block reader reports any corruption. */
 function toBlock(key: Uint8Array, record: Uint8Array): Uint8Array | undefined {
   const recordId = isBlock(record) ? undefined : recordIdOf(key)
   if (recordId === undefined || checkRecord(record, recordId) !== undefined) return undefined

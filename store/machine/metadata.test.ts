@@ -8,7 +8,7 @@ const id = '00000000000000aa'
 const nospace = { memberId: '1'.repeat(16), alarm: 'nospace' as const, isAutomatic: true }
 const corrupt = { memberId: '2'.repeat(16), alarm: 'corrupt' as const, isAutomatic: false }
 
-/** A state with all that a point holds. */
+/** Returns a state with leases and alarms. */
 function filled(): Real {
   const real = new Real()
   real.command({ kind: 'lease-grant', id, ttlMs: 5000 }, 700)
@@ -25,18 +25,18 @@ function restored(metadata: Uint8Array): StoreState {
   return state
 }
 
-void t.test('leases, alarms and the level come back from the metadata', (t) => {
+void t.test('leases, alarms and the cluster level round-trip through the metadata', (t) => {
   const { state } = filled()
   const metadata = encodeMetadata(state, { withTables: true })
   const back = restored(metadata)
   t.same(back.alarms.list(), [corrupt, nospace])
   t.same(back.leases.list(), [{ id, ttlMs: 5000, expiresAtMs: 5700 }])
   t.same([back.level, back.index, back.leases.clockMs], [2, state.index, 700])
-  t.same(encodeMetadata(back, { withTables: true }), metadata, 'and are written as the same bytes')
+  t.same(encodeMetadata(back, { withTables: true }), metadata, 're-encoding gives the same bytes')
   t.end()
 })
 
-void t.test('the level rises, never falls, and what an alarm refuses is refused after a restart too', (t) => {
+void t.test('the level never decreases, and alarms still apply after a restart', (t) => {
   const real = filled()
   real.command({ kind: 'raise-level', level: 1 })
   t.equal(real.state.level, 2)

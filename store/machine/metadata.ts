@@ -1,11 +1,11 @@
 /**
- * The metadata: all replicated state that does not lie in records. They are small and written whole, into
- * each checkpoint and at the head of each snapshot. A CRC32C, then msgpack:
+ * The metadata is all replicated state other than records. It is small, so it is written in full to each
+ * checkpoint and at the start of each snapshot. The encoding is a CRC32C followed by msgpack:
  *
  *   [2, index, term, revision, compactRevision, leaseClockMs, confState | nil, [] (unused), leases | nil,
  *    auth | nil, members | nil, level, alarms]
  *
- * A batch without records holds them without the tables of leases, auth and members, to tell its log index.
+ * A backend batch with no records stores its log index as metadata without the lease, auth and member tables.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { showValue } from '../../platform/msgpack.ts'
@@ -33,14 +33,13 @@ export interface Metadata {
   readonly leaseClockMs: number
   readonly confState: ConfState | undefined
   readonly leases: readonly Lease[]
-  /** Undefined: no users, no roles. */
+  /** Undefined if there are no users or roles. */
   readonly auth: AuthContents | undefined
   readonly members: MemberContents
   readonly level: number
   readonly alarms: readonly Alarm[]
 }
 
-/** The metadata, sealed by a CRC32C. */
 export function encodeMetadata(state: StoreState, options: { withTables: boolean }): Uint8Array {
   return sealCells([
     format,
@@ -61,7 +60,7 @@ export function encodeMetadata(state: StoreState, options: { withTables: boolean
   ])
 }
 
-/** A list with its checksum before it. */
+/** Encodes a list, prefixed with its checksum. */
 export function sealCells(cells: readonly unknown[]): Uint8Array {
   const body = packCells(cells)
   const bytes = new Uint8Array(4 + body.length)
@@ -84,11 +83,11 @@ export function unsealCells(bytes: Uint8Array, what: string): readonly unknown[]
   return unpackCells(body, what)
 }
 
-/** `what` names the bytes in messages. @throws BackendError `corrupt`, `unavailable` */
+/** `what` describes the data in error messages. @throws BackendError `corrupt`, `unavailable` */
 export function decodeMetadata(bytes: Uint8Array, what: string): Metadata {
   const cells = unsealCells(bytes, what)
   if (cells[0] !== format) {
-    throw new BackendError('corrupt', `${what} has format ${showValue(cells[0])}, which is not known here`)
+    throw new BackendError('corrupt', `${what} has unknown format ${showValue(cells[0])}`)
   }
   return {
     index: toLogIndex(parseCount(cells[1], 'index')),
@@ -129,7 +128,7 @@ function parseLease(value: unknown): Lease {
   }
 }
 
-/** Sets everything but the records, which have been loaded before. */
+/** Restores everything except the records, which must already be loaded. */
 export function restoreMetadata(state: StoreState, metadata: Metadata): void {
   state.index = metadata.index
   state.term = metadata.term

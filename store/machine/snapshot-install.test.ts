@@ -1,4 +1,4 @@
-/** Snapshots: streamed out of one state machine and installed into another. */
+/** Streams snapshots from one state machine and installs them in another. */
 import t from 'tap'
 import { type Disk, DiskError } from '../../platform/disk.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
@@ -36,25 +36,22 @@ async function install(
   return result
 }
 
-void t.test(
-  'a snapshot in chunks of any size gives another member the same state, also after a crash',
-  async (t) => {
-    const { machine: from } = await filled(1n)
-    const stream = snapshotBytes(from)
-    for (const chunk of [1, 7, 300, 100_000]) {
-      const bench = new Bench(2n)
-      const machine = await bench.open()
-      apply(machine, [entryOf(1, [])])
-      t.same(await install(bench, machine, metaOf(from), stream, chunk), { error: undefined })
-      t.equal(picture(machine), picture(from))
-      const again = await bench.crash(chunk)
-      t.equal(picture(again), picture(from))
-      t.same(await bench.host.list(), ['db-2'])
-    }
-  },
-)
+void t.test('a snapshot with any chunk size reproduces the state and survives a crash', async (t) => {
+  const { machine: from } = await filled(1n)
+  const stream = snapshotBytes(from)
+  for (const chunk of [1, 7, 300, 100_000]) {
+    const bench = new Bench(2n)
+    const machine = await bench.open()
+    apply(machine, [entryOf(1, [])])
+    t.same(await install(bench, machine, metaOf(from), stream, chunk), { error: undefined })
+    t.equal(picture(machine), picture(from))
+    const again = await bench.crash(chunk)
+    t.equal(picture(again), picture(from))
+    t.same(await bench.host.list(), ['db-2'])
+  }
+})
 
-void t.test('a checkpoint under way does not bring back the state that an install replaces', async (t) => {
+void t.test('a checkpoint in progress does not restore the state that an install replaces', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   for (let leadMs = 0; leadMs < 20; leadMs += 1) {
@@ -74,7 +71,7 @@ void t.test('a checkpoint under way does not bring back the state that an instal
   }
 })
 
-void t.test('a snapshot read while writes and compaction go on holds the state of its opening', async (t) => {
+void t.test('a snapshot is unaffected by concurrent writes and compaction', async (t) => {
   const { machine, wal } = await filled(1n)
   const wanted = picture(machine)
   const reader = machine.openSnapshot()
@@ -92,7 +89,7 @@ void t.test('a snapshot read while writes and compaction go on holds the state o
 })
 
 void t.test(
-  'a snapshot with any byte changed, missing or repeated is refused, and the old state stands',
+  'a snapshot with a changed, missing or repeated byte is rejected, keeping the old state',
   async (t) => {
     const { machine: from } = await filled(1n)
     const stream = snapshotBytes(from)
@@ -140,7 +137,7 @@ void t.test('a crash in the middle of an install leaves the old state', async (t
   t.same(await bench.host.list(), ['db-1'])
 })
 
-void t.test('a snapshot that begins while another one is given up has a place of its own', async (t) => {
+void t.test('a snapshot that starts while another is being aborted gets its own database', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   const bench = new Bench(2n, 20)
@@ -156,7 +153,7 @@ void t.test('a snapshot that begins while another one is given up has a place of
   t.equal((await bench.host.list()).length, 1)
 })
 
-void t.test('a snapshot without room is refused, once', async (t) => {
+void t.test('an install on a full disk fails exactly once', async (t) => {
   const { machine: from } = await filled(1n)
   const bench = new Bench(2n)
   const machine = await bench.open()
@@ -172,30 +169,27 @@ void t.test('a snapshot without room is refused, once', async (t) => {
   t.same(await bench.host.list(), ['db-1'])
 })
 
-void t.test(
-  'a switch that may or may not have reached the disk ends the member, which loses nothing',
-  async (t) => {
-    const { machine: from } = await filled(1n)
-    const bench = new Bench(2n)
-    const { platform } = bench.process
-    const fatal: Error[] = []
-    let isBroken = false
-    const disk: Disk = {
-      ...platform.disk,
-      replaceFile: (path, content) => {
-        platform.disk.replaceFile(path, content)
-        if (isBroken) throw new DiskError({ code: 'EIO', path, attempted: 'sync the directory of' })
-      },
-    }
-    const machine = await openStoreMachine(
-      { ...platform, disk, fatal: (error) => fatal.push(error) },
-      { directory: '/data', host: bench.host },
-    )
-    apply(machine, [entryOf(1, [])])
-    isBroken = true
-    await install(bench, machine, metaOf(from), snapshotBytes(from), 300)
-    await bench.world.run(100)
-    t.match(fatal, [{ code: 'EIO' }])
-    t.equal(picture(await bench.crash(1)), picture(from))
-  },
-)
+void t.test('a switch with unknown durability halts the member without losing data', async (t) => {
+  const { machine: from } = await filled(1n)
+  const bench = new Bench(2n)
+  const { platform } = bench.process
+  const fatal: Error[] = []
+  let isBroken = false
+  const disk: Disk = {
+    ...platform.disk,
+    replaceFile: (path, content) => {
+      platform.disk.replaceFile(path, content)
+      if (isBroken) throw new DiskError({ code: 'EIO', path, attempted: 'sync the directory of' })
+    },
+  }
+  const machine = await openStoreMachine(
+    { ...platform, disk, fatal: (error) => fatal.push(error) },
+    { directory: '/data', host: bench.host },
+  )
+  apply(machine, [entryOf(1, [])])
+  isBroken = true
+  await install(bench, machine, metaOf(from), snapshotBytes(from), 300)
+  await bench.world.run(100)
+  t.match(fatal, [{ code: 'EIO' }])
+  t.equal(picture(await bench.crash(1)), picture(from))
+})

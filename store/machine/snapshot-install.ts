@@ -1,7 +1,7 @@
 /**
- * Takes a leader's snapshot into a fresh database of the backend, beside the current state, which goes
- * on serving until the checkpoint file names the new one. Nothing is cleared in place: a crash at any
- * point leaves the old state or the new one.
+ * Installs a leader's snapshot into a new backend database. The current state keeps serving until the
+ * checkpoint file points to the new one. Nothing is modified in place, so a crash at any point leaves either
+ * the old state or the new one.
  */
 import { assert, defined, messageOf } from '../../platform/assert.ts'
 import type { SnapshotMeta, SnapshotWriter } from '../../raft/state-machine.ts'
@@ -13,15 +13,15 @@ import { SnapshotDecoder, type SnapshotPart } from './snapshot-stream.ts'
 import type { StateOnBackend } from './state-on-backend.ts'
 
 export interface InstallHost {
-  /** A fresh database; what an interrupted install left there is gone. */
+  /** Opens an empty database, removing any leftovers from an interrupted install. */
   readonly openFresh: () => Promise<Backend>
   readonly newState: (backend: Backend) => StateOnBackend
   /**
-   * Calls when no checkpoint of the current state is under way: its file would come after the one that names
-   * the new state.
+   * Calls `install` once no checkpoint is in progress. A checkpoint of the old state could otherwise
+   * overwrite the file that points to the new one.
    */
   readonly afterCheckpoint: (install: () => void) => void
-  /** Switches to the new state; `metadata` goes into the checkpoint file. @throws when the old state stays */
+  /** Switches to the new state and writes `metadata` to the checkpoint file. @throws if the switch failed */
   readonly switchTo: (next: StateOnBackend, metadata: Uint8Array) => void
   /** Drops the fresh database. */
   readonly discard: (backend: Backend) => void
@@ -31,7 +31,7 @@ export class SnapshotInstall implements SnapshotWriter {
   readonly #meta: SnapshotMeta
   readonly #host: InstallHost
   readonly #decoder = new SnapshotDecoder()
-  /** Parts that came before the fresh backend was open. */
+  /** Parts received before the new backend was open. */
   #waiting: SnapshotPart[] = []
   #fresh: StateOnBackend | undefined
   #metadata: Metadata | undefined
@@ -111,7 +111,7 @@ export class SnapshotInstall implements SnapshotWriter {
         if (part.recordCount === this.#records) return
         throw new BackendError(
           'corrupt',
-          `a snapshot of ${part.recordCount} records came with ${this.#records}`,
+          `a snapshot declares ${part.recordCount} records but contains ${this.#records}`,
         )
     }
   }
@@ -125,7 +125,7 @@ export class SnapshotInstall implements SnapshotWriter {
 
   #complete(): void {
     const done = defined(this.#finish, 'finish callback')
-    // From here on a failure is told below, once.
+    // From here on, only the code below reports a failure, so that it is reported once.
     this.#finish = undefined
     if (this.#isOver) return
     this.#guard(() => this.#restore())
@@ -153,7 +153,7 @@ export class SnapshotInstall implements SnapshotWriter {
   #restore(): void {
     const metadata = this.#metadata
     if (!this.#decoder.isEnded || !metadata) {
-      throw new BackendError('corrupt', 'a snapshot ended before its last part; it is refused')
+      throw new BackendError('corrupt', 'the snapshot is truncated')
     }
     if (metadata.index !== this.#meta.index || metadata.term !== this.#meta.term) {
       throw new BackendError(

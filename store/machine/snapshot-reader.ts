@@ -1,7 +1,7 @@
 /**
- * Reads a consistent copy of the applied state for a peer that is too far behind. Which records there are
- * is taken from the index at once; their bytes are read chunk by chunk from a backend snapshot, so writes
- * and compaction go on meanwhile.
+ * Reads a consistent snapshot of the applied state for a lagging peer. The list of records is copied from the
+ * index up front. Their contents are read in chunks from a backend snapshot, so writes and compaction can
+ * continue.
  */
 import { assert } from '../../platform/assert.ts'
 import type { SnapshotReader } from '../../raft/state-machine.ts'
@@ -19,7 +19,7 @@ export interface SnapshotReaderOptions {
 export function openSnapshotReader(options: SnapshotReaderOptions): SnapshotReader {
   const { state, snapshot, path } = options
   const { index, term, confState } = state
-  assert(confState !== undefined, 'a snapshot is taken of a state without membership')
+  assert(confState !== undefined, 'cannot snapshot a state that has no configuration')
   const encoder = new SnapshotEncoder()
   const metadata = encodeMetadata(state, { withTables: true })
   const recordIds = state.mvcc.recordIds()

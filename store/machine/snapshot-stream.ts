@@ -1,12 +1,12 @@
 /**
- * A snapshot of the applied state as a stream of frames, in chunks of any size. Format 1:
+ * The stream format of snapshots sent between members. It may be split into chunks at any byte. Format 1:
  *
- *   frame   = length u32, CRC32C of the payload continued from the frame before u32, payload
- *   payload = 0, format u8, metadata        (the first)
+ *   frame   = length u32, CRC32C u32 (of the payload, seeded with the previous frame's), payload
+ *   payload = 0, format u8, metadata                 first frame
  *           | 1, { sub u32, length u32, record }…
- *           | 2, number of records f64          (the last)
+ *           | 2, number of records f64               last frame
  *
- * The chained checksum catches frames lost, repeated or swapped as well as bytes changed.
+ * The chained checksum detects lost, repeated and reordered frames as well as changed bytes.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { BackendError } from '../errors.ts'
@@ -14,7 +14,7 @@ import type { RecordId } from '../mvcc/record.ts'
 
 const format = 1
 const frameHeaderBytes = 8
-/** No frame is longer: a record is at most a request (1.5 MiB), and frames close at about 256 KiB. */
+/** A sanity limit. Frames close at about 256 KiB, and a record is no larger than a request. */
 const frameBytesMax = 1 << 30
 
 export type SnapshotPart =
@@ -29,7 +29,6 @@ function viewOf(bytes: Uint8Array): DataView {
   return new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** Makes frames, one after the other. */
 export class SnapshotEncoder {
   #crc = 0
 
@@ -40,7 +39,7 @@ export class SnapshotEncoder {
     return this.#seal(frame)
   }
 
-  /** As many records as make about `bytesMax`, at least one; `next` gives undefined at the end. */
+  /** Encodes about `bytesMax` of records, and at least one. `next` returns undefined at the end. */
   records(
     next: () => { readonly recordId: RecordId; readonly record: Uint8Array } | undefined,
     bytesMax: number,
@@ -81,13 +80,13 @@ export class SnapshotEncoder {
   }
 }
 
-/** Takes chunks of any size and gives the parts that are complete. */
+/** Accepts chunks of any size and returns the completed parts. */
 export class SnapshotDecoder {
   #rest: Uint8Array = new Uint8Array(0)
   #crc = 0
   #isEnded = false
 
-  /** Whether the last part has come and nothing after it. */
+  /** Whether the last part has arrived, with no trailing bytes. */
   get isEnded(): boolean {
     return this.#isEnded && this.#rest.length === 0
   }
@@ -117,7 +116,7 @@ export class SnapshotDecoder {
     const view = viewOf(payload)
     switch (payload[0]) {
       case 0:
-        if (payload[1] !== format) throw damaged(`format ${payload[1]}, which is not known here`)
+        if (payload[1] !== format) throw damaged(`unknown format ${payload[1]}`)
         return { kind: 'state', metadata: new Uint8Array(payload.subarray(2)) }
       case 1:
         return { kind: 'records', records: parseRecords(payload) }
@@ -135,7 +134,7 @@ function parseRecords(payload: Uint8Array): readonly { readonly sub: number; rea
   const records: { readonly sub: number; readonly record: Uint8Array }[] = []
   for (let at = 1; at < payload.length; ) {
     const length = view.getUint32(at + 4)
-    // A copy: the record is kept, the chunk is not.
+    // Copy the record, because it outlives the chunk.
     records.push({
       sub: view.getUint32(at),
       record: new Uint8Array(payload.subarray(at + 8, at + 8 + length)),
@@ -153,8 +152,5 @@ function joined(a: Uint8Array, b: Uint8Array): Uint8Array {
 }
 
 function damaged(found: string): BackendError {
-  return new BackendError(
-    'corrupt',
-    `a snapshot received from the leader is damaged: found ${found}; it is refused`,
-  )
+  return new BackendError('corrupt', `a snapshot received from the leader is damaged: found ${found}`)
 }

@@ -1,4 +1,4 @@
-/** One member's state machine on a pretended machine, fed by hand, and what can be seen of it. */
+/** Helpers to drive and inspect a state machine without Raft. */
 import { defined } from '../../platform/assert.ts'
 import { seededRandom } from '../../platform/random.ts'
 import { type SimProcess, SimWorld } from '../../platform/sim/index.ts'
@@ -22,7 +22,7 @@ export const confState: ConfState = {
   autoLeave: false,
 }
 
-/** One member's state on a pretended machine, fed by hand from a list of entries as from a WAL. */
+/** One member's state machine on a simulated machine. */
 export class Bench {
   readonly world: SimWorld
   readonly host: MemoryBackendHost
@@ -34,7 +34,7 @@ export class Bench {
   constructor(seed: bigint, closeMs = 0) {
     this.world = new SimWorld(seed)
     this.process = this.world.startProcess({ name: 'life', machine: this.world.machine('m') })
-    // A machine of its own: a power cut must not stop the disk's timers.
+    // Run the disk on a separate machine, so that its timers survive power loss.
     const disk = this.world.startProcess({ name: 'disk', machine: this.world.machine('disk') })
     this.host = new MemoryBackendHost({ clock: disk.platform.clock, closeMs })
   }
@@ -51,14 +51,14 @@ export class Bench {
     return this.machine
   }
 
-  /** A power cut, then a new life. */
+  /** Simulates power loss and reopens the state. */
   async crash(seed: number): Promise<StoreMachine> {
     this.world.cutPower(this.process.machine)
     this.host.crash(seededRandom(BigInt(seed)))
     return this.#live()
   }
 
-  /** kill -9, then a new life. */
+  /** Simulates SIGKILL and reopens the state. */
   async kill(): Promise<StoreMachine> {
     this.world.kill(this.process)
     this.host.kill()
@@ -71,7 +71,7 @@ export class Bench {
     return this.open()
   }
 
-  /** Lets the collector of this life work on so many records and blocks, or until it has to wait. */
+  /** Runs the garbage collector for up to `unitsMax` records and blocks, or until it has to wait. */
   collect(unitsMax = Number.POSITIVE_INFINITY): CollectorState {
     const collector = defined(this.#collector, 'collector')
     let state: CollectorState = 'working'
@@ -102,7 +102,7 @@ export function apply(machine: StoreMachine, entries: readonly Entry[]): void {
 const everything = { start: '', end: undefined }
 const plain = { limit: 0, isKeysOnly: false, isCountOnly: false, skipsCount: false }
 
-/** Everything that can be seen of a state, as text. */
+/** Returns all observable state as text. */
 export function picture(machine: StoreMachine): string {
   const { mvcc, leases, members, index, term } = machine.state
   const lines = [`${index} ${term} ${mvcc.revision} ${mvcc.compactRevision} ${leases.clockMs}`]

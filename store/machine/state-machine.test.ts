@@ -118,7 +118,7 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
 }
 
 void t.test(
-  'whatever batches a power cut takes, checkpoint and replay give the state that never crashed',
+  'checkpoint and replay restore the state whichever batches are lost in a power failure',
   async (t) => {
     await fc.assert(
       fc.asyncProperty(fc.array(step, { minLength: 2, maxLength: 25, size: 'max' }), runSteps),
@@ -132,7 +132,7 @@ void t.test(
 )
 
 void t.test(
-  'a deleted key stays deleted when a power cut keeps the removal of its tombstone alone',
+  'a deleted key stays deleted if only the removal of its tombstone survives power loss',
   async (t) => {
     for (let seed = 0; seed < 40; seed += 1) {
       const bench = new Bench(BigInt(seed))
@@ -173,7 +173,7 @@ void t.test('nothing that a replay reads is removed before a checkpoint covers t
   t.equal(picture(again), wanted)
 })
 
-void t.test('a watch from the compact revision sees what is left of its transaction', async (t) => {
+void t.test('a watch from the compact revision sees the surviving changes of that revision', async (t) => {
   const bench = new Bench(1n)
   const machine = await bench.open()
   const inner = (op: Operation): Operation => ({
@@ -183,14 +183,14 @@ void t.test('a watch from the compact revision sees what is left of its transact
   const there = [putOf('kept', '1'), inner(putOf('k', '1')), inner({ type: 'delete', key: bytes('k') })]
   apply(machine, [entryOf(1, []), entryOf(2, [txnOf(there)]), entryOf(3, [{ kind: 'compact', revision: 2 }])])
   const shown = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
-  t.same(shown(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while all of it is in memory')
+  t.same(shown(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
   await bench.checkpoint(machine)
   bench.collect()
   const again = await bench.crash(1)
   t.same(shown(again.changesAt(2)), ['0 kept', '2 k'])
 })
 
-void t.test('a command reads what others of its log entry have written, however much that was', async (t) => {
+void t.test('a command sees earlier writes from the same log entry, however large', async (t) => {
   const bench = new Bench(1n)
   const machine = await bench.open()
   const many = Array.from({ length: 100 }, (_, i) => i)
@@ -201,7 +201,7 @@ void t.test('a command reads what others of its log entry have written, however 
     txnOf([putOf('k', 'w')], [{ key: bytes('k'), operator: '=', target: 'value', value: bytes('v') }]),
   ]
   const entries = [entryOf(1, []), entryOf(2, lots), entryOf(3, commands)]
-  // One by one as when they are committed, and all at once as when the log is replayed.
+  // Apply entries one at a time, as after a commit, and all at once, as during replay.
   for (const entry of entries) apply(machine, [entry])
   t.equal(machine.state.mvcc.head('k').version, 2)
   const again = await bench.crash(1)
@@ -210,48 +210,42 @@ void t.test('a command reads what others of its log entry have written, however 
   t.same(bench.world.violations, [])
 })
 
-void t.test(
-  'what a start removes because of a checkpoint file, no power cut makes wanted again',
-  async (t) => {
-    let caught = 0
-    for (let seed = 0; seed < 20; seed += 1) {
-      const { bench, machine } = await filled(BigInt(seed))
-      t.equal(await bench.checkpoint(machine), undefined)
-      apply(machine, [entryOf(62, [{ kind: 'compact', revision: 50 }])])
-      const { disk } = bench.process.platform
-      const named = () => new TextDecoder().decode(disk.readFile('/data/checkpoint'))
-      const before = named()
-      let isDone = false
-      machine.checkpoint(() => {
-        isDone = true
-      })
-      // Killed as soon as the new file has its name, which the disk may lose yet.
-      await bench.world.runUntil(() => named() !== before, 1000, 0.01)
-      if (!isDone) caught += 1
-      await bench.kill()
-      bench.collect()
-      const again = await bench.crash(seed)
-      t.equal(again.state.index, 62)
-    }
-    t.ok(caught > 10, `in ${caught} of 20 lives between the name and its sync`)
-  },
-)
-
-void t.test(
-  'a flipped bit in a stored record stops the member at its next start, naming record and remedy',
-  async (t) => {
-    const { bench, machine } = await filled(1n)
-    await bench.checkpoint(machine)
-    t.ok(bench.host.harm('r', seededRandom(3n)))
-    bench.host.kill()
-    await t.rejects(bench.open(), {
-      code: 'corrupt',
-      message: /reading revision .* from \/data\/db-1: .*remove this member/,
+void t.test('power loss cannot revert the checkpoint file to a database deleted at startup', async (t) => {
+  let caught = 0
+  for (let seed = 0; seed < 20; seed += 1) {
+    const { bench, machine } = await filled(BigInt(seed))
+    t.equal(await bench.checkpoint(machine), undefined)
+    apply(machine, [entryOf(62, [{ kind: 'compact', revision: 50 }])])
+    const { disk } = bench.process.platform
+    const named = () => new TextDecoder().decode(disk.readFile('/data/checkpoint'))
+    const before = named()
+    let isDone = false
+    machine.checkpoint(() => {
+      isDone = true
     })
-  },
-)
+    // Kill the process right after the rename, before it is durable.
+    await bench.world.runUntil(() => named() !== before, 1000, 0.01)
+    if (!isDone) caught += 1
+    await bench.kill()
+    bench.collect()
+    const again = await bench.crash(seed)
+    t.equal(again.state.index, 62)
+  }
+  t.ok(caught > 10, `${caught} of 20 runs were killed between the rename and its sync`)
+})
 
-void t.test('a flipped bit met while serving stops the member rather than be served', async (t) => {
+void t.test('a corrupt record fails the next start with its id and recovery advice', async (t) => {
+  const { bench, machine } = await filled(1n)
+  await bench.checkpoint(machine)
+  t.ok(bench.host.harm('r', seededRandom(3n)))
+  bench.host.kill()
+  await t.rejects(bench.open(), {
+    code: 'corrupt',
+    message: /reading revision .* from \/data\/db-1: .*remove this member/,
+  })
+})
+
+void t.test('a corrupt record found while serving halts the member', async (t) => {
   const { bench, machine, wal } = await filled(1n)
   await bench.checkpoint(machine)
   bench.host.kill()
@@ -264,14 +258,14 @@ void t.test('a flipped bit met while serving stops the member rather than be ser
   t.match(bench.world.violations, [{ message: /fatal.*checksum/ }])
 })
 
-void t.test('a data directory whose checkpoint is gone from the backend is refused', async (t) => {
+void t.test('a data directory is rejected if the backend has lost checkpointed data', async (t) => {
   const { bench, machine } = await filled(1n)
   await bench.checkpoint(machine)
   bench.host.wipe()
   await t.rejects(bench.open(), { code: 'corrupt', message: /db-1, which is missing/ })
 })
 
-void t.test('a checkpoint on a full disk fails and the next one, with room, succeeds', async (t) => {
+void t.test('a checkpoint fails on a full disk and succeeds once space is available', async (t) => {
   const { bench, machine } = await filled(1n)
   bench.host.setFull(true)
   t.match(await bench.checkpoint(machine), { code: 'no-space' })

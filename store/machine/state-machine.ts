@@ -1,13 +1,12 @@
 /**
- * Binds the replicated state (`apply.ts`) to its backend and gives it to Raft.
+ * Implements Raft's `StateMachine` by connecting the replicated state (`apply.ts`) to its backend.
  *
  *   entry → StoreState.apply → records ─┬─▶ change log (memory) ─▶ watchers
- *                                       └─▶ ONE backend batch that tells its log index
+ *                                       └─▶ one backend batch, which includes the log index
  *
- * Durability. The backend may lose un-checkpointed batches from the middle and still open without a word,
- * so the applied index that it holds proves nothing. At boot the state goes back to the last checkpoint
- * named by the checkpoint file, ignores every later record, and Raft replays its WAL from there; replay is
- * deterministic and writes the same records again. The WAL is kept for that (`durableIndex`).
+ * The backend can silently lose any batch since the last checkpoint, so its stored applied index cannot be
+ * trusted. At startup the state rolls back to the checkpoint and Raft replays the WAL from there, which
+ * deterministically rewrites the same records. `durableIndex` tells Raft how much WAL to keep.
  *
  *   checkpoint: backend.checkpoint (flush) → checkpoint file, with the metadata → durableIndex
  */
@@ -39,17 +38,17 @@ import { SnapshotInstall } from './snapshot-install.ts'
 import { openSnapshotReader, type SnapshotReaderOptions } from './snapshot-reader.ts'
 import { appliedWrite, newStateOn, type StateOnBackend } from './state-on-backend.ts'
 
-/** What the server hears from the state machine. */
+/** Callbacks from the state machine to the server. */
 export interface MachineListener {
-  /** Whether somebody waits for what the entry comes to. */
+  /** Whether a local request is waiting for this entry's results. */
   wantsResults: (index: LogIndex, term: Term) => boolean
-  /** Entries were applied, and their records handed to the backend. */
+  /** Called after entries are applied and their records are submitted to the backend. */
   onApplied: (outcomes: readonly EntryOutcome[], changes: readonly RevisionChanges[]) => void
-  /** A snapshot has replaced the state. */
+  /** Called after a snapshot replaces the state. */
   onReplaced: () => void
 }
 
-/** A batch is written when it holds about so many bytes, also in the middle of one apply. */
+/** A batch is written once it reaches this size, even partway through an `apply` call. */
 const batchBytesMax = 1024 * 1024
 
 export type MachinePlatform = Pick<Platform, 'disk' | 'log' | 'fatal'>
@@ -60,13 +59,13 @@ export interface MachineOptions {
   readonly host: BackendHost
 }
 
-/** The state that serves, and where it lies. */
+/** The active state and its database. */
 export interface CurrentState extends StateOnBackend {
   readonly database: string
 }
 
 export class StoreMachine implements StateMachine {
-  /** The highest index that the backend held at the start. The state is older until replay reaches it. */
+  /** The highest index found in the backend at startup. The state is stale until replay reaches it. */
   readonly appliedBeforeRestart: number
   readonly #platform: MachinePlatform
   readonly #options: MachineOptions
@@ -74,16 +73,16 @@ export class StoreMachine implements StateMachine {
   #listener: MachineListener | undefined
   #current: CurrentState
   /**
-   * The highest number that a database ever had here. None is used twice: an older one may still be going.
+   * The highest database number so far. Numbers are not reused: an old database may still be being deleted.
    */
   #lastDatabase: number
   #durableIndex: LogIndex
-  /** The checkpoint under way. */
+  /** The checkpoint in progress. */
   #checkpoint:
     | {
-        /** Callers that came after it began, and get the next one. */
+        /** Callers that arrived after it started and need the next checkpoint. */
         readonly waiting: ((error: Error | undefined) => void)[]
-        /** Switches to the state of a snapshot. */
+        /** A snapshot install that is waiting for it to finish. */
         install: (() => void) | undefined
       }
     | undefined
@@ -110,7 +109,7 @@ export class StoreMachine implements StateMachine {
 
   /** `createService` subscribes before Raft starts. A restore from a snapshot file has no listener. */
   listen(listener: MachineListener): void {
-    assert(this.#listener === undefined, 'the state machine has a listener already')
+    assert(this.#listener === undefined, 'the state machine already has a listener')
     this.#listener = listener
   }
 
@@ -143,7 +142,7 @@ export class StoreMachine implements StateMachine {
     return this.#durableIndex
   }
 
-  /** Raft calls this with committed entries. The listener hears of them when all are applied. */
+  /** Applies committed entries, then notifies the listener once. */
   apply(entries: readonly AppliedEntry[]): void {
     if (this.#isClosed) return
     const outcomes: EntryOutcome[] = []
@@ -169,9 +168,7 @@ export class StoreMachine implements StateMachine {
     this.#listener?.onApplied(outcomes, revisions)
   }
 
-  /**
-   * Gives the bytes added. Until the batch is written, later commands read its records from the change log.
-   */
+  /** Returns the bytes added. Until the batch is written, its records are read from the change log. */
   #addToBatch(revision: RevisionChanges, batch: RecordWithId[]): number {
     let bytes = 0
     for (const change of revision.changes) {
@@ -182,7 +179,7 @@ export class StoreMachine implements StateMachine {
     return bytes
   }
 
-  /** Each block tells the applied index; without records, a key of its own does. */
+  /** Each block stores the applied index. A batch without records stores it under a separate key. */
   #write(batch: readonly RecordWithId[]): void {
     const { state, records, backend } = this.#current
     backend.write(batch.length > 0 ? records.append(batch, state.index) : [appliedWrite(state)])
@@ -190,15 +187,15 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * The changes of a revision that has not been compacted, from memory or the backend; of the compact one,
-   * what is left.
+   * Returns a revision's changes from memory or the backend. The revision must not be below the compact
+   * revision, for which only the surviving changes are returned.
    */
   changesAt(revision: number): RevisionChanges {
     const held = this.#changeLog.get(revision)
     if (held) return held
     const { mvcc } = this.state
     const changes: RevisionChanges['changes'][number][] = []
-    // A transaction may put a key and delete it: the record before is then one of its own.
+    // A transaction may put and then delete a key, so the previous record can be in the same revision.
     const before = new Map<string, RecordId>()
     const add = (sub: number): Uint8Array => {
       const record = mvcc.readAt({ main: revision, sub })
@@ -216,7 +213,7 @@ export class StoreMachine implements StateMachine {
 
   checkpoint(done: (error: Error | undefined) => void): void {
     if (this.#checkpoint) {
-      // The one under way may have begun before what the caller wants covered: it gets the next one.
+      // The running checkpoint may not cover the caller's writes, so wait for the next one.
       this.#checkpoint.waiting.push(done)
       return
     }
@@ -251,7 +248,7 @@ export class StoreMachine implements StateMachine {
     return openSnapshotReader(this.snapshotSource())
   }
 
-  /** The state now, and a view of the backend that goes with it. */
+  /** Returns the current state with a matching backend snapshot. */
   snapshotSource(): SnapshotReaderOptions {
     const { state, records, database } = this.#current
     return { state, snapshot: records.openSnapshot(), path: this.#path(database) }
@@ -301,9 +298,10 @@ export class StoreMachine implements StateMachine {
   }
 
   /**
-   * Names a new database in the checkpoint file. @returns false when it has the name, and the directory could
-   * not be synced: the next start may find either file, so both databases must stay, and the member ends.
-   * @throws DiskError when the old file stands
+   * Points the checkpoint file at a new database.
+   * @returns false if the file was replaced but the directory sync failed. The next start may find either
+   * version, so both databases must be kept and the member must halt.
+   * @throws DiskError if the old file is still in place
    */
   #nameInFile(file: CheckpointFile): boolean {
     const { disk, fatal } = this.#platform
@@ -318,7 +316,7 @@ export class StoreMachine implements StateMachine {
     }
   }
 
-  /** A last checkpoint, so that the next start replays nothing; then the backend is released. Idempotent. */
+  /** Takes a final checkpoint to avoid replay at the next start, then closes the backend. Idempotent. */
   async close(): Promise<void> {
     if (this.#isClosed) return
     await new Promise<void>((resolve) => this.checkpoint(() => resolve()))

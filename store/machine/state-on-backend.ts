@@ -1,4 +1,4 @@
-/** A state on the backend that holds its records, and the two keys that tell how far the log was applied. */
+/** Pairs a state with its backend, and defines the two backend keys that record apply progress. */
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Backend, BackendWrite } from '../backend/backend.ts'
 import { BackendError } from '../errors.ts'
@@ -8,10 +8,9 @@ import type { ChangeLog } from '../watch/change-log.ts'
 import { StoreState } from './apply.ts'
 import { encodeMetadata } from './metadata.ts'
 
-/** The backend's key of the metadata that goes with a batch without records. */
+/** The backend key for the metadata of a batch without records. */
 export const appliedKey = new TextEncoder().encode('applied')
 
-/** A state on a backend. */
 export interface StateOnBackend {
   readonly backend: Backend
   readonly records: StoredRecords
@@ -27,15 +26,15 @@ export function newStateOn(
   return { backend, records, state: new StoreState(recordSource({ ...options, records })) }
 }
 
-/** What tells how far this member had come, where no block does. */
+/** Returns the write that records the applied index when there is no block to carry it. */
 export function appliedWrite(state: StoreState): BackendWrite {
   return { key: appliedKey, value: encodeMetadata(state, { withTables: false }) }
 }
 
-/** The backend's key of the log index that an earlier run had reached: f64, and its CRC32C. */
+/** The backend key for the highest index applied before a restart, stored as an f64 and its CRC32C. */
 const furthestKey = new TextEncoder().encode('furthest')
 
-/** Notes how far this member had come before it went back to its checkpoint. */
+/** Returns the write that records the index reached before rolling back to the checkpoint. */
 export function furthestWrite(index: number): BackendWrite {
   const value = new Uint8Array(12)
   const view = new DataView(value.buffer)
@@ -45,7 +44,7 @@ export function furthestWrite(index: number): BackendWrite {
 }
 
 /**
- * What `furthestWrite` noted last; 0 when it never did. `path`: the backend's.
+ * Returns the index stored by `furthestWrite`, or 0. `path` names the backend in errors.
  * @throws BackendError `corrupt`
  */
 export function furthestIndex(backend: Pick<Backend, 'get'>, path: string): number {
@@ -53,5 +52,8 @@ export function furthestIndex(backend: Pick<Backend, 'get'>, path: string): numb
   if (value === undefined) return 0
   const view = new DataView(value.buffer, value.byteOffset, value.byteLength)
   if (value.length === 12 && view.getUint32(8) === crc32c(value.subarray(0, 8))) return view.getFloat64(0)
-  throw new BackendError('corrupt', `what ${path} tells of its last run is damaged. ${corruptRemedy}`)
+  throw new BackendError(
+    'corrupt',
+    `the previously applied index stored in ${path} is damaged. ${corruptRemedy}`,
+  )
 }

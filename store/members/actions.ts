@@ -1,7 +1,7 @@
 /**
- * Commands about members, and how they are written: kinds 20 to 29 of `command.ts`. `attributes` and
- * `peer-urls` are entries of their own; `add`, `remove`, `promote` and `swap` travel as the context of the
- * membership change that they belong to and are applied in the same step.
+ * Member commands and their encoding (command numbers 20 to 29 in `command.ts`). `attributes` and `peer-urls`
+ * are ordinary entries. `add`, `remove`, `promote` and `swap` are carried as the context of a Raft membership
+ * change and are applied atomically with it.
  */
 import { unreachable } from '../../platform/assert.ts'
 import { showValue } from '../../platform/msgpack.ts'
@@ -11,31 +11,29 @@ import { parseCount, parseList, parseOptionalText, parseText } from '../parse.ts
 /** The range of command numbers. */
 export const memberCommands = { first: 20, last: 29 } as const
 
-/** A member as all know it; whether it votes is Raft's to say. */
+/** A member's replicated attributes. Raft tracks whether it is a voter. */
 export interface MemberRecord {
-  /** 16 hex digits, never used again. */
+  /** 16 hex digits. Never reused. */
   readonly id: string
   /** Empty until the member has started for the first time. */
   readonly name: string
-  /** `http://host:port` or `https://host:port`, one at least. */
+  /** At least one `http://host:port` or `https://host:port`. */
   readonly peerUrls: readonly string[]
   /** Empty until the member has started. */
   readonly clientUrls: readonly string[]
 }
 
 export type MemberAction =
-  /** A member says its name and where its clients find it. */
+  /** Publishes a member's name and client URLs. */
   | { readonly type: 'attributes'; readonly member: MemberRecord }
   | { readonly type: 'peer-urls'; readonly id: string; readonly peerUrls: readonly string[] }
-  /**
-   * Those who began the cluster, as its first leader was told of them; who is known already stays as it is.
-   */
+  /** Publishes the initial members from the first leader's configuration. Existing records are kept. */
   | { readonly type: 'initial'; readonly members: readonly MemberRecord[] }
-  /** `replaces`: takes that one's place as soon as it has caught up. */
+  /** With `replaces`, the new member replaces that member once it has caught up. */
   | { readonly type: 'add'; readonly member: MemberRecord; readonly replaces: string | undefined }
   | { readonly type: 'remove'; readonly id: string }
   | { readonly type: 'promote'; readonly id: string }
-  /** The second half of a replacement: `add` votes from here on, `remove` is gone. */
+  /** Completes a replacement: promotes `add` and removes `remove`. */
   | { readonly type: 'swap'; readonly add: string; readonly remove: string }
 
 export function memberCells({ id, name, peerUrls, clientUrls }: MemberRecord): readonly unknown[] {
@@ -108,6 +106,6 @@ export function parseMemberAction(cells: readonly unknown[]): MemberAction {
         remove: parseText(cells[2], 'removed member'),
       }
     default:
-      throw new Refusal('invalid-argument', `command ${showValue(cells[0])} is not known here`)
+      throw new Refusal('invalid-argument', `unknown command ${showValue(cells[0])}`)
   }
 }

@@ -1,9 +1,7 @@
 /**
- * How a member with an empty directory joins a cluster that runs (`--initial-cluster-state existing`). It was
- * added there by its peer URL and has an id already; it asks the others, on their peers' port, who the
- * members are, and finds itself by that URL.
- *
- *   MemberAdd(url) ─▶ id ─▶ … new member: who are you all? ─▶ members, voters ─▶ mine is the one with my URL
+ * Joins a running cluster with an empty data directory (`--initial-cluster-state existing`). MemberAdd has
+ * already assigned an id to this member's peer URL. The member fetches the member list from another member's
+ * peer port and finds its id by that URL.
  *
  * Source: etcd etcdserver/cluster_util.go (GetClusterFromRemotePeers, ValidateClusterAndAssignIDs).
  */
@@ -17,14 +15,14 @@ import { parseList, parseText } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'
 import { parseMemberUrl } from './urls.ts'
 
-/** What a member tells somebody who would join. */
+/** The response to a joining member's discovery request. */
 export interface Introduction {
   readonly clusterId: string
   readonly members: readonly MemberRecord[]
   readonly voters: readonly string[]
 }
 
-/** A cluster cannot be joined; the message says why and what to do. */
+/** Joining failed. The message gives the reason and the remedy. */
 export class JoinError extends Error {
   readonly code = 'E_JOIN'
   constructor(message: string) {
@@ -54,33 +52,31 @@ function decodeIntroduction(bytes: Uint8Array): Introduction {
 
 export interface JoinOptions {
   readonly name: string
-  /** The cluster that the token says. */
+  /** The cluster id derived from the cluster token. */
   readonly clusterId: string
-  /** This member's own peer address, as it was added. */
+  /** This member's peer address, as given to MemberAdd. */
   readonly self: Address
-  /** Where the others are. */
+  /** The other members' peer addresses. */
   readonly others: readonly Address[]
-  /** Asks one of them. @throws when it does not answer */
+  /** Sends a discovery request. @throws if there is no response */
   readonly ask: (address: Address, timeoutMs: number) => Promise<Uint8Array>
 }
 
 export interface Joined {
   readonly id: string
-  /** All but this one. */
+  /** All members except this one. */
   readonly members: readonly MemberRecord[]
   readonly voters: readonly string[]
 }
 
-/** Asks until one of the members knows this one. @throws JoinError */
+/** Polls the other members until one of them lists this member. @throws JoinError */
 export async function joinCluster(
   platform: { readonly clock: Clock; readonly log: Log },
   options: JoinOptions,
 ): Promise<Joined> {
   const { name, self, others } = options
   if (others.length === 0) {
-    throw new JoinError(
-      `${name} is to join an existing cluster, but --initial-cluster names no other member to ask`,
-    )
+    throw new JoinError(`${name} cannot join an existing cluster: --initial-cluster names no other member`)
   }
   let problem = ''
   for (let round = 0; round < rounds; round += 1) {
@@ -89,7 +85,7 @@ export async function joinCluster(
       try {
         const found = findSelf(decodeIntroduction(await options.ask(address, timeoutMs)), options)
         if (found) return found
-        problem = `${formatAddress(address)} knows no member with the peer URL ${formatAddress(self)}`
+        problem = `${formatAddress(address)} lists no member with the peer URL ${formatAddress(self)}`
       } catch (error) {
         if (error instanceof JoinError) throw error
         problem = messageOf(error)
@@ -98,16 +94,16 @@ export async function joinCluster(
     }
   }
   throw new JoinError(
-    `${name} cannot join the cluster: ${problem}. Add it first (etcdctl member add ${name} --peer-urls=…) with the very URL ` +
-      'that --initial-cluster gives for it.',
+    `${name} cannot join the cluster: ${problem}. Add it first (etcdctl member add ${name} --peer-urls=…) with the same URL ` +
+      'as in --initial-cluster.',
   )
 }
 
-/** Undefined when this member is not among them. @throws JoinError for another cluster */
+/** Returns undefined if this member is not listed. @throws JoinError if the cluster id differs */
 function findSelf(introduction: Introduction, { name, clusterId, self }: JoinOptions): Joined | undefined {
   if (introduction.clusterId !== clusterId) {
     throw new JoinError(
-      `${name} cannot join cluster ${introduction.clusterId}: its --initial-cluster-token makes it one of ${clusterId}`,
+      `${name} cannot join cluster ${introduction.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,
     )
   }
   const mine = introduction.members.filter(({ peerUrls }) => peerUrls.some((url) => isAt(url, self)))
@@ -115,8 +111,8 @@ function findSelf(introduction: Introduction, { name, clusterId, self }: JoinOpt
   if (!own) return undefined
   if (own.name !== '') {
     throw new JoinError(
-      `${name} cannot join under the id ${own.id}: that member has started before, as ${own.name}, and its data directory ` +
-        'is not this one. Remove it from the cluster and add it anew: an id is never used twice.',
+      `${name} cannot join under the id ${own.id}: that member has started before, as ${own.name}, with a different ` +
+        'data directory. Ids cannot be reused, so remove it from the cluster and add it again.',
     )
   }
   const members = introduction.members.filter(({ id }) => id !== own.id)

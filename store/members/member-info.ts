@@ -1,20 +1,18 @@
-/**
- * The members as others are told of them: the replicated record, and what Raft's membership makes of each.
- */
+/** Members as reported to clients: the replicated record plus the role from Raft's configuration. */
 import type { ConfState } from '../../raft/types.ts'
 import { parseFlag, parseList } from '../parse.ts'
 import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'
 
 export interface MemberInfo extends MemberRecord {
-  /** Receives everything, votes for nothing. */
+  /** A learner replicates the log but does not vote. */
   readonly isLearner: boolean
 }
 
-/** What a change of members comes to. */
+/** The result of a membership change. */
 export interface MembershipChange {
-  /** The member that was added, changed or promoted; undefined for one that was removed. */
+  /** The added, updated or promoted member; undefined after a removal. */
   readonly member: MemberInfo | undefined
-  /** Every member from here on, by id. */
+  /** All members after the change, sorted by id. */
   readonly members: readonly MemberInfo[]
 }
 

@@ -18,7 +18,7 @@ function tableOf(...actions: readonly MemberAction[]): MemberTable {
 const begun: MemberAction = { type: 'initial', members: [record('1'), record('2'), record('3')] }
 const add = (id: string, replaces?: string): MemberAction => ({ type: 'add', member: record(id), replaces })
 
-void t.test('who is known already, or was removed, is not told anew', async (t) => {
+void t.test('the initial list does not overwrite existing or removed members', async (t) => {
   const named: MemberAction = { type: 'attributes', member: record('1', 'one') }
   const table = tableOf(begun, named, { type: 'remove', id: '2' }, begun)
   t.same(
@@ -33,22 +33,19 @@ void t.test('who is known already, or was removed, is not told anew', async (t) 
   })
 })
 
-void t.test(
-  'a member says its name and its clients’ address; its peer URLs are changed by a call alone',
-  async (t) => {
-    const table = tableOf(begun, { type: 'peer-urls', id: '1', peerUrls: ['http://new:1'] })
-    table.apply({ type: 'attributes', member: record('1', 'one') })
-    t.match(table.get('1'), { name: 'one', peerUrls: ['http://new:1'], clientUrls: ['http://1:2'] })
-    t.throws(() => table.apply({ type: 'peer-urls', id: '1', peerUrls: ['http://2:1'] }), {
-      code: 'peer-url-exists',
-    })
-    t.throws(() => table.apply({ type: 'peer-urls', id: '9', peerUrls: ['http://9:1'] }), {
-      code: 'member-not-found',
-    })
-  },
-)
+void t.test('publishing attributes sets the name and client URLs but not the peer URLs', async (t) => {
+  const table = tableOf(begun, { type: 'peer-urls', id: '1', peerUrls: ['http://new:1'] })
+  table.apply({ type: 'attributes', member: record('1', 'one') })
+  t.match(table.get('1'), { name: 'one', peerUrls: ['http://new:1'], clientUrls: ['http://1:2'] })
+  t.throws(() => table.apply({ type: 'peer-urls', id: '1', peerUrls: ['http://2:1'] }), {
+    code: 'peer-url-exists',
+  })
+  t.throws(() => table.apply({ type: 'peer-urls', id: '9', peerUrls: ['http://9:1'] }), {
+    code: 'member-not-found',
+  })
+})
 
-void t.test('a replacement ends with the swap, or when either of the two is removed', async (t) => {
+void t.test('a replacement ends with the swap or when either member is removed', async (t) => {
   const table = tableOf(begun, add('4', '1'))
   t.same(table.replacement, { remove: '1', add: '4' })
   t.equal(tableOf(begun, add('4', '1'), { type: 'remove', id: '4' }).replacement, undefined)
@@ -58,7 +55,7 @@ void t.test('a replacement ends with the swap, or when either of the two is remo
   t.same([table.replacement, table.isRemoved('1'), table.get('1')], [undefined, true, undefined])
 })
 
-void t.test('what Raft and clients are told changes with the table, and only then', async (t) => {
+void t.test('the cached peer and client endpoint lists change only with the table', async (t) => {
   const table = tableOf(begun, { type: 'attributes', member: record('1', 'one') })
   const [book, memberEndpoints] = [table.book(), table.clientEndpoints()]
   t.equal(table.book(), book)
@@ -68,7 +65,7 @@ void t.test('what Raft and clients are told changes with the table, and only the
   t.same([[...table.book().removed], table.clientEndpoints()], [['1'], []])
 })
 
-void t.test('table, actions, requests and answers survive their encoding', async (t) => {
+void t.test('the table, actions, requests and responses round-trip through their encodings', async (t) => {
   const actions: readonly MemberAction[] = [
     begun,
     { type: 'attributes', member: record('1', 'one') },

@@ -1,12 +1,12 @@
 /**
- * The members as replicated state: names, addresses, ids that are never used again, and the replacement that
- * is under way. Who votes and who learns is Raft's `ConfState`; the two change in the same step.
+ * The replicated member table: names, addresses, removed ids and any replacement in progress. Voters and
+ * learners are tracked in Raft's `ConfState`, which changes atomically with this table.
  *
- *   add ─▶ unstarted (no name) ─ the member starts ─▶ attributes ─ … ─ remove ─▶ its id in `removed` for ever
+ *   add ─▶ unstarted (no name) ─ member starts ─▶ attributes ─ … ─ remove ─▶ id stays in `removed`
  *
- *   replace m by n:   add n as a learner, replacement = (m, n) ─ caught up ─▶ swap: n votes, m is gone
+ *   replace m with n:   add n as a learner, replacement = (m, n) ─ caught up ─▶ swap: promote n, remove m
  *
- * Any leader finds the replacement in the state and goes on with it. Source: etcd's server/membership.
+ * Because a replacement is replicated, any leader can complete it. Source: etcd's server/membership.
  */
 import type { RaftMember } from '../../raft/raft-node.ts'
 import type { PeerBook } from '../../raft/state-machine.ts'
@@ -21,7 +21,7 @@ export interface Replacement {
   readonly add: string
 }
 
-/** What a checkpoint and a snapshot hold of it. */
+/** The table's contents in a checkpoint or snapshot. */
 export interface MemberContents {
   readonly records: readonly MemberRecord[]
   readonly removed: readonly string[]
@@ -35,7 +35,7 @@ export class MemberTable {
   #book: PeerBook | undefined
   #memberEndpoints: readonly MemberEndpoint[] | undefined
 
-  /** By id. */
+  /** Returns the members, sorted by id. */
   list(): readonly MemberRecord[] {
     return [...this.#records.values()].sort((a, b) => (a.id < b.id ? -1 : 1))
   }
@@ -52,7 +52,7 @@ export class MemberTable {
     return this.#replacement
   }
 
-  /** Where Raft finds the members; the same object until something changes. */
+  /** Returns the peer addresses for Raft, as the same object until the table changes. */
   book(): PeerBook {
     this.#book ??= {
       members: this.list().flatMap(toRaftMember),
@@ -61,7 +61,7 @@ export class MemberTable {
     return this.#book
   }
 
-  /** Where the members take clients; the same list until something changes. */
+  /** Returns the client addresses, as the same list until the table changes. */
   clientEndpoints(): readonly MemberEndpoint[] {
     this.#memberEndpoints ??= this.list().flatMap(({ id, clientUrls }) => {
       const url = clientUrls.map(parseMemberUrl).find((parsed) => parsed !== undefined)
@@ -75,7 +75,7 @@ export class MemberTable {
     this.#memberEndpoints = undefined
   }
 
-  /** @throws Refusal when it does not fit: every member refuses alike */
+  /** @throws Refusal if the action is invalid for the current table */
   apply(action: MemberAction): void {
     this.#changed()
     switch (action.type) {
@@ -130,12 +130,12 @@ export class MemberTable {
     if (id === remove || id === add) this.#replacement = undefined
   }
 
-  /** @throws Refusal `peer-url-exists` when another member than `except` has one of these */
+  /** @throws Refusal `peer-url-exists` if a member other than `except` uses one of these URLs */
   checkFree(peerUrls: readonly string[], except?: string): void {
     for (const { id, peerUrls: taken } of this.#records.values()) {
       const same = id === except ? undefined : peerUrls.find((url) => taken.includes(url))
       if (same !== undefined)
-        throw new Refusal('peer-url-exists', `member ${id} has the peer URL ${same} already`)
+        throw new Refusal('peer-url-exists', `member ${id} already has the peer URL ${same}`)
     }
   }
 
@@ -152,10 +152,10 @@ export class MemberTable {
 }
 
 function notFound(id: string): Refusal {
-  return new Refusal('member-not-found', `there is no member ${id}`)
+  return new Refusal('member-not-found', `member ${id} does not exist`)
 }
 
-/** The member at its peer URLs; none while it has none that can be read. */
+/** Returns an empty list if the member has no valid peer URL. */
 function toRaftMember({ id, name, peerUrls }: MemberRecord): readonly RaftMember[] {
   const [peerAddress, ...otherAddresses] = peerUrls.flatMap((url) => parseMemberUrl(url)?.address ?? [])
   return peerAddress ? [{ id: toMemberId(id), name: name || id, peerAddress, otherAddresses }] : []

@@ -7,7 +7,7 @@ export function membersCells({ records, removed, replacement }: MemberContents):
   return [records.map(memberCells), removed, replacement ? [replacement.remove, replacement.add] : null]
 }
 
-/** States written before there were members in it have no such cell. @throws Refusal */
+/** The cell is absent from metadata that predates the member table. @throws Refusal */
 export function parseMembers(value: unknown): MemberContents {
   if (value === undefined || value === null) return { records: [], removed: [], replacement: undefined }
   const cells = parseList(value, 'members')

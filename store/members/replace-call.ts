@@ -1,12 +1,12 @@
 /**
- * Asks a member, over etcd's gRPC, to replace another: `MemberAdd` with a word in the metadata that only this
- * store knows: an etcd would add a learner and replace nobody.
+ * Requests a member replacement over etcd's gRPC API, as a `MemberAdd` with a Skedia-specific metadata key.
+ * etcd would ignore the key and only add a learner.
  */
 import { GrpcError, type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
 import { MemberAddRequest, MemberAddResponse } from '../etcd-protocol/cluster.ts'
 import { authenticate, type SnapshotUser } from '../snapshot-file/snapshot-fetch.ts'
 
-/** The id of the member that goes, 16 hex digits. */
+/** The metadata key. Its value is the id of the member to replace, as 16 hex digits. */
 export const replacesKey = 'skedia-replaces'
 
 const timeoutMs = 15_000
@@ -37,7 +37,7 @@ export async function replaceMember(
   if (!member) {
     throw new GrpcError({
       code: grpcCodes.internal,
-      message: 'the answer names no member',
+      message: 'the response contains no member',
       maybeDelivered: true,
     })
   }

@@ -1,4 +1,4 @@
-/** A change of members on its way from the member that was asked to the leader, and the answer. */
+/** The encoding of membership requests forwarded to the leader, and of their responses. */
 import { unreachable } from '../../platform/assert.ts'
 import { showValue } from '../../platform/msgpack.ts'
 import { packCells, unpackCells } from '../cells.ts'
@@ -16,7 +16,7 @@ export type MembershipRequest =
   | { readonly type: 'promote'; readonly id: string }
   | { readonly type: 'replace'; readonly remove: string; readonly peerUrls: readonly string[] }
 
-/** `not-leader`: the member that was asked leads no more; nothing was done. */
+/** `not-leader` means that the receiver is no longer the leader and did nothing. */
 export type MembershipAnswer = MembershipChange | StoreError | 'not-leader'
 
 export function encodeRequest(request: MembershipRequest): Uint8Array {
@@ -57,7 +57,7 @@ export function decodeRequest(bytes: Uint8Array): MembershipRequest {
         peerUrls: parseUrls(cells[2], 'peer URLs'),
       }
     default:
-      throw new Refusal('invalid-argument', `membership request ${showValue(cells[0])} is not known here`)
+      throw new Refusal('invalid-argument', `unknown membership request ${showValue(cells[0])}`)
   }
 }
 

@@ -7,7 +7,7 @@ function member(id: string, options: Partial<MemberInfo> = {}): MemberInfo {
   return { id, name: `m${id}`, peerUrls: [`http://m${id}:1`], clientUrls: [], isLearner: false, ...options }
 }
 
-/** `connected`: for how many seconds each has been; none: not at all. */
+/** `connected` gives each member's connection age in seconds. Absent members are disconnected. */
 function view(
   members: readonly MemberInfo[],
   connected: Readonly<Record<string, number>> = {},
@@ -34,19 +34,22 @@ const add = (v: MembershipView, isLearner = false) =>
 const remove = (v: MembershipView, id: string) => codeOf(() => checkRemove(v, id))
 const unstarted = { name: '' }
 
-void t.test('a voter is added when those connected for five seconds are a quorum without it', async (t) => {
-  const three = [member('1'), member('2'), member('3')]
-  t.equal(add(view(three, { 2: 5, 3: 6 })), 'ok')
-  t.equal(add(view(three, { 2: 4.9, 3: 6 })), 'unhealthy')
-  t.equal(add(view(three, { 2: 5 })), 'unhealthy')
-  t.equal(add({ ...view(three), isStrict: false }), 'ok')
-  const five = [...three, member('4'), member('5')]
-  t.equal(add(view(five, { 2: 5, 3: 5, 4: 5 })), 'ok', 'four of six')
-  t.equal(add(view(five, { 2: 5, 3: 5 })), 'unhealthy', 'three of six')
-})
+void t.test(
+  'adding a voter requires a quorum of the new size to have been connected for five seconds',
+  async (t) => {
+    const three = [member('1'), member('2'), member('3')]
+    t.equal(add(view(three, { 2: 5, 3: 6 })), 'ok')
+    t.equal(add(view(three, { 2: 4.9, 3: 6 })), 'unhealthy')
+    t.equal(add(view(three, { 2: 5 })), 'unhealthy')
+    t.equal(add({ ...view(three), isStrict: false }), 'ok')
+    const five = [...three, member('4'), member('5')]
+    t.equal(add(view(five, { 2: 5, 3: 5, 4: 5 })), 'ok', 'four of six')
+    t.equal(add(view(five, { 2: 5, 3: 5 })), 'unhealthy', 'three of six')
+  },
+)
 
 void t.test(
-  'a voter is added when a quorum of started ones is left, counting it as one that never starts',
+  'adding a voter requires a quorum of started members, assuming that it never starts',
   async (t) => {
     t.equal(add(view([member('1')])), 'ok', 'from one to two')
     t.equal(add(view([member('1'), member('2', unstarted)], { 2: 9 })), 'member-not-enough-started')
@@ -58,19 +61,19 @@ void t.test(
   },
 )
 
-void t.test('as many members may learn as was said', async (t) => {
+void t.test('the learner limit is configurable', async (t) => {
   const members = [member('1'), member('2', { isLearner: true })]
   t.equal(add(view(members), true), 'too-many-learners')
   t.equal(add({ ...view(members), learnersMax: 2 }, true), 'ok')
 })
 
-void t.test('one learner at a time, whoever is connected', async (t) => {
+void t.test('by default one learner is allowed, regardless of connectivity', async (t) => {
   const three = [member('1'), member('2'), member('3')]
   t.equal(add(view(three), true), 'ok')
   t.equal(add(view([...three, member('4', { isLearner: true })]), true), 'too-many-learners')
 })
 
-void t.test('a URL is nobody else’s, and nothing but scheme, host and port', async (t) => {
+void t.test('a peer URL must be unique and have only a scheme, host and port', async (t) => {
   t.equal(
     codeOf(() => checkAdd(view([member('1')]), { peerUrls: ['http://x:1', 'http://m1:1'], isLearner: true })),
     'peer-url-exists',
@@ -92,7 +95,7 @@ void t.test('a URL is nobody else’s, and nothing but scheme, host and port', a
 })
 
 void t.test(
-  'a voter is removed when a quorum that lives is left; one that is down always may go',
+  'removing a live voter requires a healthy remaining quorum; a dead one can always be removed',
   async (t) => {
     const three = [member('1'), member('2'), member('3')]
     t.equal(remove(view(three, { 2: 9, 3: 9 }), '2'), 'ok')
@@ -106,14 +109,18 @@ void t.test(
   },
 )
 
-void t.test('a voter that joined a moment ago may go when those who stay are a quorum', async (t) => {
+void t.test('a recently connected voter can be removed if the remaining voters form a quorum', async (t) => {
   const four = [member('1'), member('2'), member('3'), member('4')]
   t.equal(remove(view(four, { 2: 9, 3: 1, 4: 1 }), '4'), 'ok')
   t.equal(remove(view(four, { 2: 9, 3: 1, 4: 1 }), '2'), 'unhealthy', 'it is needed')
-  t.equal(remove(view(four, { 2: 1, 3: 1, 4: 1 }), '4'), 'unhealthy', 'nobody is known to stay')
+  t.equal(
+    remove(view(four, { 2: 1, 3: 1, 4: 1 }), '4'),
+    'unhealthy',
+    'no remaining peer is known to be healthy',
+  )
 })
 
-void t.test('a learner is promoted with nine tenths of the log, heard within a second', async (t) => {
+void t.test('promotion requires 90% of the log and contact within the last second', async (t) => {
   const members = [member('1'), member('2', { isLearner: true })]
   const promote = (id: string, matchIndex: number, silentMs = 0, isFollowing = true) =>
     codeOf(() => checkPromote(view(members), id, { isFollowing, matchIndex, silentMs, leaderIndex: 1000 }))
@@ -123,5 +130,5 @@ void t.test('a learner is promoted with nine tenths of the log, heard within a s
   t.equal(promote('2', 1000, 0, false), 'learner-not-ready', 'it may need a snapshot first')
   t.equal(promote('1', 1000), 'member-not-learner')
   t.equal(promote('9', 1000), 'member-not-found')
-  t.match(whyNotReady(undefined), /does not know/)
+  t.match(whyNotReady(undefined), /progress is unknown/)
 })

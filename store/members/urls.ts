@@ -1,4 +1,4 @@
-/** URLs of members: scheme, host and port, nothing more, as etcd demands. */
+/** Member URLs. As in etcd, they consist of only a scheme, host and port. */
 import { type Address, formatAddress } from '../../platform/network.ts'
 
 export interface MemberUrl {
@@ -7,8 +7,8 @@ export interface MemberUrl {
 }
 
 /**
- * Undefined for what is no `http://host:port` or `https://host:port`. Port 0 is one: a lone member may listen
- * anywhere.
+ * Parses `http://host:port` or `https://host:port`, or returns undefined. Port 0 is valid, so that a single
+ * member can listen on any free port.
  */
 export function parseMemberUrl(text: string): MemberUrl | undefined {
   const match = /^(https?):\/\/(?:\[([0-9a-fA-F:.]+)\]|([^/:[\]]+)):(\d{1,5})\/?$/.exec(text)

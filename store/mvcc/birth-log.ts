@@ -1,23 +1,23 @@
 /**
- * The latest births and deaths of keys, so that a range can be counted at an old revision without walking it:
- * the live keys of now, less those born since, plus those that died since. What compaction may still ask
- * about is bounded by the ring; for older revisions the range has to be walked.
+ * A ring buffer of recent key creations and deletions, used to count a range at an old revision without
+ * scanning it. The count is the current count, minus keys created since, plus keys deleted since. Revisions
+ * older than the ring require a scan.
  *
- *   revision   5: b born   7: a died   8: c born
+ *   revision   5: b created   7: a deleted   8: c created
  *   count now  {b, c} = 2
- *   count at 6          = 2 − (c: +1) − (a: −1) = 2: {a, b}
+ *   count at 6        = 2 − 1 (c) + 1 (a) = 2: {a, b}
  */
 
-/** Births and deaths remembered: a power of two. Beyond, walking costs no more than they do. */
+/** Must be a power of two. Beyond this many changes, a scan is no more expensive. */
 const rememberedMax = 32_768
 
 export class BirthLog {
   readonly #revisions = new Float64Array(rememberedMax)
-  /** Slot × 2, and 1 for a birth. */
+  /** Each element is slot × 2, plus 1 for a creation. */
   readonly #changes = new Float64Array(rememberedMax)
-  /** All ever pushed; the newest lies at `(#count - 1) % rememberedMax`. */
+  /** The total number of changes ever pushed. The newest is at `(#count - 1) % capacity`. */
   #count = 0
-  /** Everything after this revision is remembered. */
+  /** The ring contains every change after this revision. */
   #completeAfter = 0
 
   push(revision: number, slot: number, isBirth: boolean): void {
@@ -29,8 +29,8 @@ export class BirthLog {
   }
 
   /**
-   * Births less deaths after `revision`, of the slots that `isCounted` takes; undefined when too many
-   * happened to be remembered, or more than `lookMax`.
+   * Returns creations minus deletions after `revision`, for slots that satisfy `isCounted`. Returns undefined
+   * if the ring does not reach that far back or there are more than `scanMax` changes.
    */
   growthSince(
     revision: number,

@@ -1,15 +1,15 @@
 /**
- * Records in the order in which they become garbage. Items are numbers in typed arrays, so that millions of
- * them cost V8's collector nothing. The queue has no bound of its own: compaction bounds it.
+ * A queue of records in the order in which they become garbage. Items are stored in typed arrays, so millions
+ * of them add no work for V8's garbage collector. Only compaction bounds the queue.
  *
- * Each item carries the sum of all hashes up to its own. What a compaction takes from the key space's hash is
- * then one difference, however many records it covers.
+ * Each item carries a prefix sum of the hashes, so a compaction can update the key space hash with one
+ * subtraction, however many records it covers.
  */
 import { assert, defined } from '../../platform/assert.ts'
 import type { RecordId } from './record.ts'
 
 export interface QueuedRecord extends RecordId {
-  /** Of its key, in the revision table. */
+  /** The key's slot in the revision table. */
   readonly slot: number
   readonly sizeBytes: number
 }
@@ -23,7 +23,7 @@ export class GarbageQueue {
   /** The position of the first item in the first chunk. */
   #head = 0
   #length = 0
-  /** Sums modulo 2^32: of all hashes ever pushed, and of those that `countUpTo` has given. */
+  /** Sums modulo 2^32 of all hashes pushed, and of those already returned by `countUpTo`. */
   #pushedSum = 0
   #countedSum = 0
 
@@ -47,7 +47,7 @@ export class GarbageQueue {
     this.#length += 1
   }
 
-  /** The sum of the hashes, modulo 2^32, of what is garbage at `revision` and was not counted before. */
+  /** Returns the sum, modulo 2^32, of the hashes that are garbage at `revision` and were not yet counted. */
   countUpTo(revision: number): number {
     let [from, to] = [0, this.#length]
     while (from < to) {
@@ -68,7 +68,7 @@ export class GarbageQueue {
 
   /** Takes the first item, which must have been counted. */
   shift(): QueuedRecord {
-    assert(this.#length > 0, 'no garbage is left to take')
+    assert(this.#length > 0, 'the garbage queue is empty')
     const record = {
       main: this.#cell(0, column.main),
       sub: this.#cell(0, column.sub),

@@ -1,11 +1,11 @@
 /**
- * Knows which records a compaction makes unreachable, and takes them out of the index when
- * `compaction/collector.ts` asks. A put is garbage when it was superseded at or before the compact revision.
- * A tombstone is garbage when it lies before it: a watch may start at the compact revision itself and must
- * see the delete (etcd 18089, 19179).
+ * Tracks the records that compaction makes unreachable, and removes them from the index for
+ * `compaction/collector.ts`. A put is garbage if it was superseded at or before the compact revision. A
+ * tombstone is garbage only if it is strictly before that revision, because a watch may start at the compact
+ * revision and must see the delete (etcd 18089, 19179).
  *
- * A record leaves the key space's hash when it becomes garbage, not when it is removed: members remove at
- * different times, and their hashes must agree.
+ * A record leaves the key space hash when it becomes garbage, not when it is removed. Members remove records
+ * at different times, but their hashes must agree.
  */
 import { GarbageQueue } from './garbage-queue.ts'
 import type { OrderedIndex } from './ordered-index.ts'
@@ -33,17 +33,17 @@ export class Garbage {
     return this.#queues.puts.length + this.#queues.tombstones.length
   }
 
-  /** Bytes of all records taken so far. */
+  /** The total size of the records removed so far. */
   get removedBytes(): number {
     return this.#removedBytes
   }
 
-  /** The newest record of a slot, a put, is about to be superseded. */
+  /** Queues a slot's newest record, a put that is about to be superseded. */
   addPut(slot: number, supersededAt: number): void {
     this.#push(this.#queues.puts, slot, supersededAt)
   }
 
-  /** The newest record of a slot is a tombstone. */
+  /** Queues a slot's newest record, a tombstone. */
   addTombstone(slot: number): void {
     this.#push(this.#queues.tombstones, slot, this.#table.main(slot) + 1)
   }
@@ -54,17 +54,17 @@ export class Garbage {
     queue.push(dueRevision, record, table.hash(slot))
   }
 
-  /** Takes what is garbage at `revision` out of the hash. */
+  /** Subtracts the records that are garbage at `revision` from the hash. */
   compactTo(revision: number): void {
     for (const queue of Object.values(this.#queues)) this.#hash.remove(queue.countUpTo(revision))
   }
 
-  /** Whether records of a kind are left that the compaction at `revision` made garbage. */
+  /** Whether garbage of this kind remains from the compaction at `revision`. */
   has(kind: GarbageKind, revision: number): boolean {
     return this.#queues[kind].isDue(revision)
   }
 
-  /** Takes one of them out of the index. A compaction's puts must all be taken before its tombstones. */
+  /** Removes one record from the index. A compaction's puts must all be removed before its tombstones. */
   take(kind: GarbageKind): RecordId {
     const { main, sub, slot, sizeBytes } = this.#queues[kind].shift()
     this.#removedBytes += sizeBytes

@@ -1,25 +1,24 @@
 /**
- * Keys as text with one character per byte (latin1). Such strings compare in the order of their unsigned
- * bytes, are held compactly by V8 and are never decoded as UTF-8, so a key that is no text stays itself.
+ * Keys are represented as latin1 strings, with one character per byte. Such strings sort in unsigned byte
+ * order, are stored compactly by V8, and preserve keys that are not valid UTF-8.
  */
 
-/** Half-open range of keys; `end` undefined: to the last key. */
+/** A half-open key range. An undefined `end` means no upper bound. */
 export interface KeyRange {
   readonly start: string
   readonly end: string | undefined
 }
 
-/** The text of a key: one character per byte. */
 export function toKeyText(key: Uint8Array): string {
   return asBuffer(key).toString('latin1')
 }
 
-/** The same memory as a Buffer. */
+/** Returns a Buffer view without copying. */
 export function asBuffer(bytes: Uint8Array): Buffer {
   return Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** The bytes of a key's text. A buffer of its own. */
+/** Returns the key's bytes in a new buffer. */
 export function fromKeyText(text: string): Uint8Array {
   const bytes = new Uint8Array(text.length)
   for (let i = 0; i < text.length; i += 1) bytes[i] = text.charCodeAt(i)
@@ -27,8 +26,8 @@ export function fromKeyText(text: string): Uint8Array {
 }
 
 /**
- * A request's range. No `rangeEnd`: the one key, as `[key, key + "\0")`. `rangeEnd` of one zero byte: all
- * keys from `key` on (etcd's convention).
+ * Converts a request's range using etcd's conventions. No `rangeEnd` means the single key, `[key, key +
+ * "\0")`. A `rangeEnd` of one zero byte means all keys from `key` on.
  */
 export function toKeyRange(key: Uint8Array, rangeEnd: Uint8Array | undefined): KeyRange {
   const start = toKeyText(key)

@@ -1,4 +1,4 @@
-/** Which live key hangs on which lease, both ways. A key has at most one lease. */
+/** A two-way index between live keys and their leases. A key has at most one lease. */
 export class LeaseKeys {
   readonly #leaseOf = new Map<string, string>()
   readonly #keysOf = new Map<string, Set<string>>()
@@ -8,7 +8,7 @@ export class LeaseKeys {
     return this.#leaseOf.get(key)
   }
 
-  /** Attaches a key to a lease instead of the one before; undefined detaches it. */
+  /** Attaches a key to a lease, replacing its previous one. Undefined detaches the key. */
   set(key: string, lease: string | undefined): void {
     const before = this.#leaseOf.get(key)
     if (before === lease) return

@@ -1,6 +1,6 @@
 /**
- * The slow, obvious model of the key space: every revision is a whole copy of the map. And the real one over
- * a plain map of records, with the same verbs.
+ * `Model` is a naive reference key space that copies the whole map at every revision. `Real` offers the same
+ * operations on the real implementation, backed by a plain map of records.
  */
 import { defined } from '../../platform/assert.ts'
 import { toLogIndex, toTerm } from '../../raft/types.ts'
@@ -18,7 +18,7 @@ export interface ModelEntry {
   readonly create: number
   readonly mod: number
   readonly version: number
-  /** All zero: none. */
+  /** All zeros if there is no lease. */
   readonly lease: string
 }
 
@@ -45,7 +45,7 @@ export class Model {
     return linesOf(this.at(revision), key, rangeEnd)
   }
 
-  /** `reads`: what the range operations of the branches that run give, in order. */
+  /** `reads` holds the results of the executed range operations, in order. */
   txn(request: TxnRequest): { readonly succeeded: boolean; readonly reads: readonly string[] } {
     const before = this.at(0)
     const run: ModelRun = { before, now: new Map(before), revision: this.revision + 1, events: [], reads: [] }
@@ -73,7 +73,7 @@ export class Model {
     return succeeded
   }
 
-  /** A lease ends: its keys vanish at one revision. */
+  /** Deletes a lease's keys at one revision. */
   endLease(lease: string): void {
     const now = new Map(this.at(0))
     const gone = [...now.values()].filter((entry) => entry.lease === lease).map(({ key }) => key)
@@ -105,7 +105,7 @@ interface ModelRun {
   readonly reads: string[]
 }
 
-/** The answer to a range in one line: its keys, whether there are more, how many there are. */
+/** Formats a range response as one line: keys, `more` and count. */
 function modelRange(contents: Contents, request: RangeRequest): string {
   const range = toKeyRange(request.key, request.rangeEnd)
   const all = [...contents.values()].filter((entry) => isInRange(range, entry.key))
@@ -171,13 +171,13 @@ function modelApply(
   return gone.map((key) => ({ type: 'delete', key, mod: revision }))
 }
 
-/** An entry in one line. */
+/** Formats an entry as one line. */
 export function show(entry: ModelEntry): string {
   const lease = entry.lease === noLease ? '' : ` lease ${entry.lease}`
   return `${entry.key}=${entry.value} create ${entry.create} mod ${entry.mod} version ${entry.version}${lease}`
 }
 
-/** A key-value in the same line. */
+/** Formats a key-value pair like `show`. */
 export function showKeyValue(kv: KeyValue): string {
   return show({
     key: toKeyText(kv.key),
@@ -189,7 +189,7 @@ export function showKeyValue(kv: KeyValue): string {
   })
 }
 
-/** The real key space over a map of records; removing one that is still read fails at once. */
+/** The real key space, backed by a map. Reading a removed record fails immediately. */
 export class Real {
   readonly entries: EntryOutcome[] = []
   readonly records = new Map<string, Uint8Array>()
@@ -243,7 +243,7 @@ export class Real {
     }
   }
 
-  /** Builds the index anew from the records, as at boot. */
+  /** Rebuilds the index from the records, as at startup. */
   reload(): void {
     const { revision, compactRevision } = this.state.mvcc
     const { index } = this.state

@@ -55,7 +55,7 @@ const arrangement = fc.record(
   },
   { requiredKeys: [] },
 )
-/** A revision of 1 stands for the newest one before the transaction (see `pinned`). */
+/** Revision 1 is a placeholder for the latest revision before the transaction (see `pinned`). */
 const read: fc.Arbitrary<Operation> = fc
   .tuple(fc.tuple(key, rangeEnd), fc.constantFrom(0, 1), fc.oneof(fc.constant({}), arrangement))
   .map(([range, revision, rest]) => ({ type: 'range' as const, revision, ...withEnd(range), ...rest }))
@@ -131,7 +131,7 @@ function readsOf(results: readonly OperationOutcome[]): readonly string[] {
   })
 }
 
-/** What the model knows nothing of, and what changes nothing. */
+/** Errors that the model does not implement. They leave the state unchanged. */
 const refusals: readonly string[] = ['duplicate-key', 'key-not-found']
 
 function run(step: Step, model: Model, real: Real): void {
@@ -172,7 +172,7 @@ function run(step: Step, model: Model, real: Real): void {
   }
 }
 
-/** The hash by its definition: a walk of all records. */
+/** Computes the hash from its definition, by scanning all records. */
 function hashByWalk(real: Real, revision: number): number {
   const { compactRevision } = real.state.mvcc
   const newer = new Map<string, number>()
@@ -222,31 +222,28 @@ function compareAll(model: Model, real: Real): void {
   real.state.mvcc.check()
 }
 
-void t.test(
-  'every key at every readable revision is what the obvious model says, through compaction and reload',
-  (t) => {
-    fc.assert(
-      fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), (steps) => {
-        const model = new Model()
-        const real = new Real()
-        for (const id of leaseIds) real.command({ kind: 'lease-grant', id, ttlMs: 1000 })
-        for (const step of steps) {
-          run(step, model, real)
-          compareAll(model, real)
-        }
-        const events = real.changes.flatMap(({ revision, changes }) =>
-          changes.map(({ key }) => `${key} ${revision}`),
-        )
-        const wanted = model.events.map((event) => `${event.key} ${event.mod}`)
-        if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
-      }),
-      { numRuns: runs(200), seed: 7 },
-    )
-    t.end()
-  },
-)
+void t.test('every key at every readable revision matches the model, across compaction and reload', (t) => {
+  fc.assert(
+    fc.property(fc.array(step, { minLength: 1, maxLength: 60, size: 'max' }), (steps) => {
+      const model = new Model()
+      const real = new Real()
+      for (const id of leaseIds) real.command({ kind: 'lease-grant', id, ttlMs: 1000 })
+      for (const step of steps) {
+        run(step, model, real)
+        compareAll(model, real)
+      }
+      const events = real.changes.flatMap(({ revision, changes }) =>
+        changes.map(({ key }) => `${key} ${revision}`),
+      )
+      const wanted = model.events.map((event) => `${event.key} ${event.mod}`)
+      if (events.sort().join() !== wanted.sort().join()) throw new Error('events')
+    }),
+    { numRuns: runs(200), seed: 7 },
+  )
+  t.end()
+})
 
-void t.test('after compaction and its removal nothing but the newest records is left', (t) => {
+void t.test('only the newest records remain after compaction and garbage collection', (t) => {
   const real = new Real()
   for (let i = 0; i < 50; i += 1) {
     real.txn({
@@ -268,7 +265,7 @@ void t.test('after compaction and its removal nothing but the newest records is 
   t.end()
 })
 
-void t.test('places lists every record once, by revision', (t) => {
+void t.test('recordIds lists every record once, in revision order', (t) => {
   const real = new Real()
   for (let i = 0; i < 30; i += 1) {
     const puts = Array.from({ length: (i % 3) + 1 }, (_, j) => ({
@@ -286,37 +283,40 @@ void t.test('places lists every record once, by revision', (t) => {
   t.end()
 })
 
-void t.test('a key put and deleted by one transaction is told, hashed and compacted as two records', (t) => {
-  const real = new Real()
-  const inner = (operation: Operation): Operation => ({
-    type: 'txn',
-    request: { compare: [], success: [operation], failure: [] },
-  })
-  real.txn({ compare: [], success: [{ type: 'put', key: bytes('a'), value: bytes('0') }], failure: [] })
-  real.txn({
-    compare: [],
-    success: [
-      inner({ type: 'put', key: bytes('a'), value: bytes('1') }),
-      inner({ type: 'delete', key: bytes('a') }),
-    ],
-    failure: [],
-  })
-  const stored = [...real.state.mvcc.recordIds().inOrder()].map(({ main, sub }) => `${main}/${sub}`)
-  t.same(stored, ['2/0', '3/0', '3/1'])
-  compareHashes(real.state.mvcc, real)
-  real.reload()
-  compareHashes(real.state.mvcc, real)
-  real.txn({ compare: [], success: [{ type: 'put', key: bytes('b'), value: bytes('1') }], failure: [] })
-  real.command({ kind: 'compact', revision: 3 })
-  compareHashes(real.state.mvcc, real)
-  real.command({ kind: 'compact', revision: 4 })
-  for (let i = 0; i < 3; i += 1) real.removeGarbage(10)
-  compareHashes(real.state.mvcc, real)
-  t.equal(real.records.size, 1)
-  t.end()
-})
+void t.test(
+  'a key put and deleted in one transaction is reported, hashed and compacted as two records',
+  (t) => {
+    const real = new Real()
+    const inner = (operation: Operation): Operation => ({
+      type: 'txn',
+      request: { compare: [], success: [operation], failure: [] },
+    })
+    real.txn({ compare: [], success: [{ type: 'put', key: bytes('a'), value: bytes('0') }], failure: [] })
+    real.txn({
+      compare: [],
+      success: [
+        inner({ type: 'put', key: bytes('a'), value: bytes('1') }),
+        inner({ type: 'delete', key: bytes('a') }),
+      ],
+      failure: [],
+    })
+    const stored = [...real.state.mvcc.recordIds().inOrder()].map(({ main, sub }) => `${main}/${sub}`)
+    t.same(stored, ['2/0', '3/0', '3/1'])
+    compareHashes(real.state.mvcc, real)
+    real.reload()
+    compareHashes(real.state.mvcc, real)
+    real.txn({ compare: [], success: [{ type: 'put', key: bytes('b'), value: bytes('1') }], failure: [] })
+    real.command({ kind: 'compact', revision: 3 })
+    compareHashes(real.state.mvcc, real)
+    real.command({ kind: 'compact', revision: 4 })
+    for (let i = 0; i < 3; i += 1) real.removeGarbage(10)
+    compareHashes(real.state.mvcc, real)
+    t.equal(real.records.size, 1)
+    t.end()
+  },
+)
 
-void t.test('a range is counted at an old revision without a walk, also far back', (t) => {
+void t.test('a range is counted correctly at both recent and distant revisions', (t) => {
   const real = new Real()
   for (let i = 0; i < 2_000; i += 1) {
     const key = bytes(`k${String(i).padStart(5, '0')}`)
@@ -335,7 +335,7 @@ void t.test('a range is counted at an old revision without a walk, also far back
   t.end()
 })
 
-void t.test('keys without values are told from the index, old ones from their records', (t) => {
+void t.test('keys-only reads use the index for current keys and records for old versions', (t) => {
   const real = new Real()
   const id = '00000000000000aa'
   real.command({ kind: 'lease-grant', id, ttlMs: 1000 })

@@ -1,16 +1,16 @@
 /**
- * The multi-version key space: which keys exist at which revision, answered from memory; what their values
- * are, read from the backend. One writer, no time, no I/O of its own: records are read through the
- * `RecordSource` handed in and written by whoever calls `commit`.
+ * The multi-version key space. An in-memory index tracks which keys exist at each revision, and values are
+ * read from the backend. It has a single writer and does no I/O itself: records are read through a
+ * `RecordSource` and written by the caller of `commit`.
  *
- * The main revision grows by one with each transaction that changes something; within a transaction the
- * sub-revision counts its records from 0. Revision 1 is the empty store.
+ * Each transaction that changes something increments the main revision, and its records get sub-revisions
+ * from 0. Revision 1 is the empty store.
  *
- * Compaction at C makes history before C unreadable at once; what has become unreachable is then
- * removed in small steps (`compaction/collector.ts`), which no reader can see.
+ * Compacting at C immediately makes history before C unreadable. `compaction/collector.ts` then removes the
+ * unreachable records in small steps, invisibly to readers.
  *
- * Source: etcd server/storage/mvcc; deviations: the index counts (O(log n) `count`), and no walk of all
- * keys at compaction: superseded records queue up in the order in which they become garbage.
+ * Source: etcd server/storage/mvcc. Unlike in etcd, `count` is O(log n), and compaction does not scan all
+ * keys, because superseded records are queued in the order in which they become garbage.
  */
 import { assert, defined } from '../../platform/assert.ts'
 import { BirthLog } from './birth-log.ts'
@@ -34,17 +34,17 @@ import { RecordIdList } from './record-id-list.ts'
 import { RevisionTable } from './revision-table.ts'
 import { scrambled, SpaceHash } from './space-hash.ts'
 
-/** Reads a stored record, verified. @throws BackendError when it is missing or damaged */
+/** Reads and verifies a stored record. @throws BackendError if it is missing or corrupt */
 export type RecordSource = (recordId: RecordId) => Uint8Array
 
-/** A record, sealed or about to be, with its key at hand. */
+/** A record with its decoded key. It may not be sealed yet. */
 interface KeyRecord extends RecordWithId {
   readonly key: string
 }
 
-/** One change of one key, as the change log keeps it: the record is a put, or a tombstone. */
+/** A change log item: a put or a tombstone for one key. */
 export interface Change extends KeyRecord {
-  /** Where the key's record before this change lies; undefined when the key did not exist. */
+  /** The id of the key's previous record; undefined if the key did not exist. */
   readonly previous: RecordId | undefined
 }
 
@@ -58,13 +58,16 @@ export interface RangeQuery {
   readonly range: KeyRange
   /** 0: no limit. */
   readonly limit: number
-  /** 0: now. Must lie in [compactRevision, revision]; the caller has checked. */
+  /**
+   * 0 means the current revision. Otherwise, the caller must ensure that it is in [compactRevision,
+   * revision].
+   */
   readonly revision: number
   readonly isKeysOnly: boolean
   readonly isCountOnly: boolean
-  /** The count is not asked for: at an old revision that saves walking the whole range. It is then 0. */
+  /** Return a count of 0, which can avoid scanning the whole range at an old revision. */
   readonly skipsCount: boolean
-  /** Stop after about so many bytes of records (at least one is given); `more` is then true. */
+  /** Stop after about this many bytes and set `more`. At least one record is returned. */
   readonly bytesMax?: number
 }
 
@@ -74,7 +77,7 @@ export interface RangeResult {
   readonly count: number
 }
 
-/** A key's newest record but for its value. `version` 0: the key does not exist. */
+/** A key's newest record, without its value. `version` is 0 if the key does not exist. */
 export interface KeyHead {
   readonly modRevision: number
   readonly createRevision: number
@@ -98,7 +101,7 @@ export class Mvcc {
   #sizeBytes = 0
   /** The changes since the last `commit`. All but the last one are sealed. */
   #uncommitted: Change[] = []
-  /** The slot of the last of them. */
+  /** The slot of the last uncommitted change. */
   #lastSlot = -1
 
   constructor(read: RecordSource) {
@@ -120,7 +123,7 @@ export class Mvcc {
     return this.#index.liveCount
   }
 
-  /** The running hash of what can still be read. */
+  /** The running hash of all readable records. */
   get hash(): Pick<SpaceHash, 'at' | 'firstRecent'> {
     return this.#hash
   }
@@ -129,17 +132,17 @@ export class Mvcc {
     return this.#garbage
   }
 
-  /** Bytes of all records ever written here and not yet known to be removed. */
+  /** The total size of the records that have not been removed. */
   get sizeBytes(): number {
     return this.#sizeBytes - this.#garbage.removedBytes
   }
 
-  /** The live keys that hang on a lease, in key order. */
+  /** Returns the live keys attached to a lease, in key order. */
   keysOfLease(lease: string): readonly string[] {
     return this.#leases.keysOf(lease)
   }
 
-  /** What a compare looks at: the key's newest record. All zero when the key does not exist. */
+  /** Returns the fields that compares use. All are zero if the key does not exist. */
   head(key: string): KeyHead {
     const slot = this.#index.find(key)
     const version = slot < 0 ? 0 : this.#table.version(slot)
@@ -152,20 +155,20 @@ export class Mvcc {
     }
   }
 
-  /** The record of a live key now. */
+  /** Returns the current record of a live key. */
   get(key: string): Uint8Array | undefined {
     const slot = this.#index.find(key)
     return this.#isLive(slot) ? this.readAt(this.#table.newest(slot)) : undefined
   }
 
-  /** A record by its id, also one of the write under way. */
+  /** Reads a record by id, including an uncommitted one. */
   readAt(recordId: RecordId): Uint8Array {
     const change = recordId.main > this.#revision ? this.#uncommitted[recordId.sub] : undefined
     return change?.record ?? this.#read(recordId)
   }
 
   range(query: RangeQuery): RangeResult {
-    // Within a write the newest state is ahead of `#revision`.
+    // During a write, the newest state is ahead of `#revision`.
     const isNow = query.revision === 0 || (query.revision === this.#revision && !this.hasUncommitted)
     return isNow ? this.#rangeNow(query) : this.#rangeAt(query)
   }
@@ -193,14 +196,14 @@ export class Mvcc {
       walked += 1
       if (query.isCountOnly) return true
       if (!page.isFull) page.add(this.#shown(query, slot, stored))
-      // One more than the page holds tells that there are more.
+      // Visit one key past the page to find out whether there are more.
       return counted === undefined || walked === page.records.length
     })
     const more = !query.isCountOnly && walked > page.records.length
     return { records: page.records, more, count: counted ?? walked }
   }
 
-  /** A record as the query wants it. Without its value it is known from the index, if it is the newest. */
+  /** Returns the record for a query. A keys-only read of the newest record is served from the index. */
   #shown(query: RangeQuery, slot: number, stored: RecordId): Uint8Array {
     if (!query.isKeysOnly) return this.readAt(stored)
     const table = this.#table
@@ -216,23 +219,21 @@ export class Mvcc {
     return keyRecord(fields, key)
   }
 
-  /**
-   * The keys of a range at an old revision, from those of now and the births since; undefined: to be walked.
-   */
+  /** Counts a range at an old revision using the creation log. Returns undefined if a scan is needed. */
   #countAt({ range, revision }: RangeQuery): number | undefined {
     const count = this.#index.countLive(range)
     const isCounted = (slot: number) => isInRange(range, this.#table.keyOf(slot))
-    // Looking at a birth costs about as much as walking a key.
+    // Checking one log item costs about as much as scanning one key.
     const growth = this.#births.growthSince(revision, isCounted, Math.max(1_000, count))
     return growth === undefined ? undefined : count - growth
   }
 
-  /** Visits the live keys of a range now, in order, until `visit` gives false. */
+  /** Visits the live keys in a range, in order, until `visit` returns false. */
   visitLive(range: KeyRange, visit: (key: string) => boolean): void {
     this.#index.visitLive(range, visit)
   }
 
-  /** Live keys of a range now, in order. */
+  /** Returns the live keys in a range, in order. */
   keysIn(range: KeyRange): readonly string[] {
     const keys: string[] = []
     this.#index.visitLive(range, (key) => {
@@ -242,7 +243,7 @@ export class Mvcc {
     return keys
   }
 
-  /** Where a key's record lay just before `revision`; undefined when the key did not exist then. */
+  /** Returns the id of the key's record just before `revision`, or undefined if the key did not exist. */
   recordIdBefore(key: string, revision: number): RecordId | undefined {
     const slot = this.#index.find(key)
     const stored = slot < 0 ? undefined : this.#table.at(slot, revision - 1)
@@ -275,7 +276,7 @@ export class Mvcc {
     return this.#uncommitted.length > 0
   }
 
-  /** Ends a transaction. Undefined when it changed nothing: the revision stays. */
+  /** Ends a transaction. If nothing changed, returns undefined and keeps the revision. */
   commit(): RevisionChanges | undefined {
     if (!this.hasUncommitted) return undefined
     this.#sealPrevious({ isLast: true })
@@ -300,7 +301,7 @@ export class Mvcc {
     this.#uncommitted.push(change)
   }
 
-  /** A record says whether it ends its revision, so it is sealed by the next change or by `commit`. */
+  /** A record has a last-in-revision flag, so it cannot be sealed until the next change or `commit`. */
   #sealPrevious({ isLast }: { readonly isLast: boolean }): void {
     const { record, sub } = defined(this.#uncommitted.at(-1), 'the change to seal')
     sealRecord(record, { sub, isLast })
@@ -312,7 +313,7 @@ export class Mvcc {
     this.#hash.endRevision(revision)
   }
 
-  /** Takes a stored record at boot or from a snapshot, in revision order. */
+  /** Loads a record at startup or from a snapshot. Records must arrive in revision order. */
   load({ main, sub }: RecordId, record: Uint8Array): void {
     assert(main >= this.#revision, () => `revision ${main} is loaded after ${this.#revision}`)
     const key = recordKeyText(record)
@@ -321,7 +322,7 @@ export class Mvcc {
     this.#endRevision(main)
   }
 
-  /** After all `load`s: the revisions as they were stored. */
+  /** Restores the stored revisions after the last `load`. */
   finishLoad(options: { revision: number; compactRevision: number }): void {
     assert(
       options.revision >= this.#revision,
@@ -331,18 +332,19 @@ export class Mvcc {
     this.compact(options.compactRevision)
   }
 
-  /**
-   * Forgets history before `revision`. The caller has checked that it lies in (compactRevision, revision].
-   */
+  /** Discards history before `revision`, which the caller must ensure is in (compactRevision, revision]. */
   compact(revision: number): void {
-    assert(revision <= this.#revision, () => `cannot compact ${revision}, now is ${this.#revision}`)
+    assert(
+      revision <= this.#revision,
+      () => `cannot compact ${revision}: the current revision is ${this.#revision}`,
+    )
     this.#compactRevision = Math.max(this.#compactRevision, revision)
     this.#garbage.compactTo(this.#compactRevision)
   }
 
   /**
-   * The sub-revisions of the compact revision whose records are left, in order: those of keys that the same
-   * transaction changed again are not, and after a restore from a file there are none.
+   * The sub-revisions that remain at the compact revision, in order. This excludes records superseded within
+   * the same transaction, and is empty after a restore from a snapshot file.
    */
   get survivingSubs(): readonly number[] {
     const revision = this.#compactRevision
@@ -351,7 +353,7 @@ export class Mvcc {
     return this.#survivors.subs
   }
 
-  /** The id of every record held. */
+  /** Returns the ids of all stored records. */
   recordIds(): RecordIdList {
     const list = new RecordIdList(this.#index.size + this.#garbage.pendingCount)
     this.#table.visitEvery((main, sub) => list.add(main, sub))
@@ -364,7 +366,7 @@ export class Mvcc {
     this.#index.check()
   }
 
-  /** `found`: the key's slot in the index, -1 when it is not there. Gives the one that it has now. */
+  /** `found` is the key's existing slot, or -1. Returns its slot after the change. */
   #addToIndex(change: KeyRecord, found: number, fields: RecordFields): number {
     const { key } = change
     const slot = found < 0 ? this.#table.allocate(key) : found
@@ -379,7 +381,7 @@ export class Mvcc {
     return slot
   }
 
-  /** Counts the newest record of a slot, which is sealed, in the size and the hash of the key space. */
+  /** Adds a slot's newest record, which must be sealed, to the key space's size and hash. */
   #account(record: Uint8Array, slot: number): void {
     const hash = scrambled(recordChecksum(record))
     this.#hash.add(hash)

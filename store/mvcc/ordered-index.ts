@@ -1,10 +1,10 @@
 /**
- * An ordered index in memory: a B+tree from key text to slot number that counts, in every node, how many
- * of its keys are live. Finding, inserting, the rank of a key and the n-th live key cost O(log n), so
- * `count_only` and `limit=1` on 100,000 keys touch a few nodes. Deleted keys stay until their tombstone
- * is compacted; ranges leap over leaves that hold none but such.
+ * An in-memory B+tree from key to slot number in which every node counts its live keys. Lookup, insertion,
+ * rank and finding the n-th live key are O(log n), so `count_only` and `limit=1` touch only a few nodes.
+ * Deleted keys remain as dead entries until their tombstones are compacted, and scans skip leaves with no
+ * live keys.
  *
- * Flat for the garbage collector: a leaf is one array of strings and one of small integers.
+ * To reduce garbage collection work, a leaf is just an array of strings and an array of small integers.
  *
  *          inner  separators [ -, "k3", "k7" ]   live 5
  *                   |         |        |
@@ -13,7 +13,7 @@
 import { assert, defined } from '../../platform/assert.ts'
 import type { KeyRange } from './key.ts'
 
-/** Entries of a leaf, or children of an inner node, at most. */
+/** Maximum number of entries in a leaf or children in an inner node. */
 const defaultFanOut = 64
 
 interface Leaf {
@@ -25,7 +25,7 @@ interface Leaf {
 
 interface Inner {
   readonly kind: 'inner'
-  /** `separators[i]` is at most every key below `children[i]` and above every key before; [0] is not used. */
+  /** Keys in `children[i - 1]` < `separators[i]` ≤ keys in `children[i]`. `separators[0]` is unused. */
   separators: string[]
   children: Node[]
   live: number
@@ -75,12 +75,12 @@ export class OrderedIndex {
   #root: Node = emptyLeaf()
   #size = 0
 
-  /** `fanOut`: entries of a node at most; small ones make deep trees for tests. */
+  /** Tests use a small `fanOut` to get deep trees. */
   constructor(fanOut = defaultFanOut) {
     this.#fanOut = fanOut
   }
 
-  /** Keys held, dead ones too. */
+  /** The number of keys, including dead ones. */
   get size(): number {
     return this.#size
   }
@@ -97,7 +97,7 @@ export class OrderedIndex {
     return node.keys[i] === key ? defined(node.values[i], 'value') >> 1 : -1
   }
 
-  /** Adds a key that is not there, as live. */
+  /** Inserts a live key, which must not already be present. */
   insert(key: string, slot: number): void {
     const split = this.#insertBelow(this.#root, key, slot)
     this.#size += 1
@@ -128,7 +128,7 @@ export class OrderedIndex {
     return node.children.length > this.#fanOut ? splitInner(node) : undefined
   }
 
-  /** Marks a held key live or dead. */
+  /** Marks an existing key as live or dead. */
   setLive(key: string, isLive: boolean): void {
     const delta = isLive ? 1 : -1
     let node = this.#root
@@ -138,7 +138,7 @@ export class OrderedIndex {
     }
     const i = lowerBound(node.keys, key)
     const value = node.values[i]
-    assert(node.keys[i] === key && value !== undefined, () => `index: key ${JSON.stringify(key)} is not held`)
+    assert(node.keys[i] === key && value !== undefined, () => `index: key ${JSON.stringify(key)} not found`)
     assert((value & 1) === (isLive ? 0 : 1), () => `index: key ${JSON.stringify(key)} is ${isLive} already`)
     node.values[i] = value ^ 1
     node.live += delta
@@ -157,10 +157,7 @@ export class OrderedIndex {
     if (node.kind === 'leaf') {
       const i = lowerBound(node.keys, key)
       const value = node.values[i]
-      assert(
-        node.keys[i] === key && value !== undefined,
-        () => `index: key ${JSON.stringify(key)} is not held`,
-      )
+      assert(node.keys[i] === key && value !== undefined, () => `index: key ${JSON.stringify(key)} not found`)
       assert((value & 1) === 0, () => `index: key ${JSON.stringify(key)} is live and cannot be removed`)
       node.keys.splice(i, 1)
       node.values.splice(i, 1)
@@ -172,7 +169,7 @@ export class OrderedIndex {
     if (sizeOf(child) < this.#fanOut / 4) mergeAround(node, i, this.#fanOut)
   }
 
-  /** Live keys below `key`. */
+  /** Counts the live keys less than `key`. */
   rankLive(key: string): number {
     let rank = 0
     let node = this.#root
@@ -191,7 +188,7 @@ export class OrderedIndex {
     return Math.max(0, end - this.rankLive(range.start))
   }
 
-  /** Visits live keys of a range in order, until `visit` gives false. O(log n) per leaf visited. */
+  /** Visits the live keys in a range, in order, until `visit` returns false. O(log n) per leaf visited. */
   visitLive(range: KeyRange, visit: (key: string, slot: number) => boolean): void {
     let rank = this.rankLive(range.start)
     while (rank < this.#root.live) {
@@ -224,7 +221,7 @@ export class OrderedIndex {
     return { leaf: node, index }
   }
 
-  /** Visits all held keys of a range in order, dead ones too, until `visit` gives false. */
+  /** Visits the live and dead keys in a range, in order, until `visit` returns false. */
   visitAll(range: KeyRange, visit: (key: string, slot: number) => boolean): void {
     visitBelow(this.#root, range, visit)
   }
@@ -237,8 +234,7 @@ export class OrderedIndex {
 }
 
 function splitLeaf(leaf: Leaf): Split {
-  // Ascending inserts (revision-like and generated names) leave full leaves behind rather than half-full
-  // ones.
+  // Split unevenly, so that ascending inserts leave leaves three-quarters full instead of half full.
   const keep = leaf.keys.length - (leaf.keys.length >> 2)
   const right: Leaf = {
     kind: 'leaf',
@@ -264,7 +260,7 @@ function splitInner(inner: Inner): Split {
   return { separator: right.separators[0] ?? '', node: right }
 }
 
-/** Joins a small child with a neighbour when both fit into one node; drops it when it is empty. */
+/** Merges a small child with a sibling if they fit in one node, or drops it if it is empty. */
 function mergeAround(parent: Inner, index: number, sizeMax: number): void {
   const left = index > 0 ? index - 1 : index
   const first = parent.children[left]
@@ -302,7 +298,7 @@ function checkBelow(node: Node, from: string, to: string | undefined): number {
   const inside = (key: string) => key >= from && (to === undefined || key < to)
   if (node.kind === 'leaf') {
     node.keys.forEach((key, i) => {
-      assert(inside(key), `index: key ${JSON.stringify(key)} lies in the wrong leaf`)
+      assert(inside(key), `index: key ${JSON.stringify(key)} is in the wrong leaf`)
       assert(
         i === 0 || (node.keys[i - 1] ?? '') < key,
         `index: keys are not in order at ${JSON.stringify(key)}`,

@@ -1,19 +1,19 @@
 /**
- * Many record ids in revision order, flat: most transactions write one record, so first records are a
- * sorted column of revisions, and only the others are pairs.
+ * A compact list of record ids in revision order. Most transactions write one record, so ids with
+ * sub-revision 0 are stored as a typed array of revisions, and only the rest as pairs.
  */
 import { assert } from '../../platform/assert.ts'
 import type { RecordId } from './record.ts'
 
 export class RecordIdList {
-  /** Revisions whose first record is held. */
+  /** Revisions of the ids with sub-revision 0. */
   readonly #firsts: Float64Array
   #firstCount = 0
   readonly #later: RecordId[] = []
-  /** Whether the firsts came in order. */
+  /** Whether `#firsts` was filled in order. */
   #isSorted = true
 
-  /** `countMax`: ids to come at most. */
+  /** `countMax` is the capacity. */
   constructor(countMax: number) {
     this.#firsts = new Float64Array(countMax)
   }
@@ -29,20 +29,19 @@ export class RecordIdList {
     }
     assert(
       this.#firstCount < this.#firsts.length,
-      () => `more records than the ${this.#firsts.length} announced`,
+      () => `more records than the capacity of ${this.#firsts.length}`,
     )
     if (this.#firstCount > 0 && (this.#firsts[this.#firstCount - 1] ?? 0) > main) this.#isSorted = false
     this.#firsts[this.#firstCount] = main
     this.#firstCount += 1
   }
 
-  /** Once all have been added. */
+  /** Call after the last `add`. */
   sort(): void {
     if (!this.#isSorted) this.#firsts.subarray(0, this.#firstCount).sort()
     this.#later.sort((a, b) => a.main - b.main || a.sub - b.sub)
   }
 
-  /** Each id once, by revision. */
   *inOrder(): Generator<RecordId> {
     let next = 0
     for (const main of this.#firsts.subarray(0, this.#firstCount)) {

@@ -1,16 +1,16 @@
 /**
- * A record: one key at one revision, as stored and as sent. The bytes that the apply loop makes are the
- * bytes in LevelDB, in the change log, in a snapshot and on the native wire.
+ * A record is one key at one revision. It is encoded once, and the same bytes are used in LevelDB, the change
+ * log, snapshots and the native protocol.
  *
- *   offset 0   u32  CRC32C of everything after this field, continued from the sub-revision as if it were one
+ *   offset 0   u32  CRC32C of everything after this field, seeded with the sub-revision
  *          4   u8   format (high nibble, 1) and flags (low nibble)
  *          5   u8   reserved, 0
  *          6   f64  modRevision          14  f64  createRevision (0 for a tombstone)
  *         22   f64  version              30  u64  lease id (0: none)
  *         38   u32  key length           42  key, then value to the end
  *
- * Integers are big-endian; f64 holds integers below 2^53. The sub-revision is in the backend's key only,
- * and in the checksum, so a record found under another record's key is refused as corrupt.
+ * Fields are big-endian, and f64 holds integers below 2^53. The sub-revision is not stored in the record, but
+ * it seeds the checksum, so a record found under the wrong id is rejected as corrupt.
  */
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
@@ -23,13 +23,12 @@ const flagTombstone = 1
 const flagLast = 2
 const flagKeysOnly = 4
 
-/** Names a record: the revision of its transaction (`main`) and its position in it (`sub`), as in etcd. */
+/** Identifies a record by its transaction's revision (`main`) and its position in it (`sub`), as in etcd. */
 export interface RecordId {
   readonly main: number
   readonly sub: number
 }
 
-/** A record and its id. */
 export interface RecordWithId extends RecordId {
   readonly record: Uint8Array
 }
@@ -71,12 +70,12 @@ function checksum(bytes: Uint8Array, sub: number): number {
   return crc32c(bytes, sub, 4)
 }
 
-/** The checksum that a sealed record bears. */
+/** Returns a sealed record's stored checksum. */
 export function recordChecksum(bytes: Uint8Array): number {
   return uint32At(bytes, 0)
 }
 
-/** Whether `bytes` are the intact record of `recordId`; else what is wrong with them, in words. */
+/** Returns undefined if `bytes` is the intact record for `recordId`, or else a description of the problem. */
 export function checkRecord(bytes: Uint8Array, recordId: RecordId): string | undefined {
   if (bytes.length < headerBytes) return `${bytes.length} bytes are too few for a record`
   const found = checksum(bytes, recordId.sub)
@@ -84,7 +83,7 @@ export function checkRecord(bytes: Uint8Array, recordId: RecordId): string | und
   if (found !== stored)
     return `checksum ${found.toString(16)} does not match the stored ${stored.toString(16)}`
   const foundFormat = (bytes[4] ?? 0) >> 4
-  if (foundFormat !== format) return `record format ${foundFormat} is not known here`
+  if (foundFormat !== format) return `unknown record format ${foundFormat}`
   const modRevision = float64At(bytes, 6)
   if (modRevision !== recordId.main) return `it is the record of revision ${modRevision}`
   if (keyEndOf(bytes) > bytes.length) return 'its key is longer than the record'
@@ -116,7 +115,6 @@ export function isTombstone(bytes: Uint8Array): boolean {
   return ((bytes[4] ?? 0) & flagTombstone) !== 0
 }
 
-/** Whether it is the last record of its revision. */
 export function isLastOfRevision(bytes: Uint8Array): boolean {
   return ((bytes[4] ?? 0) & flagLast) !== 0
 }
@@ -125,33 +123,33 @@ export function recordKeyText(bytes: Uint8Array): string {
   return toKeyText(recordKey(bytes))
 }
 
-/** The key: a view of the record's own bytes. */
+/** Returns a view of the key without copying. */
 export function recordKey(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(headerBytes, keyEndOf(bytes))
 }
 
-/** The value: a view of the record's own bytes. */
+/** Returns a view of the value without copying. */
 export function recordValue(bytes: Uint8Array): Uint8Array {
   return bytes.subarray(keyEndOf(bytes))
 }
 
 const noValue = new Uint8Array(0)
 
-/** A record for keys-only answers, made of what the index knows. Without checksum. */
+/** Builds a record with no value or checksum from index data, for keys-only responses. */
 export function keyRecord(fields: RecordFields, key: string): Uint8Array {
   const bytes = encodeRecord(fields, key, noValue)
   bytes[4] = (bytes[4] ?? 0) | flagKeysOnly
   return bytes
 }
 
-/** The same record without its value and without checksum, for keys-only answers. */
+/** Copies a record without its value or checksum, for keys-only responses. */
 export function withoutValue(bytes: Uint8Array): Uint8Array {
   const copy = new Uint8Array(bytes.subarray(0, keyEndOf(bytes)))
   copy[4] = (copy[4] ?? 0) | flagKeysOnly
   return copy
 }
 
-/** The record as users of the store see it. Key and value are views of `bytes`. */
+/** Decodes a record for clients. The key and value are views of `bytes`. */
 export function toKeyValue(bytes: Uint8Array): KeyValue {
   const keyEnd = keyEndOf(bytes)
   const lease = leaseOf(bytes)
@@ -169,12 +167,11 @@ const backendKeyPrefix = 0x72 // 'r'
 const backendKeyBytes = 13
 
 /**
- * The backend's key of a record: `r`, revision (u64), sub-revision (u32), so that keys sort by revision. Cut
- * from Node's pool: memory of its own for each would be several times as large, and the collector frees it
- * piece by piece.
+ * Returns a record's backend key: `r`, revision (u64), sub-revision (u32), so that keys sort by revision. It
+ * uses Node's buffer pool, because separate allocations would be several times larger and slower to collect.
  */
 export function backendKeyOf(recordId: RecordId): Uint8Array {
-  assert(recordId.main > 0 && recordId.sub >= 0, () => `no record lies at ${recordId.main}/${recordId.sub}`)
+  assert(recordId.main > 0 && recordId.sub >= 0, () => `invalid record id ${recordId.main}/${recordId.sub}`)
   const key = Buffer.allocUnsafe(backendKeyBytes)
   key[0] = backendKeyPrefix
   setUint32(key, 1, Math.floor(recordId.main / 0x1_0000_0000))
@@ -183,7 +180,7 @@ export function backendKeyOf(recordId: RecordId): Uint8Array {
   return key
 }
 
-/** Big-endian; a DataView of its own would cost more than the four bytes. */
+/** Writes big-endian without the cost of allocating a DataView. */
 function setUint32(bytes: Uint8Array, at: number, value: number): void {
   bytes[at] = value >>> 24
   bytes[at + 1] = value >>> 16
@@ -205,7 +202,7 @@ function float64At(bytes: Uint8Array, at: number): number {
   return asBuffer(bytes).readDoubleBE(at)
 }
 
-/** The id of a backend key, or undefined when it is no record's key. */
+/** Parses a backend key. Returns undefined if it is not a record key. */
 export function recordIdOf(key: Uint8Array): RecordId | undefined {
   if (key.length !== backendKeyBytes || key[0] !== backendKeyPrefix) return undefined
   return { main: uint32At(key, 1) * 0x1_0000_0000 + uint32At(key, 5), sub: uint32At(key, 9) }
@@ -217,7 +214,7 @@ export const allRecordKeys = {
   end: Uint8Array.of(backendKeyPrefix + 1),
 }
 
-/** A key's bytes for messages. */
+/** Formats a key for error messages. */
 export function describeKey(text: string): string {
   return JSON.stringify(new TextDecoder().decode(fromKeyText(text)))
 }

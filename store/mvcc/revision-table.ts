@@ -1,10 +1,9 @@
 /**
- * What the store remembers of each key: where its newest record lies, and where the older ones that have
- * not been compacted yet. A key owns a slot; columns are typed arrays, so a million keys are a few large
- * buffers rather than a million objects.
+ * Tracks each key's newest record and its uncompacted history. Each key has a slot, and the columns are typed
+ * arrays, so a million keys need a few large buffers instead of a million objects.
  *
- * A history is one flat array per key that has one, oldest first: main, sub, main, sub, … The sub of a
- * tombstone is stored as `-1 - sub`.
+ * A key's history, if it has one, is a flat array, oldest first: main, sub, main, sub, … A tombstone's
+ * sub-revision is stored as `-1 - sub`.
  */
 import { assert, AssertionFailed, defined } from '../../platform/assert.ts'
 import type { RecordWithId, RecordFields, RecordId } from './record.ts'
@@ -50,7 +49,7 @@ export class RevisionTable {
     this.#hash = grown(this.#hash, new Uint32Array(length))
   }
 
-  /** Gives the slot back. Its key must be gone from the index, its history empty. */
+  /** Frees a slot. Its key must have been removed from the index, and its history must be empty. */
   release(slot: number): void {
     assert(this.#history[slot] === undefined, () => `slot ${slot} is released with a history`)
     this.#main[slot] = 0
@@ -72,7 +71,7 @@ export class RevisionTable {
     return this.#create[slot] ?? 0
   }
 
-  /** 0: the newest record is a tombstone, or the slot is fresh. */
+  /** Returns 0 for a tombstone or a fresh slot. */
   version(slot: number): number {
     return this.#version[slot] ?? 0
   }
@@ -82,12 +81,12 @@ export class RevisionTable {
     return this.#sub[slot] ?? 0
   }
 
-  /** Of the newest record. */
+  /** Size of the newest record. */
   sizeBytes(slot: number): number {
     return this.#size[slot] ?? 0
   }
 
-  /** The newest record's part of the key space's hash; 0 until the record is sealed. */
+  /** The newest record's contribution to the key space hash; 0 until it is sealed. */
   hash(slot: number): number {
     return this.#hash[slot] ?? 0
   }
@@ -100,12 +99,12 @@ export class RevisionTable {
     }
   }
 
-  /** The hash of the newest record, once it is known. */
+  /** Sets the newest record's hash. */
   setHash(slot: number, hash: number): void {
     this.#hash[slot] = hash
   }
 
-  /** Makes a record the newest of its key; the one before moves to the history. */
+  /** Sets a key's newest record and moves the previous one to its history. */
   advance(
     slot: number,
     newest: RecordWithId,
@@ -144,7 +143,7 @@ export class RevisionTable {
     return low === 0 ? undefined : versionAt(history, low - 1)
   }
 
-  /** The sub-revisions of `revision` whose records were the newest of their keys then, in no order. */
+  /** Returns the sub-revisions of `revision` that were not superseded within it, in no particular order. */
   newestOf(revision: number): readonly number[] {
     const subs: number[] = []
     for (let slot = 0; slot < this.#keys.length; slot += 1) {
@@ -165,7 +164,7 @@ export class RevisionTable {
     if (history.length === 0) this.#history[slot] = undefined
   }
 
-  /** Every record of every slot, in no order. As fast as its columns can be run through. */
+  /** Visits every record of every slot, in no particular order, by scanning the columns. */
   visitEvery(visit: (main: number, sub: number) => void): void {
     for (let slot = 0; slot < this.#keys.length; slot += 1) {
       const main = this.main(slot)

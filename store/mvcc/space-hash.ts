@@ -1,25 +1,22 @@
 /**
- * A running hash of the key space: the sum, modulo 2^32, of a scrambled checksum of every record that
- * compaction has not made garbage. A record's checksum covers key, value, revisions, lease and id, so members
- * whose records differ have, but for one chance in 2^32, different sums; and as a sum has no order, a put
- * adds one number, a compaction takes some away, and nobody ever walks the keys. It is a definition of our
- * own, the same on all members; etcd's CRC over its bucket in file order would be a walk of all records at
- * every check.
+ * An incremental hash of the key space: the sum, modulo 2^32, of the scrambled checksums of all uncompacted
+ * records. A checksum covers the key, value, revisions, lease and id, so members with different records
+ * collide with probability 2^-32.
+ *
+ * A sum is order-independent: a put adds one number and a compaction subtracts some, with no scan. The value
+ * agrees across Skedia members but differs from etcd's hash, which scans all records on every check.
  *
  *   sum(now)        = Σ of records that are not garbage at the compact revision
- *   sum(revision R) = sum(now) − Σ of records made after R          R in [compact revision, now]
+ *   sum(revision R) = sum(now) − Σ of records written after R          R in [compact revision, now]
  *
- * The sums of the latest revisions are at hand; for older ones the caller takes the records away by itself.
+ * Sums for recent revisions are cached. For older ones, the caller must subtract the records.
  */
 import { assert, AssertionFailed } from '../../platform/assert.ts'
 
-/** Revisions whose sums are at hand: a power of two. */
+/** Number of recent revisions whose sums are cached. Must be a power of two. */
 const recentCount = 65_536
 
-/**
- * Scrambles a record's checksum (MurmurHash3's finalizer): checksums are linear, their plain sum would be
- * weak.
- */
+/** Applies MurmurHash3's finalizer to a checksum. CRCs are linear, so their plain sum would be weak. */
 export function scrambled(checksum: number): number {
   let hash = checksum
   hash = Math.imul(hash ^ (hash >>> 16), 0x85ebca6b)
@@ -28,27 +25,27 @@ export function scrambled(checksum: number): number {
 }
 
 export class SpaceHash {
-  /** Of the records that are not garbage. */
+  /** The sum over records that are not garbage. */
   #sum = 0
-  /** Of all records ever added. */
+  /** The sum over all records ever added. */
   #added = 0
   /** `#added` after each of the latest revisions. */
   readonly #recent = new Uint32Array(recentCount)
   #revision = 1
   #firstRecent = 1
 
-  /** A record of the revision that ends next. */
+  /** Adds a record to the current revision. */
   add(hash: number): void {
     this.#sum = (this.#sum + hash) >>> 0
     this.#added = (this.#added + hash) >>> 0
   }
 
-  /** A record became garbage, or many with this sum. */
+  /** Subtracts the hash, or summed hashes, of records that became garbage. */
   remove(hash: number): void {
     this.#sum = (this.#sum - hash) >>> 0
   }
 
-  /** All records of `revision` have been added. Revisions may be left out, as while loading. */
+  /** Marks `revision` as complete. Revisions may be skipped, for example while loading. */
   endRevision(revision: number): void {
     if (revision < this.#revision)
       throw new AssertionFailed(`hash: revision ${revision} follows ${this.#revision}`)
@@ -58,7 +55,7 @@ export class SpaceHash {
     this.#firstRecent = Math.max(this.#firstRecent, revision - recentCount + 1)
   }
 
-  /** The oldest revision that `at` knows. */
+  /** The oldest revision that `at` accepts. */
   get firstRecent(): number {
     return this.#firstRecent
   }
@@ -67,7 +64,8 @@ export class SpaceHash {
   at(revision: number): number {
     assert(
       revision >= this.#firstRecent && revision <= this.#revision,
-      () => `hash of ${revision} is asked for, known are ${this.#firstRecent} to ${this.#revision}`,
+      () =>
+        `no cached hash for revision ${revision}; the cache covers ${this.#firstRecent} to ${this.#revision}`,
     )
     const later = this.#added - (this.#recent[revision % recentCount] ?? 0)
     return (this.#sum - later) >>> 0

@@ -1,6 +1,7 @@
 /**
- * Which blocks there are, and which of their records are still wanted. Rows of sorted columns, 19 bytes each,
- * so that a million blocks are five buffers. Blocks are added in order; empty rows stay until `closeGaps`.
+ * An in-memory index of the stored blocks and their live records. It is stored as sorted columns, at 19 bytes
+ * per block, so a million blocks need only five buffers. Blocks are added in order, and empty rows remain
+ * until `closeGaps`.
  */
 import { assert } from '../../platform/assert.ts'
 import type { RecordId } from '../mvcc/record.ts'
@@ -15,13 +16,11 @@ const dirtyBit = 0x100
 interface Columns {
   readonly main: Float64Array
   readonly sub: Uint32Array
-  /** A bit per position whose record is wanted. */
+  /** A bit mask of the positions with live records. */
   readonly wanted: Uint32Array
-  /**
-   * The span's count, and flags: within one revision; the backend holds a mark; `wanted` is not written yet.
-   */
+  /** The span's count, and flags: single revision, has a stored mark, dirty. */
   readonly shape: Uint16Array
-  /** Records that the stored block holds, wanted or not. */
+  /** The number of records in the stored block, live or not. */
   readonly stored: Uint8Array
 }
 
@@ -45,7 +44,7 @@ export class BlockDirectory {
     this.#length = from?.length ?? 0
   }
 
-  /** As it is now, for readers of a snapshot. */
+  /** Returns a point-in-time copy for snapshot readers. */
   copy(): BlockDirectory {
     const { main, sub, wanted, shape, stored } = this.#columns
     const columns = {
@@ -58,9 +57,7 @@ export class BlockDirectory {
     return new BlockDirectory({ columns, length: this.#length })
   }
 
-  /**
-   * Adds a block behind all others. `held` has a bit per record in it; `mark` is the mask stored beside it.
-   */
+  /** Appends a block. `held` has a bit for each stored record, and `mark` is the stored live mask, if any. */
   add({ first, isWithinRevision, count }: BlockSpan, held: number, mark?: number): void {
     const row = this.#length
     const isLater = row === 0 || compare(this.#columns, row - 1, first) < 0
@@ -69,17 +66,14 @@ export class BlockDirectory {
     const { main, sub, wanted, shape, stored } = this.#columns
     main[row] = first.main
     sub[row] = first.sub
-    // A power cut may keep a mark that is older than its block.
+    // After power loss, a mark may be older than its block.
     wanted[row] = held & (mark ?? held)
     shape[row] = count | (isWithinRevision ? withinBit : 0) | (mark === undefined ? 0 : markedBit)
     stored[row] = bitCount(held)
     this.#length = row + 1
   }
 
-  /**
-   * The row of the block that holds a wanted record of `recordId`, or -1. Rows move when `closeGaps` is
-   * called.
-   */
+  /** Returns the row of the block with this live record, or -1. `closeGaps` invalidates row numbers. */
   find(recordId: RecordId): number {
     let low = 0
     let high = this.#length
@@ -114,12 +108,12 @@ export class BlockDirectory {
     return ((this.#columns.shape[row] ?? 0) & markedBit) !== 0
   }
 
-  /** Whether at least half of what the stored block holds is not wanted any more. */
+  /** Whether at least half of the block's stored records are dead. */
   isWorthRewriting(row: number): boolean {
     return 2 * bitCount(this.wanted(row)) <= (this.#columns.stored[row] ?? 0)
   }
 
-  /** A record is not wanted any more. */
+  /** Marks a record as dead. */
   drop(row: number, recordId: RecordId): void {
     const bit = 1 << positionIn(this.spanOf(row), recordId)
     const left = (this.wanted(row) & ~bit) >>> 0
@@ -135,18 +129,18 @@ export class BlockDirectory {
     return -1
   }
 
-  /** A mark of what is wanted was written beside the block. */
+  /** Records that a mark with the live mask was written for the block. */
   marked(row: number): void {
     this.#columns.shape[row] = ((this.#columns.shape[row] ?? 0) & ~dirtyBit) | markedBit
   }
 
-  /** The block was written again with what is wanted, or removed if nothing is. It has no mark. */
+  /** Records that the block was rewritten with only its live records, or deleted. It no longer has a mark. */
   rewritten(row: number): void {
     this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) & ~(markedBit | dirtyBit)
     this.#columns.stored[row] = bitCount(this.wanted(row))
   }
 
-  /** Forgets the empty rows once they are half of all. None may be dirty. */
+  /** Removes empty rows once they make up half of the directory. No row may be dirty. */
   closeGaps(): void {
     if (this.#empty * 2 <= this.#length || this.#length <= rowsAtFirst) return
     const columns = Object.values(this.#columns)

@@ -1,17 +1,17 @@
 /**
- * A block: neighbouring records as one entry of the backend. LevelDB's work goes by the entry as well as by
- * the byte (a call, a memtable node, a table entry), so sixteen small records in one cost it a fraction.
+ * A block stores consecutive records as one backend entry. This amortizes LevelDB's per-entry cost (a call, a
+ * memtable node and a table entry), which dominates for small records.
  *
- *   offset 0   u32  CRC32C of the header after this field, continued from the first record's sub-revision
+ *   offset 0   u32  CRC32C of the header after this field, seeded with the first record's sub-revision
  *          4   u8   format (high nibble, 2) and flag: within one revision
- *          5   u8   positions, 1 to 32
- *          6   f64  log index of the entry that was applied when it was written
- *         14   f64  revision of its first position
- *         22   u32  per position: the record's length, 0 where there is none
+ *          5   u8   number of positions, 1 to 32
+ *          6   f64  applied log index when the block was written
+ *         14   f64  revision of the first position
+ *         22   u32  per position: the record's length, or 0 if absent
  *              …    the records, back to back, each with its own checksum
  *
- * A block covers either so many revisions of one record each, or so many sub-revisions of one revision. So
- * where a record lies in it follows from its id alone, also after others have been taken out.
+ * A block covers either consecutive single-record revisions or consecutive sub-revisions of one revision. A
+ * record's position therefore follows from its id, even after other records have been removed.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/record.ts'
@@ -19,9 +19,9 @@ import { isLastOfRevision, type RecordWithId, type RecordId } from '../mvcc/reco
 const format = 2
 const flagWithin = 1
 const headerBytes = 22
-/** As many as a 32-bit mask has bits. */
+/** Limited by the 32-bit live mask. */
 const positionsMax = 32
-/** A record is read with its whole block. */
+/** Kept small, because reading a record reads its whole block. */
 const recordsBytesMax = 16 * 1024
 
 export interface BlockSpan {
@@ -33,11 +33,11 @@ export interface BlockSpan {
 
 export interface Block extends BlockSpan {
   readonly logIndex: number
-  /** By position; a hole where nothing lies (any more). */
+  /** Indexed by position. Absent and removed records are undefined. */
   readonly records: readonly (Uint8Array | undefined)[]
 }
 
-/** Where `recordId` lies in a block; outside [0, count) when it does not. */
+/** Returns the record's position, which is outside [0, count) if the block does not cover it. */
 export function positionIn(span: BlockSpan, { main, sub }: RecordId): number {
   const { first, isWithinRevision } = span
   if (isWithinRevision) return main === first.main ? sub - first.sub : -1
@@ -49,7 +49,7 @@ export function isBlock(value: Uint8Array): boolean {
   return (value[4] ?? 0) >> 4 === format
 }
 
-/** Packs records, which come in the order of their ids. */
+/** Packs records into blocks. They must be sorted by id. */
 export function packBlocks(records: Iterable<RecordWithId>, logIndex: number): readonly Block[] {
   const blocks: Block[] = []
   let bytes = 0
@@ -104,16 +104,18 @@ function headerChecksum(bytes: Uint8Array, count: number, sub: number): number {
   return crc32c(bytes.subarray(4, headerBytes + 4 * count), sub)
 }
 
-/** The block that lies at `first`, its records as views; or what is wrong with it, in words. */
+/**
+ * Decodes the block stored at `first` without copying its records. Returns a description if it is corrupt.
+ */
 export function decodeBlock(bytes: Uint8Array, first: RecordId): Block | string {
   const count = bytes[5] ?? 0
   const recordsAt = headerBytes + 4 * count
-  if (count < 1 || count > positionsMax || bytes.length < recordsAt) return 'its block has no whole header'
+  if (count < 1 || count > positionsMax || bytes.length < recordsAt) return 'its block header is truncated'
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   if (view.getUint32(0) !== headerChecksum(bytes, count, first.sub)) {
-    return 'the checksum of its block’s header does not match'
+    return 'its block header checksum does not match'
   }
-  if (view.getFloat64(14) !== first.main) return `its block is that of revision ${view.getFloat64(14)}`
+  if (view.getFloat64(14) !== first.main) return `its block belongs to revision ${view.getFloat64(14)}`
   const records: (Uint8Array | undefined)[] = []
   let at = recordsAt
   for (let i = 0; i < count; i += 1) {
@@ -121,7 +123,7 @@ export function decodeBlock(bytes: Uint8Array, first: RecordId): Block | string 
     records.push(length === 0 ? undefined : bytes.subarray(at, at + length))
     at += length
   }
-  if (at !== bytes.length) return `its block has ${bytes.length} bytes, not the ${at} that its header tells`
+  if (at !== bytes.length) return `its block has ${bytes.length} bytes, but the header declares ${at}`
   const isWithinRevision = ((bytes[4] ?? 0) & flagWithin) !== 0
   return { first, isWithinRevision, count, logIndex: view.getFloat64(6), records }
 }

@@ -1,32 +1,31 @@
-/** Reads records: from the change log while they are young, else from the backend, verified. */
+/** Reads recent records from the change log, and older ones from the backend with verification. */
 import { BackendError } from '../errors.ts'
 import type { RecordSource } from '../mvcc/mvcc.ts'
 import { checkRecord, type RecordId } from '../mvcc/record.ts'
 import type { ChangeLog } from '../watch/change-log.ts'
 
-/** Where records are read. */
 export interface RecordReader {
-  /** The record of a id; undefined when there is none. @throws BackendError */
+  /** Returns undefined if the record does not exist. @throws BackendError */
   read(recordId: RecordId): Uint8Array | undefined
 }
 
-/** A consistent view, whatever is written and removed meanwhile. Close it: it holds back the disk's space. */
+/** A consistent point-in-time view. It pins disk space until it is closed. */
 export interface RecordSnapshot extends RecordReader {
   close(): void
 }
 
-/** What to do about damaged data; the end of each such message. */
+/** The advice appended to corruption errors. */
 export const corruptRemedy =
   'This member stops rather than serve wrong data. Check the disk. If other members hold a quorum, they hold all ' +
-  'acknowledged writes: remove this member from the cluster and add it anew with an empty data directory; else ' +
-  'restore the directory from a copy.'
+  'acknowledged writes: remove this member from the cluster and add it again with an empty data directory; otherwise ' +
+  'restore the directory from a backup.'
 
 export interface RecordSourceOptions {
-  /** Where the backend lies, for messages. */
+  /** The backend's path, for error messages. */
   readonly path: string
   readonly records: RecordReader
   readonly changeLog: ChangeLog
-  /** Damaged data ends the member. */
+  /** Called on corruption, to halt the member. */
   readonly fatal: (error: Error) => void
 }
 
@@ -43,7 +42,7 @@ export function recordSource(options: RecordSourceOptions): RecordSource {
   }
 }
 
-/** A record, verified. @throws BackendError */
+/** Reads and verifies a record. @throws BackendError */
 export function readRecord(from: RecordReader, recordId: RecordId, path: string): Uint8Array {
   const record = from.read(recordId)
   const harm = record === undefined ? 'it is missing' : checkRecord(record, recordId)
@@ -51,7 +50,6 @@ export function readRecord(from: RecordReader, recordId: RecordId, path: string)
   return record
 }
 
-/** The error of a record that cannot be trusted. */
 export function corruptRecord(recordId: RecordId, path: string, harm: string): BackendError {
   return new BackendError(
     'corrupt',

@@ -36,13 +36,13 @@ function recordsOf(main: number, sizes: readonly number[]): readonly RecordWithI
 
 const textOf = ({ main, sub }: RecordId): string => `${main}/${sub}`
 
-/** Drops records, and gives the batches that remove them. */
+/** Drops records and returns the batches that remove them. */
 function removal(records: StoredRecords, gone: readonly RecordId[]): readonly (readonly BackendWrite[])[] {
   for (const recordId of gone) records.drop(recordId)
   return [...records.sweep()]
 }
 
-/** What must be held, by id; and the same after each restart, whatever the power cut took. */
+/** Tracks the records that must exist, by id, and checks them after each restart. */
 class Model {
   readonly #host = new MemoryBackendHost({ clock: createNodeClock(), checkpointMs: 0 })
   readonly #held = new Map<string, RecordWithId>()
@@ -64,7 +64,7 @@ class Model {
     for (const each of added) this.#held.set(textOf(each), each)
   }
 
-  /** Removes every record whose turn it is, of those that a checkpoint covers. */
+  /** Removes every `every`-th checkpointed record. */
   async remove(every: number, from: number): Promise<void> {
     const { backend, records } = await this.open()
     const recordIds = [...this.#held.values()].filter(
@@ -80,7 +80,7 @@ class Model {
     this.#covered = { revision: this.#revision, held: new Map(this.#held) }
   }
 
-  /** A power cut, and the start after it. */
+  /** Simulates power loss and reloads. */
   async crash(seed: number): Promise<void> {
     this.#host.crash(seededRandom(BigInt(seed)))
     this.#backend = undefined
@@ -115,7 +115,7 @@ class Model {
     }
   }
 
-  /** A view of now, and what it must show for ever. */
+  /** Opens a snapshot and returns a function that checks that it has not changed. */
   async snapshot(): Promise<() => void> {
     const { records } = await this.open()
     const snapshot = records.openSnapshot()
@@ -147,24 +147,21 @@ const action = fc.oneof(
   fc.nat(1000).map((seed) => (model: Model) => model.crash(seed)),
 )
 
-void t.test(
-  'whatever is added, removed, checkpointed and cut off, each record held is read, in order, and none comes back',
-  async () => {
-    await fc.assert(
-      fc.asyncProperty(fc.array(action, { maxLength: 14 }), async (actions) => {
-        const model = new Model()
-        for (const act of actions) {
-          await act(model)
-          await model.check()
-        }
-        await model.crash(0)
-      }),
-      { numRuns: runs(150) },
-    )
-  },
-)
+void t.test('records match a model across appends, removals, checkpoints and power loss', async () => {
+  await fc.assert(
+    fc.asyncProperty(fc.array(action, { maxLength: 14 }), async (actions) => {
+      const model = new Model()
+      for (const act of actions) {
+        await act(model)
+        await model.check()
+      }
+      await model.crash(0)
+    }),
+    { numRuns: runs(150) },
+  )
+})
 
-void t.test('what a mark hides stays gone when its block is written again and the power is cut', async () => {
+void t.test('records hidden by a mark stay removed if power is lost after a block rewrite', async () => {
   for (let seed = 0; seed < 40; seed += 1) {
     const model = new Model()
     await model.add(Array.from({ length: 64 }, () => [100]))
@@ -177,28 +174,25 @@ void t.test('what a mark hides stays gone when its block is written again and th
   }
 })
 
-void t.test(
-  'a block that began at the same place before a crash is not taken for the one of now',
-  async (t) => {
-    const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-    const open = () => new StoredRecords({ backend, path: 'db-1' })
-    const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
-    backend.write(open().append(added.slice(0, 10), 9))
-    await new Promise((resolve) => backend.checkpoint(resolve))
+void t.test('a block from before a crash is not confused with a new block at the same key', async (t) => {
+  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
+  const open = () => new StoredRecords({ backend, path: 'db-1' })
+  const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
+  backend.write(open().append(added.slice(0, 10), 9))
+  await new Promise((resolve) => backend.checkpoint(resolve))
 
-    const records = open()
-    const { later } = await records.load(backend.scan(allRecordKeys), 1, () => {})
-    backend.write(later)
-    backend.write(records.append(added, 9))
-    backend.write(removal(records, added.slice(0, 20)).flat())
-    for (const recordId of added.slice(20)) t.same(records.read(recordId), recordId.record)
-    const found: RecordWithId[] = []
-    await open().load(backend.scan(allRecordKeys), 100, (each) => found.push(each))
-    t.same(found, added.slice(20))
-  },
-)
+  const records = open()
+  const { later } = await records.load(backend.scan(allRecordKeys), 1, () => {})
+  backend.write(later)
+  backend.write(records.append(added, 9))
+  backend.write(removal(records, added.slice(0, 20)).flat())
+  for (const recordId of added.slice(20)) t.same(records.read(recordId), recordId.record)
+  const found: RecordWithId[] = []
+  await open().load(backend.scan(allRecordKeys), 100, (each) => found.push(each))
+  t.same(found, added.slice(20))
+})
 
-void t.test('a block that loses all of its records is removed unread, and once', async (t) => {
+void t.test('a block with no live records is deleted once, without being read', async (t) => {
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 3200 }, (_, i) => recordsOf(i + 2, [100])).flat()
@@ -211,7 +205,7 @@ void t.test('a block that loses all of its records is removed unread, and once',
   t.ok(removals.length === 100 && removals.every(({ value }) => value === undefined))
 })
 
-void t.test('the other blocks are found when the directory has closed its gaps', async (t) => {
+void t.test('remaining blocks are still found after closeGaps', async (t) => {
   const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
   const records = new StoredRecords({ backend, path: 'db-1' })
   const added = Array.from({ length: 600 * 32 }, (_, i) => recordsOf(i + 2, [0])).flat()
@@ -234,7 +228,7 @@ void t.test('the other blocks are found when the directory has closed its gaps',
   t.same(found, kept)
 })
 
-void t.test('a snapshot shows what it held, while records are removed and blocks written again', async () => {
+void t.test('a snapshot is unaffected by removals and block rewrites', async () => {
   const model = new Model()
   await model.add(Array.from({ length: 200 }, () => [100]))
   await model.checkpoint()
@@ -246,38 +240,27 @@ void t.test('a snapshot shows what it held, while records are removed and blocks
   showsAll()
 })
 
-void t.test(
-  'small records of neighbouring revisions share a block; what is removed gives its room back',
-  async (t) => {
-    const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
-    const records = new StoredRecords({ backend, path: 'db-1' })
-    const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
-    const writes = records.append(added, 9)
-    t.equal(writes.length, 1)
-    backend.write(writes)
-    const whole = writes[0]?.value?.length ?? 0
-    const removals = (gone: readonly RecordId[]) => removal(records, gone).flat()
-    const marked = removals(added.slice(0, 10))
-    t.match(
-      marked,
-      [{ key: { length: 14 }, value: { length: 8 } }],
-      'a third is gone: only a mark is written',
-    )
-    backend.write(marked)
-    const rewritten = removals(added.slice(10, 20))
-    t.match(
-      rewritten,
-      [{ value: undefined }, { key: { length: 13 } }],
-      'most is gone: the rest is written again',
-    )
-    t.ok((rewritten[1]?.value?.length ?? whole) < whole / 2)
-    backend.write(rewritten)
-    t.same(records.read(added[25] ?? { main: 0, sub: 0 }), added[25]?.record)
-    t.match(removals(added.slice(20)), [{ key: { length: 13 }, value: undefined }], 'none is left')
-  },
-)
+void t.test('small consecutive records share a block, and removing them frees space', async (t) => {
+  const backend = await new MemoryBackendHost({ clock: createNodeClock() }).open('db-1', events)
+  const records = new StoredRecords({ backend, path: 'db-1' })
+  const added = Array.from({ length: 32 }, (_, i) => recordsOf(i + 2, [100])).flat()
+  const writes = records.append(added, 9)
+  t.equal(writes.length, 1)
+  backend.write(writes)
+  const whole = writes[0]?.value?.length ?? 0
+  const removals = (gone: readonly RecordId[]) => removal(records, gone).flat()
+  const marked = removals(added.slice(0, 10))
+  t.match(marked, [{ key: { length: 14 }, value: { length: 8 } }], 'a third is gone: only a mark is written')
+  backend.write(marked)
+  const rewritten = removals(added.slice(10, 20))
+  t.match(rewritten, [{ value: undefined }, { key: { length: 13 } }], 'most are gone: the block is rewritten')
+  t.ok((rewritten[1]?.value?.length ?? whole) < whole / 2)
+  backend.write(rewritten)
+  t.same(records.read(added[25] ?? { main: 0, sub: 0 }), added[25]?.record)
+  t.match(removals(added.slice(20)), [{ key: { length: 13 }, value: undefined }], 'none is left')
+})
 
-void t.test('a block with any bit flipped is refused, or its records are', (t) => {
+void t.test('any flipped bit in a block fails the block or record checksum', (t) => {
   const [block] = packBlocks([recordsOf(7, [3]), recordsOf(8, [5]), recordsOf(9, [2])].flat(), 40)
   if (block === undefined) throw new Error('no block')
   const bytes = encodeBlock(block)
@@ -299,31 +282,25 @@ void t.test('a block with any bit flipped is refused, or its records are', (t) =
   t.end()
 })
 
-void t.test(
-  'a mark whose block is gone, as a power cut can leave it, is removed at the next start',
-  async (t) => {
-    const host = new MemoryBackendHost({ clock: createNodeClock(), checkpointMs: 0 })
-    const backend = await host.open('db-1', events)
-    const records = new StoredRecords({ backend, path: 'db-1' })
-    const all = [2, 3, 4, 5, 6].flatMap((main) => recordsOf(main, [1]))
-    backend.write(records.append(all, 1))
-    backend.write(removal(records, all.slice(0, 1)).flat())
-    // Written again without its mark; that batch is lost, the one that removes the block is not.
-    t.equal(removal(records, all.slice(1, 3)).length, 1)
-    backend.write(removal(records, all.slice(3)).flat())
-    const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(
-      backend.scan(allRecordKeys),
-      6,
-      () => t.fail('nothing is left'),
-    )
-    t.equal(later.length, 1)
-    backend.write(later)
-    t.same(
-      await new StoredRecords({ backend, path: 'db-1' }).load(backend.scan(allRecordKeys), 6, () => {}),
-      {
-        logIndex: 0,
-        later: [],
-      },
-    )
-  },
-)
+void t.test('a mark orphaned by power loss is removed at the next start', async (t) => {
+  const host = new MemoryBackendHost({ clock: createNodeClock(), checkpointMs: 0 })
+  const backend = await host.open('db-1', events)
+  const records = new StoredRecords({ backend, path: 'db-1' })
+  const all = [2, 3, 4, 5, 6].flatMap((main) => recordsOf(main, [1]))
+  backend.write(records.append(all, 1))
+  backend.write(removal(records, all.slice(0, 1)).flat())
+  // Lose the batch that rewrites the block and deletes its mark, but keep the one that deletes the block.
+  t.equal(removal(records, all.slice(1, 3)).length, 1)
+  backend.write(removal(records, all.slice(3)).flat())
+  const { later } = await new StoredRecords({ backend, path: 'db-1' }).load(
+    backend.scan(allRecordKeys),
+    6,
+    () => t.fail('nothing is left'),
+  )
+  t.equal(later.length, 1)
+  backend.write(later)
+  t.same(await new StoredRecords({ backend, path: 'db-1' }).load(backend.scan(allRecordKeys), 6, () => {}), {
+    logIndex: 0,
+    later: [],
+  })
+})

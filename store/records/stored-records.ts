@@ -1,15 +1,15 @@
 /**
- * How records lie in the backend:
+ * The layout of records in the backend:
  *
- *   r‹id of its first record›     a block
- *   r‹id of its first record›0    its mark, which says what is still wanted of it: u32 mask, u32 CRC32C
+ *   r‹id of first record›     a block
+ *   r‹id of first record›0    the block's *mark*: u32 mask of its live records, u32 CRC32C
  *
- * A block that loses a few records gets a mark. One that has lost half of them is written again without them.
- * So garbage takes at most as much room as the rest, and a record is moved at most once on average.
+ * Removing a few records from a block only writes a mark. Once half are dead, the block is rewritten without
+ * them. Garbage therefore takes no more space than live data, and a record is moved at most once on average.
  *
- * Batches that no checkpoint covers may be lost in any combination. A lost removal is harmless: the next
- * start finds the same garbage again. That start also removes the blocks after its checkpoint, because the
- * replay of the log may pack the same records into other blocks.
+ * Any batch since the last checkpoint may be lost. A lost removal is harmless, because the next start finds
+ * the same garbage again. Startup also deletes all blocks after the checkpoint, because replay may pack the
+ * same records into different blocks.
  */
 import { assert } from '../../platform/assert.ts'
 import { crc32c } from '../../platform/crc32c.ts'
@@ -19,12 +19,12 @@ import { type Block, decodeBlock, encodeBlock, packBlocks, positionIn } from './
 import { BlockDirectory } from './block-directory.ts'
 import { corruptRecord, type RecordReader, type RecordSnapshot } from './record-source.ts'
 
-/** The blocks read last are kept, because a list reads neighbouring records. */
+/** Recently read blocks are cached, because a list often reads adjacent records. */
 const cachedBlocksMax = 32
 
 export interface StoredRecordsOptions {
   readonly backend: Backend
-  /** Where the backend lies, for messages. */
+  /** The backend's path, for error messages. */
   readonly path: string
 }
 
@@ -44,9 +44,7 @@ export class StoredRecords implements RecordReader {
     return this.#reader.read(recordId)
   }
 
-  /**
-   * Takes records that follow all others, and gives their blocks to write. `logIndex` is the applied index.
-   */
+  /** Appends records and returns the block writes. `logIndex` is the applied index. */
   append(records: readonly RecordWithId[], logIndex: number): readonly BackendWrite[] {
     return packBlocks(records, logIndex).map((block) => {
       this.#blocks.add(block, maskOf(block))
@@ -54,17 +52,17 @@ export class StoredRecords implements RecordReader {
     })
   }
 
-  /** Forgets a record. The backend holds it until the next `sweep`. */
+  /** Marks a record as dead. It stays in the backend until the next `sweep`. */
   drop(recordId: RecordId): void {
     const row = this.#blocks.find(recordId)
-    assert(row >= 0, () => `record ${recordId.main}/${recordId.sub} is dropped, and no block holds it`)
+    assert(row >= 0, () => `cannot drop record ${recordId.main}/${recordId.sub}: no block contains it`)
     this.#blocks.drop(row, recordId)
   }
 
   /**
-   * One batch for each block that has lost records, in key order. Records may be added meanwhile, but not
-   * dropped.
-   * @throws BackendError when a block is missing or damaged
+   * Yields one batch per block with dropped records, in key order. During a sweep, records may be appended
+   * but not dropped.
+   * @throws BackendError if a block is missing or corrupt
    */
   *sweep(): Generator<readonly BackendWrite[]> {
     const blocks = this.#blocks
@@ -80,7 +78,9 @@ export class StoredRecords implements RecordReader {
     return [{ key: markKey(first), value: encodeMark(this.#blocks.wanted(row), first) }]
   }
 
-  /** Mark and block change in one batch: without its mark, the old block would show removed records again. */
+  /**
+   * Updates the block and its mark atomically. Without its mark, the old block would revive removed records.
+   */
   #rewrite(row: number): readonly BackendWrite[] {
     const blocks = this.#blocks
     const { first } = blocks.spanOf(row)
@@ -98,9 +98,9 @@ export class StoredRecords implements RecordReader {
   }
 
   /**
-   * Finds the records up to a checkpoint's revision, at the start, and gives them in order. `logIndex`: the
-   * highest that a block tells, 0 when none does. `later`: what to write so that nothing lies behind. @throws
-   * BackendError
+   * Loads the records up to the checkpoint's revision, in order. Returns `logIndex`, the highest index in any
+   * block (0 if none), and `later`, the writes that delete everything after the checkpoint.
+   * @throws BackendError
    */
   async load(
     scan: AsyncIterable<readonly BackendEntry[]>,
@@ -114,8 +114,8 @@ export class StoredRecords implements RecordReader {
       for (const [key, value] of entries) {
         const recordId = recordIdOf(key)
         if (recordId === undefined) {
-          // A mark lies right behind its block. One without is left over: its own removal was lost, its
-          // block's was not.
+          // A mark directly follows its block. An orphaned mark means that a crash lost the mark's deletion
+          // but kept the block's.
           if (held && isSame(key, markKey(held.first)))
             this.#found(held, visit, this.#wantedBy(value, held.first))
           else {
@@ -140,7 +140,7 @@ export class StoredRecords implements RecordReader {
   #wantedBy(mark: Uint8Array, first: RecordId): number {
     const wanted = decodeMark(mark, first)
     if (wanted !== undefined) return wanted
-    throw corruptRecord(first, this.#path, 'the mark behind its block is damaged')
+    throw corruptRecord(first, this.#path, 'the mark of its block is damaged')
   }
 
   #found(block: Block | undefined, visit: (found: RecordWithId) => void, wanted?: number): void {
@@ -155,12 +155,12 @@ export class StoredRecords implements RecordReader {
   }
 }
 
-/** Reads records out of their blocks, by a directory that goes with what is read. */
+/** Reads records from blocks. The directory must match the backend or snapshot being read. */
 class BlockReader implements RecordReader {
   readonly #from: Pick<Backend, 'get'>
   readonly #blocks: BlockDirectory
   readonly #path: string
-  /** The blocks last read, and which of them is the next to go. */
+  /** Recently read blocks, replaced round-robin. */
   readonly #cached: Block[] = []
   #next = 0
 
@@ -226,7 +226,7 @@ function maskOf({ records }: Block): number {
   return mask >>> 0
 }
 
-/** Right behind the block's own key, before the next block's. */
+/** Sorts directly after the block's key and before the next block's. */
 function markKey(first: RecordId): Uint8Array {
   const key = backendKeyOf(first)
   const marked = Buffer.allocUnsafe(key.length + 1)

@@ -1,4 +1,4 @@
-/** Alarm verbs, and the alarm that a member without room raises and takes back by itself. */
+/** Alarm operations, and the automatic raising and clearing of this member's `nospace` alarm. */
 import type { Alarm, AlarmType } from '../alarm/alarm-table.ts'
 import { type Answer, mapAnswer } from './answer.ts'
 import type { Replica } from './replica.ts'
@@ -6,16 +6,16 @@ import type { Space } from './space.ts'
 
 export interface AlarmRequest {
   readonly action: 'get' | 'activate' | 'deactivate'
-  /** Not looked at by `get`. */
+  /** Ignored by `get`. */
   readonly memberId: string
-  /** `none` with `get`: all. */
+  /** For `get`, `none` selects all types. */
   readonly alarm: AlarmType
 }
 
 export class AlarmOperations {
   readonly #replica: Replica
   readonly #space: Space
-  /** Automatic changes of alarms that are on their way through the log. */
+  /** Number of automatic alarm proposals in flight. */
   #changing = 0
 
   constructor(replica: Replica, space: Space) {
@@ -23,7 +23,7 @@ export class AlarmOperations {
     this.#space = space
   }
 
-  /** Gives the alarms that are there, or those that came or went. */
+  /** Responds with the active alarms for `get`, and otherwise with those that were raised or cleared. */
   alarm({ action, memberId, alarm }: AlarmRequest, answer: Answer<readonly Alarm[]>): void {
     if (action === 'get') {
       this.#replica.read(false, answer, () => this.#replica.machine.state.alarms.list(alarm))
@@ -37,17 +37,17 @@ export class AlarmOperations {
     }
   }
 
-  /** Raises this member's `nospace`. `done` is called when the alarm stands, or could not be raised. */
+  /** Raises this member's `nospace` alarm. Calls `done` once it is active or could not be raised. */
   raiseNoSpace(done: () => void): void {
     const { machine, raft } = this.#replica
-    // On a full disk the log may be stuck, too. The refusal must not wait for it; `tick` raises the alarm.
+    // A full disk may also block the log. Do not delay the error for it; `tick` raises the alarm later.
     if (machine.state.alarms.of(raft.id, 'nospace') || machine.backend.status().isFull) done()
     else this.#change('activate', { memberId: raft.id, alarm: 'nospace' }, done)
   }
 
   /**
-   * Raises this member's `nospace` when there is no room and ends it when there is. Also ends the alarms of
-   * removed members, which cannot do so themselves. Call a few times a second.
+   * Raises or clears this member's `nospace` alarm according to the available space, and clears the alarms of
+   * removed members. Call a few times a second.
    */
   tick(): void {
     if (this.#changing > 0) return

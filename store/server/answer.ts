@@ -1,9 +1,9 @@
-/** How the verbs of a member answer: by a callback, with a result or an error. */
+/** The callback through which a member's operations return a result or an error. */
 import type { StoreError } from '../client/store-client.ts'
 import type { CommandOutcome } from '../machine/apply.ts'
 import type { LeaderHint } from '../native-protocol.ts'
 
-/** The member does not lead; `hint` says who does. */
+/** This member is not the leader. `hint` identifies the leader, if known. */
 export class NotLeader extends Error {
   readonly code = 'not-leader'
   readonly hint: LeaderHint
@@ -14,12 +14,12 @@ export class NotLeader extends Error {
   }
 }
 
-/** Called once, maybe within the call. */
+/** Called exactly once, possibly synchronously. */
 export type Answer<T> = (result: T | StoreError | NotLeader) => void
 
 export type Applied = CommandOutcome & { readonly ok: true }
 
-/** Answers with what `map` makes of a success. */
+/** Transforms a successful result with `map` and passes errors through. */
 export function mapAnswer<A, B>(answer: Answer<B>, map: (result: A) => B): Answer<A> {
   return (result) => answer(result instanceof Error ? result : map(result))
 }

@@ -31,7 +31,7 @@ class World {
     return this.cluster.settle(new Promise((resolve) => run(resolve)))
   }
 
-  /** A verb of auth on a member. */
+  /** Runs an auth operation on a member. */
   on<T>(at: FixtureMember, run: (verbs: AuthOperations, answer: (result: T | Error) => void) => void) {
     return this.ask<T>((answer) => run(serviceOf(at).auth, answer))
   }
@@ -61,7 +61,7 @@ class World {
     )
   }
 
-  /** What every member holds: users and roles, revision, the key space's hash. */
+  /** Returns each member's users, roles, revision and key space hash. */
   states(): readonly unknown[] {
     return this.cluster.members.map((at) => {
       const { state } = serviceOf(at).replica.machine
@@ -77,41 +77,33 @@ class World {
   }
 }
 
-void t.test(
-  'etcd 14571: auth that is turned on under load leaves the members with the same data',
-  async (t) => {
-    const world = new World(1n)
-    await world.start()
-    const { cluster } = world
-    const [first, second] = cluster.members
-    if (!first || !second) return
-    await world.addUsers(first)
-    const outcomes = new Map<string, number>()
-    const load = async (at: FixtureMember, name: string) => {
-      for (let index = 0; index < 40; index += 1) {
-        const request = putOf(`${name}${index}`, 'v')
-        const result = await new Promise((resolve) =>
-          serviceOf(at).verbsOf(undefined).kv.txn(request, resolve),
-        )
-        const code = result instanceof Error && 'code' in result ? String(result.code) : 'ok'
-        outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
-      }
+void t.test('etcd 14571: members stay consistent when auth is enabled under load', async (t) => {
+  const world = new World(1n)
+  await world.start()
+  const { cluster } = world
+  const [first, second] = cluster.members
+  if (!first || !second) return
+  await world.addUsers(first)
+  const outcomes = new Map<string, number>()
+  const load = async (at: FixtureMember, name: string) => {
+    for (let index = 0; index < 40; index += 1) {
+      const request = putOf(`${name}${index}`, 'v')
+      const result = await new Promise((resolve) => serviceOf(at).verbsOf(undefined).kv.txn(request, resolve))
+      const code = result instanceof Error && 'code' in result ? String(result.code) : 'ok'
+      outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
     }
-    const loads = Promise.all(cluster.members.map((at) => load(at, at.name)))
-    await cluster.world.run(10)
-    t.notOk((await world.on(second, (auth, done) => auth.enable(undefined, done))) instanceof Error)
-    await cluster.settle(loads)
-    await world.converge()
-    const [one, ...others] = world.states()
-    for (const other of others) t.strictSame(other, one)
-    t.ok(
-      (outcomes.get('ok') ?? 0) > 0 && (outcomes.get('user-empty') ?? 0) > 0,
-      JSON.stringify([...outcomes]),
-    )
-  },
-)
+  }
+  const loads = Promise.all(cluster.members.map((at) => load(at, at.name)))
+  await cluster.world.run(10)
+  t.notOk((await world.on(second, (auth, done) => auth.enable(undefined, done))) instanceof Error)
+  await cluster.settle(loads)
+  await world.converge()
+  const [one, ...others] = world.states()
+  for (const other of others) t.strictSame(other, one)
+  t.ok((outcomes.get('ok') ?? 0) > 0 && (outcomes.get('user-empty') ?? 0) > 0, JSON.stringify([...outcomes]))
+})
 
-void t.test('a member that was given a snapshot knows the users, and issues and takes tokens', async (t) => {
+void t.test('after a snapshot install, a member has the users and can issue and accept tokens', async (t) => {
   const world = new World(2n)
   await world.start()
   const { cluster } = world
@@ -140,7 +132,7 @@ void t.test('a member that was given a snapshot knows the users, and issues and 
 })
 
 void t.test(
-  'every member takes a change of users, and a right that was taken is gone on all at once',
+  'any member accepts user changes, and a revoked permission takes effect on all members',
   async (t) => {
     const world = new World(3n)
     await world.start()

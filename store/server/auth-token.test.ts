@@ -44,7 +44,7 @@ const open = (method: string, options: string) => openTokens(platform, `jwt,sign
 const file = (name: string) => join(directory, name)
 const caller = { user: 'joe', authRevision: 7 }
 
-void t.test('a token of every method of etcd is known to who has the key, and to no other method', (t) => {
+void t.test('a token of each etcd signing method verifies with its key and with no other method', (t) => {
   for (const method of signMethods) {
     const name = keys[method] ?? keys[method.slice(0, 2)] ?? ''
     const signer = open(method, `priv-key=${file(`${name}.key`)}`)
@@ -60,7 +60,7 @@ void t.test('a token of every method of etcd is known to who has the key, and to
   t.end()
 })
 
-void t.test('an ECDSA signature has the form of RFC 7518, two numbers side by side', (t) => {
+void t.test('an ECDSA signature is two concatenated integers, as in RFC 7518', (t) => {
   const [head, claims, signature] = String(
     open('ES256', `priv-key=${file('p256.key')}`)?.issue(caller),
   ).split('.')
@@ -71,10 +71,10 @@ void t.test('an ECDSA signature has the form of RFC 7518, two numbers side by si
   t.end()
 })
 
-void t.test('a key of another kind than the method is refused at the start', (t) => {
+void t.test('a key that does not match the signing method is rejected at startup', (t) => {
   t.throws(() => open('ES256', `priv-key=${file('rsa.key')}`), { message: /ES256 does not sign with/ })
   t.throws(() => open('ES384', `pub-key=${file('p256.pub')}`), { message: /ES384 does not sign with/ })
   t.throws(() => open('RS256', `priv-key=${file('ed25519.key')}`), { message: /RS256 does not sign with/ })
-  t.throws(() => open('RS256', `priv-key=${file('secret.key')}`), { message: /no key in PEM form/ })
+  t.throws(() => open('RS256', `priv-key=${file('secret.key')}`), { message: /does not contain a PEM key/ })
   t.end()
 })

@@ -1,10 +1,10 @@
-/** The keys that `--auth-token` names, read when the member starts. */
+/** Loads the keys named in `--auth-token` at startup. */
 import type { Platform } from '../../platform/platform.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { Jwt } from '../auth/jwt.ts'
 import { parseTokenOptions } from '../auth/token-options.ts'
 
-/** Undefined: simple tokens. @throws Error that names the option, the file and what is wrong */
+/** Returns undefined for simple tokens. @throws Error that names the option, the file and the problem */
 export function openTokens(
   platform: Pick<Platform, 'clock' | 'crypto' | 'files'>,
   authToken: string | undefined,
@@ -27,7 +27,7 @@ export function openTokens(
     try {
       return pem === undefined ? undefined : platform.crypto.publicKeyOf(pem)
     } catch (error) {
-      throw new Error(`--auth-token: ${name} holds no key in PEM form: ${messageOf(error)}`, {
+      throw new Error(`--auth-token: ${name} does not contain a PEM key: ${messageOf(error)}`, {
         cause: error,
       })
     }
@@ -40,11 +40,11 @@ export function openTokens(
   const ofPrivate = publicOf('priv-key', privateKey)
   const given = publicOf('pub-key', read('pub-key', options.publicKeyFile))
   if (given !== undefined && ofPrivate !== undefined && given !== ofPrivate) {
-    throw new Error('--auth-token: pub-key and priv-key are not of one pair; give the two that are')
+    throw new Error('--auth-token: pub-key and priv-key are not a matching key pair')
   }
   const publicKey = given ?? ofPrivate
   if (publicKey === undefined) throw new Error('--auth-token: neither pub-key nor priv-key is given')
   if (!platform.crypto.isKeyOf({ method, publicKey }))
-    throw new Error(`--auth-token: ${method} does not sign with a key of this kind; give another sign-method`)
+    throw new Error(`--auth-token: ${method} does not sign with this key type; use another sign-method`)
   return new Jwt(platform, { method, privateKey, publicKey, ttlMs })
 }

@@ -7,7 +7,7 @@ import type { StoreError } from '../client/store-client.ts'
 import { Real } from '../mvcc/model.fixture.ts'
 import { AuthOperations, type AuthReplica } from './auth.ts'
 
-/** One member's verbs over the real state; commands are applied at once, or held back by the test. */
+/** Builds the auth operations on real state. Commands apply immediately unless the test holds them back. */
 function make(options: { readonly isJwt?: boolean } = {}) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'm1', machine: world.machine('m1') })
@@ -28,7 +28,7 @@ function make(options: { readonly isJwt?: boolean } = {}) {
     ? new Jwt(platform, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
     : undefined
   const verbs = new AuthOperations(platform, { replica, jwt })
-  /** Runs virtual time until a verb has answered. */
+  /** Advances virtual time until the operation responds. */
   const call = async <T>(run: (answer: (result: T | Error) => void) => void): Promise<T | Error> => {
     const got: (T | Error)[] = []
     run((result) => got.push(result))
@@ -42,7 +42,7 @@ function guarded<T>(read: () => T): T | StoreError {
   try {
     return read()
   } catch (error) {
-    return error as StoreError // unsafe: what a read throws is one
+    return error as StoreError // unsafe: reads throw only StoreErrors
   }
 }
 
@@ -75,7 +75,7 @@ function callerOf({ verbs, call }: Made, credentials: Parameters<AuthOperations[
   )
 }
 
-void t.test('a right password brings a token, and the token brings the user', async (t) => {
+void t.test('a correct password yields a token that identifies the user', async (t) => {
   const made = await withUsers()
   const token = await tokenOf(made, 'joe', 'joepw')
   t.match(token, /^[a-zA-Z]{16}\.\d+$/)
@@ -85,7 +85,7 @@ void t.test('a right password brings a token, and the token brings the user', as
   t.match(await callerOf(made, { token, commonName: 'root' }), { caller: { user: 'joe' } })
 })
 
-void t.test('a wrong password, an unknown user and one without password are refused alike', async (t) => {
+void t.test('a wrong password, an unknown user and a passwordless user get the same error', async (t) => {
   const made = await withUsers()
   for (const [user, password] of [
     ['joe', 'x'],
@@ -96,13 +96,13 @@ void t.test('a wrong password, an unknown user and one without password are refu
   }
 })
 
-void t.test('while auth is off nobody authenticates, and tokens are not looked at', async (t) => {
+void t.test('while auth is disabled, authentication fails and tokens are ignored', async (t) => {
   const made = make()
   t.match(await tokenFor(made, 'joe', 'x'), { code: 'auth-not-enabled' })
   t.match(await callerOf(made, { token: 'invented' }), { caller: undefined })
 })
 
-void t.test("a token is invalid when invented, over, or its user's password has changed", async (t) => {
+void t.test('a token is invalid if it is forged or expired, or if the password has changed', async (t) => {
   const made = await withUsers()
   const invalid = { code: 'invalid-auth-token' }
   const { index } = made.real.state
@@ -123,7 +123,7 @@ void t.test("a token is invalid when invented, over, or its user's password has 
   t.match(await tokenFor(made, 'joe', 'new'), { token: /./ })
 })
 
-void t.test('a token whose entry is not applied here yet waits for it', async (t) => {
+void t.test('a request waits until the entry that issued its token is applied locally', async (t) => {
   const made = await withUsers()
   const { index } = made.real.state
   let caller: unknown = 'none yet'
@@ -137,7 +137,7 @@ void t.test('a token whose entry is not applied here yet waits for it', async (t
   t.match(caller, { user: 'joe' })
 })
 
-void t.test('a password that is changed while it is checked is checked again', async (t) => {
+void t.test('a password that changes during verification is verified again', async (t) => {
   const made = await withUsers()
   let proposals = 0
   made.gate.beforePropose = () => {
@@ -151,29 +151,26 @@ void t.test('a password that is changed while it is checked is checked again', a
   t.equal(proposals, 1)
 })
 
-void t.test('the name in a certificate is the user; it says nothing of his rights', async (t) => {
+void t.test('the common name of a certificate identifies the user but grants no permissions', async (t) => {
   const made = await withUsers()
   t.match(await callerOf(made, { commonName: 'cert' }), { caller: { user: 'cert' } })
   t.match(await callerOf(made, {}), { caller: undefined })
 })
 
-void t.test(
-  'a JSON web token brings user and auth revision; after a change of users it is too old',
-  async (t) => {
-    const made = await withUsers({ isJwt: true })
-    const token = await tokenOf(made, 'joe', 'joepw')
-    const { revision } = made.real.state.auth
-    t.match(await callerOf(made, { token }), { caller: { user: 'joe', authRevision: revision } })
-    const root = { user: 'root', authRevision: revision }
-    await made.call((answer) => made.verbs.roleAdd('r', root, answer))
-    t.match(await callerOf(made, { token }), { caller: { authRevision: revision } })
-    t.ok(made.real.state.auth.revision > revision)
-    await made.world.run(61_000)
-    t.match(await callerOf(made, { token }), { code: 'invalid-auth-token' })
-  },
-)
+void t.test('a JWT carries the user and auth revision, and becomes stale when users change', async (t) => {
+  const made = await withUsers({ isJwt: true })
+  const token = await tokenOf(made, 'joe', 'joepw')
+  const { revision } = made.real.state.auth
+  t.match(await callerOf(made, { token }), { caller: { user: 'joe', authRevision: revision } })
+  const root = { user: 'root', authRevision: revision }
+  await made.call((answer) => made.verbs.roleAdd('r', root, answer))
+  t.match(await callerOf(made, { token }), { caller: { authRevision: revision } })
+  t.ok(made.real.state.auth.revision > revision)
+  await made.world.run(61_000)
+  t.match(await callerOf(made, { token }), { code: 'invalid-auth-token' })
+})
 
-void t.test('a JSON web token that says another method, or was changed, is invalid', async (t) => {
+void t.test('a JWT that names another algorithm or was tampered with is invalid', async (t) => {
   const made = await withUsers({ isJwt: true })
   const token = await tokenOf(made, 'joe', 'joepw')
   const [head, payload, signature] = token.split('.')
@@ -190,7 +187,7 @@ void t.test('a JSON web token that says another method, or was changed, is inval
   }
 })
 
-void t.test('only root changes users; others see themselves and their roles alone', async (t) => {
+void t.test('only root can change users; others can read only themselves and their roles', async (t) => {
   const made = await withUsers()
   const { verbs, call } = made
   const as = (user: string) => ({ user, authRevision: made.real.state.auth.revision })
@@ -216,7 +213,7 @@ void t.test('only root changes users; others see themselves and their roles alon
   )
 })
 
-void t.test('the second check of a right password hashes nothing', async (t) => {
+void t.test('a repeated check of a correct password skips bcrypt', async (t) => {
   const made = await withUsers()
   const start = made.world.nowMs
   await tokenOf(made, 'joe', 'joepw')

@@ -1,9 +1,9 @@
 /**
- * etcd's Auth service, one method per RPC, whatever protocol they come by; and who a request's credentials
- * stand for. Changes go through the log and are checked again there; questions are linearizable. Passwords
- * are hashed before a command is proposed, on a thread of their own.
+ * The protocol-independent implementation of etcd's Auth service, with one method per RPC. It also resolves a
+ * request's credentials to a user. Changes go through the log and are authorized again at apply time; queries
+ * are linearizable. Passwords are hashed on a separate thread before a command is proposed.
  *
- *   authenticate   read index ─▶ password right at auth revision R? ─▶ log entry ─▶ still R? token
+ *   authenticate   read index ─▶ password valid at auth revision R? ─▶ log entry ─▶ still R? token
  *                                      ▲                                              │ no
  *                                      └──────────────────────────────────────────────┘
  *
@@ -23,22 +23,19 @@ import { commandAs } from '../machine/command.ts'
 import type { Answer } from './answer.ts'
 import type { ReplicaWith } from './replica.ts'
 
-/** What a request shows. */
 export interface Credentials {
-  /** Of the metadata (`token`) or the header (`Authorization`); it counts before the certificate. */
+  /** From the `token` metadata or the `Authorization` header. Takes precedence over the certificate. */
   readonly token?: string | undefined
-  /**
-   * Of the client's verified certificate. Not for requests that another party passes on (a gateway's own).
-   */
+  /** From the client's verified certificate. Unset for proxied requests, where it would name the gateway. */
   readonly commonName?: string | undefined
 }
 
 export type AuthReplica = ReplicaWith<'propose' | 'read' | 'atIndex'>
 
 export interface AuthTuning {
-  /** Life of a simple token after its last use. Default 300,000. */
+  /** How long a simple token stays valid after its last use. Default 300,000. */
   readonly tokenTtlMs?: number | undefined
-  /** Of new hashes. Default 10. */
+  /** The cost of new password hashes. Default 10. */
   readonly bcryptCost?: number | undefined
 }
 
@@ -52,14 +49,14 @@ export interface Revision {
   readonly revision: number
 }
 
-/** `open` to all; any `user`; `root` alone. */
+/** Who may call a method: anyone, any authenticated user, or only root. */
 export type MethodRight = 'open' | 'user' | 'root'
 
-/** Passwords checked anew at most when users change meanwhile. */
+/** Maximum number of password checks per request if the auth revision keeps changing. */
 const attemptsMax = 5
-/** A token that was issued so many entries ahead of what is applied here is taken for invented. */
+/** A token whose index is this far ahead of the applied index is treated as forged. */
 const tokenLeadMax = 10_000
-/** Requests that wait for their token's entry, at most. */
+/** Maximum number of requests waiting for their token's entry to be applied. */
 const tokenWaitsMax = 1_000
 
 export class AuthOperations {
@@ -71,7 +68,7 @@ export class AuthOperations {
   readonly #bcryptCost: number | undefined
   #tokenWaits = 0
 
-  /** `jwt` undefined: simple tokens. */
+  /** Uses simple tokens if `jwt` is undefined. */
   constructor(
     platform: { readonly crypto: Crypto; readonly clock: Clock },
     options: { readonly replica: AuthReplica; readonly jwt: Jwt | undefined } & AuthTuning,
@@ -87,7 +84,7 @@ export class AuthOperations {
     })
   }
 
-  /** Issues and revokes this member's tokens as the entries say. */
+  /** Issues and revokes this member's tokens according to the applied entries. */
   applied(entries: readonly EntryOutcome[]): void {
     for (const { index, authActions } of entries)
       for (const action of authActions) this.#tokens.applied(action, index)
@@ -102,8 +99,9 @@ export class AuthOperations {
   }
 
   /**
-   * Whose request it is; undefined: nobody's, or auth is off. Nothing is said about rights. The answer comes
-   * within the call unless the token's entry has yet to be applied here. Errors: `invalid-auth-token`.
+   * Authenticates a request without authorizing it. The caller is undefined if the request is anonymous or
+   * auth is disabled. Responds synchronously unless the token's entry is not yet applied. Errors:
+   * `invalid-auth-token`.
    */
   callerOf(credentials: Credentials, answer: (caller: Caller | StoreError | undefined) => void): void {
     if (!this.isEnabled) {
@@ -115,7 +113,7 @@ export class AuthOperations {
     else answer(this.callerOfCertificate(commonName))
   }
 
-  /** The user of a verified certificate's name; undefined: there is none. */
+  /** Returns the caller for a verified certificate's common name, if any. */
   callerOfCertificate(commonName: string | undefined): Caller | undefined {
     return commonName === undefined ? undefined : this.#now(commonName)
   }
@@ -154,14 +152,14 @@ export class AuthOperations {
     )
   }
 
-  /** What a method needs of its caller before it is looked at; what it touches is checked by its verbs. */
+  /** Checks method-level access. The operation itself checks access to keys. */
   refusal(right: MethodRight, caller: Caller | undefined): StoreError | undefined {
     const { auth } = this.#state
     if (!auth.isEnabled || right === 'open') return undefined
     return this.#caught(() => (right === 'user' ? auth.checkUser(caller) : auth.checkAdmin(caller)))
   }
 
-  /** Why a range may not be watched or read; undefined: it may. */
+  /** Returns an error if the caller may not read or watch the range. */
   readRefusal(
     request: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array | undefined },
     caller: Caller | undefined,
@@ -171,7 +169,7 @@ export class AuthOperations {
 
   // ── Changes ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** Proposes an action as its caller, once he may: anything refused early is not logged. */
+  /** Authorizes and proposes an action. Unauthorized requests never reach the log. */
   #change(caller: Caller | undefined, action: AuthAction, answer: Answer<Revision>): void {
     const error = this.#caught(() => this.#state.auth.checkAdmin(caller))
     if (error) {
@@ -183,7 +181,7 @@ export class AuthOperations {
     )
   }
 
-  /** What a check throws. */
+  /** Returns the StoreError that `check` throws, if any. */
   #caught(check: () => void): StoreError | undefined {
     try {
       check()
@@ -202,7 +200,7 @@ export class AuthOperations {
     this.#change(caller, { type: 'disable' }, answer)
   }
 
-  /** `password` undefined: a user without one (etcd's `no_password`). */
+  /** An undefined `password` creates a user without one (etcd's `no_password`). */
   userAdd(
     request: { readonly user: string; readonly password: string | undefined },
     caller: Caller | undefined,
@@ -233,7 +231,7 @@ export class AuthOperations {
     answer: Answer<Revision>,
     use: (hash: string) => void,
   ): void {
-    // Hashing is dear: not for those who may not.
+    // Authorize first, because hashing is expensive.
     const error = this.#caught(() => this.#state.auth.checkAdmin(caller))
     if (error) {
       answer(error)
@@ -274,7 +272,7 @@ export class AuthOperations {
     this.#change(caller, { type: 'role-delete', role }, answer)
   }
 
-  /** `permission` undefined: the request brought none. */
+  /** `permission` is undefined if the request omitted it. */
   roleGrantPermission(
     request: { readonly role: string; readonly permission: Permission | undefined },
     caller: Caller | undefined,
@@ -296,13 +294,13 @@ export class AuthOperations {
     this.#change(caller, { type: 'role-revoke-permission', ...request }, answer)
   }
 
-  // ── Questions ─────────────────────────────────────────────────────────────────────────────────────
+  // ── Queries ───────────────────────────────────────────────────────────────────────────────────────
 
   #ask<T>(answer: Answer<T & Revision>, read: () => T): void {
     this.#replica.read(false, answer, () => ({ revision: this.#state.mvcc.revision, ...read() }))
   }
 
-  /** Open to all: clients ask it to learn whether they need a user. */
+  /** Requires no user, because clients call it to learn whether they need one. */
   status(answer: Answer<AuthStatus>): void {
     this.#ask(answer, () => {
       const { isEnabled, revision } = this.#state.auth
@@ -330,7 +328,7 @@ export class AuthOperations {
     })
   }
 
-  /** Root asks about all, others about themselves. */
+  /** Root can get any user. Others can get only themselves. */
   userGet(
     user: string,
     caller: Caller | undefined,
@@ -340,12 +338,12 @@ export class AuthOperations {
       const { auth } = this.#state
       if (caller?.user !== user) auth.checkAdmin(caller)
       const found = auth.user(user)
-      if (found === undefined) throw new StoreError('user-not-found', `there is no user ${user}`)
+      if (found === undefined) throw new StoreError('user-not-found', `user ${user} does not exist`)
       return { roles: found.roles }
     })
   }
 
-  /** Root asks about all, others about the roles that they have. */
+  /** Root can get any role. Others can get only their own roles. */
   roleGet(
     role: string,
     caller: Caller | undefined,
@@ -356,14 +354,14 @@ export class AuthOperations {
       const isOwn = caller !== undefined && auth.user(caller.user)?.roles.includes(role) === true
       if (!isOwn) auth.checkAdmin(caller)
       const found = auth.role(role)
-      if (found === undefined) throw new StoreError('role-not-found', `there is no role ${role}`)
+      if (found === undefined) throw new StoreError('role-not-found', `role ${role} does not exist`)
       return { permissions: role === root ? [everything] : found.permissions }
     })
   }
 
   // ── Tokens ────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Errors: `auth-not-enabled`, `auth-failed` (whatever was wrong), `too-many-requests`. */
+  /** Errors: `auth-not-enabled`, `auth-failed` (for any bad credential), `too-many-requests`. */
   authenticate(
     request: { readonly user: string; readonly password: string },
     answer: Answer<Revision & { readonly token: string }>,
@@ -394,7 +392,7 @@ export class AuthOperations {
       },
       () => {
         const { auth } = this.#state
-        if (!auth.isEnabled) throw new StoreError('auth-not-enabled', 'auth is off: no token is needed')
+        if (!auth.isEnabled) throw new StoreError('auth-not-enabled', 'auth is disabled; no token is needed')
         const hash = auth.user(request.user)?.passwordHash
         if (hash === undefined) throw authFailed()
         return { hash, authRevision: auth.revision }
@@ -410,7 +408,7 @@ export class AuthOperations {
     if (attemptsLeft > 1) this.#attempt(request, attemptsLeft - 1, answer)
     else
       answer(
-        new StoreError('auth-old-revision', 'users keep changing while the password is checked; try again'),
+        new StoreError('auth-old-revision', 'users changed repeatedly during the password check; try again'),
       )
   }
 
@@ -433,18 +431,15 @@ export class AuthOperations {
   }
 }
 
-/** What etcd shows for the role root. */
+/** The permission that etcd reports for the root role. */
 const everything: Permission = { type: 'readwrite', key: '', rangeEnd: '\0' }
 
 function invalidToken(): StoreError {
-  return new StoreError(
-    'invalid-auth-token',
-    'the token is not known here, or its time is over: authenticate again',
-  )
+  return new StoreError('invalid-auth-token', 'the token is unknown or expired: authenticate again')
 }
 
 function authFailed(): StoreError {
-  return new StoreError('auth-failed', 'there is no such user, he has no password, or it is another one')
+  return new StoreError('auth-failed', 'invalid user name or password')
 }
 
 function passwordTrouble(error: PasswordError): StoreError {

@@ -1,7 +1,7 @@
 /**
- * The verbs as one caller may use them while auth is on. Each is refused early where it must be. Rights may
- * change while a request is under way, so a read is checked again in the turn in which it is answered, and a
- * write is checked again where it is applied (`auth/check.ts`).
+ * Wraps client operations with one caller's permission checks while auth is enabled. Each request is checked
+ * on arrival. Permissions can change while it is in flight, so a read is checked again just before its
+ * response and a write is checked again at apply time (`auth/check.ts`).
  */
 import type { Caller } from '../auth/actions.ts'
 import {
@@ -19,7 +19,7 @@ import type { KeyValueOperations } from './key-values.ts'
 import type { LeaseOperations } from './leases.ts'
 import type { Replica } from './replica.ts'
 
-/** The verbs whose rights depend on the request. Those of auth and members check their callers themselves. */
+/** Operations whose permissions depend on the request. Auth and member operations do their own checks. */
 export interface ClientOperations {
   readonly kv: Pick<KeyValueOperations, 'range' | 'txn'>
   readonly leases: Pick<LeaseOperations, 'grant' | 'revoke' | 'keepAlive' | 'timeToLive' | 'list'>
@@ -33,7 +33,7 @@ type Check = (state: CheckedState) => void
 interface Gate {
   readonly caller: Caller | undefined
   readonly isUser: Check
-  /** Whether `check` passes. If not, `answer` is told why. */
+  /** Runs `check`. If it fails, responds with the error and returns false. */
   readonly may: <T>(answer: Answer<T>, check: Check) => boolean
   /** Passes a result on only if `check` still passes. */
   readonly rechecked: <T>(answer: Answer<T>, check: (state: CheckedState, result: T) => void) => Answer<T>
@@ -50,7 +50,7 @@ export function authorizedOperations(
     kv: checkedKeyValues(verbs.kv, gate),
     leases: checkedLeases(verbs.leases, gate),
     compaction: {
-      // Any user may: Kubernetes compacts, and is not root.
+      // Any user may compact, because Kubernetes compacts without being root.
       compact: (request, answer) => {
         if (may(answer, isUser)) verbs.compaction.compact(request, answer)
       },

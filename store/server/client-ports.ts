@@ -1,6 +1,6 @@
 /**
- * The ports of a member: what listens for clients serves the native protocol, etcd's gRPC and HTTP alike,
- * each on every address; what listens for monitoring serves health and metrics only.
+ * A member's listeners. Every client address serves the native protocol, etcd's gRPC and HTTP. Metrics
+ * addresses serve only health and metrics.
  */
 import { grpcCodes, type GrpcHandler, type GrpcObserver, type GrpcServerCall } from '../../platform/grpc.ts'
 import {
@@ -16,13 +16,13 @@ import {
 } from '../../platform/network.ts'
 import { requestFrameBytesMax } from '../native-protocol.ts'
 
-/** A gRPC message may be so much longer than the request that it carries (etcd `grpcOverheadBytes`). */
+/** Allowance for gRPC overhead on top of the request size limit (etcd `grpcOverheadBytes`). */
 export const grpcOverheadBytes = 512 * 1024
 
 export interface Endpoint {
-  /** Port 0: any. */
+  /** Port 0 picks a free port. */
   readonly address: Address
-  /** A plain identity demands certificates of its authority. `undefined`: no TLS. */
+  /** A `TlsIdentity` requires client certificates signed by its CA. `undefined` disables TLS. */
   readonly tls: TlsIdentity | ServerTls | undefined
 }
 
@@ -35,14 +35,14 @@ export interface ClientPortsOptions {
   readonly grpc: GrpcHandler
   readonly observer?: GrpcObserver
   readonly http: HttpHandler
-  /** What is served to monitors. */
+  /** The handler for metrics ports. */
   readonly monitorHttp: HttpHandler
   readonly messageBytesMax: number
 }
 
 type Served = Pick<ClientListenOptions, 'onFrames' | 'grpc' | 'observer' | 'http'>
 
-/** What a port of monitoring makes of clients. */
+/** Handlers that reject native and gRPC clients on a metrics port. */
 const nothing = {
   onFrames: (connection: FrameConnection) => connection.close(),
   grpc: (call: GrpcServerCall) =>
@@ -50,7 +50,7 @@ const nothing = {
 }
 
 export interface ClientPorts {
-  /** Where the first of the clients' endpoints listens. */
+  /** The bound address of the first client endpoint. */
   readonly address: Address
   close(): Promise<void>
 }
@@ -59,7 +59,7 @@ function serverTls(tls: Endpoint['tls']): ServerTls | undefined {
   return tls === undefined || 'clientCertificates' in tls ? tls : asServerTls(tls, 'required')
 }
 
-/** @throws NetworkError when an address cannot be listened on; none is left open then */
+/** @throws NetworkError if an address cannot be bound, after closing the other listeners */
 export async function openClientPorts(options: ClientPortsOptions): Promise<ClientPorts> {
   const { network, onFrames, grpc, http, monitorHttp } = options
   const listeners: Listener[] = []
@@ -79,6 +79,6 @@ export async function openClientPorts(options: ClientPortsOptions): Promise<Clie
     throw error
   }
   const [first] = listeners
-  if (first === undefined) throw new Error('a member must listen somewhere')
+  if (first === undefined) throw new Error('a member needs at least one client address')
   return { address: first.address, close }
 }

@@ -1,18 +1,15 @@
-/**
- * Clocks that jump and processes that stall: nothing in the store follows the wall clock, and a stall is
- * nobody's death.
- */
+/** Tests that the store ignores wall-clock jumps and tolerates process stalls. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { bytes, ClusterFixture, putOf } from '../cluster.fixture.ts'
 import type { LeaseGranted } from './leases.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
 const yearMs = 365 * 86_400_000
 
-void t.test('a wall clock that jumps by years ends no lease, moves no lead and hides no write', async (t) => {
+void t.test('a wall-clock jump of years does not affect leases, leadership or writes', async (t) => {
   const offsetsMs = new Map<string, number>()
   const cluster = new ClusterFixture({
     seed: 31n,
@@ -40,39 +37,36 @@ void t.test('a wall clock that jumps by years ends no lease, moves no lead and h
   }
   t.equal(cluster.leader(), leader)
   await cluster.world.run(grantedAtMs + 9500 - cluster.world.nowMs)
-  t.notOk(await exists(), 'it ends when its eight seconds are over')
+  t.notOk(await exists(), 'it expires after its eight seconds')
+  t.same(cluster.world.violations, [])
+})
+
+void t.test('a leader that stalls for ten seconds becomes a follower without expiring leases', async (t) => {
+  const cluster = new ClusterFixture({ seed: 32n })
+  await cluster.start()
+  const client = cluster.client()
+  const lease = await cluster.settle(client.leaseGrant(12))
+  await cluster.settle(client.txn(putOf('leased', '1', { lease })))
+  const stalled = await cluster.waitForLeader()
+  const others = cluster.members.filter((member) => member !== stalled)
+  cluster.world.pause(stalled.process)
+  await cluster.world.run(10_000)
+  const [first] = others
+  const renewed = new Promise((resolve) =>
+    defined(first?.member, 'another').inspect.service.leases.keepAlive(lease, resolve),
+  )
+  t.match(await cluster.settle(renewed), { ttlSeconds: 12 })
+  cluster.world.resume(stalled.process)
+  await cluster.world.run(4000)
+  t.equal(stalled.member?.status().role, 'follower')
+  const elsewhere = cluster.client('reader', [stalled.name])
+  const { count } = await cluster.settle(elsewhere.range({ key: bytes('leased') }))
+  t.equal(count, 1, 'fourteen seconds after the grant, four after the renewal')
   t.same(cluster.world.violations, [])
 })
 
 void t.test(
-  'a leader that stalls for ten seconds loses the lead, not a lease, and follows when it is back',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 32n })
-    await cluster.start()
-    const client = cluster.client()
-    const lease = await cluster.settle(client.leaseGrant(12))
-    await cluster.settle(client.txn(putOf('leased', '1', { lease })))
-    const stalled = await cluster.waitForLeader()
-    const others = cluster.members.filter((member) => member !== stalled)
-    cluster.world.pause(stalled.process)
-    await cluster.world.run(10_000)
-    const [first] = others
-    const renewed = new Promise((resolve) =>
-      defined(first?.member, 'another').inspect.service.leases.keepAlive(lease, resolve),
-    )
-    t.match(await cluster.settle(renewed), { ttlSeconds: 12 })
-    cluster.world.resume(stalled.process)
-    await cluster.world.run(4000)
-    t.equal(stalled.member?.status().role, 'follower')
-    const elsewhere = cluster.client('reader', [stalled.name])
-    const { count } = await cluster.settle(elsewhere.range({ key: bytes('leased') }))
-    t.equal(count, 1, 'fourteen seconds after the grant, four after the renewal')
-    t.same(cluster.world.violations, [])
-  },
-)
-
-void t.test(
-  'a lease that any member grants or renews lasts as long as promised, however long nothing was written',
+  'a lease granted or renewed on any member lasts its full TTL, even after an idle period',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 34n })
     await cluster.start()
@@ -105,12 +99,12 @@ void t.test(
     await until(renewedAtMs + 4950)
     t.ok(await exists(), '5 s after the renewal')
     await until(renewedAtMs + 6500)
-    t.notOk(await exists(), 'then it ends')
+    t.notOk(await exists(), 'then it expires')
     t.same(cluster.world.violations, [])
   },
 )
 
-void t.test('members that stall all at once go on where they were', async (t) => {
+void t.test('members resume normally after all stall at once', async (t) => {
   const cluster = new ClusterFixture({ seed: 33n })
   await cluster.start()
   const client = cluster.client()

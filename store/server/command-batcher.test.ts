@@ -4,7 +4,7 @@ import { CommandBatcher } from './command-batcher.ts'
 
 const kibibyte = 1024
 
-/** The sizes of the entries that these commands of one turn become. */
+/** Proposes the commands in one turn and returns the sizes of the resulting entries. */
 function entriesOf(commands: readonly Command[]): readonly number[] {
   const works: (() => void)[] = []
   const sizes: number[] = []
@@ -22,7 +22,7 @@ function entriesOf(commands: readonly Command[]): readonly number[] {
   return sizes
 }
 
-void t.test('an entry is bounded, whatever its commands are and whoever they are for', (t) => {
+void t.test('entry size is bounded for every command type and caller', (t) => {
   const ann = { user: 'ann', authRevision: 1 }
   const large: Readonly<Record<string, PlainCommand>> = {
     transaction: { kind: 'txn', request: new Uint8Array(200 * kibibyte) },

@@ -1,23 +1,23 @@
 /**
- * Commands that arrive in one turn of the event loop share one log entry: one frame in the WAL, one entry in
- * each append, one step of apply. Nobody waits for it: the entry leaves in the turn in which its first
- * command would have left alone.
+ * Batches the commands from one event-loop turn into one log entry, so that they share the cost of logging,
+ * replication and apply. This adds no latency: the entry is proposed in the same Raft turn as its first
+ * command would have been.
  *
  *   txn a ─┐
- *   txn b ─┼─ gather ─▶ (before Raft's turn) ─▶ one frame ─▶ propose ─▶ outcomes a b c
+ *   txn b ─┼─ batch ─▶ (before Raft's turn) ─▶ one frame ─▶ propose ─▶ outcomes a b c
  *   txn c ─┘
  *
- * An entry is bounded: commands beyond `entryBytesMax` go into a further one of the same turn.
+ * Commands beyond `entryBytesMax` go into additional entries in the same turn.
  */
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { type Command, encodeFrame } from '../machine/command.ts'
 import type { Answer, Applied } from './answer.ts'
 
-/** A frame's commands weigh about so much at most, or are one. */
+/** Approximate size limit of an entry. A larger command gets an entry of its own. */
 const entryBytesMax = 512 * 1024
 
-/** What a command weighs beside what a client can make large. */
+/** The fixed overhead charged per command. */
 const commandBytes = 32
 
 export interface GatheredCommand {
@@ -33,7 +33,7 @@ export interface AppendedCommands {
   readonly answers: readonly Answer<Applied>[]
 }
 
-/** The commands of one entry that the log did not take. */
+/** The commands of an entry that Raft did not accept. */
 export interface RefusedCommands {
   readonly reason: (ForwardResult & { accepted: false })['reason']
   readonly answers: readonly Answer<Applied>[]
@@ -46,7 +46,7 @@ export class CommandBatcher {
   readonly #onRefused: (refused: RefusedCommands) => void
   #gathered: GatheredCommand[] = []
   #bytes = 0
-  /** Handed to Raft, which has not answered: a follower waits for its leader. */
+  /** Commands submitted to Raft that are still waiting for the leader's response. */
   readonly #forwarded = { count: 0, bytes: 0 }
 
   constructor(options: {
@@ -105,7 +105,7 @@ function sizeOf(command: Command): number {
     case 'txn':
       return commandBytes + command.request.length
     case 'auth':
-      // Names and keys of any length; rare enough to be written twice.
+      // These have unbounded names and keys, and are rare enough to encode just to measure them.
       return encodeFrame({ leaseClockMs: 0, commands: [command] }).length
     default:
       return commandBytes

@@ -1,4 +1,4 @@
-/** The verbs that free room, and the timer that gives the garbage collector its share of the event loop. */
+/** The compact and defragment operations, and the timer that runs the garbage collector. */
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -10,7 +10,7 @@ import type { Replica } from './replica.ts'
 
 export interface CompactRequest {
   readonly revision: number
-  /** The answer waits until this member has removed the garbage. */
+  /** Delay the response until this member has removed the compacted records. */
   readonly isPhysical: boolean
 }
 
@@ -25,9 +25,9 @@ interface Waiting {
   readonly done: Answer<true>
 }
 
-/** Physical compactions that wait at most. */
+/** Maximum number of waiting physical compactions. */
 const waitingMax = 1_000
-/** Removal takes a fifth of the event loop's time, or four fifths while a client waits for it. */
+/** Garbage collection uses 20% of the event loop, or 80% while a client is waiting for it. */
 const stepMs = 4
 const pauseMs = 16
 const urgentPauseMs = 1
@@ -69,7 +69,7 @@ export class CompactionOperations {
     })
   }
 
-  /** Gives all room back to this member's disk, which may take minutes. */
+  /** Reclaims all unused disk space on this member, which may take minutes. */
   defragment(answer: Answer<Defragmented>): void {
     this.#defragmenter.defragment(answer)
   }
@@ -80,11 +80,16 @@ export class CompactionOperations {
     const { mvcc } = machine.state
     const revision = this.#autoCompactor?.tick({ atMs: nowMs, revision: mvcc.revision, isLeader })
     if (revision !== undefined && revision > mvcc.compactRevision) {
-      this.#platform.log.info('compacting by the clock', { revision })
+      this.#platform.log.info('starting auto-compaction', { revision })
       this.compact({ revision, isPhysical: false }, () => {})
     }
     for (const { done } of this.#takeWaiting((each) => each.expiresAtMs <= nowMs))
-      done(new StoreError('timeout', 'what the compaction freed has not been removed in time; it will be'))
+      done(
+        new StoreError(
+          'timeout',
+          'timed out waiting for compacted records to be removed; removal continues in the background',
+        ),
+      )
     if (this.#timer === undefined) this.#collect()
   }
 
@@ -96,7 +101,7 @@ export class CompactionOperations {
 
   #awaitRemoval(compactRevision: number, done: Answer<true>): void {
     if (this.#waiting.length >= waitingMax) {
-      done(new StoreError('too-many-requests', `${waitingMax} compactions are waited for already`))
+      done(new StoreError('too-many-requests', `${waitingMax} physical compactions are already waiting`))
       return
     }
     const expiresAtMs = this.#platform.clock.monotonicMs() + this.#replica.limits.requestTimeoutMs

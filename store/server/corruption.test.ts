@@ -6,7 +6,7 @@ import type { Answer } from './answer.ts'
 import { whoDiffers } from './corruption.ts'
 import type { KeySpaceHash } from './hashes.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
 const serviceOf = (at: FixtureMember | undefined) => defined(at?.member, 'member that runs').inspect.service
@@ -32,7 +32,7 @@ async function started(seed: bigint): Promise<{ cluster: ClusterFixture; followe
 const put = (cluster: ClusterFixture, at: FixtureMember, key: string, value: string) =>
   ask(cluster, (answer) => serviceOf(at).kv.txn(putOf(key, value), answer))
 
-/** As if a record of this member were another than its peers have. */
+/** Perturbs a member's hash, as if one of its records had diverged. */
 function spoil(at: FixtureMember): void {
   const { hash } = defined(at.member, 'member').inspect.machine.state.mvcc
   if (hash instanceof SpaceHash) hash.remove(7)
@@ -40,60 +40,61 @@ function spoil(at: FixtureMember): void {
 
 const same = (id: string, hash = 1, compactRevision = 5) => ({ id, hash, compactRevision })
 
-void t.test('who differs from most is told; without a majority of all, nobody or anybody', (t) => {
+void t.test('a member is identified as diverged only if a majority of all members agrees', (t) => {
   t.same(whoDiffers(same('a'), [same('b'), same('c')], 3), [])
   t.same(whoDiffers(same('a'), [same('b', 2), same('c')], 3), ['b'])
   t.same(whoDiffers(same('a', 2), [same('b'), same('c')], 3), ['a'])
   t.same(whoDiffers(same('a'), [same('b', 2), same('c', 3)], 3), ['0000000000000000'])
   t.same(whoDiffers(same('a'), [same('b', 2)], 2), ['0000000000000000'])
-  t.same(whoDiffers(same('a'), [same('b', 2)], 3), undefined, 'the third may know')
-  t.same(whoDiffers(same('a'), [same('b', 2, 6), same('c')], 3), [], 'compacted elsewhere: not comparable')
+  t.same(whoDiffers(same('a'), [same('b', 2)], 3), undefined, 'undecided without the third member')
+  t.same(
+    whoDiffers(same('a'), [same('b', 2, 6), same('c')], 3),
+    [],
+    'different compact revisions are not comparable',
+  )
   t.same(whoDiffers(same('a'), [same('b', 2), same('c')], 5), undefined, 'two of five')
   t.end()
 })
 
-void t.test(
-  'members have one hash at each revision, whoever restarts, also far back and after a compaction',
-  async (t) => {
-    const { cluster, follower } = await started(51n)
-    const hashes = async (revision: number) => {
-      await cluster.world.run(500)
-      const answers: unknown[] = []
-      for (const member of cluster.members) {
-        const found = await ask<KeySpaceHash>(cluster, (answer) =>
-          serviceOf(member).hashes.hashKv(revision, answer),
-        )
-        answers.push(found instanceof Error ? found.code : `${found.hash} ${found.compactRevision}`)
-      }
-      return new Set(answers)
+void t.test('members agree on the hash at every revision, across restarts and compaction', async (t) => {
+  const { cluster, follower } = await started(51n)
+  const hashes = async (revision: number) => {
+    await cluster.world.run(500)
+    const answers: unknown[] = []
+    for (const member of cluster.members) {
+      const found = await ask<KeySpaceHash>(cluster, (answer) =>
+        serviceOf(member).hashes.hashKv(revision, answer),
+      )
+      answers.push(found instanceof Error ? found.code : `${found.hash} ${found.compactRevision}`)
     }
-    const [at10] = await hashes(10)
-    const [now] = await hashes(0)
-    t.not(at10, now)
-    cluster.kill(follower)
-    await cluster.restart(follower)
-    await cluster.world.run(1_000)
-    t.same([...(await hashes(10))], [at10], 'loaded from records, then read backwards')
-    const leader = defined(cluster.leader(), 'leader')
-    await ask(cluster, (answer) =>
-      serviceOf(leader).compaction.compact({ revision: 15, isPhysical: true }, answer),
-    )
-    t.equal((await hashes(0)).size, 1)
-    t.same([...(await hashes(10))], ['compacted'])
-    t.same([...(await hashes(99))], ['future-revision'])
-    const whole = await Promise.all(
-      cluster.members.map((member) => ask(cluster, (answer) => serviceOf(member).hashes.hash(answer))),
-    )
-    t.match(whole, [whole[0], whole[0], whole[0]])
-    t.same(cluster.world.violations, [])
-  },
-)
+    return new Set(answers)
+  }
+  const [at10] = await hashes(10)
+  const [now] = await hashes(0)
+  t.not(at10, now)
+  cluster.kill(follower)
+  await cluster.restart(follower)
+  await cluster.world.run(1_000)
+  t.same([...(await hashes(10))], [at10], 'loaded from records, then read backwards')
+  const leader = defined(cluster.leader(), 'leader')
+  await ask(cluster, (answer) =>
+    serviceOf(leader).compaction.compact({ revision: 15, isPhysical: true }, answer),
+  )
+  t.equal((await hashes(0)).size, 1)
+  t.same([...(await hashes(10))], ['compacted'])
+  t.same([...(await hashes(99))], ['future-revision'])
+  const whole = await Promise.all(
+    cluster.members.map((member) => ask(cluster, (answer) => serviceOf(member).hashes.hash(answer))),
+  )
+  t.match(whole, [whole[0], whole[0], whole[0]])
+  t.same(cluster.world.violations, [])
+})
 
-void t.test('a member whose data differs is found by the leader, and serves no more', async (t) => {
+void t.test('the leader detects a diverged member, which stops serving', async (t) => {
   const { cluster, follower } = await started(52n)
   const id = defined(follower.member, 'member').id
   await cluster.world.run(70_000)
-  t.same(follower.member?.status().alarms, [], 'there is nothing to find')
+  t.same(follower.member?.status().alarms, [], 'no alarm is raised while the data is consistent')
   spoil(follower)
   await cluster.world.run(70_000)
   t.same(follower.member?.status().alarms, [`corrupt ${id}`])
@@ -104,7 +105,7 @@ void t.test('a member whose data differs is found by the leader, and serves no m
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a compaction is followed by a check, and a leader that differs hands over', async (t) => {
+void t.test('a compaction triggers a check, and a diverged leader transfers leadership', async (t) => {
   const { cluster } = await started(53n)
   const old = defined(cluster.leader(), 'leader')
   spoil(old)
@@ -117,7 +118,7 @@ void t.test('a compaction is followed by a check, and a leader that differs hand
   t.match(await put(cluster, defined(cluster.leader(), 'leader'), 'a', '1'), { succeeded: true })
 })
 
-void t.test('a member that restarts with other data is found within seconds', async (t) => {
+void t.test('a member that restarts with different data is detected within seconds', async (t) => {
   const { cluster, follower } = await started(54n)
   await cluster.world.run(5_000)
   cluster.kill(follower)

@@ -1,11 +1,12 @@
 /**
- * Whether members hold the same data. The leader asks every minute, after each compaction, and when a peer
- * has connected anew, as after a restart. Members compare the hash of the key space at one revision and one
- * compact revision; one that is behind gets a moment, one that cannot be compared is left out. A difference
- * that is there a second time is an alarm: about those who differ from what most of all members hold, or,
- * when all were compared and no majority agrees, about nobody in particular, which stops them all.
+ * Detects data divergence between members. The leader runs a check every minute, after each compaction, and
+ * when a peer reconnects. It compares key space hashes at the same revision and compact revision, waiting
+ * briefly for lagging members and skipping any that cannot be compared.
  *
- * Source: etcd `corrupt.go` (there the checks are off by default, and an alarm always stops the cluster).
+ * A mismatch that is seen twice raises a `corrupt` alarm for the members that differ from the majority. If
+ * all members were compared and no majority agrees, the alarm applies to the whole cluster.
+ *
+ * Source: etcd `corrupt.go`. In etcd the checks are off by default, and an alarm always stops the cluster.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
@@ -18,10 +19,10 @@ import type { PeerCells, PeerQuestions } from './peer-questions.ts'
 import type { Replica } from './replica.ts'
 
 const checkEveryMs = 60_000
-/** A second look before an alarm. */
+/** Delay before the second check that confirms a mismatch. */
 const confirmAfterMs = 1_000
 const answerTimeoutMs = 5_000
-/** A member that has not applied a revision yet looks again, so often. */
+/** Polling interval and limit for a member that has not yet applied the requested revision. */
 const behindPauseMs = 50
 const behindLooksMax = 40
 
@@ -32,13 +33,13 @@ export interface CorruptionOptions {
   readonly questions: Pick<PeerQuestions, 'ask' | 'handle'>
 }
 
-/** A member's hash where it can be compared. */
 export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' | 'compactRevision'>
 
 /**
- * Who has other data than most: ids, or `anyMember` when all `memberCount` were compared and no majority
- * agrees; empty: all that can be compared are the same; undefined: that cannot be told without the others.
- * Pure.
+ * Returns the ids of the members whose hash differs from the majority's:
+ * - empty if all comparable hashes match;
+ * - `anyMember` if all `memberCount` members were compared and no majority agrees;
+ * - undefined if too few were compared to decide.
  */
 export function whoDiffers(
   own: ComparedHash,
@@ -94,21 +95,21 @@ export class CorruptionCheck {
     const before = this.#suspects
     this.#suspects = (differing ?? []).join()
     if (differing === undefined)
-      log.error('members differ in their data, and too few answer to tell which', {})
+      log.error('data mismatch between members, but too few responded to identify the corrupt one', {})
     if (differing === undefined || differing.length === 0) return
     if (before !== this.#suspects) {
-      log.warn('members differ in their data; looking again', { members: this.#suspects })
+      log.warn('data mismatch between members; checking again', { members: this.#suspects })
       this.#dueMs = clock.monotonicMs() + confirmAfterMs
       return
     }
-    log.error('members differ in their data', { members: this.#suspects })
+    log.error('data mismatch between members confirmed', { members: this.#suspects })
     for (const memberId of differing) {
       if (machine.state.alarms.of(memberId, 'corrupt')) continue
       const alarm = { memberId, alarm: 'corrupt' as const, isAutomatic: false }
       this.#replica.propose({ kind: 'alarm', action: 'activate', ...alarm }, () => {
         if (memberId !== raft.id) return
         raft.transferLeadership().catch((error: unknown) => {
-          log.warn('this member leads with other data than most, and nobody takes over', {
+          log.warn('this leader has diverged from the majority and could not transfer leadership', {
             error: messageOf(error),
           })
         })
@@ -116,7 +117,7 @@ export class CorruptionCheck {
     }
   }
 
-  /** Own hash first, then every peer's at the same revision. */
+  /** Computes the local hash, then requests each peer's hash at the same revision. */
   #compare(done: (differing: readonly string[] | undefined) => void): void {
     const { raft } = this.#replica
     const peers = this.#peers()

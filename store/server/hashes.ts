@@ -1,6 +1,6 @@
 /**
- * Hashes of this member's own state, to be compared with its peers'. The key space's is kept running
- * (`mvcc/space-hash`), so asking costs nothing but at revisions far back, which are read in small steps.
+ * Hashes of the local state, for comparison with peers. The key space hash is maintained incrementally
+ * (`mvcc/space-hash.ts`), so recent revisions need no reads. Older revisions are computed in small steps.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { crc32c } from '../../platform/crc32c.ts'
@@ -15,7 +15,7 @@ import type { Replica } from './replica.ts'
 
 export interface KeySpaceHash {
   readonly hash: number
-  /** Equal hashes mean something only at equal compact revisions. */
+  /** Hashes are comparable only if their compact revisions are equal. */
   readonly compactRevision: number
   /** The store's revision. */
   readonly revision: number
@@ -23,16 +23,16 @@ export interface KeySpaceHash {
   readonly hashRevision: number
 }
 
-/** Revisions read in one go. */
+/** Number of revisions read per step. */
 const stepRevisions = 200
 
-/** From the oldest revision whose hash is at hand back to an older one. */
+/** The state of a scan backwards from the oldest cached hash to an earlier revision. */
 interface WayBack {
-  /** As of the start. */
+  /** The key space when the scan started. */
   readonly mvcc: Mvcc
   readonly revision: number
   at: number
-  /** Sum of the records made after `at`, as far as they are no longer at hand. */
+  /** The summed hashes of the records scanned so far. */
   later: number
 }
 
@@ -45,7 +45,7 @@ export class HashOperations {
     this.#clock = clock
   }
 
-  /** Of all replicated state: the same on members that have applied the same entry last. */
+  /** Hashes all replicated state. Members at the same applied index return the same value. */
   hash(answer: Answer<{ readonly hash: number; readonly revision: number }>): void {
     this.#replica.read(true, answer, () => {
       const { state } = this.#replica.machine
@@ -54,7 +54,7 @@ export class HashOperations {
     })
   }
 
-  /** Of the key space at `revision`; 0: now. Errors: `compacted`, `future-revision`. */
+  /** Hashes the key space at `revision` (0 for current). Errors: `compacted`, `future-revision`. */
   hashKv(revision: number, answer: Answer<KeySpaceHash>): void {
     this.#replica.read<number>(
       true,
@@ -70,12 +70,12 @@ export class HashOperations {
     )
   }
 
-  /** Takes the records of `(revision, at]` from the sum, some at a time; then there is an answer. */
+  /** Subtracts the records in `(revision, at]` from the sum in steps, then responds. */
   #stepBack(back: WayBack, answer: Answer<KeySpaceHash>): void {
     const { revision, mvcc } = back
     const result = this.#replica.guard(() => {
       if (mvcc !== this.#replica.machine.state.mvcc) {
-        throw new StoreError('unavailable', 'a snapshot took the place of what was being hashed; ask again')
+        throw new StoreError('unavailable', 'a snapshot was installed during hashing; try again')
       }
       checkRevision(mvcc, revision)
       const until = Math.max(revision, back.at - stepRevisions)

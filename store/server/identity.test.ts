@@ -10,7 +10,7 @@ function platform() {
 
 const options = { directory: '/data', name: 'm1', clusterToken: 'token' }
 
-void t.test('an empty directory becomes the member’s, and stays it', (t) => {
+void t.test('an empty directory gets an identity that persists', (t) => {
   const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   const identity = openIdentity({ disk, crypto }, options)
@@ -21,16 +21,16 @@ void t.test('an empty directory becomes the member’s, and stays it', (t) => {
   t.end()
 })
 
-void t.test('a file system of its own is an empty directory, though not quite', (t) => {
+void t.test('a directory that contains only lost+found counts as empty', (t) => {
   const { disk, crypto } = platform()
-  // The simulated disk shows a directory by what is in it.
+  // On the simulated disk, a directory exists only if it contains a file.
   disk.replaceFile('/data/lost+found/#12', Uint8Array.of(1))
   lockDirectory(disk, '/data').release()
   t.match(openIdentity({ disk, crypto }, options), { name: 'm1' })
   t.end()
 })
 
-void t.test('a directory of another member, another cluster, or of no member at all is refused', (t) => {
+void t.test('a directory from another member or cluster, or with unrelated files, is rejected', (t) => {
   const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   openIdentity({ disk, crypto }, options)
@@ -51,7 +51,7 @@ void t.test('a directory of another member, another cluster, or of no member at 
   t.end()
 })
 
-void t.test('an identity file that cannot be understood is refused, not replaced', (t) => {
+void t.test('an unparsable identity file is rejected, not replaced', (t) => {
   const { disk, crypto } = platform()
   lockDirectory(disk, '/data').release()
   for (const text of ['', 'null', '{}', '{"format":2}', '{"format":1,"name":"m1"}']) {
@@ -61,7 +61,7 @@ void t.test('an identity file that cannot be understood is refused, not replaced
   t.end()
 })
 
-void t.test('a second member with the same directory is refused while the first lives', (t) => {
+void t.test('a directory in use by a running member is rejected', (t) => {
   const world = new SimWorld(1n)
   const [first, second] = ['first', 'second'].map((name) =>
     defined(world.startProcess({ name, machine: world.machine('m1') }), name),

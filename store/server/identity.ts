@@ -1,7 +1,7 @@
 /**
- * The file `identity` in a data directory: whose data it is. Written once, at the first start; a directory
- * that is another member's, another cluster's, or no member's at all is refused rather than guessed about.
- * (That a directory was wiped is noticed by the peers: Raft's handshake carries a uuid of its own.)
+ * The `identity` file records which member and cluster own a data directory. It is written once, at the first
+ * start. A directory with a different identity, or with files but no identity, is rejected. Wiped directories
+ * are detected separately, by the store UUID in the Raft handshake.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Crypto } from '../../platform/crypto.ts'
@@ -17,11 +17,11 @@ export interface Identity {
   readonly name: string
   readonly memberId: MemberId
   readonly clusterId: string
-  /** Of a member that joined a running cluster: whom it found there. Its id is no function of its name. */
+  /** Set if the member joined a running cluster, which assigned its id. Lists the members at that time. */
   readonly joined?: { readonly members: readonly MemberRecord[]; readonly voters: readonly MemberId[] }
 }
 
-/** A data directory cannot be used; the message says why and what to do. */
+/** A data directory is unusable. The message gives the reason and the remedy. */
 export class DataDirectoryError extends Error {
   readonly code: 'unwritable' | 'locked' | 'foreign' | 'damaged'
   readonly directory: string
@@ -42,7 +42,7 @@ function hex16(digest: Uint8Array): string {
   return toHex(digest.subarray(0, 8))
 }
 
-/** Every member computes the same id for a name, so a first start needs no rendezvous. */
+/** Derives an initial member's id from its name, so that bootstrapping needs no coordination. */
 export function memberIdOf(crypto: Crypto, options: { clusterToken: string; name: string }): MemberId {
   return toMemberId(hex16(crypto.digest(`${options.clusterToken}/${options.name}`)))
 }
@@ -70,22 +70,22 @@ export function lockDirectory(disk: Disk, directory: string): { release(): void 
       code: isLocked ? 'locked' : 'unwritable',
       directory,
       message: isLocked
-        ? `another member is using it (${messageOf(error)}). Stop that one first; two members never share a directory.`
-        : `it cannot be written (${messageOf(error)}). Give a directory that this user may write.`,
+        ? `another member is using it (${messageOf(error)}). Stop that member first; members cannot share a directory.`
+        : `it cannot be written (${messageOf(error)}). Use a directory that this user can write to.`,
       cause: error,
     })
   }
 }
 
 /**
- * Reads the identity, or makes that of an initial member in an empty directory.
+ * Reads the identity, or creates an initial member's identity in an empty directory.
  * @throws DataDirectoryError
  */
 export function openIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity {
   return findIdentity(platform, options) ?? createIdentity(platform, options)
 }
 
-/** Undefined in an empty directory. @throws DataDirectoryError when it is another's */
+/** Returns undefined if there is no identity. @throws DataDirectoryError if it is another member's */
 export function findIdentity(platform: IdentityPlatform, options: IdentityOptions): Identity | undefined {
   const { directory, name, clusterToken } = options
   const wanted = {
@@ -98,7 +98,7 @@ export function findIdentity(platform: IdentityPlatform, options: IdentityOption
   if (found.clusterId !== wanted.clusterId) {
     throw refuse(
       `it belongs to cluster ${found.clusterId} (member ${found.name}), not to ${wanted.clusterId}, the cluster of ` +
-        `token ${JSON.stringify(clusterToken)}. Give another directory or the right --initial-cluster-token.`,
+        `token ${JSON.stringify(clusterToken)}. Use another directory or the correct --initial-cluster-token.`,
     )
   }
   const isSame = found.joined ? found.name === name : found.memberId === wanted.memberId
@@ -110,7 +110,7 @@ export function findIdentity(platform: IdentityPlatform, options: IdentityOption
   return found
 }
 
-/** Makes the identity in an empty directory; `joined`: of a member that found its id in a running cluster. */
+/** Creates the identity in an empty directory. Pass `joined` if a running cluster assigned the id. */
 export function createIdentity(
   platform: IdentityPlatform,
   options: IdentityOptions & {
@@ -120,24 +120,21 @@ export function createIdentity(
   const { directory, name, clusterToken, joined } = options
   const clusterId = clusterIdOf(platform.crypto, clusterToken)
   const memberId = joined?.memberId ?? memberIdOf(platform.crypto, { clusterToken, name })
-  // `identity.new` is what a crash in the first start leaves, `lost+found` what a fresh file system has.
+  // A crash during the first start leaves `identity.new`, and a new file system has `lost+found`.
   const known = /^(lock|\.|identity\.new$|lost\+found$)/i
   const strangers = platform.disk.list(directory).filter((entry) => !known.test(entry))
   if (strangers.length > 0) {
     throw new DataDirectoryError({
       code: 'foreign',
       directory,
-      message: `it has no identity file but holds ${strangers.slice(0, 5).join(', ')}. Give an empty directory.`,
+      message: `it has no identity file but holds ${strangers.slice(0, 5).join(', ')}. Use an empty directory.`,
     })
   }
   const whom = joined ? { joined: { members: joined.members, voters: joined.voters } } : {}
   return writeIdentity(platform.disk, directory, { format: 1, name, memberId, clusterId, ...whom })
 }
 
-/**
- * Says whose a directory is that holds all that it needs (a restored one). Its last file: without it, it is
- * refused.
- */
+/** Writes the identity file. A restore does this last, so that an incomplete directory is rejected. */
 export function writeIdentity(disk: Disk, directory: string, identity: Identity): Identity {
   disk.replaceFile(`${directory}/identity`, sealJson(identity))
   return identity
@@ -158,20 +155,20 @@ function readIdentity(disk: Disk, directory: string): Identity | undefined {
     throw new DataDirectoryError({
       code: 'damaged',
       directory,
-      message: `its file identity cannot be understood (${messageOf(error)}). Restore it, or start with an empty directory as a new member.`,
+      message: `its identity file cannot be parsed (${messageOf(error)}). Restore it, or start with an empty directory as a new member.`,
     })
   }
 }
 
 function parseIdentity(value: unknown): Identity {
-  if (typeof value !== 'object' || value === null) throw new Error('it holds no object')
+  if (typeof value !== 'object' || value === null) throw new Error('not a JSON object')
   const fields: Record<string, unknown> = { ...value }
   const text = (field: string): string => {
     const found = fields[field]
-    if (typeof found !== 'string' || found === '') throw new Error(`${field} is not given`)
+    if (typeof found !== 'string' || found === '') throw new Error(`${field} is missing`)
     return found
   }
-  if (fields['format'] !== 1) throw new Error(`format ${String(fields['format'])} is not known here`)
+  if (fields['format'] !== 1) throw new Error(`unknown format ${String(fields['format'])}`)
   return {
     format: 1,
     name: text('name'),
@@ -183,7 +180,7 @@ function parseIdentity(value: unknown): Identity {
 
 function parseJoined(value: unknown): Pick<Identity, 'joined'> {
   if (value === undefined) return {}
-  if (typeof value !== 'object' || value === null) throw new Error('joined is no object')
+  if (typeof value !== 'object' || value === null) throw new Error('joined is not an object')
   const { members, voters }: Record<string, unknown> = { ...value }
   const records = parseList(members, 'members').map((member): MemberRecord => {
     const { id, name, peerUrls, clientUrls }: Record<string, unknown> = { ...Object(member) }

@@ -9,7 +9,7 @@ import { defaultLimits } from './config.ts'
 import { type KeyValueReplica, KeyValueOperations, type RangeAnswer } from './key-values.ts'
 import { Space } from './space.ts'
 
-/** The verbs over a key space that is changed by hand; reads are fresh at once. */
+/** Builds the KV operations on a key space that the test modifies directly. Reads never wait. */
 async function bench() {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
@@ -50,7 +50,7 @@ async function bench() {
 type Result = Parameters<Answer<RangeAnswer>>[0]
 const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
 
-void t.test('a whole range is read in pages at one revision, whatever is written meanwhile', async (t) => {
+void t.test('an unpaginated range is read in pages at one revision despite concurrent writes', async (t) => {
   const { world, real, verbs } = await bench()
   for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
   let found: Result | undefined
@@ -69,7 +69,7 @@ void t.test('a whole range is read in pages at one revision, whatever is written
 })
 
 void t.test(
-  'a compaction that overtakes a whole range of now starts it again; of the past, ends it',
+  'a concurrent compaction restarts a read of the current revision and fails a historical one',
   async (t) => {
     const { world, real, verbs } = await bench()
     for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
@@ -86,7 +86,7 @@ void t.test(
   },
 )
 
-void t.test('a limit of operations below the default holds, for nested transactions too', async (t) => {
+void t.test('a lower operation limit is enforced, including in nested transactions', async (t) => {
   const { verbs } = await bench()
   const nest = (request: TxnRequest): TxnRequest => ({
     compare: [],

@@ -1,6 +1,7 @@
 /**
- * The leader's reading of the lease clock (`lease/lease-table`): the replicated time when its own first
- * entry was applied, plus the monotonic time since. Before that, and on followers, the replicated time.
+ * Reads the lease clock (see `lease/lease-table.ts`). On a leader, it is the replicated time at the first
+ * applied entry of its term, plus the monotonic time since. Until then, and on followers, it is the
+ * replicated time.
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Term } from '../../raft/types.ts'
@@ -17,13 +18,13 @@ export class LeaseClock {
     this.#replicatedMs = replicatedMs
   }
 
-  /** This member leads from `term` on; undefined: it does not lead. */
+  /** Sets the term in which this member leads, or undefined if it is not the leader. */
   lead(term: Term | undefined): void {
     if (term === undefined) this.#leading = undefined
     else if (this.#leading?.term !== term) this.#leading = { term }
   }
 
-  /** An entry was applied. The first of the own term: all that came before it is known now. */
+  /** Starts the clock at the first entry of the leader's term, when all earlier entries have been applied. */
   applied(term: Term): void {
     if (!this.#leading || this.#leading.base || term !== this.#leading.term) return
     const base = { leaseMs: this.#replicatedMs(), monotonicMs: this.#clock.monotonicMs() }

@@ -1,6 +1,6 @@
 /**
- * Lease verbs, on any member: writes go through the log, so a renewal and a revocation have one order and
- * none that is renewed after its end is told otherwise. Source: etcd v3rpc/lease.go, lease/lessor.go.
+ * Lease operations, available on any member. Renewals go through the log, so they are ordered with
+ * revocations and can never succeed after a lease has ended. Source: etcd v3rpc/lease.go, lease/lessor.go.
  */
 import { toHex } from '../../platform/hex.ts'
 import type { Random } from '../../platform/random.ts'
@@ -14,7 +14,7 @@ import type { Replica } from './replica.ts'
 
 /** etcd's `MaxLeaseTTL`. */
 const ttlSecondsMax = 9_000_000_000
-/** While leases exist, an entry carries the lease clock to the followers at least so often. */
+/** While leases exist, the lease clock is replicated at least this often. */
 const leaseClockEveryMs = 1_000
 const expiriesPerEntryMax = 500
 
@@ -31,20 +31,20 @@ export interface LeaseTimeToLive {
   readonly grantedTtlSeconds: number
   /** Whole seconds left; -1 when the lease is gone. */
   readonly ttlSeconds: number
-  /** Empty when not asked for. */
+  /** Empty unless requested. */
   readonly keys: readonly Uint8Array[]
 }
 
 export interface LeaseOptions {
   readonly random: Random
-  /** Shorter ones live so long: a lease must outlive an election. */
+  /** Shorter TTLs are raised to this value, because a lease must outlive an election. */
   readonly ttlSecondsMin: number
 }
 
 export class LeaseOperations {
   readonly #replica: Replica
   readonly #options: LeaseOptions
-  /** The last tick proposed expiries, which may still be on their way. */
+  /** True if the last tick proposed expiries, which may still be in flight. */
   #isExpiring = false
 
   constructor(replica: Replica, options: LeaseOptions) {
@@ -52,14 +52,14 @@ export class LeaseOperations {
     this.#options = options
   }
 
-  /** `id`: chosen by the client; errors: `lease-exists`, `lease-ttl-too-large`. */
+  /** The client may choose the `id`. Errors: `lease-exists`, `lease-ttl-too-large`. */
   grant(request: { readonly id?: string; readonly ttlSeconds: number }, answer: Answer<LeaseGranted>): void {
     if (!this.#replica.mayServe(answer)) return
     if (request.ttlSeconds > ttlSecondsMax) {
       answer(
         new StoreError(
           'lease-ttl-too-large',
-          `a lease of ${request.ttlSeconds} s was asked for, the longest is ${ttlSecondsMax} s`,
+          `the lease TTL of ${request.ttlSeconds} s exceeds the maximum of ${ttlSecondsMax} s`,
         ),
       )
       return
@@ -72,7 +72,7 @@ export class LeaseOperations {
     )
   }
 
-  /** Positive as etcd's 64-bit number. */
+  /** Generates an id that is positive as an int64. */
   #newId(): string {
     const bytes = this.#options.random.bytes(8)
     bytes[0] = (bytes[0] ?? 0) & 0x7f
@@ -84,7 +84,7 @@ export class LeaseOperations {
   revoke(id: string, answer: Answer<{ readonly revision: number }>, caller?: Caller): void {
     if (!this.#replica.mayServe(answer)) return
     if (!isLeaseId(id)) {
-      answer(new StoreError('lease-not-found', `${id} is the id of no lease`))
+      answer(new StoreError('lease-not-found', `${id} is not a valid lease id`))
       return
     }
     this.#replica.propose(
@@ -93,7 +93,7 @@ export class LeaseOperations {
     )
   }
 
-  /** `ttlSeconds` 0: the lease is gone. */
+  /** Responds with a `ttlSeconds` of 0 if the lease does not exist. */
   keepAlive(id: string, answer: Answer<{ readonly ttlSeconds: number; readonly revision: number }>): void {
     if (!isLeaseId(id)) {
       answer({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
@@ -130,7 +130,7 @@ export class LeaseOperations {
     })
   }
 
-  /** All ids, those that end first before the others. */
+  /** Lists all lease ids, earliest expiry first. */
   list(answer: Answer<readonly string[]>): void {
     this.#replica.read(false, answer, () =>
       [...this.#replica.machine.state.leases.list()]
@@ -139,17 +139,14 @@ export class LeaseOperations {
     )
   }
 
-  /**
-   * On the leader: ends the leases that have run out, and keeps the lease clock going. Call a few times a
-   * second.
-   */
+  /** On the leader, expires leases and replicates the lease clock. Call a few times a second. */
   tick(nowMs: number): void {
     const replica = this.#replica
     const { leases } = replica.machine.state
     if (leases.size === 0 || !replica.leaseClock.isRunning || !replica.isLeader) return
     const ids = leases.expired(replica.leaseClock.nowMs(), expiriesPerEntryMax).map(({ id }) => id)
     this.#isExpiring = ids.length > 0 && !this.#isExpiring
-    // Outcomes do not matter: a later tick finds what is still to do.
+    // Ignore the outcomes. A later tick retries anything that failed.
     if (this.#isExpiring)
       replica.confirmLeadership(() => replica.propose({ kind: 'lease-expire', ids }, () => {}))
     else if (nowMs - replica.lastProposalMs >= leaseClockEveryMs) replica.propose({ kind: 'tick' }, () => {})

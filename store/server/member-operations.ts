@@ -1,10 +1,10 @@
 /**
- * Who belongs to the cluster, as etcd's Cluster service asks and tells, and who leads. Any member is asked;
- * the leader judges by `members/rules` and proposes in the same step, so that nothing comes between.
+ * Membership operations (etcd's Cluster service) and leadership transfer. Any member accepts a change and
+ * forwards it to the leader, which validates it (`members/rules.ts`) and proposes it in one synchronous step.
  *
- *   member ── question ──▶ leader: judge ─▶ propose change + context ─▶ applied ─▶ answer ──▶ member
+ *   member ── request ──▶ leader: validate ─▶ propose change + context ─▶ applied ─▶ response ──▶ member
  *
- * While another change is being applied, or no leader is known, a request waits within its deadline.
+ * While another change is pending or there is no leader, a request is retried until its deadline.
  */
 import type { Clock } from '../../platform/clock.ts'
 import { toHex } from '../../platform/hex.ts'
@@ -38,16 +38,16 @@ import { type Answer, type Applied, NotLeader } from './answer.ts'
 import type { PeerQuestions } from './peer-questions.ts'
 import type { Replica } from './replica.ts'
 
-/** A request that cannot be judged now is tried again so soon. */
+/** Retry interval for a request that cannot be proposed yet. */
 const retryMs = 50
-/** The name of the question that carries a change to the leader. */
+/** The name of the peer request that forwards a change to the leader. */
 const question = 'members'
 
 export interface MemberOptions {
   readonly questions: PeerQuestions
   readonly isStrict: boolean
   readonly learnersMax: number
-  /** Those that this member was started with, for as long as the log does not tell of them. */
+  /** The members from the startup configuration, used until they are published in the log. */
   readonly initial: readonly MemberRecord[]
 }
 
@@ -75,7 +75,7 @@ export class MemberOperations {
     })
   }
 
-  /** By id, as of what is applied here. */
+  /** Returns the members as of the local applied index, sorted by id. */
   members(): readonly MemberInfo[] {
     const { machine, raft } = this.#replica
     const { confState } = raft.status()
@@ -117,8 +117,8 @@ export class MemberOperations {
   }
 
   /**
-   * Puts a new member in the place of another: answered as soon as the new one may be started (it learns).
-   * When it has caught up, the leader of then swaps the two in one joint change.
+   * Replaces a member. Responds once the new member has been added as a learner and can be started. When it
+   * has caught up, the leader swaps the two in one joint change.
    */
   replace(
     request: { readonly remove: string; readonly peerUrls: readonly string[] },
@@ -128,7 +128,7 @@ export class MemberOperations {
     this.#run({ type: 'replace', ...request }, answer, caller)
   }
 
-  /** Hands leadership to `id`, on the leader only (as etcd has it). */
+  /** Transfers leadership to `id`. As in etcd, this must be called on the leader. */
   moveLeader(id: string, answer: Answer<true>, caller?: Caller): void {
     const { raft, machine } = this.#replica
     const refused = refusal(() => machine.state.auth.checkAdmin(caller))
@@ -137,7 +137,7 @@ export class MemberOperations {
     else if (role !== 'leader') answer(new NotLeader(this.#replica.leaderHint()))
     else if (id === raft.id) answer(true)
     else if (!confState.voters.some((voter) => voter === id))
-      answer(new StoreError('not-leader-transferee', `${id} is no voting member`))
+      answer(new StoreError('not-leader-transferee', `${id} is not a voting member`))
     else {
       raft.transferLeadership(toMemberId(id)).then(
         () => answer(true),
@@ -175,11 +175,11 @@ export class MemberOperations {
 
   #later(request: MembershipRequest, deadlineMs: number, answer: Answer<MembershipChange>): void {
     if (this.#clock.monotonicMs() >= deadlineMs)
-      answer(new StoreError('no-leader', 'no leader took the change of members; nothing was changed'))
+      answer(new StoreError('no-leader', 'no leader accepted the membership change; nothing was changed'))
     else this.#clock.setTimer(retryMs, () => this.#attempt(request, deadlineMs, answer))
   }
 
-  /** On the leader. */
+  /** Validates and proposes a request on the leader. */
   #judge(request: MembershipRequest, done: Done): void {
     const deadlineMs = this.#clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
     this.#judgeUntil(deadlineMs, request, done)
@@ -198,7 +198,8 @@ export class MemberOperations {
   }
 
   /**
-   * Undefined: proposed, `done` will hear; `notYet`: to be tried again, and what to say when that is in vain.
+   * Returns undefined once proposed; `done` then gets the result. `NotYet` asks for a retry and carries the
+   * error to report at the deadline.
    */
   #propose(request: MembershipRequest, done: Done): StoreError | NotYet | undefined {
     const unready = this.#whyUnready()
@@ -215,8 +216,11 @@ export class MemberOperations {
       const proposed = this.#replica.proposeChange(plan.change, command, answer)
       if (proposed === 'proposed') return undefined
       if (proposed.isFinal)
-        return new StoreError('member-not-enough-started', `the members stay as they are: ${proposed.reason}`)
-      return { notYet: new StoreError('timeout', `the members were not changed: ${proposed.reason}`) }
+        return new StoreError(
+          'member-not-enough-started',
+          `the membership change was rejected: ${proposed.reason}`,
+        )
+      return { notYet: new StoreError('timeout', `the membership was not changed: ${proposed.reason}`) }
     } catch (error) {
       if (error instanceof StoreError) return error
       throw error
@@ -277,14 +281,14 @@ export class MemberOperations {
     return { member: members.find(({ id }) => id === subject), members }
   }
 
-  /** What the rules look at. */
+  /** Returns the input for `members/rules.ts`. */
   view(): MembershipView {
     const { isStrict, learnersMax } = this.#options
     const { id: self, connectedMs } = this.#replica.raft.status()
     return { self, isStrict, learnersMax, members: this.members(), connectedMs: (id) => connectedMs[id] }
   }
 
-  /** How far a learner is, on the leader. */
+  /** Returns a learner's replication progress. Available only on the leader. */
   progressOf(id: string): LearnerProgress | undefined {
     const { progress, lastIndex } = this.#replica.raft.status()
     const found = progress.find((peer) => peer.id === id)
@@ -293,18 +297,18 @@ export class MemberOperations {
     return { isFollowing: state === 'replicate', matchIndex, silentMs, leaderIndex: lastIndex }
   }
 
-  /** Members of whom the log does not tell yet, because the cluster has just begun. */
+  /** Returns the initial members that are not yet published in the log. */
   unpublished(): readonly MemberInfo[] {
     const { members } = this.#replica.machine.state
     return this.members().filter(({ id }) => members.get(id) === undefined)
   }
 
-  /** A cluster that has just begun is ready once its first leader has written its members. */
+  /** A new cluster accepts changes only after its first leader has published the initial members. */
   #whyUnready(): StoreError | undefined {
     if (this.unpublished().length === 0) return undefined
     return new StoreError(
       'unavailable',
-      'the cluster is not ready for changes of members: its initial members are not in the log yet; nothing was changed',
+      'the cluster is not ready for membership changes: its initial members are not in the log yet; nothing was changed',
     )
   }
 }
@@ -316,10 +320,10 @@ interface NotYet {
 }
 
 interface Plan {
-  /** The member that the answer tells of. */
+  /** The member to include in the response. */
   readonly subject: string | undefined
   readonly action: MemberAction
-  /** Undefined: the voters stay. */
+  /** Undefined if the Raft configuration does not change. */
   readonly change: Omit<ConfChange, 'context'> | undefined
 }
 
@@ -346,7 +350,7 @@ function refusal(check: () => void): StoreError | undefined {
   })
 }
 
-/** What `run` gives, or its StoreError. */
+/** Returns the result of `run`, or the StoreError that it throws. */
 function parsed<T>(run: () => T): T | StoreError {
   try {
     return run()
@@ -363,6 +367,6 @@ function toAnswer(error: Error): MembershipAnswer {
 function unanswered(leaderId: string): StoreError {
   return new StoreError(
     'unknown-outcome',
-    `the members may or may not have been changed: leader ${leaderId} did not answer; list the members before trying again`,
+    `the membership may or may not have changed: leader ${leaderId} did not respond; list the members before trying again`,
   )
 }

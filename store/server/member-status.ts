@@ -1,4 +1,4 @@
-/** What a member tells about itself. */
+/** Builds a member's status report. */
 import { formatTime } from '../../platform/clock.ts'
 import { version } from '../../platform/version.ts'
 import type { RaftStatus } from '../../raft/raft-node.ts'
@@ -9,11 +9,11 @@ export interface StatusSource {
   readonly machine: StoreMachine
   readonly raft: { status(): RaftStatus }
   readonly name: string
-  /** 0 or less: none. */
+  /** Zero or negative if there is no quota. */
   readonly quotaBytes: number
 }
 
-/** A store without records has files all the same: callers divide by its size. */
+/** Never report a size of zero, because clients divide by it. */
 const sizeBytesMin = 4_096
 
 export function memberStatus({ machine, raft, name, quotaBytes }: StatusSource): MemberStatus {

@@ -3,10 +3,10 @@ import { defined } from '../../platform/assert.ts'
 import { type StoreClient, StoreError } from '../client/index.ts'
 import { bytes, ClusterFixture, deleteOf, putOf, text } from '../cluster.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
-/** Puts, and once more when the outcome of the first is not known. */
+/** Puts a key, retrying if the outcome is unknown. */
 async function putUntilDone(client: StoreClient, key: string, value: string): Promise<void> {
   const request = {
     ...putOf(key, value),
@@ -24,7 +24,7 @@ async function putUntilDone(client: StoreClient, key: string, value: string): Pr
   throw new Error('the second try had no outcome either')
 }
 
-void t.test('three members elect a leader, take writes and read them back', async (t) => {
+void t.test('three members elect a leader, accept writes and read them back', async (t) => {
   const cluster = new ClusterFixture({ seed: 1n })
   await cluster.start()
   const client = cluster.client()
@@ -40,7 +40,7 @@ void t.test('three members elect a leader, take writes and read them back', asyn
 })
 
 void t.test(
-  'an acknowledged write survives the death of the leader, and writes go on within half a second',
+  'acknowledged writes survive the death of the leader, and writes resume within half a second',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 2n })
     await cluster.start()
@@ -63,7 +63,7 @@ void t.test(
   },
 )
 
-void t.test('a watch goes on elsewhere when its member dies: every revision once, in order', async (t) => {
+void t.test('a watch resumes on another member and delivers every revision once, in order', async (t) => {
   const cluster = new ClusterFixture({ seed: 3n })
   await cluster.start()
   const client = cluster.client()
@@ -92,7 +92,7 @@ void t.test('a watch goes on elsewhere when its member dies: every revision once
   t.same(cluster.world.violations, [])
 })
 
-void t.test('after a power cut of all members every acknowledged write is there', async (t) => {
+void t.test('every acknowledged write survives power loss on all members', async (t) => {
   const cluster = new ClusterFixture({
     seed: 4n,
     config: { raftTuning: { snapshotEntries: 20, catchUpEntries: 10 } },
@@ -113,48 +113,45 @@ void t.test('after a power cut of all members every acknowledged write is there'
   t.same(cluster.world.violations, [])
 })
 
-void t.test(
-  'a member that was away for long takes a snapshot, and a watch on it misses nothing',
-  async (t) => {
-    const cluster = new ClusterFixture({
-      seed: 5n,
-      config: { raftTuning: { snapshotEntries: 20, catchUpEntries: 10, walSegmentBytes: 4096 } },
-    })
-    await cluster.start()
-    const client = cluster.client()
-    const seen: number[] = []
-    const watch = client.watch({ key: bytes('k'), rangeEnd: bytes('l'), startRevision: 2 })
-    const reading = (async () => {
-      for (let batch = await watch.read(); batch; batch = await watch.read()) {
-        for (const { kv } of batch.events) seen.push(kv.modRevision)
-      }
-    })()
-    await cluster.settle(client.txn(putOf('k0', '0')))
-    const leader = await cluster.waitForLeader()
-    const away = defined(
-      cluster.members.find((member) => member !== leader),
-      'follower',
-    )
-    cluster.kill(away)
-    for (let i = 1; i < 200; i += 1) await cluster.settle(putUntilDone(client, `k${i % 5}`, `${i}`))
-    await cluster.restart(away)
-    await cluster.settle(putUntilDone(client, 'k0', 'last'))
-    const caughtUp = await cluster.world.runUntil(() => away.member?.status().revision === 202, 10_000)
-    t.ok(caughtUp, `it came to revision ${away.member?.status().revision}`)
-    t.same(await away.host.list(), ['db-2'], 'by a snapshot, into a fresh database')
-    await cluster.world.run(1000)
-    watch.cancel()
-    await cluster.settle(reading)
-    t.same(
-      seen,
-      Array.from({ length: 201 }, (_, i) => i + 2),
-    )
-    t.same(cluster.world.violations, [])
-  },
-)
+void t.test('a lagging member installs a snapshot, and a watch on it misses nothing', async (t) => {
+  const cluster = new ClusterFixture({
+    seed: 5n,
+    config: { raftTuning: { snapshotEntries: 20, catchUpEntries: 10, walSegmentBytes: 4096 } },
+  })
+  await cluster.start()
+  const client = cluster.client()
+  const seen: number[] = []
+  const watch = client.watch({ key: bytes('k'), rangeEnd: bytes('l'), startRevision: 2 })
+  const reading = (async () => {
+    for (let batch = await watch.read(); batch; batch = await watch.read()) {
+      for (const { kv } of batch.events) seen.push(kv.modRevision)
+    }
+  })()
+  await cluster.settle(client.txn(putOf('k0', '0')))
+  const leader = await cluster.waitForLeader()
+  const away = defined(
+    cluster.members.find((member) => member !== leader),
+    'follower',
+  )
+  cluster.kill(away)
+  for (let i = 1; i < 200; i += 1) await cluster.settle(putUntilDone(client, `k${i % 5}`, `${i}`))
+  await cluster.restart(away)
+  await cluster.settle(putUntilDone(client, 'k0', 'last'))
+  const caughtUp = await cluster.world.runUntil(() => away.member?.status().revision === 202, 10_000)
+  t.ok(caughtUp, `it reached revision ${away.member?.status().revision}`)
+  t.same(await away.host.list(), ['db-2'], 'by a snapshot, into a fresh database')
+  await cluster.world.run(1000)
+  watch.cancel()
+  await cluster.settle(reading)
+  t.same(
+    seen,
+    Array.from({ length: 201 }, (_, i) => i + 2),
+  )
+  t.same(cluster.world.violations, [])
+})
 
 void t.test(
-  'etcd 9395, 9888: a lease of ten seconds ends in time although the leader changes every three',
+  'etcd 9395, 9888: a 10 s lease expires on time although the leader changes every 3 s',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 6n })
     await cluster.start()
@@ -176,32 +173,29 @@ void t.test(
   },
 )
 
-void t.test(
-  'etcd 17132: what is left of a lease survives checkpoints and a restart of all members',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 61n, config: { raftTuning: { snapshotEntries: 5 } } })
-    await cluster.start()
-    const client = cluster.client()
-    const lease = await cluster.settle(client.leaseGrant(12))
-    await cluster.settle(client.txn(putOf('a', '1', { lease })))
-    const exists = async () => (await cluster.settle(client.range({ key: bytes('a') }))).count === 1
-    for (let round = 0; round < 2; round += 1) {
-      for (let i = 0; i < 20; i += 1) await cluster.settle(client.txn(putOf('b', `${i}`)))
-      await cluster.world.run(3_500)
-      for (const member of cluster.members) cluster.kill(member)
-      await Promise.all(cluster.members.map((member) => cluster.restart(member)))
-      await cluster.waitForLeader()
-      t.equal(await exists(), true)
-    }
-    // Seven seconds and more have passed for it; what its clock lost at each restart is less than two.
-    await cluster.world.run(7_500)
-    t.equal(await exists(), false)
-    t.same(cluster.world.violations, [])
-  },
-)
+void t.test('etcd 17132: the remaining TTL of a lease survives checkpoints and a full restart', async (t) => {
+  const cluster = new ClusterFixture({ seed: 61n, config: { raftTuning: { snapshotEntries: 5 } } })
+  await cluster.start()
+  const client = cluster.client()
+  const lease = await cluster.settle(client.leaseGrant(12))
+  await cluster.settle(client.txn(putOf('a', '1', { lease })))
+  const exists = async () => (await cluster.settle(client.range({ key: bytes('a') }))).count === 1
+  for (let round = 0; round < 2; round += 1) {
+    for (let i = 0; i < 20; i += 1) await cluster.settle(client.txn(putOf('b', `${i}`)))
+    await cluster.world.run(3_500)
+    for (const member of cluster.members) cluster.kill(member)
+    await Promise.all(cluster.members.map((member) => cluster.restart(member)))
+    await cluster.waitForLeader()
+    t.equal(await exists(), true)
+  }
+  // At least seven seconds of the TTL have passed. Each restart costs the lease clock less than two.
+  await cluster.world.run(7_500)
+  t.equal(await exists(), false)
+  t.same(cluster.world.violations, [])
+})
 
 void t.test(
-  'etcd 17780: the revision of a member never falls, wherever in a compaction of deletes it loses power',
+  'etcd 17780: the revision never decreases after power loss while compacting deletes',
   async (t) => {
     for (const pauseMs of [0, 15, 30, 60, 120, 400, 11_000]) {
       const cluster = new ClusterFixture({ seed: BigInt(70 + pauseMs), members: 1 })
@@ -223,44 +217,38 @@ void t.test(
   },
 )
 
-void t.test(
-  'etcd 20262: an idle watcher hears how far it has come when a compaction is applied',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 62n, members: 1, config: { progressEveryMs: 3_600_000 } })
-    await cluster.start()
-    const client = cluster.client()
-    const watch = client.watch({ key: bytes('idle'), startRevision: 2, progressNotify: true })
-    for (let i = 0; i < 5; i += 1) await cluster.settle(client.txn(putOf('busy', `${i}`)))
-    await cluster.world.run(1_000)
-    await cluster.settle(client.compact(5))
-    t.match(await cluster.settle(watch.read()), { revision: 6, events: [] })
-    watch.cancel()
-  },
-)
+void t.test('etcd 20262: an idle watcher receives progress when a compaction is applied', async (t) => {
+  const cluster = new ClusterFixture({ seed: 62n, members: 1, config: { progressEveryMs: 3_600_000 } })
+  await cluster.start()
+  const client = cluster.client()
+  const watch = client.watch({ key: bytes('idle'), startRevision: 2, progressNotify: true })
+  for (let i = 0; i < 5; i += 1) await cluster.settle(client.txn(putOf('busy', `${i}`)))
+  await cluster.world.run(1_000)
+  await cluster.settle(client.compact(5))
+  t.match(await cluster.settle(watch.read()), { revision: 6, events: [] })
+  watch.cancel()
+})
+
+void t.test('leases do not expire without a quorum, or immediately after it returns', async (t) => {
+  const cluster = new ClusterFixture({ seed: 7n })
+  await cluster.start()
+  const client = cluster.client()
+  const lease = await cluster.settle(client.leaseGrant(5))
+  await cluster.settle(client.txn(putOf('a', '1', { lease })))
+  const [first, second] = cluster.members
+  cluster.kill(defined(first, 'm1'))
+  cluster.kill(defined(second, 'm2'))
+  await cluster.world.run(20_000)
+  await cluster.restart(defined(first, 'm1'))
+  const found = await cluster.settle(client.range({ key: bytes('a') }, { timeoutMs: 10_000 }))
+  t.equal(found.count, 1, 'the lease clock stopped while there was no leader')
+  await cluster.world.run(8_000)
+  t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 0)
+  t.same(cluster.world.violations, [])
+})
 
 void t.test(
-  'no lease ends while no quorum confirms its leader, nor at once when one does again',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 7n })
-    await cluster.start()
-    const client = cluster.client()
-    const lease = await cluster.settle(client.leaseGrant(5))
-    await cluster.settle(client.txn(putOf('a', '1', { lease })))
-    const [first, second] = cluster.members
-    cluster.kill(defined(first, 'm1'))
-    cluster.kill(defined(second, 'm2'))
-    await cluster.world.run(20_000)
-    await cluster.restart(defined(first, 'm1'))
-    const found = await cluster.settle(client.range({ key: bytes('a') }, { timeoutMs: 10_000 }))
-    t.equal(found.count, 1, 'nobody led, so no time passed for it')
-    await cluster.world.run(8_000)
-    t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 0)
-    t.same(cluster.world.violations, [])
-  },
-)
-
-void t.test(
-  'without a quorum a write is refused in time as not written, and a read as not confirmed',
+  'without a quorum, a write fails in time as not written and a read as not confirmed',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 8n })
     await cluster.start()
@@ -277,14 +265,14 @@ void t.test(
     t.same(
       stale.kvs.map((kv) => text(kv.value)),
       ['1'],
-      'a serializable read goes on',
+      'a serializable read succeeds',
     )
     t.same(cluster.world.violations, [])
   },
 )
 
 void t.test(
-  'writes to a paused leader move to the next one; the old one, awake again, serves no stale read',
+  'writes move from a paused leader to the new one, and the old leader serves no stale read',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 9n })
     await cluster.start()
@@ -306,27 +294,24 @@ void t.test(
   },
 )
 
-void t.test(
-  'a full disk refuses puts, keeps reads and deletes, and takes puts again when there is room',
-  async (t) => {
-    const cluster = new ClusterFixture({ seed: 10n, members: 1 })
-    await cluster.start()
-    const client = cluster.client()
-    await cluster.settle(client.txn(putOf('a', '1')))
-    const [only] = cluster.members
-    only?.host.setFull(true)
-    await t.rejects(cluster.settle(client.txn(putOf('b', '1'))), {
-      code: 'no-space',
-      message: /disk of member m1 is full/,
-    })
-    t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 1)
-    await cluster.settle(client.txn(deleteOf('a')))
-    only?.host.setFull(false)
-    await cluster.world.run(1_000)
-    await cluster.settle(client.txn(putOf('b', '1')))
-    t.same(cluster.world.violations, [])
-  },
-)
+void t.test('a full disk rejects puts until space is available, but allows reads and deletes', async (t) => {
+  const cluster = new ClusterFixture({ seed: 10n, members: 1 })
+  await cluster.start()
+  const client = cluster.client()
+  await cluster.settle(client.txn(putOf('a', '1')))
+  const [only] = cluster.members
+  only?.host.setFull(true)
+  await t.rejects(cluster.settle(client.txn(putOf('b', '1'))), {
+    code: 'no-space',
+    message: /disk of member m1 is full/,
+  })
+  t.equal((await cluster.settle(client.range({ key: bytes('a') }))).count, 1)
+  await cluster.settle(client.txn(deleteOf('a')))
+  only?.host.setFull(false)
+  await cluster.world.run(1_000)
+  await cluster.settle(client.txn(putOf('b', '1')))
+  t.same(cluster.world.violations, [])
+})
 
 void t.test('at its quota the store refuses puts until keys are deleted and compacted', async (t) => {
   const cluster = new ClusterFixture({ seed: 11n, members: 1, config: { quotaBackendBytes: 20_000 } })
@@ -342,7 +327,7 @@ void t.test('at its quota the store refuses puts until keys are deleted and comp
   t.same(cluster.world.violations, [])
 })
 
-void t.test('what is too large, malformed or stale gets its own error', async (t) => {
+void t.test('oversized, malformed and stale requests get distinct errors', async (t) => {
   const cluster = new ClusterFixture({ seed: 12n, members: 1 })
   await cluster.start()
   const client = cluster.client()
@@ -369,7 +354,7 @@ void t.test('what is too large, malformed or stale gets its own error', async (t
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a long list comes whole and at one revision, in pages that a member can bear', async (t) => {
+void t.test('a large list is fetched completely, in bounded pages at one revision', async (t) => {
   const cluster = new ClusterFixture({ seed: 13n })
   await cluster.start()
   const client = cluster.client()
@@ -387,7 +372,7 @@ void t.test('a long list comes whole and at one revision, in pages that a member
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a watch without a start tells of what comes after it, and progress when asked', async (t) => {
+void t.test('a watch without a start revision receives later changes, and progress on request', async (t) => {
   const cluster = new ClusterFixture({ seed: 14n })
   await cluster.start()
   const client = cluster.client()
@@ -403,7 +388,7 @@ void t.test('a watch without a start tells of what comes after it, and progress 
   t.equal(await cluster.settle(watch.read()), undefined)
 })
 
-void t.test('a follower tells clients where the leader takes them', async (t) => {
+void t.test('a follower gives clients the address of the leader', async (t) => {
   const cluster = new ClusterFixture({ seed: 15n })
   await cluster.start()
   const client = cluster.client()
@@ -422,14 +407,14 @@ void t.test('a follower tells clients where the leader takes them', async (t) =>
   }
 })
 
-void t.test('a restarted member shows no revision older than its last life did', async (t) => {
+void t.test('a restarted member never serves an older revision than before', async (t) => {
   const cluster = new ClusterFixture({ seed: 16n })
   await cluster.start()
   const client = cluster.client()
   for (let i = 0; i < 9; i += 1) await cluster.settle(client.txn(putOf('a', `${i}`)))
   await cluster.world.run(2000)
   const [first, second] = cluster.members
-  // A put is the last that it applies.
+  // Make a put the last applied entry.
   await cluster.settle(client.txn(putOf('a', '9')))
   await cluster.world.runUntil(() => first?.member?.status().revision === 11, 1000, 1)
   for (const member of cluster.members) cluster.kill(member)
@@ -439,14 +424,18 @@ void t.test('a restarted member shows no revision older than its last life did',
   await t.rejects(read(), { code: 'timeout' }, 'without a quorum its log cannot be replayed')
   cluster.kill(defined(first, 'm1'))
   await cluster.restart(defined(first, 'm1'))
-  await t.rejects(read(), { code: 'timeout' }, 'nor does it forget in between how far it had come')
+  await t.rejects(
+    read(),
+    { code: 'timeout' },
+    'it still knows its previous applied index after another restart',
+  )
   await cluster.restart(defined(second, 'm2'))
   await cluster.world.run(1000)
   t.equal((await read()).revision, 11)
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a client whose links go silent moves its watch and its reads to other members', async (t) => {
+void t.test('a partitioned client moves its watch and reads to other members', async (t) => {
   const cluster = new ClusterFixture({ seed: 17n })
   await cluster.start()
   const client = cluster.client()

@@ -1,4 +1,7 @@
-/** In a cluster of one or two, those who stay need the leaver's vote until they know that it has left. */
+/**
+ * In a cluster of one or two, the remaining members need the old member's vote until they learn of its
+ * removal.
+ */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import type { FixtureMember } from '../cluster.fixture.ts'
@@ -10,7 +13,7 @@ for (const members of [1, 2])
   for (const moment of ['begins', 'is left'])
     for (const victims of ['the old leader', 'the others', 'all'])
       void t.test(
-        `of ${members}, the leader is replaced; kill ${victims} as the joint configuration ${moment}`,
+        `replacing the leader of ${members} survives killing ${victims} as the joint configuration ${moment}`,
         async (t) => {
           const world = new MembershipWorld({ seed: 1n, members })
           const { cluster } = world
@@ -37,7 +40,10 @@ for (const members of [1, 2])
             await cluster.restart(member)
             if (member === old) endWhenRemoved()
           }
-          t.ok(await cluster.world.runUntil(() => old.member === undefined, 20_000), 'the old one ends')
+          t.ok(
+            await cluster.world.runUntil(() => old.member === undefined, 20_000),
+            'the replaced member exits',
+          )
           await cluster.waitForLeader()
           t.same(
             await world.names(),

@@ -1,5 +1,5 @@
 /**
- * Who a member is and whom it knows when it starts: by its data directory, its flags, or the cluster it
+ * Determines a member's identity and initial peers from its data directory, its flags or the cluster it
  * joins.
  */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
@@ -12,7 +12,6 @@ import { encodeIntroduction, JoinError, joinCluster } from '../members/join.ts'
 import { formatUrl, parseMemberUrl } from '../members/urls.ts'
 import { clusterIdOf, createIdentity, findIdentity, type Identity, memberIdOf } from './identity.ts'
 
-/** What of a member's settings says who it is. */
 export interface MembershipConfig {
   readonly name: string
   readonly dataDir: string
@@ -24,8 +23,8 @@ export interface MembershipConfig {
 }
 
 /**
- * The identity in the data directory; in an empty one that of an initial member, or the one that the running
- * cluster has for it. @throws DataDirectoryError, JoinError
+ * Returns the identity in the data directory. For an empty directory, derives it from the flags or, when
+ * joining, fetches it from the cluster. @throws DataDirectoryError, JoinError
  */
 export async function resolveIdentity(platform: Platform, config: MembershipConfig): Promise<Identity> {
   const { dataDir: directory, name, initialClusterToken: clusterToken } = config
@@ -50,12 +49,12 @@ export async function resolveIdentity(platform: Platform, config: MembershipConf
   return createIdentity(platform, { ...options, joined })
 }
 
-/** Where the others find this member. */
+/** Returns the address that peers dial. */
 export function peerAddressOf({ name, initialCluster, listenPeer }: MembershipConfig): Address {
   return initialCluster.find((member) => member.name === name)?.address ?? listenPeer
 }
 
-/** The members that are known before the log tells of them, without names of those that have not started. */
+/** Returns the members known before the log publishes them. Members that have not started have no name. */
 export function initialRecords(
   platform: Pick<Platform, 'crypto'>,
   { config, identity }: { readonly config: MembershipConfig; readonly identity: Identity },
@@ -70,7 +69,7 @@ export function initialRecords(
   }))
 }
 
-/** What Raft starts with. */
+/** Returns the initial members and voters for Raft. */
 export function raftMembers(
   identity: Identity,
   records: readonly MemberRecord[],
@@ -82,7 +81,7 @@ export function raftMembers(
   return identity.joined ? { members, initialVoters: identity.joined.voters } : { members }
 }
 
-/** What somebody who would join is told: the members as of what is applied here. */
+/** Builds the discovery response for a joining member from the locally applied state. */
 export function introduce(parts: {
   readonly machine: Pick<StoreMachine, 'state'>
   readonly identity: Identity

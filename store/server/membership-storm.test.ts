@@ -1,11 +1,11 @@
-/** Members come, go and are replaced while machines die, links break and leaders change, under load. */
+/** Adds, removes and replaces members under load, with random crashes, partitions and leader changes. */
 import t from 'tap'
 import { pick, type Random, seededRandom } from '../../platform/random.ts'
 import { StoreError } from '../client/index.ts'
 import type { FixtureMember } from '../cluster.fixture.ts'
 import { MembershipWorld } from './membership.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
 class Storm {
@@ -28,7 +28,7 @@ class Storm {
     }
   }
 
-  /** A change may be refused, or come to nothing that is known. */
+  /** Attempts a random change, which may be rejected or have an unknown outcome. */
   async #tryChange(): Promise<void> {
     try {
       await this.#change()
@@ -74,7 +74,7 @@ class Storm {
     await this.#start(name)
   }
 
-  /** Whoever is to join needs somebody to ask. */
+  /** A joining member needs a running peer to contact. */
   async #start(name: string): Promise<void> {
     this.#world.cluster.world.network.links.healAll()
     await this.#world.startJoining(name)
@@ -124,7 +124,7 @@ class Storm {
   }
 }
 
-void t.test('whatever happens meanwhile, nothing acknowledged is lost and the members agree', async (t) => {
+void t.test('under random faults, no acknowledged write is lost and the members converge', async (t) => {
   let done = 0
   for (let seed = 0; seed < 4; seed += 1) {
     const world = new MembershipWorld({ seed: BigInt(seed), members: 3 })

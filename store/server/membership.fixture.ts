@@ -1,4 +1,4 @@
-/** A simulated cluster whose members change while a client writes and remembers what it was promised. */
+/** A simulated cluster for membership changes, with a background writer that tracks acknowledged writes. */
 import { defined } from '../../platform/assert.ts'
 import { type StoreClient, StoreError } from '../client/index.ts'
 import {
@@ -25,7 +25,7 @@ export class MembershipWorld {
   readonly #buried = new Set<FixtureMember>()
   #isLoading = false
   #load: Promise<void> = Promise.resolve()
-  /** Which member was last asked: all take their turn. */
+  /** Round-robin position for choosing the member to call. */
   #turn = 0
 
   constructor(options: FixtureOptions) {
@@ -39,13 +39,13 @@ export class MembershipWorld {
     this.#client = this.cluster.client()
   }
 
-  /** Starts all; resolves when the log tells of every member. */
+  /** Starts all members and waits until they are published in the log. */
   async start(): Promise<void> {
     await this.cluster.start()
     await this.cluster.waitForLeader()
     const isPublished = () => this.listNow()?.every(({ name }) => name !== '') === true
     const found = await this.cluster.world.runUntil(isPublished, 10_000)
-    if (!found) throw new Error(`the members are not told: ${JSON.stringify(this.listNow())}`)
+    if (!found) throw new Error(`the members were not published: ${JSON.stringify(this.listNow())}`)
   }
 
   at(name: string): FixtureMember {
@@ -63,7 +63,7 @@ export class MembershipWorld {
     return id
   }
 
-  /** Asks a member's service; another one each time, when none is named. */
+  /** Calls the service on `at`, or on the next member in rotation. */
   ask<T>(run: (service: StoreService, answer: Answer<T>) => void, at?: FixtureMember): Promise<T> {
     const up = this.cluster.members.filter(({ member }) => member && !member.inspect.service.replica.isClosed)
     this.#turn += 1
@@ -86,7 +86,7 @@ export class MembershipWorld {
     return this.ask((service, answer) => service.members.list({ isLinearizable: true }, answer))
   }
 
-  /** As the leader has applied it. */
+  /** Returns the leader's applied member list. */
   listNow(): readonly MemberInfo[] | undefined {
     return this.cluster.leader()?.member?.inspect.service.members.members()
   }
@@ -95,7 +95,7 @@ export class MembershipWorld {
     return (await this.list()).map(({ name }) => name).sort()
   }
 
-  /** Until the leader has been connected to all for so long that a change is allowed. */
+  /** Waits until all members have been connected long enough for a change to be allowed. */
   async untilHealthy(): Promise<void> {
     await this.cluster.world.run(5_500)
   }
@@ -104,7 +104,7 @@ export class MembershipWorld {
     await this.cluster.settle(this.#client.txn(putOf(key, value)))
   }
 
-  /** A learner first, promoted when it has caught up. */
+  /** Adds a learner and promotes it once it has caught up. */
   async join(name: string): Promise<MemberInfo> {
     const peerUrls = [`https://${name}:2380`]
     const { member } = await this.change((service, answer) =>
@@ -132,7 +132,7 @@ export class MembershipWorld {
     await this.cluster.startMember(this.cluster.addMachine(name, others))
   }
 
-  /** Removes a member and waits for its end. */
+  /** Removes a member and waits for it to exit. */
   async leave(name: string): Promise<void> {
     const member = this.at(name)
     await this.change((service, answer) => service.members.remove(this.idOf(member), answer))
@@ -154,7 +154,7 @@ export class MembershipWorld {
     this.cluster.kill(member)
   }
 
-  /** A removed member's machine is switched off for good. */
+  /** Permanently shuts down a removed member's machine. */
   bury(member: FixtureMember): void {
     this.#buried.add(member)
     if (member.member) this.cluster.kill(member)
@@ -164,7 +164,7 @@ export class MembershipWorld {
     return this.#buried.has(member)
   }
 
-  /** Everybody who belongs to the cluster is up, connected and has applied the same. */
+  /** Restarts and reconnects all current members, and waits for them to converge. */
   async calm(): Promise<void> {
     const { world } = this.cluster
     world.network.links.healAll()
@@ -176,7 +176,7 @@ export class MembershipWorld {
     await world.run(2_000)
   }
 
-  /** Whether all members of the leader's membership hold the same. */
+  /** Whether all members in the leader's configuration have the same state. */
   agree(): boolean {
     const members = this.listNow() ?? []
     const started = members.filter(({ name }) => name !== '')
@@ -198,7 +198,7 @@ export class MembershipWorld {
       .join('; ')
   }
 
-  /** One writer, from now on. */
+  /** Starts the background writer. */
   beginLoad(): void {
     this.#isLoading = true
     this.#load = this.#write()
@@ -218,7 +218,7 @@ export class MembershipWorld {
         this.#acknowledged.set(key, String(i))
       } catch (error) {
         if (!(error instanceof StoreError)) throw error
-        // Whether it was written is not known: what was acknowledged before may be gone rightly.
+        // The outcome is unknown, so the last acknowledged value may have been overwritten.
         this.#acknowledged.delete(key)
       }
       await new Promise<void>((resolve) => clock.setTimer(20, resolve))
@@ -230,7 +230,7 @@ export class MembershipWorld {
     await this.cluster.settle(this.#load)
   }
 
-  /** Ends the load and finds everything that was acknowledged. */
+  /** Stops the writer and verifies all acknowledged writes. */
   async endLoad(t: Asserts): Promise<void> {
     await this.pauseLoad()
     const found = await this.cluster.settle(
@@ -238,12 +238,12 @@ export class MembershipWorld {
     )
     const values = new Map(found.kvs.map((kv) => [text(kv.key), text(kv.value)]))
     const lost = [...this.#acknowledged].filter(([key, value]) => values.get(key) !== value)
-    t.same(lost, [], 'nothing that was acknowledged is lost')
+    t.same(lost, [], 'no acknowledged write is lost')
     t.ok(found.revision > 200, `${found.revision} revisions`)
     this.check(t)
   }
 
-  /** Nothing asserted failed, and those who are up hold the same. */
+  /** Checks that no assertion failed and that the running members agree. */
   check(t: Asserts): void {
     t.same(this.cluster.world.violations, [])
   }

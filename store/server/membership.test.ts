@@ -1,9 +1,9 @@
-/** Changes of members, from the verb to the log, the links and the disks of whole simulated members. */
+/** Tests membership changes on complete simulated members. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { MembershipWorld } from './membership.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
 void t.test('a cluster grows from one member to three and five, and shrinks again, under load', async (t) => {
@@ -37,11 +37,11 @@ void t.test('every member of three is replaced, one by one, and no acknowledged 
     await world.replace(old, next)
   }
   t.same(await world.names(), ['m4', 'm5', 'm6'])
-  // The client was told of the first three only.
+  // The client was configured with only the original three members.
   await world.endLoad(t)
 })
 
-void t.test('a replacement goes on under the next leader', async (t) => {
+void t.test('the next leader completes a replacement', async (t) => {
   const world = new MembershipWorld({ seed: 3n, members: 3 })
   await world.start()
   await world.untilHealthy()
@@ -53,7 +53,7 @@ void t.test('a replacement goes on under the next leader', async (t) => {
   await world.change((service, answer) =>
     service.members.replace({ remove: world.idOf(victim), peerUrls: ['https://m4:2380'] }, answer),
   )
-  t.match(await world.list(), [{}, {}, {}, {}], 'four for the time being')
+  t.match(await world.list(), [{}, {}, {}, {}], 'there are temporarily four members')
   world.cluster.kill(leader)
   await world.startJoining('m4')
   const isDone = () => world.listNow()?.length === 3
@@ -87,88 +87,79 @@ void t.test('a joined member restarts from its directory alone', async (t) => {
   world.check(t)
 })
 
-void t.test(
-  'a member that starts before it has been caught up, and crashes, begins again where it was',
-  async (t) => {
-    const world = new MembershipWorld({ seed: 5n, members: 1 })
-    await world.start()
-    await world.put('a', '1')
-    await world.change((service, answer) =>
-      service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, answer),
-    )
-    world.cluster.world.network.links.cut('m1', 'm2')
-    const machine = world.cluster.addMachine('m2', ['m1'])
-    const starting = world.cluster.startMember(machine)
-    await world.cluster.world.run(500)
-    world.cluster.world.network.links.healAll()
-    await world.cluster.settle(starting)
-    world.cluster.kill(machine)
-    machine.config = { initialCluster: [] }
-    await world.cluster.restart(machine)
-    await world.cluster.world.run(2000)
-    t.equal(machine.member?.status().revision, world.at('m1').member?.status().revision)
-    t.match(await world.list(), [{}, {}])
-    world.check(t)
-  },
-)
+void t.test('a joining member that crashes before catching up resumes after a restart', async (t) => {
+  const world = new MembershipWorld({ seed: 5n, members: 1 })
+  await world.start()
+  await world.put('a', '1')
+  await world.change((service, answer) =>
+    service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, answer),
+  )
+  world.cluster.world.network.links.cut('m1', 'm2')
+  const machine = world.cluster.addMachine('m2', ['m1'])
+  const starting = world.cluster.startMember(machine)
+  await world.cluster.world.run(500)
+  world.cluster.world.network.links.healAll()
+  await world.cluster.settle(starting)
+  world.cluster.kill(machine)
+  machine.config = { initialCluster: [] }
+  await world.cluster.restart(machine)
+  await world.cluster.world.run(2000)
+  t.equal(machine.member?.status().revision, world.at('m1').member?.status().revision)
+  t.match(await world.list(), [{}, {}])
+  world.check(t)
+})
 
-void t.test(
-  'what would endanger the quorum, or makes no sense, is refused with the code that etcd has',
-  async (t) => {
-    const world = new MembershipWorld({ seed: 6n, members: 3 })
-    await world.start()
-    await world.untilHealthy()
-    const add = (url: string, isLearner = false) =>
-      world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner }, answer))
-    await t.rejects(add('https://m1:2380'), { code: 'peer-url-exists' })
-    await t.rejects(add('m9:2380'), { code: 'member-bad-urls' })
-    await t.rejects(add('https://m9:2380/path'), { code: 'member-bad-urls' })
-    const unknown = '00000000000000aa'
-    const one = (verb: 'remove' | 'promote', id: string) =>
-      world.change((service, answer) => service.members[verb](id, answer))
-    await t.rejects(one('remove', unknown), { code: 'member-not-found' })
-    await t.rejects(one('promote', unknown), { code: 'member-not-found' })
-    await t.rejects(one('promote', world.idOf(world.at('m1'))), { code: 'member-not-learner' })
-    const learner = await add('https://m4:2380', true)
-    await t.rejects(add('https://m5:2380', true), { code: 'too-many-learners' })
-    await t.rejects(one('promote', defined(learner.member, 'learner').id), {
-      code: 'learner-not-ready',
-    })
-    await one('remove', defined(learner.member, 'learner').id)
-    const update = (id: string, url: string) =>
-      world.change((service, answer) => service.members.update(id, [url], answer))
-    await t.rejects(update(unknown, 'https://m7:2380'), { code: 'member-not-found' })
-    await t.rejects(update(world.idOf(world.at('m1')), 'https://m2:2380'), { code: 'peer-url-exists' })
-    // With one of three down another voter would raise the quorum to all that live.
-    const leader = await world.cluster.waitForLeader()
-    const [down, up] = world.cluster.members.filter((each) => each !== leader && each.name !== 'm4')
-    world.cluster.kill(defined(down, 'follower'))
-    await world.cluster.world.run(3000)
-    await t.rejects(add('https://m8:2380'), { code: 'unhealthy' })
-    await t.rejects(one('remove', world.idOf(defined(up, 'follower'))), { code: 'unhealthy' })
-    const after = await one('remove', world.idOf(defined(down, 'follower')))
-    t.equal(after.members.length, 2, 'the one that is down may go')
-    world.check(t)
-  },
-)
+void t.test("unsafe and invalid changes are rejected with etcd's codes", async (t) => {
+  const world = new MembershipWorld({ seed: 6n, members: 3 })
+  await world.start()
+  await world.untilHealthy()
+  const add = (url: string, isLearner = false) =>
+    world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner }, answer))
+  await t.rejects(add('https://m1:2380'), { code: 'peer-url-exists' })
+  await t.rejects(add('m9:2380'), { code: 'member-bad-urls' })
+  await t.rejects(add('https://m9:2380/path'), { code: 'member-bad-urls' })
+  const unknown = '00000000000000aa'
+  const one = (verb: 'remove' | 'promote', id: string) =>
+    world.change((service, answer) => service.members[verb](id, answer))
+  await t.rejects(one('remove', unknown), { code: 'member-not-found' })
+  await t.rejects(one('promote', unknown), { code: 'member-not-found' })
+  await t.rejects(one('promote', world.idOf(world.at('m1'))), { code: 'member-not-learner' })
+  const learner = await add('https://m4:2380', true)
+  await t.rejects(add('https://m5:2380', true), { code: 'too-many-learners' })
+  await t.rejects(one('promote', defined(learner.member, 'learner').id), {
+    code: 'learner-not-ready',
+  })
+  await one('remove', defined(learner.member, 'learner').id)
+  const update = (id: string, url: string) =>
+    world.change((service, answer) => service.members.update(id, [url], answer))
+  await t.rejects(update(unknown, 'https://m7:2380'), { code: 'member-not-found' })
+  await t.rejects(update(world.idOf(world.at('m1')), 'https://m2:2380'), { code: 'peer-url-exists' })
+  // With one of three members down, a fourth voter would raise the quorum above the running members.
+  const leader = await world.cluster.waitForLeader()
+  const [down, up] = world.cluster.members.filter((each) => each !== leader && each.name !== 'm4')
+  world.cluster.kill(defined(down, 'follower'))
+  await world.cluster.world.run(3000)
+  await t.rejects(add('https://m8:2380'), { code: 'unhealthy' })
+  await t.rejects(one('remove', world.idOf(defined(up, 'follower'))), { code: 'unhealthy' })
+  const after = await one('remove', world.idOf(defined(down, 'follower')))
+  t.equal(after.members.length, 2, 'the dead member can be removed')
+  world.check(t)
+})
 
-void t.test(
-  'the last voter cannot be removed, and that is said at once, also without the strict check',
-  async (t) => {
-    const world = new MembershipWorld({ seed: 10n, members: 1, config: { strictReconfigCheck: false } })
-    await world.start()
-    const { clock } = defined(world.at('m1').process, 'process').platform
-    const startMs = clock.monotonicMs()
-    const removed = world.change((service, answer) =>
-      service.members.remove(world.idOf(world.at('m1')), answer),
-    )
-    await t.rejects(removed, { code: 'member-not-enough-started', message: /no voter would be left/ })
-    t.ok(clock.monotonicMs() - startMs < 100)
-    t.same(await world.names(), ['m1'])
-  },
-)
+void t.test('removing the last voter fails immediately, even without the strict check', async (t) => {
+  const world = new MembershipWorld({ seed: 10n, members: 1, config: { strictReconfigCheck: false } })
+  await world.start()
+  const { clock } = defined(world.at('m1').process, 'process').platform
+  const startMs = clock.monotonicMs()
+  const removed = world.change((service, answer) =>
+    service.members.remove(world.idOf(world.at('m1')), answer),
+  )
+  await t.rejects(removed, { code: 'member-not-enough-started', message: /no voter would be left/ })
+  t.ok(clock.monotonicMs() - startMs < 100)
+  t.same(await world.names(), ['m1'])
+})
 
-void t.test('a change that is asked for as soon as a new cluster leads is made, not refused', async (t) => {
+void t.test('a change requested right after the first election succeeds', async (t) => {
   const world = new MembershipWorld({ seed: 13n, members: 3, config: { strictReconfigCheck: false } })
   await world.cluster.start()
   await world.cluster.waitForLeader()
@@ -179,7 +170,7 @@ void t.test('a change that is asked for as soon as a new cluster leads is made, 
   world.check(t)
 })
 
-void t.test('a lone member that listens to its peers at any port leads', async (t) => {
+void t.test('a single member with peer port 0 becomes leader', async (t) => {
   const listenPeer = { host: '127.0.0.1', port: 0 }
   const config = { listenPeer, initialCluster: [{ name: 'm1', address: listenPeer }] }
   const world = new MembershipWorld({ seed: 14n, members: 1, config })
@@ -188,7 +179,7 @@ void t.test('a lone member that listens to its peers at any port leads', async (
   world.check(t)
 })
 
-void t.test('a voter that has not started counts against the next one', async (t) => {
+void t.test('an unstarted voter blocks adding another', async (t) => {
   const world = new MembershipWorld({ seed: 7n, members: 1 })
   await world.start()
   const add = (url: string) =>
@@ -197,7 +188,7 @@ void t.test('a voter that has not started counts against the next one', async (t
   await t.rejects(add('https://m3:2380'), { code: /unavailable|timeout|member-not-enough-started|no-leader/ })
 })
 
-void t.test('a removed member says so, ends, and is let in no more; nor is a wiped one', async (t) => {
+void t.test('a removed member reports it, exits and cannot rejoin, even with a wiped disk', async (t) => {
   const world = new MembershipWorld({ seed: 8n, members: 3 })
   await world.start()
   await world.untilHealthy()
@@ -218,27 +209,27 @@ void t.test('a removed member says so, ends, and is let in no more; nor is a wip
   await world.cluster.startMember(removed)
   const again = await world.cluster.settle(defined(removed.member, 'removed member').removed)
   t.match(again.message, /was removed from the cluster/)
-  // Back with an empty directory and its old flags: the same id, another store.
+  // Restart with an empty directory and the old flags: same member id, new store UUID.
   removed.process.machine.disk.wipe()
   removed.host.wipe()
   removed.process = world.cluster.world.startProcess({ name: removed.name, machine: removed.process.machine })
   await world.cluster.startMember(removed)
   await world.cluster.settle(defined(removed.member, 'wiped member').removed)
-  t.equal(other?.member?.status().leaderId, leader.member?.id, 'and it disturbed nobody')
+  t.equal(other?.member?.status().leaderId, leader.member?.id, 'it did not disrupt the cluster')
   world.check(t)
 })
 
-void t.test('who was never added, or has another token, cannot join and is told why', async (t) => {
+void t.test('joining fails with a reason if the member was not added or has the wrong token', async (t) => {
   const world = new MembershipWorld({ seed: 9n, members: 1 })
   await world.start()
   const stranger = world.cluster.addMachine('m9', ['m1'])
   await t.rejects(world.cluster.startMember(stranger), {
-    message: /m9 cannot join the cluster.*knows no member with the peer URL m9:2380.*member add/,
+    message: /m9 cannot join the cluster.*lists no member with the peer URL m9:2380.*member add/,
   })
   stranger.config = { ...stranger.config, initialClusterToken: 'other' }
   await t.rejects(world.cluster.startMember(stranger), { message: /cannot join cluster/ })
   stranger.config = { initialCluster: [], initialClusterState: 'existing' }
-  await t.rejects(world.cluster.startMember(stranger), { message: /names no other member to ask/ })
+  await t.rejects(world.cluster.startMember(stranger), { message: /names no other member/ })
 })
 
 void t.test('a member that moves is dialled at its new address', async (t) => {
@@ -263,7 +254,7 @@ void t.test('a member that moves is dialled at its new address', async (t) => {
 })
 
 void t.test(
-  'a member is found at any of its peer URLs, and where the flags say when the log is out of date',
+  'a member is reached at any of its peer URLs, or at its configured address if the log is outdated',
   async (t) => {
     const world = new MembershipWorld({ seed: 12n, members: 3 })
     const { cluster } = world
@@ -272,7 +263,7 @@ void t.test(
     const wrong = ['https://nowhere:1', 'https://m3:2380']
     await world.change((service, answer) => service.members.update(world.idOf(world.at('m3')), wrong, answer))
     await cluster.world.run(1000)
-    // Everyone comes back on other ports, and nobody is left to write them into the log.
+    // Restart all members on new ports, so that no quorum exists to record them in the log.
     for (const member of cluster.members) cluster.kill(member)
     const initialCluster = cluster.members.map(({ name }) => ({ name, address: { host: name, port: 7777 } }))
     for (const member of cluster.members)
@@ -286,7 +277,7 @@ void t.test(
   },
 )
 
-void t.test('leadership moves to the member that is named, and to no other', async (t) => {
+void t.test('leadership moves only to the named member', async (t) => {
   const world = new MembershipWorld({ seed: 11n, members: 3 })
   await world.start()
   const leader = await world.cluster.waitForLeader()
@@ -317,7 +308,7 @@ async function twoMembers() {
   return { world, cluster, leader, other }
 }
 
-void t.test('whoever stays of two members leads again after a kill', async (t) => {
+void t.test('the remaining member of two becomes leader again after being killed', async (t) => {
   const { world, cluster, leader, other } = await twoMembers()
   await world.leave(other.name)
   await cluster.world.run(1000)
@@ -327,13 +318,13 @@ void t.test('whoever stays of two members leads again after a kill', async (t) =
   await world.put('a', '1')
 })
 
-void t.test('a leader that was removed stays until the others know', async (t) => {
+void t.test('a removed leader stays until the others know of its removal', async (t) => {
   const { world, cluster, leader, other } = await twoMembers()
   const commitOf = ({ member }: typeof leader) => member?.inspect.raft.status().commitIndex ?? 0
   const before = commitOf(leader)
   leader.member?.inspect.service.members.remove(world.idOf(leader), () => {})
   await cluster.world.runUntil(() => commitOf(leader) > before, 1000, 0.1)
-  t.equal(commitOf(other), before, 'it has acknowledged the removal, and not heard that it is committed')
+  t.equal(commitOf(other), before, 'it has acknowledged the removal but does not know that it is committed')
   cluster.kill(other)
   await cluster.world.run(1000)
   await cluster.restart(other)
@@ -342,7 +333,7 @@ void t.test('a leader that was removed stays until the others know', async (t) =
   await world.put('a', '1')
 })
 
-void t.test('the alarm of a member that was full goes with it', async (t) => {
+void t.test('removing a member clears its nospace alarm', async (t) => {
   const world = new MembershipWorld({ seed: 11n, members: 3 })
   const { cluster } = world
   const full = defined(cluster.members[2], 'm3')

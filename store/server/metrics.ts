@@ -1,4 +1,4 @@
-/** What a member tells Prometheus, under etcd's names where etcd has them. */
+/** Prometheus metrics for a member, using etcd's names where they exist. */
 import type { Metrics } from '../../platform/metrics.ts'
 import type { MemberStatus } from '../client/store-client.ts'
 import { etcdVersion } from './etcd/version.ts'
@@ -12,11 +12,11 @@ export interface ServerFacts {
   readonly leases: number
   readonly keys: number
   readonly isDiskFull: boolean
-  /** As the rules of membership count them. */
+  /** As defined in `members/rules.ts`. */
   readonly healthyVoters: number
 }
 
-/** Sets all gauges from `facts`; called a few times a second. */
+/** Returns a function that updates all gauges. Call it a few times a second. */
 export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => void {
   const gauge = (name: string, help: string) => metrics.gauge({ name, help })
   const tellMember = createMemberMetrics(metrics)
@@ -30,10 +30,13 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
   )
   const pending = gauge('etcd_server_proposals_pending', 'The current number of pending proposals to commit.')
   const failed = gauge('etcd_server_proposals_failed_total', 'The total number of failed proposals seen.')
-  const applied = gauge('etcd_server_proposals_applied_total', 'The log index applied last.')
-  const committed = gauge('etcd_server_proposals_committed_total', 'The log index committed last.')
+  const applied = gauge('etcd_server_proposals_applied_total', 'The last applied log index.')
+  const committed = gauge('etcd_server_proposals_committed_total', 'The last committed log index.')
   const size = gauge('etcd_mvcc_db_total_size_in_bytes', 'Total size of the underlying database in bytes.')
-  const inUse = gauge('etcd_mvcc_db_total_size_in_use_in_bytes', 'Total size of what is logically in use.')
+  const inUse = gauge(
+    'etcd_mvcc_db_total_size_in_use_in_bytes',
+    'Total size of the database logically in use, in bytes.',
+  )
   const quota = gauge('etcd_server_quota_backend_bytes', 'Current backend storage quota size in bytes.')
   const revision = gauge('etcd_debugging_mvcc_current_revision', 'The current revision of store.')
   const compact = gauge(
@@ -43,11 +46,11 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
   const keys = gauge('etcd_debugging_mvcc_keys_total', 'Total number of keys.')
   const watchers = gauge('etcd_debugging_mvcc_watcher_total', 'Total number of watchers.')
   const slow = gauge('etcd_debugging_mvcc_slow_watcher_total', 'Total number of unsynced slow watchers.')
-  const leases = gauge('skedia_store_leases', 'Leases that have not ended.')
-  const full = gauge('skedia_store_disk_full', 'Whether writes are refused because the disk has no room.')
+  const leases = gauge('skedia_store_leases', 'The number of active leases.')
+  const full = gauge('skedia_store_disk_full', 'Whether writes are rejected because the disk is full.')
   const healthy = gauge(
     'skedia_store_healthy_voters',
-    'Voters to which this member has been connected for 5 s, and itself: what the leader counts on when members are changed.',
+    'Voters connected to this member for at least 5 s, including itself. The leader uses this to validate membership changes.',
   )
   return (facts) => {
     const { status } = facts
@@ -72,7 +75,7 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
   }
 }
 
-/** What is known of the member and its leaders. */
+/** Metrics for the member's identity and leader changes. */
 function createMemberMetrics(metrics: Metrics): (status: MemberStatus) => void {
   const isLearner = metrics.gauge({
     name: 'etcd_server_is_learner',
@@ -103,7 +106,7 @@ function createMemberMetrics(metrics: Metrics): (status: MemberStatus) => void {
   }
 }
 
-/** How long the backend's writes take: observe milliseconds. */
+/** Returns a function that records the duration of a backend write. */
 export function createCommitMetric(metrics: Metrics): (durationMs: number) => void {
   const histogram = metrics.histogram({
     name: 'etcd_disk_backend_commit_duration_seconds',

@@ -1,12 +1,12 @@
-/** What is left of a cluster goes on alone, when told to. */
+/** Tests `--force-new-cluster`. */
 import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { MembershipWorld } from './membership.fixture.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
-void t.test('the last of three members starts the cluster over with all that was acknowledged', async (t) => {
+void t.test('the last of three members forces a new cluster with all acknowledged writes', async (t) => {
   const world = new MembershipWorld({ seed: 1n, members: 3 })
   const { cluster } = world
   await world.start()
@@ -31,7 +31,7 @@ void t.test('the last of three members starts the cluster over with all that was
     /committed/,
     /dropped for ever: m\d \([0-9a-f]{16}\), m\d \([0-9a-f]{16}\)/,
   ])
-  // Those that were not lost after all are told so, and let in no more.
+  // Old members that come back learn of their removal and are rejected.
   const lost = cluster.members.filter((member) => member !== survivor)
   for (const member of lost) await cluster.restart(member)
   for (const member of lost) {
@@ -39,11 +39,11 @@ void t.test('the last of three members starts the cluster over with all that was
     t.match(error.message, /was removed from the cluster/)
     cluster.kill(member)
   }
-  // Told again, it does nothing; and it grows anew.
+  // Forcing again is a no-op, and the new cluster can grow.
   cluster.kill(survivor)
   await cluster.restart(survivor)
   await cluster.waitForLeader()
-  t.ok(cluster.world.logLines.some((line) => line.includes('is alone already')))
+  t.ok(cluster.world.logLines.some((line) => line.includes('is already the only member')))
   for (const name of ['m8', 'm9']) {
     await world.untilHealthy()
     await world.join(name)
@@ -52,7 +52,7 @@ void t.test('the last of three members starts the cluster over with all that was
   await world.endLoad(t)
 })
 
-void t.test('a learner can start the cluster over', async (t) => {
+void t.test('a learner can force a new cluster', async (t) => {
   const world = new MembershipWorld({ seed: 2n, members: 3 })
   const { cluster } = world
   await world.start()
@@ -73,7 +73,7 @@ void t.test('a learner can start the cluster over', async (t) => {
   world.check(t)
 })
 
-void t.test('who had not heard that the other one was gone for good starts over, too', async (t) => {
+void t.test('a member that missed the commit of a removal can force a new cluster', async (t) => {
   const world = new MembershipWorld({ seed: 4n, members: 2 })
   const { cluster } = world
   await world.start()
@@ -93,7 +93,7 @@ void t.test('who had not heard that the other one was gone for good starts over,
   t.equal(
     survivor.member?.inspect.raft.status().commitIndex,
     before,
-    'it has the removal, and no word of the commit',
+    'it has the removal entry but not its commit',
   )
   cluster.kill(survivor)
   survivor.config = { forceNewCluster: true }
@@ -104,7 +104,7 @@ void t.test('who had not heard that the other one was gone for good starts over,
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a power cut at any moment of it leaves a member that can be told again', async (t) => {
+void t.test('forcing a new cluster can be repeated after power loss at any point', async (t) => {
   for (let seed = 10n; seed < 18n; seed += 1n) {
     const world = new MembershipWorld({ seed, members: 3 })
     const { cluster } = world

@@ -1,6 +1,7 @@
 /**
- * `--force-new-cluster`: what is kept and what is dropped, said before it is done. For a member whose fellows
- * are lost for good; everyone else's id is removed for ever, so that none of them can come back and disagree.
+ * The store's part of `--force-new-cluster`, used when all other members are permanently lost. It logs what
+ * will be kept and dropped before making any change. The other members' ids are removed permanently, so they
+ * cannot return with conflicting data.
  */
 import type { Log } from '../../platform/log.ts'
 import type { NewClusterOptions, NewClusterPlan } from '../../raft/index.ts'
@@ -15,7 +16,7 @@ export interface NewClusterParts {
   readonly initial: readonly MemberRecord[]
 }
 
-/** For Raft: the command that goes with each removal, and the plan into the log. */
+/** Returns the Raft options that supply each removal's command and log the plan. */
 export function newClusterOptions(parts: NewClusterParts): NewClusterOptions {
   const { log, machine } = parts
   return {
@@ -32,13 +33,13 @@ export function newClusterOptions(parts: NewClusterParts): NewClusterOptions {
   }
 }
 
-/** The plan in sentences, for people. */
+/** Describes the plan for the operator. */
 function describePlan(plan: NewClusterPlan, parts: NewClusterParts): readonly string[] {
   const { name, machine, initial } = parts
   const { state } = machine
   if (plan.entries.length === 0)
     return [
-      `force-new-cluster: ${name} is alone already; nothing is changed, and its log is kept up to entry ${plan.lastIndex}`,
+      `force-new-cluster: ${name} is already the only member; nothing is changed, and its log is kept up to entry ${plan.lastIndex}`,
     ]
   const nameOf = (id: string) => {
     const record = state.members.get(id) ?? initial.find((each) => each.id === id)
@@ -46,14 +47,14 @@ function describePlan(plan: NewClusterPlan, parts: NewClusterParts): readonly st
   }
   const unsure = plan.lastIndex - plan.commitIndex
   return [
-    `force-new-cluster: ${name} starts the cluster over, alone. It keeps its cluster id, its own id, and its log up to ` +
+    `force-new-cluster: ${name} becomes the only member. It keeps its cluster id, its member id, and its log up to ` +
       `entry ${plan.lastIndex}: revision ${state.mvcc.revision} with ${state.mvcc.liveKeys} keys as of entry ${state.index}, ` +
       `and the ${plan.lastIndex - state.index} entries after it`,
     unsure === 0
       ? 'force-new-cluster: all of them are known to be committed'
-      : `force-new-cluster: entries ${plan.commitIndex + 1} to ${plan.lastIndex} are not known here to be committed; they ` +
-        'are kept, for they may have been acknowledged',
-    `force-new-cluster: dropped for ever: ${plan.dropped.map(nameOf).join(', ')}; none of them may run on. What only ` +
+      : `force-new-cluster: entries ${plan.commitIndex + 1} to ${plan.lastIndex} are not known to be committed; they ` +
+        'are kept because they may have been acknowledged',
+    `force-new-cluster: permanently removing ${plan.dropped.map(nameOf).join(', ')}; they must not keep running. Data that only ` +
       'they had is lost',
   ]
 }

@@ -1,6 +1,6 @@
 /**
- * Questions that members ask each other beside the log, by name: msgpack lists over Raft's own links
- * (`RaftNode.ask`), so no second connection, identity or address is needed.
+ * Named requests between members that bypass the log. They are msgpack lists sent over Raft's connections
+ * (`RaftNode.requestPeer`), so they need no extra connection, identity or address.
  */
 import type { RaftNode } from '../../raft/raft-node.ts'
 import type { MemberId } from '../../raft/types.ts'
@@ -8,10 +8,10 @@ import { packCells, unpackCells } from '../cells.ts'
 
 export type PeerCells = readonly unknown[]
 
-/** Answers a question, now or later, once. Cells may be wrong in shape: they come from another process. */
+/** Must respond exactly once, possibly asynchronously. The cells come from a peer and may be malformed. */
 export type PeerHandler = (cells: PeerCells, answer: (cells: PeerCells) => void) => void
 
-/** The answer to a question that is not understood. */
+/** The response to an unknown or malformed request. */
 const failed: PeerCells = ['failed']
 
 export class PeerQuestions {
@@ -26,7 +26,7 @@ export class PeerQuestions {
     this.#handlers.set(name, handler)
   }
 
-  /** `done` hears undefined when no answer came, or one that says that it failed. */
+  /** Calls `done` with the response, or with undefined on timeout or failure. */
   ask(
     question: {
       readonly to: MemberId
@@ -43,7 +43,7 @@ export class PeerQuestions {
     })
   }
 
-  /** Another member asks. */
+  /** Dispatches a request from another member. */
   asked(data: Uint8Array, send: (data: Uint8Array) => void): void {
     const answer = (cells: PeerCells): void => send(packCells(cells))
     const [name, ...cells] = unpacked(data) ?? []

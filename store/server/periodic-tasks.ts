@@ -1,4 +1,4 @@
-/** One timer drives what a member's verbs do by the clock, so that no request needs a timer of its own. */
+/** One timer drives a member's periodic work and timeouts, so that requests need no timers of their own. */
 import type { Timer } from '../../platform/clock.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { healthyVoters } from '../members/rules.ts'
@@ -6,7 +6,7 @@ import { createServerMetrics, type ServerFacts } from './metrics.ts'
 import type { StoreService } from './service.ts'
 
 const tickMs = 250
-/** A tick that comes so late means that this process stood still. */
+/** A gap this long between ticks means that the process was paused. */
 const stallMs = 2_000
 
 export function startPeriodicTasks(
@@ -21,7 +21,7 @@ export function startPeriodicTasks(
     const hasStalled = nowMs - lastTickMs > stallMs
     lastTickMs = nowMs
     service.replica.tick(nowMs)
-    // After a stall, the renewals that wait in the sockets are read before any lease ends.
+    // After a pause, let renewals waiting in the sockets be read before expiring leases.
     if (!hasStalled) service.leases.tick(nowMs)
     service.watches.tick(nowMs, hasStalled)
     service.alarms.tick()

@@ -22,7 +22,7 @@ function bench() {
   return { proposals, results, add, applied }
 }
 
-void t.test('an entry of the same term at the index brings the outcome', (t) => {
+void t.test('an entry with the same index and term delivers the outcome', (t) => {
   const { results, add, applied, proposals } = bench()
   add(5, 2)
   t.equal(proposals.has(toLogIndex(5), toTerm(2)), true)
@@ -32,7 +32,7 @@ void t.test('an entry of the same term at the index brings the outcome', (t) => 
   t.end()
 })
 
-void t.test('what every member refuses alike is answered with the refusal, and has not failed', (t) => {
+void t.test('a deterministic rejection is returned and does not count as a failed proposal', (t) => {
   const { results, add, applied, proposals } = bench()
   add(5, 2)
   applied(5, 2, { ok: false, refusal: new Refusal('compacted', 'gone') })
@@ -49,7 +49,7 @@ void t.test('an entry of another term at the index proves that nothing was writt
   t.end()
 })
 
-void t.test('of two proposals at one index from two terms, the log decides', (t) => {
+void t.test('the applied entry decides between two proposals at the same index', (t) => {
   const { results, add, applied } = bench()
   add(5, 2)
   add(5, 4)
@@ -58,7 +58,7 @@ void t.test('of two proposals at one index from two terms, the log decides', (t)
   t.end()
 })
 
-void t.test('what a snapshot covered, or was not committed in time, has an unknown outcome', (t) => {
+void t.test('a proposal that is covered by a snapshot or times out has an unknown outcome', (t) => {
   const { results, add, proposals } = bench()
   add(5, 2)
   add(9, 2, 50)

@@ -1,11 +1,12 @@
 /**
- * Commands on their way through the log, by the index at which the leader appended them; an entry carries the
- * commands of one event-loop turn. An entry of the same
- * term applied there brings the outcome; an entry of another term proves that ours will never be applied,
- * so it is safe to try again; anything else (a snapshot took its place, time ran out) leaves it unknown.
+ * Tracks proposals by log index until they are applied. Each entry carries a batch of commands.
  *
- * Two of ours may wait at one index: appended in an old term of ours, and again in a newer one. Which of
- * them it will be is not known before an entry is applied there.
+ * - If the entry applied at that index has the same term, it provides the outcomes.
+ * - If it has a different term, the proposal will never be applied and is safe to retry.
+ * - If a snapshot covers the index or the deadline passes, the outcome is unknown.
+ *
+ * Proposals from different terms can wait at the same index. Either may win, so both are kept until an entry
+ * is applied there.
  */
 import { assert } from '../../platform/assert.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
@@ -31,7 +32,7 @@ export class Proposals {
     return this.#count
   }
 
-  /** Commands that were given up, or whose entry never came. */
+  /** Number of commands that were abandoned or overwritten. */
   get failedCount(): number {
     return this.#failedCount
   }
@@ -52,7 +53,7 @@ export class Proposals {
     return this.#pending.get(index)?.some((pending) => pending.term === term) ?? false
   }
 
-  /** An entry was applied: whoever waits at its index has an answer. */
+  /** Completes all proposals waiting at this entry's index. */
   applied({ index, term, outcomes }: EntryOutcome): void {
     const waiting = this.#pending.get(index)
     if (!waiting) return
@@ -61,29 +62,29 @@ export class Proposals {
       const isOurs = pending.term === term
       assert(
         !isOurs || outcomes.length === pending.answers.length,
-        () => `entry ${index} has ${outcomes.length} outcomes, ${pending.answers.length} wait for theirs`,
+        () => `entry ${index} has ${outcomes.length} outcomes, expected ${pending.answers.length}`,
       )
       this.#settle(pending, (i) => (isOurs ? outcomes[i] : undefined) ?? leaderChanged())
     }
   }
 
-  /** A snapshot replaced everything up to `index`. */
+  /** Fails proposals up to `index` after a snapshot install. */
   replaced(index: LogIndex): void {
     this.#endWhere(
       (at) => at <= index,
-      () => unknown('a snapshot took the place of its log entry'),
+      () => unknown('its log entry was replaced by a snapshot'),
     )
   }
 
-  /** The entry at `index` was applied before the leader's answer said that it might be ours. */
+  /** Fails a forwarded proposal whose index was applied before the leader's response arrived. */
   missed(index: LogIndex): void {
     this.#endWhere(
       (at) => at === index,
-      () => unknown("the leader's answer came too late"),
+      () => unknown("the leader's response arrived too late"),
     )
   }
 
-  /** Ends those whose time is over. */
+  /** Fails proposals that have timed out. */
   expire(nowMs: number): void {
     this.#endWhere(
       (_at, pending) => pending.expiresAtMs <= nowMs,
@@ -91,7 +92,7 @@ export class Proposals {
     )
   }
 
-  /** Ends all. */
+  /** Fails all proposals. */
   close(): void {
     this.#endWhere(
       () => true,

@@ -4,7 +4,7 @@ import type { ReadIndexResult } from '../../raft/raft-node.ts'
 import { toLogIndex } from '../../raft/types.ts'
 import { Reads } from './reads.ts'
 
-/** Reads of a member whose leader confirms when told to, and whose time passes only while a read runs. */
+/** Builds a read queue in which the test confirms each round and time advances only while a read runs. */
 function bench() {
   const state = { nowMs: 0, appliedIndex: 5 }
   const timers: (() => void)[] = []
@@ -44,21 +44,21 @@ function bench() {
   return { state, reads, answered, failed, ask, confirm, turn }
 }
 
-void t.test('small reads of a round are answered in one go', async (t) => {
+void t.test('small reads in one round are served in one turn', async (t) => {
   const { ask, confirm, answered } = bench()
   for (let name = 1; name <= 100; name += 1) ask(name, 0.05)
   confirm(5)
   t.equal(answered.length, 100)
 })
 
-void t.test('large ones let the event loop turn every five milliseconds, and keep their order', async (t) => {
+void t.test('large reads keep their order and yield to the event loop every 5 ms', async (t) => {
   const { ask, confirm, turn, answered, failed } = bench()
   for (let name = 1; name <= 5; name += 1) ask(name, 3)
   confirm(5)
   t.same(answered, [1, 2])
   ask(6, 3)
   confirm(5)
-  t.same(answered, [1, 2], 'one that comes later waits for its turn')
+  t.same(answered, [1, 2], 'a later read waits its turn')
   turn()
   t.same(answered, [1, 2, 3, 4])
   turn()
@@ -66,7 +66,7 @@ void t.test('large ones let the event loop turn every five milliseconds, and kee
   t.same(failed, [])
 })
 
-void t.test('the further pages of long reads take turns with other reads', async (t) => {
+void t.test('later pages of large reads are interleaved with other reads', async (t) => {
   const { ask, confirm, turn, answered, reads } = bench()
   const page = (name: number) => ({ run: () => answered.push(name), fail: () => {} })
   reads.later(page(1))
@@ -80,7 +80,7 @@ void t.test('the further pages of long reads take turns with other reads', async
   t.same(answered, [1, 2, 3])
 })
 
-void t.test('a read waits until the member has applied as far as the leader had', async (t) => {
+void t.test('a read waits until the member has applied the read index', async (t) => {
   const { ask, confirm, answered, state, reads } = bench()
   ask(1, 0)
   confirm(7)
@@ -91,7 +91,7 @@ void t.test('a read waits until the member has applied as far as the leader had'
   t.same(answered, [1])
 })
 
-void t.test('what is left when the member closes, or its time is over, is told so', async (t) => {
+void t.test('pending reads fail on close or timeout', async (t) => {
   const { ask, confirm, turn, answered, failed, reads } = bench()
   ask(1, 20)
   confirm(7)

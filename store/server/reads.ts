@@ -1,12 +1,11 @@
 /**
- * Linearizable reads: each waits for a ReadIndex confirmed by a quorum, then until this member has applied
- * that far. Reads of one turn of the event loop are asked for together and answered together; those that
- * arrive while a round is under way share the next one (Raft batches below).
+ * Linearizable reads. Each waits for a quorum-confirmed read index, and then for this member to apply that
+ * index. Reads from one event-loop turn share a request, and Raft batches requests that arrive during a round
+ * into the next one.
  *
- *   asked ─▶ round confirmed ─▶ applied that far ─▶ answered, for `sliceMs` at a time
+ *   requested ─▶ round confirmed ─▶ index applied ─▶ served, in time slices of `sliceMs`
  *
- * Between two slices the event loop turns: hundreds of large lists that were asked for at once must not keep
- * a leader from its heartbeats.
+ * Yielding between slices keeps a burst of large lists from delaying the leader's heartbeats.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { RaftNode, ReadIndexResult } from '../../raft/raft-node.ts'
@@ -31,9 +30,9 @@ interface Waiting extends Asking {
   readonly index: number
 }
 
-/** Reads that wait at most, for a quorum or for apply. */
+/** Maximum number of reads waiting for a quorum or for apply. */
 export const readsMax = 10_000
-/** A slice ends with the read that takes it beyond this. */
+/** A slice ends after the first read that exceeds this budget. */
 const sliceMs = 5
 
 export class Reads {
@@ -43,9 +42,9 @@ export class Reads {
   #waiting: Waiting[] = []
   #gathered: Asking[] = []
   #asking = 0
-  /** To be answered, the oldest first; nothing ends them but the answer, or the member's end. */
+  /** Reads that can be served, oldest first. They no longer time out. */
   #ready: Ready[] = []
-  /** The next slice. */
+  /** Schedules the next slice. */
   #timer: Timer | undefined
 
   constructor(options: ReadsOptions) {
@@ -54,10 +53,10 @@ export class Reads {
     this.#appliedIndex = options.appliedIndex
   }
 
-  /** Calls `run` when a read here is linearizable; `fail` when that cannot be had. */
+  /** Calls `run` once a local read is linearizable, or `fail` if that cannot be confirmed. */
   linearizable(expiresAtMs: number, run: () => void, fail: (error: StoreError) => void): void {
     if (this.#asking + this.#waiting.length + this.#ready.length >= readsMax) {
-      fail(new StoreError('too-many-requests', `${readsMax} reads are waiting already; try again later`))
+      fail(new StoreError('too-many-requests', `${readsMax} reads are already waiting; try again later`))
       return
     }
     this.#asking += 1
@@ -77,7 +76,7 @@ export class Reads {
     })
   }
 
-  /** Answers what is ready, unless the next slice will. */
+  /** Serves ready reads, unless a slice is already scheduled. */
   #answerReady(): void {
     if (this.#timer !== undefined) return
     const ready = this.#ready
@@ -100,10 +99,7 @@ export class Reads {
     })
   }
 
-  /**
-   * Calls `run` in one of the next turns, after those that were ready before: for the further pages of a long
-   * read.
-   */
+  /** Queues the next page of a large read for a later turn, behind the reads that are already ready. */
   later(page: Ready): void {
     this.#ready.push(page)
     this.#answerLater()
@@ -115,7 +111,7 @@ export class Reads {
     else this.#waiting.push(waiting)
   }
 
-  /** Entries were applied. */
+  /** Call after applying entries. */
   applied(): void {
     if (this.#waiting.length === 0) return
     const index = this.#appliedIndex()

@@ -3,7 +3,7 @@ import { defined } from '../../platform/assert.ts'
 import type { ForwardResult } from '../../raft/raft-node.ts'
 import { ClusterFixture } from '../cluster.fixture.ts'
 
-/** A member whose forwarded entries wait until the test answers for the leader. */
+/** Builds a follower whose forwarded entries wait until the test responds as the leader. */
 async function waitingForLeader() {
   const cluster = new ClusterFixture({ seed: 1n, members: 1 })
   await cluster.start()
@@ -20,7 +20,7 @@ async function waitingForLeader() {
   return { replica: service.replica, forwarded, answers, propose }
 }
 
-void t.test('writes on their way to the leader count against the limit, until it answers', async (t) => {
+void t.test('forwarded writes count against the limit until the leader responds', async (t) => {
   const { replica, forwarded, answers, propose } = await waitingForLeader()
   await propose(replica.limits.proposalsMax)
   t.equal(answers.length, 0)
@@ -31,7 +31,7 @@ void t.test('writes on their way to the leader count against the limit, until it
   t.equal(forwarded.length, 1)
 })
 
-void t.test('a write whose index is learned after it was applied is answered at once', async (t) => {
+void t.test('a write completes immediately if its index is learned after it was applied', async (t) => {
   const { replica, forwarded, answers, propose } = await waitingForLeader()
   await propose(1)
   const { index, term } = replica.machine.state

@@ -1,7 +1,7 @@
 /**
- * This member's access to the replicated state, on which all verbs are built. `propose` changes the state
- * through the log, from any member; `read` looks at it once it is fresh enough. Nothing here blocks: answers
- * come by callback. Proposals and reads are bounded, and a request beyond the bounds is refused, not queued.
+ * A member's access to the replicated state, on which all operations are built. `propose` changes the state
+ * through the log from any member, and `read` runs once the local state is fresh enough. Results are
+ * delivered by callback. Requests beyond the proposal and read limits are rejected, not queued.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -26,7 +26,7 @@ export interface ReplicaLimits {
   readonly requestTimeoutMs: number
 }
 
-/** The named members of a replica, and its state. */
+/** A subset of `Replica`'s properties, plus its state. */
 export type ReplicaWith<K extends keyof Replica> = Pick<Replica, K> & {
   readonly machine: Pick<StoreMachine, 'state'>
 }
@@ -41,7 +41,7 @@ export class Replica {
   readonly #batcher: CommandBatcher
   readonly #reads: Reads
   readonly #clusterListeners: (() => void)[] = []
-  /** As the listeners last heard of them. */
+  /** The endpoints last reported to listeners. */
   #endpoints: readonly MemberEndpoint[]
   #lastProposalMs = 0
   #isClosed = false
@@ -72,10 +72,11 @@ export class Replica {
 
   // ── Writing ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** Puts a command into the log; the answer comes when it has been applied here. */
+  /** Proposes a command and responds once this member has applied it. */
   propose(command: Command, answer: Answer<Applied>): void {
     const { limits } = this
-    // A transaction's bytes are read where they are applied, and refused alike by all.
+    // Transactions need no check: they are decoded at apply time, where a failure is a deterministic
+    // rejection.
     const unreadable = command.kind === 'txn' ? undefined : whyUnreadable(command)
     if (unreadable) {
       answer(unreadable)
@@ -84,13 +85,13 @@ export class Replica {
     const count = this.proposals.count + this.#batcher.count
     const sizeBytes = this.proposals.sizeBytes + this.#batcher.sizeBytes
     if (count >= limits.proposalsMax || sizeBytes >= limits.proposalBytesMax) {
-      answer(new StoreError('too-many-requests', `${count} writes are under way; try again later`))
+      answer(new StoreError('too-many-requests', `${count} writes are in flight; try again later`))
       return
     }
     this.#batcher.add({ command, answer })
   }
 
-  /** Proposes a change of the membership, which `command` is applied with. On the leader only. */
+  /** Proposes a membership change on the leader. `command` is applied atomically with it. */
   proposeChange(
     change: Omit<ConfChange, 'context'>,
     command: Command,
@@ -108,7 +109,9 @@ export class Replica {
     return 'proposed'
   }
 
-  /** A follower applies what it has forwarded, too, and so learns the outcome as the leader does. */
+  /**
+   * Waits for the entry to be applied locally. This also gives a follower the outcome of a forwarded write.
+   */
   #awaitOutcomes({ index, term, sizeBytes, answers }: AppendedCommands): void {
     this.#lastProposalMs = this.#platform.clock.monotonicMs()
     this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), answers })
@@ -120,7 +123,7 @@ export class Replica {
       case 'not-leader':
         return new NotLeader(this.leaderHint())
       case 'transferring':
-        return new StoreError('no-leader', 'leadership is being handed over; nothing was written')
+        return new StoreError('no-leader', 'leadership is being transferred; nothing was written')
       case 'busy':
         return new StoreError(
           'too-many-requests',
@@ -131,19 +134,19 @@ export class Replica {
       case 'timeout':
         return new StoreError(
           'unknown-outcome',
-          'the write may or may not have happened: the leader was asked and did not answer; read before writing again',
+          'the write may or may not have happened: it was forwarded and the leader did not respond; read before writing again',
         )
     }
   }
 
-  /** Monotonic time of the last command sent into the log. */
+  /** The monotonic time of the last proposal. */
   get lastProposalMs(): number {
     return this.#lastProposalMs
   }
 
   // ── Reading ───────────────────────────────────────────────────────────────────────────────────────
 
-  /** Answers with what `read` gives: linearizable, or else from this member's state as it is. */
+  /** Responds with the result of `read`. The read is linearizable unless `isSerializable` is set. */
   read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void {
     const run = () => answer(this.guard(read))
     // A restarted member goes back to its checkpoint; clients must not see that older state.
@@ -163,13 +166,13 @@ export class Replica {
 
   /** Calls `confirmed` if a quorum confirms that this member still leads. */
   confirmLeadership(confirmed: () => void): void {
-    // By a timer: `confirmed` may propose, which is not allowed within Raft's apply.
+    // Defer with a timer, because `confirmed` may propose and that is not allowed inside Raft's apply.
     const onConfirmed = () =>
       this.#platform.clock.setTimer(0, () => (this.isLeader && !this.#isClosed ? confirmed() : undefined))
     this.#reads.linearizable(this.#deadlineMs(), onConfirmed, () => {})
   }
 
-  /** What `run` gives, or its StoreError. Any other error is a bug and ends the member. */
+  /** Returns the result of `run`, or the StoreError that it throws. Any other error halts the member. */
   guard<T>(run: () => T): T | StoreError {
     try {
       return run()
@@ -211,19 +214,19 @@ export class Replica {
     return this.#isClosed
   }
 
-  /** Whether an alarm says that this member's data cannot be trusted. */
+  /** Whether a `corrupt` alarm applies to this member. */
   get isCorrupt(): boolean {
     const { alarms } = this.machine.state
     return alarms.size > 0 && [this.raft.id, anyMember].some((id) => alarms.of(id, 'corrupt') !== undefined)
   }
 
-  /** Whether this member may serve data. If not, `answer` is told why. */
+  /** Whether this member may serve data. If not, responds with the error. */
   mayServe(answer: (error: StoreError) => void): boolean {
     if (!this.isCorrupt) return true
     answer(
       new StoreError(
         'corrupt',
-        'this member does not serve: an alarm says that its data differs from its peers; replace it, or disarm the alarm',
+        'this member is not serving because a corrupt alarm reports that its data differs from its peers; replace it, or disarm the alarm',
       ),
     )
     return false
@@ -235,7 +238,7 @@ export class Replica {
     return { leaderId, term, host: known?.host, port: known?.port ?? 0 }
   }
 
-  /** Where the members take clients, as far as the log tells. */
+  /** Returns the members' published client addresses. */
   endpoints(): readonly MemberEndpoint[] {
     return this.machine.state.members.clientEndpoints()
   }
@@ -249,14 +252,14 @@ export class Replica {
 
   // ── Events ────────────────────────────────────────────────────────────────────────────────────────
 
-  /** Raft's role, term or leader has changed. */
+  /** Call when Raft's role, term or leader changes. */
   leadershipChanged(): void {
     const { role, term } = this.raft.status()
     this.leaseClock.lead(role === 'leader' ? term : undefined)
     for (const listener of this.#clusterListeners) listener()
   }
 
-  /** Entries were applied: answers their proposers, and the reads that waited for them. */
+  /** Completes the proposals and reads that were waiting for these entries. */
   applied(outcomes: readonly EntryOutcome[]): void {
     for (const outcome of outcomes) {
       this.leaseClock.applied(outcome.term)
@@ -265,7 +268,7 @@ export class Replica {
     this.#advanced()
   }
 
-  /** A snapshot has replaced the state. */
+  /** Call after a snapshot replaces the state. */
   replaced(): void {
     this.proposals.replaced(this.machine.state.index)
     this.#advanced()
@@ -278,7 +281,7 @@ export class Replica {
     for (const listener of this.#clusterListeners) listener()
   }
 
-  /** Ends the requests that have waited too long. Call a few times a second. */
+  /** Fails requests that have timed out. Call a few times a second. */
   tick(nowMs: number): void {
     this.proposals.expire(nowMs)
     this.#reads.expire(nowMs)

@@ -1,6 +1,6 @@
 /**
- * The verbs of one member, in groups, whatever protocol they come by: `service.kv.txn`,
- * `service.leases.grant`. Each group is a file of this folder and is built on `replica.ts`.
+ * A member's protocol-independent operations, grouped as in `service.kv.txn` and `service.leases.grant`. Each
+ * group has a file in this directory and is built on `replica.ts`.
  */
 import type { Platform } from '../../platform/platform.ts'
 import type { RaftNode } from '../../raft/raft-node.ts'
@@ -40,10 +40,10 @@ export interface StoreService {
   readonly hashes: HashOperations
   readonly snapshots: SnapshotFiles
   readonly corruption: CorruptionCheck
-  /** What members ask each other beside the log. */
+  /** Requests between members that bypass the log. */
   readonly questions: PeerQuestions
   /**
-   * The verbs with a caller's rights. A protocol asks anew for each request, since auth may be switched on.
+   * Returns the operations with a caller's permissions. Call it per request: auth can be enabled at any time.
    */
   verbsOf(caller: Caller | undefined): ClientOperations
   status(): MemberStatus
@@ -53,9 +53,9 @@ export interface StoreService {
 
 export interface ServiceParts {
   readonly machine: StoreMachine
-  /** Not started yet, so that the service hears of every entry. */
+  /** Must not be started yet, so that the service sees every entry. */
   readonly raft: RaftNode
-  /** The members that this one was started with, for as long as the log does not tell of them. */
+  /** The members from the startup configuration, used until they are published in the log. */
   readonly initial: readonly MemberRecord[]
 }
 
@@ -113,7 +113,7 @@ export function createService(
   return service
 }
 
-/** Requests are answered last: what a client does next relies on the tokens and on the hub's revision. */
+/** Updates tokens and watches before responding, because the client's next request may depend on them. */
 function listenerOf({ replica, watches, auth }: StoreService): MachineListener {
   return {
     wantsResults: (index, term) => replica.proposals.has(index, term),

@@ -1,22 +1,23 @@
 /**
- * Whether there is room for another put. The quota counts the bytes of records, not of files: what is deleted
- * and compacted counts no more at once, whatever LevelDB has freed. Deletes, compaction and the log's own
- * bookkeeping go on beyond it, in the headroom that the disk keeps (`backend/level`). An alarm that was
- * raised for want of room is taken back by itself below nine tenths of the quota, and not before something
- * was freed: one threshold would make it flap.
+ * Decides whether there is space for a put. The quota counts record bytes, not file sizes, so compacted
+ * records stop counting before LevelDB reclaims their space. Deletes, compaction and internal commands are
+ * still allowed over the quota, using the backend's disk reserve.
+ *
+ * To avoid flapping, the `nospace` alarm clears only when usage is below 90% of the quota and some space has
+ * been freed.
  */
 import { StoreError } from '../client/store-client.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 
-/** Share of the quota below which there is room again. */
+/** The fraction of the quota below which the alarm clears. */
 const recoveredShare = 0.9
-/** What a record costs beside key and value. */
+/** The size charged per put in addition to its key and value. */
 const putOverheadBytes = 256
 
 export interface SpaceLimits {
-  /** Applied bytes that LevelDB has not taken yet, at most, before puts are refused. */
+  /** Puts are rejected while more than this is waiting to be written to LevelDB. */
   readonly backendBytesMax: number
-  /** 0 or less: no quota. */
+  /** Zero or negative disables the quota. */
   readonly quotaBytes: number
 }
 
@@ -24,7 +25,7 @@ export class Space {
   readonly #machine: Pick<StoreMachine, 'state' | 'backend'>
   readonly #limits: SpaceLimits
   readonly #memberName: string
-  /** A put was refused: there is room again once the store holds less than this. */
+  /** The store's size when a put was rejected. The alarm stays until the size drops below it. */
   #refusedAtBytes: number | undefined
 
   constructor(machine: Pick<StoreMachine, 'state' | 'backend'>, limits: SpaceLimits, memberName: string) {
@@ -37,7 +38,7 @@ export class Space {
     return this.#machine.state.mvcc.sizeBytes
   }
 
-  /** `putBytes`: of the request that puts. @throws StoreError `no-space`, `too-many-requests` */
+  /** Checks that a request of `putBytes` fits. @throws StoreError `no-space`, `too-many-requests` */
   check(putBytes: number): void {
     const { isFull, pendingBytes } = this.#machine.backend.status()
     if (pendingBytes > this.#limits.backendBytesMax) {
@@ -49,7 +50,7 @@ export class Space {
     if (isFull) {
       throw new StoreError(
         'no-space',
-        `the disk of member ${this.#memberName} is full: writes are refused, reads go on`,
+        `the disk of member ${this.#memberName} is full: writes are rejected, but reads still work`,
       )
     }
     const { quotaBytes } = this.#limits
@@ -57,22 +58,22 @@ export class Space {
     this.#refusedAtBytes = this.#sizeBytes
     throw new StoreError(
       'no-space',
-      `the store holds ${this.#sizeBytes} bytes, its quota is ${quotaBytes}: delete keys and compact, or raise --quota-backend-bytes`,
+      `the store holds ${this.#sizeBytes} bytes and its quota is ${quotaBytes}: delete keys and compact, or raise --quota-backend-bytes`,
     )
   }
 
-  /** The alarm that a refusal raised is over. */
+  /** Call when the alarm has been cleared. */
   forgetRefusal(): void {
     this.#refusedAtBytes = undefined
   }
 
-  /** Whether not even the smallest put would fit. */
+  /** Whether even the smallest put would be rejected. */
   get isExhausted(): boolean {
     const { quotaBytes } = this.#limits
     return (quotaBytes > 0 && this.#sizeBytes >= quotaBytes) || this.#machine.backend.status().isFull
   }
 
-  /** Whether an alarm may be taken back. */
+  /** Whether the alarm can be cleared. */
   get hasRecovered(): boolean {
     return this.#isBelow && !this.#machine.backend.status().isFull
   }

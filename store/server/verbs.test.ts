@@ -7,13 +7,13 @@ import type { Answer, NotLeader } from './answer.ts'
 import type { RangeAnswer } from './key-values.ts'
 import type { StoreService } from './service.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(120_000)
 
 const serviceOf = (at: FixtureMember | undefined): StoreService =>
   defined(at?.member, 'member that runs').inspect.service
 
-/** What a verb answers, errors included. */
+/** Runs an operation and returns its result or error. */
 async function ask<T>(
   cluster: ClusterFixture,
   verb: (answer: Answer<T>) => void,
@@ -32,7 +32,7 @@ async function started(options: Omit<ConstructorParameters<typeof ClusterFixture
 }
 
 void t.test(
-  'a new cluster takes every kind of request at once, also while a member has never started',
+  'a new cluster accepts every request type immediately, even if a member has never started',
   async (t) => {
     const cluster = new ClusterFixture({ seed: 31n })
     await Promise.all(cluster.members.slice(0, 2).map((member) => cluster.startMember(member)))
@@ -44,7 +44,7 @@ void t.test(
   },
 )
 
-void t.test('a lease has the id and the time that were asked for, on any member', async (t) => {
+void t.test('any member grants a lease with the requested id and TTL', async (t) => {
   const { cluster, follower, leader } = await started({}, 32n)
   const id = '00000000000000aa'
   t.match(await ask(cluster, (answer) => follower.leases.grant({ id, ttlSeconds: 10 }, answer)), {
@@ -60,7 +60,7 @@ void t.test('a lease has the id and the time that were asked for, on any member'
   t.match(
     await ask(cluster, (answer) => leader.leases.grant({ ttlSeconds: 0 }, answer)),
     { id: /^[0-7][0-9a-f]{15}$/, ttlSeconds: 2 },
-    'too short a time is made two seconds',
+    'a short TTL is raised to two seconds',
   )
   const key = putOf('a', '1', { lease: id })
   await ask(cluster, (answer) => follower.kv.txn(key, answer))
@@ -72,7 +72,7 @@ void t.test('a lease has the id and the time that were asked for, on any member'
   t.match(await ask(cluster, (answer) => follower.leases.list(answer)), [/./, id])
 })
 
-void t.test('renew after revoke: a revoked lease is told as gone, whoever asks', async (t) => {
+void t.test('renew after revoke: every member reports a revoked lease as missing', async (t) => {
   const { cluster, leader, follower } = await started({}, 33n)
   const id = '00000000000000aa'
   await ask(cluster, (answer) => leader.leases.grant({ id, ttlSeconds: 10 }, answer))
@@ -89,7 +89,7 @@ void t.test('renew after revoke: a revoked lease is told as gone, whoever asks',
   t.match(await ask(cluster, (answer) => follower.leases.revoke(id, answer)), { code: 'lease-not-found' })
 })
 
-void t.test('a physical compaction answers once what it freed is gone', async (t) => {
+void t.test('a physical compaction responds after its records are removed', async (t) => {
   const { cluster, leader } = await started({}, 34n)
   for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))
   const before = defined(cluster.leader()?.member, 'leader').inspect.machine.state.mvcc.sizeBytes
@@ -109,7 +109,7 @@ void t.test('a physical compaction answers once what it freed is gone', async (t
   )
 })
 
-void t.test('what a compaction frees is removed on every member', async (t) => {
+void t.test('compacted records are removed on every member', async (t) => {
   const { cluster, leader } = await started({}, 41n)
   for (let i = 0; i < 50; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))
   await ask(cluster, (answer) => leader.compaction.compact({ revision: 51, isPhysical: false }, answer))
@@ -119,7 +119,7 @@ void t.test('what a compaction frees is removed on every member', async (t) => {
 })
 
 void t.test(
-  'a whole range of many pages is one answer at one revision, sorted and bounded or not',
+  'a multi-page range is one response at one revision, with or without sorting and filters',
   async (t) => {
     const { cluster, leader } = await started({ members: 1 }, 35n)
     for (let i = 0; i < 25; i += 1) {
@@ -146,7 +146,7 @@ void t.test(
 )
 
 void t.test(
-  'etcd 21636: what an alarm for want of space refuses still moves the applied index',
+  'etcd 21636: an entry rejected by the nospace alarm still advances the applied index',
   async (t) => {
     const { cluster, leader, follower } = await started({}, 37n)
     const memberId = defined(cluster.members[0]?.member, 'member').id
@@ -180,7 +180,7 @@ void t.test(
   },
 )
 
-void t.test('a store at its quota raises the alarm, and takes it back below nine tenths', async (t) => {
+void t.test('the nospace alarm is raised at the quota and clears below 90%', async (t) => {
   const { cluster, leader } = await started({ config: { quotaBackendBytes: 20_000 } }, 38n)
   const put = (key: string) => ask(cluster, (answer) => leader.kv.txn(putOf(key, 'x'.repeat(4_000)), answer))
   for (const key of ['a', 'b', 'c', 'd']) t.match(await put(key), { succeeded: true })
@@ -190,7 +190,7 @@ void t.test('a store at its quota raises the alarm, and takes it back below nine
   t.match(
     await ask(cluster, (answer) => leader.kv.txn(putOf('small', 'x'), answer)),
     { code: 'no-space' },
-    'the alarm holds for what would fit, too',
+    'the alarm also rejects puts that would fit',
   )
   await ask(cluster, (answer) => leader.kv.txn(deleteOf('a'), answer))
   const { revision } = leader.status()
@@ -200,22 +200,25 @@ void t.test('a store at its quota raises the alarm, and takes it back below nine
   t.match(await put('small'), { succeeded: true })
 })
 
-void t.test('a put beyond the quota finds the alarm raised, which stays until it is disarmed', async (t) => {
-  const { cluster, follower } = await started({ config: { quotaBackendBytes: 20_000 } }, 42n)
-  const alarm = { memberId: follower.status().id, alarm: 'nospace' as const }
-  const atRefusal = await ask(cluster, (answer) =>
-    follower.kv.txn(putOf('a', 'x'.repeat(30_000)), (result) =>
-      answer([result, follower.status().alarms.length]),
-    ),
-  )
-  t.match(atRefusal, [{ code: 'no-space' }, 1])
-  await cluster.world.run(1_000)
-  t.same(follower.status().alarms, [`nospace ${alarm.memberId}`])
-  await ask(cluster, (answer) => follower.alarms.alarm({ action: 'deactivate', ...alarm }, answer))
-  await cluster.world.run(1_000)
-  t.same(follower.status().alarms, [])
-  t.match(await ask(cluster, (answer) => follower.kv.txn(putOf('a', 'x'), answer)), { succeeded: true })
-})
+void t.test(
+  'an oversized put raises the alarm before failing, and the alarm stays until disarmed',
+  async (t) => {
+    const { cluster, follower } = await started({ config: { quotaBackendBytes: 20_000 } }, 42n)
+    const alarm = { memberId: follower.status().id, alarm: 'nospace' as const }
+    const atRefusal = await ask(cluster, (answer) =>
+      follower.kv.txn(putOf('a', 'x'.repeat(30_000)), (result) =>
+        answer([result, follower.status().alarms.length]),
+      ),
+    )
+    t.match(atRefusal, [{ code: 'no-space' }, 1])
+    await cluster.world.run(1_000)
+    t.same(follower.status().alarms, [`nospace ${alarm.memberId}`])
+    await ask(cluster, (answer) => follower.alarms.alarm({ action: 'deactivate', ...alarm }, answer))
+    await cluster.world.run(1_000)
+    t.same(follower.status().alarms, [])
+    t.match(await ask(cluster, (answer) => follower.kv.txn(putOf('a', 'x'), answer)), { succeeded: true })
+  },
+)
 
 void t.test('the members of a new cluster publish their names as soon as there is a leader', async (t) => {
   const cluster = new ClusterFixture({ seed: 43n })
@@ -231,7 +234,7 @@ void t.test('the members of a new cluster publish their names as soon as there i
   )
 })
 
-void t.test('a member that an alarm calls corrupt refuses, the others go on', async (t) => {
+void t.test('a corrupt alarm stops only the named member from serving', async (t) => {
   const { cluster, leader, follower } = await started({}, 39n)
   const memberId = follower.status().id
   const alarm = { memberId, alarm: 'corrupt' as const }
@@ -249,7 +252,7 @@ void t.test('a member that an alarm calls corrupt refuses, the others go on', as
 })
 
 void t.test(
-  'defragmentation is answered when it is done, and whoever asks meanwhile shares the next run',
+  'defragmentation responds on completion, and requests during a run share the next one',
   async (t) => {
     const { cluster, leader } = await started({ members: 1 }, 40n)
     for (let i = 0; i < 5; i += 1) await ask(cluster, (answer) => leader.kv.txn(putOf('a', `${i}`), answer))

@@ -1,6 +1,6 @@
 /**
- * Runs a member's watch hub: catches up watchers that are behind, tells idle ones their progress, and ends
- * all watches on a member that cannot serve them, so that their clients go to another.
+ * Drives a member's watch hub. It catches up lagging watchers and sends progress to idle ones. If the member
+ * cannot serve watches, it ends them so that clients move to another member.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { StoreError } from '../client/store-client.ts'
@@ -9,16 +9,16 @@ import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'
 import type { Answer } from './answer.ts'
 import type { Replica } from './replica.ts'
 
-/** Watchers that are behind get so much of one turn of the event loop. */
+/** Time budget per event-loop turn for catching up watchers. */
 const pumpTurnMs = 5
-/** How soon to look again when their connections are all full. */
+/** Retry delay when all lagging watchers' connections are full. */
 const pumpRetryMs = 10
 
 export interface WatchesOptions {
   readonly clock: Clock
-  /** How often idle watchers that asked for progress hear of it. */
+  /** Interval between progress notifications to idle watchers. */
   readonly progressEveryMs: number
-  /** Watches end after so long without a leader. */
+  /** Watches end after this long without a leader. */
   readonly leaderlessMs: number
 }
 
@@ -39,33 +39,30 @@ export class Watches {
     this.hub = new WatchHub({ source: () => sourceOf(replica), onBehind: () => this.#pumpAfter(0) })
   }
 
-  /** The revision at which a watch "from now on" starts, confirmed by a quorum. */
+  /** Returns the quorum-confirmed start revision for a watch that specifies none. */
   startRevision(answer: Answer<number>): void {
     const replica = this.#replica
     if (replica.mayServe(answer)) replica.read(false, answer, () => replica.machine.state.mvcc.revision + 1)
   }
 
-  /** Entries were applied, and made these changes. */
+  /** Publishes newly applied changes. */
   applied(changes: readonly RevisionChanges[]): void {
     this.hub.publish(changes)
     const { compactRevision } = this.#replica.machine.state.mvcc
     if (compactRevision === this.#compactRevision) return
     this.#compactRevision = compactRevision
-    // Idle watchers hear how far they have come before a reconnect could find that compacted (etcd 20262).
+    // Advance idle watchers, so that they do not reconnect at a compacted revision (etcd 20262).
     this.hub.tellProgress()
   }
 
-  /**
-   * Call a few times a second. Time in which this process `hasStalled` does not count as time without a
-   * leader.
-   */
+  /** Call a few times a second. A process pause (`hasStalled`) does not count as time without a leader. */
   tick(nowMs: number, hasStalled: boolean): void {
     const { progressEveryMs, leaderlessMs } = this.#options
     if (hasStalled || this.#replica.hasLeader) this.#leaderSeenMs = nowMs
     else if (nowMs - this.#leaderSeenMs >= leaderlessMs) {
       this.hub.endAll(new StoreError('no-leader', 'this member has lost its leader'))
     }
-    if (this.#replica.isCorrupt) this.hub.endAll(new StoreError('closed', 'this member does not serve now'))
+    if (this.#replica.isCorrupt) this.hub.endAll(new StoreError('closed', 'this member is not serving'))
     if (nowMs - this.#progressToldMs >= progressEveryMs) {
       this.#progressToldMs = nowMs
       this.hub.tellProgress()

@@ -51,7 +51,7 @@ function read(file: ByteSource): Buckets {
   )
 }
 
-/** As `strictSame`, but for thousands of keys. */
+/** Like `strictSame`, but fast enough for thousands of keys. */
 function isSame(found: Buckets, wanted: Buckets): boolean {
   const flat = (buckets: Buckets) =>
     [...buckets].flatMap(([name, items]) => [
@@ -67,7 +67,7 @@ const numbered = (count: number, valueBytes: number): LeafItem[] =>
     value: new Uint8Array(valueBytes).fill(index),
   }))
 
-void t.test('what is written is read: no item, one, and as many as make a tree of three levels', (t) => {
+void t.test('empty, single-item and three-level buckets round-trip', (t) => {
   for (const [count, size] of [
     [0, 0],
     [1, 0],
@@ -85,7 +85,7 @@ void t.test('what is written is read: no item, one, and as many as make a tree o
   t.end()
 })
 
-void t.test('any keys and values, in any sizes, are read as they were written', (t) => {
+void t.test('arbitrary keys and values round-trip', (t) => {
   const anyBytes = (maxLength: number) => fc.uint8Array({ minLength: 1, maxLength })
   const anyItems = fc
     .uniqueArray(fc.tuple(anyBytes(2_000), anyBytes(6_000)), {
@@ -113,11 +113,11 @@ void t.test('a writer refuses keys out of order', (t) => {
   writer.bucket('b')
   writer.put(Uint8Array.of(2), new Uint8Array(0))
   t.throws(() => writer.put(Uint8Array.of(2), new Uint8Array(0)), { message: /in order/ })
-  t.throws(() => writer.bucket('a'), { message: /too late/ })
+  t.throws(() => writer.bucket('a'), { message: /out of order/ })
   t.end()
 })
 
-void t.test('one damaged meta page is survived, two are not; a file cut short is refused', (t) => {
+void t.test('one corrupt meta page is tolerated, but two or a truncated file are rejected', (t) => {
   const file = write(new Map([['a', numbered(10, 10)]]))
   file.bytes[20] = 0xff
   t.equal(read(file).get('a')?.length, 10)
@@ -125,7 +125,7 @@ void t.test('one damaged meta page is survived, two are not; a file cut short is
   t.throws(() => read(file), { message: /memory.db at offset 0: neither meta page is right.*another copy/ })
   const short = write(new Map([['a', numbered(10, 10)]]))
   short.bytes = short.bytes.slice(0, -4096)
-  t.throws(() => read(short), { message: /offset 0: the meta page tells of/ })
+  t.throws(() => read(short), { message: /offset 0: the meta page declares/ })
   for (const size of [0, 10, 100, 4096]) {
     short.bytes = short.bytes.slice(0, size)
     t.throws(() => read(short), { name: 'SnapshotFileError' })
@@ -133,37 +133,34 @@ void t.test('one damaged meta page is survived, two are not; a file cut short is
   t.end()
 })
 
-void t.test(
-  'whatever byte is damaged, reading ends: with an error that names an offset, or with other data',
-  (t) => {
-    const buckets = new Map([['a', numbered(300, 20)]])
-    const { bytes } = write(buckets)
-    let refused = 0
-    for (let at = 2 * 4096; at < bytes.length; at += 251) {
-      const file = new MemoryFile()
-      file.bytes = bytes.slice()
-      file.bytes[at] = (file.bytes[at] ?? 0) ^ 0xff
-      try {
-        read(file)
-      } catch (error) {
-        refused += 1
-        t.match(error, { name: 'SnapshotFileError', message: /memory\.db at offset \d+: / })
-      }
+void t.test('reading terminates for any corrupt byte, and any error names an offset', (t) => {
+  const buckets = new Map([['a', numbered(300, 20)]])
+  const { bytes } = write(buckets)
+  let refused = 0
+  for (let at = 2 * 4096; at < bytes.length; at += 251) {
+    const file = new MemoryFile()
+    file.bytes = bytes.slice()
+    file.bytes[at] = (file.bytes[at] ?? 0) ^ 0xff
+    try {
+      read(file)
+    } catch (error) {
+      refused += 1
+      t.match(error, { name: 'SnapshotFileError', message: /memory\.db at offset \d+: / })
     }
-    t.ok(refused > 5, `${refused} refused`)
-    t.end()
-  },
-)
+  }
+  t.ok(refused > 5, `${refused} refused`)
+  t.end()
+})
 
-void t.test('a page that is its own child, any number of times, is refused at once', (t) => {
+void t.test('a page that is its own child is rejected immediately', (t) => {
   const file = write(new Map([['a', numbered(1_000, 20)]]))
-  // The root branch of the bucket is the page before the bucket of buckets.
+  // The bucket's root branch is the page just before the root bucket.
   const branch = file.sizeBytes / 4096 - 2
   const view = new DataView(file.bytes.buffer, branch * 4096)
   t.equal(view.getUint16(8, true), 1)
   for (let element = 0; element < view.getUint16(10, true); element += 1) {
     if (element > 0) view.setBigUint64(16 + element * 16 + 8, BigInt(branch), true)
   }
-  t.throws(() => read(file), { name: 'SnapshotFileError', message: /not after the one of the page before/ })
+  t.throws(() => read(file), { name: 'SnapshotFileError', message: /not in order across pages/ })
   t.end()
 })

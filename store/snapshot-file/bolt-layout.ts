@@ -1,39 +1,38 @@
 /**
- * How bbolt lays out a file: pages of one size, two of them metas, the rest nodes of B+trees. Integers are in
- * the byte order of the machine that wrote it: little-endian wherever etcd runs.
+ * The bbolt file format: fixed-size pages, of which the first two are meta pages and the rest are B+tree
+ * nodes. Integers use the writer's native byte order, assumed here to be little-endian.
  *
- *   page     id u64, flags u16, count u16, overflow u32 (further pages that belong to it), then `count`
- *            elements
+ *   page     id u64, flags u16, count u16, overflow u32 (number of extra pages), then `count` elements
  *   branch   element: pos u32, key length u32, child page u64
  *   leaf     element: flags u32 (1: a bucket), pos u32, key length u32, value length u32
- *            `pos` counts from the element's own first byte to its key; the value follows the key
- *   bucket   a leaf's value: root page u64, sequence u64; root 0: the page itself follows, inline
+ *            `pos` is the key's offset from the start of the element; the value follows the key
+ *   bucket   a leaf value: root page u64, sequence u64; if the root is 0, its page follows inline
  *   meta     magic u32, version u32, page size u32, flags u32, root bucket (16 bytes), freelist page u64,
- *            pages in use u64, transaction u64, FNV-1a of all that u64
+ *            pages in use u64, transaction u64, FNV-1a of the preceding fields u64
  *
- * Page 0 and 1 are metas; of the valid ones that of the higher transaction counts. Source: go.etcd.io/bbolt
- * page.go, db.go (version 2 of the format).
+ * The valid meta page with the higher transaction id is current. Source: go.etcd.io/bbolt page.go, db.go
+ * (format version 2).
  */
 export const pageHeaderBytes = 16
 export const elementBytes = 16
 export const pageFlags = { branch: 1, leaf: 2, meta: 4, freelist: 16 } as const
 export const bucketFlag = 1
 export const bucketHeaderBytes = 16
-/** The page size that is written; others are read. */
+/** The page size used for writing. The reader also accepts other sizes. */
 export const pageBytes = 4096
 
 const magic = 0xed0cdaed
 const version = 2
 const metaBytes = 64
-/** A freelist page number that says that there is none. */
+/** The freelist page number of a file without a freelist. */
 const noFreelist = 0xffff_ffff_ffff_ffffn
 
 export interface Meta {
   readonly pageBytes: number
-  /** Page of the bucket of buckets. */
+  /** The page of the root bucket. */
   readonly root: number
   readonly freelist: number | undefined
-  /** Pages in use; the file has at least so many. */
+  /** Number of pages in use. The file may be longer. */
   readonly pages: number
   readonly transaction: number
 }
@@ -48,7 +47,6 @@ function fnv1a(bytes: Uint8Array): bigint {
   return hash
 }
 
-/** A whole page with a meta. */
 export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
   const page = new Uint8Array(meta.pageBytes)
   const view = viewOf(page)
@@ -66,9 +64,9 @@ export function encodeMetaPage(id: number, meta: Meta): Uint8Array {
   return page
 }
 
-/** The meta of a page, or what is wrong with it, in words. */
+/** Returns a description of the problem if the page is invalid. */
 export function decodeMetaPage(page: Uint8Array): Meta | string {
-  if (page.length < pageHeaderBytes + metaBytes) return 'the page is cut short'
+  if (page.length < pageHeaderBytes + metaBytes) return 'the page is truncated'
   const view = viewOf(page)
   const at = pageHeaderBytes
   const foundMagic = view.getUint32(at, true)
@@ -87,7 +85,7 @@ export function decodeMetaPage(page: Uint8Array): Meta | string {
   }
 }
 
-/** The value of a bucket's element: its tree, or none, as an empty inline page. */
+/** Encodes a bucket's value. A bucket without a root gets an empty inline page. */
 export function bucketValue(root: number | undefined): Uint8Array {
   const value = new Uint8Array(bucketHeaderBytes + (root === undefined ? pageHeaderBytes : 0))
   const view = viewOf(value)
@@ -106,7 +104,7 @@ export interface BranchItem {
   readonly child: number
 }
 
-/** A leaf as whole pages. `flags`: of each element. */
+/** Encodes a leaf, padded to whole pages. `flags` applies to every element. */
 export function encodeLeaf(id: number, items: readonly LeafItem[], flags: number): Uint8Array {
   const sizes = items.map(({ key, value }) => key.length + value.length)
   const page = newPage(id, pageFlags.leaf, sizes)
@@ -125,7 +123,7 @@ export function encodeLeaf(id: number, items: readonly LeafItem[], flags: number
   return page
 }
 
-/** A branch as whole pages. */
+/** Encodes a branch, padded to whole pages. */
 export function encodeBranch(id: number, items: readonly BranchItem[]): Uint8Array {
   const page = newPage(
     id,
@@ -145,7 +143,7 @@ export function encodeBranch(id: number, items: readonly BranchItem[]): Uint8Arr
   return page
 }
 
-/** An empty freelist: a file that is written in one go has no free pages. */
+/** Encodes an empty freelist. A file written in one pass has no free pages. */
 export function encodeFreelist(id: number): Uint8Array {
   return newPage(id, pageFlags.freelist, [])
 }

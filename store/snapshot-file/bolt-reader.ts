@@ -1,7 +1,6 @@
 /**
- * Reads a bbolt file page by page and believes nothing: every page must be where it says it is, every element
- * within its page, every key after the one before. What is damaged is named with its offset; nothing is
- * guessed.
+ * Reads an untrusted bbolt file page by page, validating page ids, element bounds and key order. Corruption
+ * is reported with its offset.
  */
 import {
   bucketFlag,
@@ -15,22 +14,22 @@ import {
   viewOf,
 } from './bolt-layout.ts'
 
-/** A file as the reader sees it. */
+/** Random access to a file's bytes. */
 export interface ByteSource {
-  /** For messages. */
+  /** For error messages. */
   readonly path: string
   readonly sizeBytes: number
   /** Exactly `length` bytes, fewer only at the end. */
   read(position: number, length: number): Uint8Array
 }
 
-/** The file is no snapshot, or a damaged one. */
+/** The file is corrupt or is not a snapshot. */
 export class SnapshotFileError extends Error {
   readonly path: string
   readonly offset: number
   constructor(options: { readonly path: string; readonly offset: number; readonly found: string }) {
     super(
-      `${options.path} at offset ${options.offset}: ${options.found}. It is no intact snapshot: use another copy, or save a new one.`,
+      `${options.path} at offset ${options.offset}: ${options.found}. This is not a valid snapshot: use another copy, or save a new one.`,
     )
     this.name = 'SnapshotFileError'
     this.path = options.path
@@ -38,7 +37,7 @@ export class SnapshotFileError extends Error {
   }
 }
 
-/** More levels than any tree of 2^53 pages has: a page that is its own ancestor ends here. */
+/** Deeper than any tree of 2^53 pages, so only a cycle can exceed it. */
 const depthMax = 60
 const pageSizesTried = [4096, 8192, 16_384, 32_768, 65_536, 1024, 2048]
 
@@ -69,7 +68,8 @@ export class BoltReader {
     const others = sizes.map((size) => decodeMetaPage(this.#source.read(size, 128)))
     const metas = [first, ...others].filter((meta) => typeof meta !== 'string')
     const [best] = metas.sort((a, b) => b.transaction - a.transaction)
-    if (best === undefined) throw this.#damaged(0, `neither meta page is right (the first: ${String(first)})`)
+    if (best === undefined)
+      throw this.#damaged(0, `both meta pages are invalid (the first: ${String(first)})`)
     if (
       best.pageBytes < 512 ||
       best.pageBytes > 1 << 20 ||
@@ -77,7 +77,7 @@ export class BoltReader {
     ) {
       throw this.#damaged(
         0,
-        `the meta page tells of ${best.pages} pages of ${best.pageBytes} bytes, the file has ${this.#source.sizeBytes} bytes`,
+        `the meta page declares ${best.pages} pages of ${best.pageBytes} bytes, but the file has ${this.#source.sizeBytes} bytes`,
       )
     }
     return best
@@ -88,7 +88,7 @@ export class BoltReader {
     return [...this.#walkRoot()].map(({ key }) => new TextDecoder().decode(key))
   }
 
-  /** The keys and values of a bucket, in order; nothing when there is no such bucket. */
+  /** Yields a bucket's items in key order, or nothing if the bucket does not exist. */
   *bucket(name: string): Generator<LeafItem & { readonly offset: number }> {
     const wanted = new TextEncoder().encode(name)
     for (const { key, value, offset } of this.#walkRoot()) {
@@ -105,12 +105,12 @@ export class BoltReader {
     return this.#tree(this.meta.root, bucketFlag)
   }
 
-  /** All items below a root, across pages in order too: a page that is found twice ends here. */
+  /** Yields all items under a root. Checking key order across pages also detects a page referenced twice. */
   *#tree(root: number, flags: number): Generator<LeafItem & { readonly offset: number }> {
     let before: Uint8Array | undefined
     for (const item of this.#walk(root, { flags, depth: 0 })) {
       if (before !== undefined && Buffer.compare(before, item.key) >= 0) {
-        throw this.#damaged(item.offset, 'a key is not after the one of the page before')
+        throw this.#damaged(item.offset, 'keys are not in order across pages')
       }
       before = item.key
       yield item
@@ -122,13 +122,13 @@ export class BoltReader {
     at: { readonly flags: number; readonly depth: number },
   ): Generator<LeafItem & { readonly offset: number }> {
     const page = this.#page(id)
-    if (at.depth > depthMax) throw this.#damaged(page.offset, `page ${id} lies too deep`)
+    if (at.depth > depthMax) throw this.#damaged(page.offset, `page ${id} is nested too deeply`)
     if (page.flags === pageFlags.leaf) {
       yield* this.#leaf(page, at.flags)
       return
     }
     if (page.flags !== pageFlags.branch) {
-      throw this.#damaged(page.offset, `page ${id} has flags ${page.flags}, not a branch's or a leaf's`)
+      throw this.#damaged(page.offset, `page ${id} has flags ${page.flags}, expected a branch or leaf`)
     }
     const view = viewOf(page.bytes)
     let before: Uint8Array | undefined
@@ -175,7 +175,7 @@ export class BoltReader {
     if (start + length > page.bytes.length) {
       throw this.#damaged(
         page.offset,
-        `an element reaches to byte ${start + length} of a page of ${page.bytes.length}`,
+        `an element extends to byte ${start + length} of a ${page.bytes.length}-byte page`,
       )
     }
     return page.bytes.subarray(start, start + length)
@@ -184,21 +184,22 @@ export class BoltReader {
   #page(id: number): Page {
     const { pageBytes, pages } = this.meta
     const offset = id * pageBytes
-    if (id < 2 || id >= pages) throw this.#damaged(0, `page ${id} is asked for, there are ${pages}`)
+    if (id < 2 || id >= pages)
+      throw this.#damaged(0, `page ${id} is out of range; the file has ${pages} pages`)
     const head = this.#source.read(offset, pageBytes)
-    if (head.length < pageHeaderBytes) throw this.#damaged(offset, 'the file ends here')
+    if (head.length < pageHeaderBytes) throw this.#damaged(offset, 'unexpected end of file')
     const found = Number(viewOf(head).getBigUint64(0, true))
-    if (found !== id) throw this.#damaged(offset, `the page says that it is page ${found}, not ${id}`)
+    if (found !== id) throw this.#damaged(offset, `the page has id ${found}, expected ${id}`)
     const overflow = viewOf(head).getUint32(12, true)
-    if (id + overflow >= pages) throw this.#damaged(offset, `page ${id} goes on beyond the end of the file`)
+    if (id + overflow >= pages) throw this.#damaged(offset, `page ${id} extends past the end of the file`)
     const bytes = overflow === 0 ? head : this.#source.read(offset, (1 + overflow) * pageBytes)
     return this.#checkCount({ offset, bytes })
   }
 
   #inline(bytes: Uint8Array, offset: number): Page {
-    if (bytes.length < pageHeaderBytes) throw this.#damaged(offset, 'an inline bucket is cut short')
+    if (bytes.length < pageHeaderBytes) throw this.#damaged(offset, 'an inline bucket is truncated')
     const page = this.#checkCount({ offset, bytes })
-    if (page.flags !== pageFlags.leaf) throw this.#damaged(offset, 'an inline bucket is no leaf')
+    if (page.flags !== pageFlags.leaf) throw this.#damaged(offset, 'an inline bucket is not a leaf')
     return page
   }
 

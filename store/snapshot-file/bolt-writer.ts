@@ -1,6 +1,6 @@
 /**
- * Writes a bbolt file from front to back: each bucket's keys come in order, so its tree is built from the
- * left, one open page a level. Memory: one page a level and a buffer, whatever the size of the data.
+ * Writes a bbolt file in one pass. Keys arrive in order, so each tree is built left to right. Memory use is
+ * one open page per level plus a write buffer.
  *
  *   key 1 … 60 ──▶ leaf 3 ─┐
  *   key 61 … 120 ▶ leaf 4 ─┼─▶ branch 9 ─┐
@@ -21,12 +21,11 @@ import {
   pageHeaderBytes,
 } from './bolt-layout.ts'
 
-/** Takes the file's bytes. */
 export interface ByteSink {
   write(bytes: Uint8Array, position: number): void
 }
 
-/** Pages gathered before they are written. */
+/** Size of the write buffer. */
 const bufferBytes = 256 * 1024
 const freelistPage = 2
 const firstPage = 3
@@ -45,16 +44,18 @@ export class BoltWriter {
     sink.write(new Uint8Array(firstPage * pageBytes), 0)
   }
 
-  /** Begins a bucket; the one before is complete. Buckets come in the order of their names' bytes. */
+  /** Finishes the current bucket and starts a new one. Names must be in byte order. */
   bucket(name: string): void {
     this.#endBucket()
     const bytes = new TextEncoder().encode(name)
     const before = this.#buckets.at(-1)?.key
-    assert(before === undefined || isBefore(before, bytes), () => `bucket ${name} comes too late`)
+    assert(before === undefined || isBefore(before, bytes), () => `bucket ${name} is out of order`)
     this.#open = { name: bytes, tree: new Tree(this.#append) }
   }
 
-  /** Adds to the open bucket, in the order of keys. The bytes are not changed and not kept for long. */
+  /**
+   * Adds an item to the current bucket, in key order. The bytes are referenced until their page is written.
+   */
   put(key: Uint8Array, value: Uint8Array): void {
     assert(this.#open !== undefined, 'a key is put outside of a bucket')
     this.#open.tree.put({ key, value })
@@ -86,7 +87,7 @@ export class BoltWriter {
     this.#buckets.push({ key: name, value: bucketValue(tree.finish()) })
   }
 
-  /** Completes the file; its size in bytes. */
+  /** Completes the file and returns its size in bytes. */
   finish(): number {
     this.#endBucket()
     const root = this.#append((id) => encodeLeaf(id, this.#buckets, bucketFlag))
@@ -118,7 +119,7 @@ class Tree {
 
   put(item: LeafItem): void {
     const last = this.#lastKey
-    assert(last === undefined || isBefore(last, item.key), 'keys must come in order, each once')
+    assert(last === undefined || isBefore(last, item.key), 'keys must be in order and unique')
     this.#lastKey = item.key
     const size = elementBytes + item.key.length + item.value.length
     if (this.#leaf.length > 0 && this.#leafBytes + size > pageBytes) this.#flushLeaf()
@@ -139,7 +140,7 @@ class Tree {
   #add(level: number, item: BranchItem): void {
     const branch = (this.#branches[level] ??= { items: [], bytes: pageHeaderBytes })
     const size = elementBytes + item.key.length
-    // At least two children, however long their keys.
+    // A branch needs at least two children, even if their keys overflow the page.
     if (branch.items.length >= 2 && branch.bytes + size > pageBytes) this.#flushBranch(level)
     branch.items.push(item)
     branch.bytes += size
@@ -156,7 +157,7 @@ class Tree {
     this.#add(level + 1, { key: first.key, child })
   }
 
-  /** The root's page; undefined when nothing was put. */
+  /** Returns the root page, or undefined if the tree is empty. */
   finish(): number | undefined {
     this.#flushLeaf()
     for (let level = 0; level < this.#branches.length; level += 1) {

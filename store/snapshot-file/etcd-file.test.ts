@@ -1,6 +1,7 @@
 /**
- * A snapshot that etcd 3.4.23 made (`testdata/`), of: user root; put a 1; put b 2; del a; put a 3; put c 4
- * with a lease of 1000 s; compact 4; role r, readwrite on [a, z); user joe with r; auth enable.
+ * Reads a snapshot saved by etcd 3.4.23 (`testdata/`) after these commands: user root; put a 1; put b 2; del
+ * a; put a 3; put c 4 with a 1000 s lease; compact 4; role r with readwrite on [a, z); user joe with r; auth
+ * enable.
  */
 import { readFileSync } from 'node:fs'
 import { gunzipSync } from 'node:zlib'
@@ -22,14 +23,14 @@ const source: ByteSource = {
   read: (position, length) => new Uint8Array(bytes.subarray(position, position + length)),
 }
 
-void t.test("etcd's snapshot has the status that etcdctl tells of it", (t) => {
+void t.test("the status of etcd's snapshot matches etcdctl's output", (t) => {
   const status = readSnapshotStatus(createNodeCrypto(), source)
   t.match(status, { revision: 6, totalKeys: 15, totalBytes: 20_480, hasDigest: true })
   t.equal(status.hash.toString(16), 'a09fdb26')
   t.end()
 })
 
-void t.test("the buckets are those that are written here, and the keys are etcd's", (t) => {
+void t.test("etcd's snapshot has the expected buckets and keys", (t) => {
   const reader = new BoltReader(withoutDigest(source))
   t.strictSame(reader.buckets(), bucketNames)
   const records = new SnapshotRecords(reader, file)
@@ -47,7 +48,7 @@ void t.test("the buckets are those that are written here, and the keys are etcd'
   t.end()
 })
 
-void t.test('users, roles, leases and the compaction are read; its password hash still fits', (t) => {
+void t.test('users, roles, leases and the compact revision are read, and the password hash verifies', (t) => {
   const reader = new BoltReader(withoutDigest(source))
   const { auth, leases, compactRevision } = readFacts(reader, file)
   t.equal(compactRevision, 4)

@@ -1,18 +1,16 @@
 /**
- * What etcd keeps in which bucket of its database, and how (etcd server/storage/schema, server/lease/leasepb,
- * api/authpb; the same in 3.4 to 3.6):
+ * The buckets of etcd's database, unchanged from 3.4 to 3.6. Integers are big-endian.
  *
- *   key              revision (main u64, `_`, sub u64; `t` behind it for a tombstone) → mvccpb.KeyValue
+ *   key              revision (main u64, `_`, sub u64, then `t` for a tombstone) → mvccpb.KeyValue
  *   lease            id u64 → leasepb.Lease
  *   auth             authEnabled → 0 or 1; authRevision → u64
  *   authUsers, authRoles   name → authpb.User, authpb.Role
  *   members          id in hex → JSON; members_removed: id in hex → `removed`
  *   cluster          clusterVersion → `3.4.0`
  *   meta             consistent_index, term → u64; scheduledCompactRev, finishedCompactRev → revision
- *   alarm            AlarmMember → nothing. Not written and not read: an alarm tells of a member, and a
- *                    restored cluster has others.
+ *   alarm            AlarmMember → empty. Not saved or restored, because a restored cluster has new members.
  *
- * Integers are big-endian.
+ * Source: etcd server/storage/schema, server/lease/leasepb, api/authpb.
  */
 import type { Permission } from '../auth/actions.ts'
 import type { AuthContents, Role, User } from '../auth/auth-state.ts'
@@ -48,7 +46,7 @@ export const bucketNames = [
 ] as const
 export type BucketName = (typeof bucketNames)[number]
 
-/** What a snapshot holds but for its keys. */
+/** A snapshot's contents other than its keys. */
 export interface SnapshotFacts {
   readonly index: number
   readonly term: number
@@ -65,7 +63,7 @@ export interface SnapshotLease {
   readonly remainingSeconds: number
 }
 
-/** The cluster version that is told: what every release of etcd 3.4 and later accepts. */
+/** The cluster version written to snapshots. etcd 3.4 and all later releases accept it. */
 const clusterVersion = '3.4.0'
 
 const Lease = message({ id: signedId(1), ttl: int(2), remainingTtl: int(3) })
@@ -104,7 +102,7 @@ export function revisionKey(recordId: RecordId, isTombstone: boolean): Uint8Arra
   return key
 }
 
-/** Undefined when the bytes are no revision's key. */
+/** Returns undefined if the bytes are not a revision key. */
 export function parseRevisionKey(
   key: Uint8Array,
 ): { readonly recordId: RecordId; readonly isTombstone: boolean } | undefined {
@@ -128,9 +126,9 @@ function parseU64(value: Uint8Array | undefined): number {
   return Number(new DataView(value.buffer, value.byteOffset, 8).getBigUint64(0))
 }
 
-// ── Out ─────────────────────────────────────────────────────────────────────────────────────────────
+// ── Writing ─────────────────────────────────────────────────────────────────────────────────────────
 
-/** The items of every bucket but `key`, in order. */
+/** Returns a bucket's items in key order. */
 export function itemsOf(bucket: Exclude<BucketName, 'key'>, facts: SnapshotFacts): readonly LeafItem[] {
   const items = unorderedItems(bucket, facts)
   return [...items].sort((a, b) => Buffer.compare(a.key, b.key))
@@ -186,7 +184,7 @@ function encodeUser({ name, passwordHash, roles }: User): Uint8Array {
     name: encoder.encode(name),
     password: encoder.encode(passwordHash ?? ''),
     roles,
-    // Always there: etcd looks into it without asking.
+    // Always set, because etcd dereferences it without a nil check.
     options: { noPassword: passwordHash === undefined },
   })
 }
@@ -217,9 +215,9 @@ function fromHex(id: string): Uint8Array {
   return new Uint8Array(Buffer.from(id, 'hex'))
 }
 
-// ── In ──────────────────────────────────────────────────────────────────────────────────────────────
+// ── Reading ─────────────────────────────────────────────────────────────────────────────────────────
 
-/** Reads what `itemsOf` writes, and what etcd wrote. Members are not read. @throws SnapshotFileError */
+/** The inverse of `itemsOf`, except that members are not read. @throws SnapshotFileError */
 export function readFacts(
   reader: BoltReader,
   path: string,

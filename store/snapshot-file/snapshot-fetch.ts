@@ -1,16 +1,16 @@
-/** Fetches a snapshot from a running member, of this store or of etcd, by Maintenance.Snapshot. */
+/** Fetches a snapshot from a running Skedia or etcd member with Maintenance.Snapshot. */
 import { type GrpcChannel, grpcCodes } from '../../platform/grpc.ts'
 import { AuthenticateRequest, AuthenticateResponse } from '../etcd-protocol/auth.ts'
 import { Empty } from '../etcd-protocol/header.ts'
 import { SnapshotResponse } from '../etcd-protocol/maintenance.ts'
 
-/** A user is needed where auth is on. */
+/** Credentials, required if auth is enabled. */
 export interface SnapshotUser {
   readonly name: string
   readonly password: string
 }
 
-/** The member did not send it, or not all of it; `code` is gRPC's. */
+/** The member rejected the request or ended the stream early. `code` is the gRPC status code. */
 export class SnapshotRefused extends Error {
   readonly code: number
   constructor(code: number, message: string) {
@@ -23,8 +23,8 @@ export class SnapshotRefused extends Error {
 const authenticateTimeoutMs = 10_000
 
 /**
- * Hands the file's bytes to `write`, in order; resolves with their number, the digest at the end included.
- * @throws SnapshotRefused, GrpcError; what `write` throws
+ * Passes the file's bytes to `write` in order. Resolves with the total size, including the digest.
+ * @throws SnapshotRefused, GrpcError, or any error from `write`
  */
 export async function fetchSnapshot(
   channel: GrpcChannel,
@@ -60,7 +60,7 @@ export async function fetchSnapshot(
   })
 }
 
-/** A token. @throws GrpcError */
+/** Returns an auth token. @throws GrpcError */
 export async function authenticate(channel: GrpcChannel, { name, password }: SnapshotUser): Promise<string> {
   const request = AuthenticateRequest.encode({ name, password })
   const answer = await channel.unary('/etcdserverpb.Auth/Authenticate', request, {

@@ -18,7 +18,7 @@ function sourceOf(bytes: Uint8Array): ByteSource {
   }
 }
 
-/** What a restore does with a file, in memory. */
+/** Parses a file as a restore would, in memory. */
 function load(source: ByteSource): void {
   const reader = new BoltReader(withoutDigest(source))
   readFacts(reader, source.path)
@@ -29,7 +29,7 @@ function load(source: ByteSource): void {
   }
 }
 
-/** The errors of many harms; anything but a refusal by name is a failure. */
+/** Counts the files that are rejected or read. Fails on any error that does not name the file. */
 function refusals(damaged: Iterable<Uint8Array>): { readonly refused: number; readonly read: number } {
   const found = { refused: 0, read: 0 }
   for (const bytes of damaged) {
@@ -39,13 +39,13 @@ function refusals(damaged: Iterable<Uint8Array>): { readonly refused: number; re
     } catch (error) {
       found.refused += 1
       const isNamed = error instanceof Error && /^\/snap\.db at offset \d+: /.test(error.message)
-      if (!isNamed) t.fail('a harm is not refused by name', { error })
+      if (!isNamed) t.fail('corruption caused an error that does not name the file', { error })
     }
   }
   return found
 }
 
-void t.test('flipped anywhere and taken without its digest, a file is refused by name or read', (t) => {
+void t.test('without the digest check, a file with a flipped bit is either read or rejected by name', (t) => {
   function* flips() {
     for (let at = 0; at < whole.length - 32; at += 3) {
       const bytes = whole.slice()
@@ -58,7 +58,7 @@ void t.test('flipped anywhere and taken without its digest, a file is refused by
   t.end()
 })
 
-void t.test('cut short anywhere, a file is refused by name', (t) => {
+void t.test('a truncated file is rejected by name', (t) => {
   function* cuts() {
     for (let length = 0; length < whole.length - 32; length += 61) yield whole.subarray(0, length)
   }

@@ -1,4 +1,4 @@
-/** The records of a snapshot file: etcd's key bucket, one after the other, as this store keeps them. */
+/** Converts the key bucket of an etcd snapshot file to this store's records. */
 import { KeyValue } from '../etcd-protocol/kv.ts'
 import { noId } from '../../platform/protobuf/field.ts'
 import { ProtoError } from '../../platform/protobuf/reader.ts'
@@ -9,11 +9,10 @@ import { parseRevisionKey } from './etcd-schema.ts'
 
 export interface RecordWithId {
   readonly recordId: RecordId
-  /** Sealed. */
   readonly record: Uint8Array
 }
 
-/** All records in the order of their ids, and the revision of the last one. */
+/** Iterates over all records in id order. */
 export class SnapshotRecords {
   readonly #path: string
   readonly #items: ReturnType<BoltReader['bucket']>
@@ -27,22 +26,22 @@ export class SnapshotRecords {
     this.#held = this.#read()
   }
 
-  /** Records given. */
+  /** Number of records returned so far. */
   get count(): number {
     return this.#count
   }
 
-  /** The revision of the last record, once all have been given; 1 when there are none. */
+  /** After iteration, the last record's revision, or 1 if there were no records. */
   get revision(): number {
     return this.#revision
   }
 
-  /** The next; undefined at the end. @throws SnapshotFileError */
+  /** Returns the next record, or undefined at the end. @throws SnapshotFileError */
   next(): RecordWithId | undefined {
     const found = this.#held
     if (found === undefined) return undefined
     this.#held = this.#read()
-    // Which one ends its revision shows in the one behind it.
+    // Look ahead one record to see whether this one ends its revision.
     const isLast = this.#held === undefined || this.#held.recordId.main !== found.recordId.main
     sealRecord(found.record, { sub: found.recordId.sub, isLast })
     this.#count += 1
@@ -56,12 +55,12 @@ export class SnapshotRecords {
       if (parsed === undefined || parsed.recordId.main < 1) {
         throw this.#damaged(
           offset,
-          `a key of bucket "key" is no revision: ${Buffer.from(key).toString('hex')}`,
+          `a key in bucket "key" is not a revision: ${Buffer.from(key).toString('hex')}`,
         )
       }
       const { recordId, isTombstone } = parsed
       this.#revision = Math.max(this.#revision, recordId.main)
-      // etcdutl marks the revision that it raised a snapshot to by an entry without a key.
+      // etcdutl records a bumped revision as an empty entry.
       if (value.length > 0)
         return { recordId, record: this.#record(value, { recordId, isTombstone, offset }) }
     }
@@ -99,7 +98,7 @@ export class SnapshotRecords {
       return KeyValue.decode(bytes)
     } catch (error) {
       if (error instanceof ProtoError)
-        throw this.#damaged(offset, `a record is no mvccpb.KeyValue (${error.message})`)
+        throw this.#damaged(offset, `a record is not a valid mvccpb.KeyValue (${error.message})`)
       throw error
     }
   }

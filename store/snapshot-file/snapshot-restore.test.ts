@@ -87,7 +87,7 @@ async function restoreAll(cluster: ClusterFixture, source: ByteSource): Promise<
 
 const liveKeys = (state: StoreState) => state.mvcc.keysIn({ start: '', end: undefined })
 
-void t.test('three restored members start as a new cluster with exactly the data', async (t) => {
+void t.test('three restored members form a new cluster with the same data', async (t) => {
   const real = someStore()
   const cluster = new ClusterFixture({ seed: 1n })
   await restoreAll(cluster, fileOf(real))
@@ -118,14 +118,14 @@ void t.test('three restored members start as a new cluster with exactly the data
   t.equal(put.revision, all.revision + 1)
 })
 
-void t.test('clients of the old cluster are told that their revisions are compacted', async (t) => {
+void t.test('revisions from the old cluster are reported as compacted', async (t) => {
   const real = someStore()
   const cluster = new ClusterFixture({ seed: 2n, members: 1 })
   await restoreAll(cluster, fileOf(real))
   await cluster.start()
   await cluster.waitForLeader()
   const client = cluster.client()
-  // The lost cluster had gone on after its snapshot.
+  // Include revisions that the old cluster wrote after the snapshot.
   for (const startRevision of [real.state.mvcc.revision, real.state.mvcc.revision + 500]) {
     const watch = client.watch({ key: bytes('k1'), startRevision })
     await t.rejects(cluster.settle(watch.read()), { code: 'compacted' })
@@ -134,7 +134,7 @@ void t.test('clients of the old cluster are told that their revisions are compac
   await t.rejects(cluster.settle(old), { code: 'compacted' })
 })
 
-void t.test('a watch from the revision that answers name hears of what comes after it', async (t) => {
+void t.test('a watch from the reported revision receives later changes', async (t) => {
   const cluster = new ClusterFixture({ seed: 5n, members: 1 })
   await restoreAll(cluster, fileOf(someStore()))
   await cluster.start()
@@ -150,7 +150,7 @@ void t.test('a watch from the revision that answers name hears of what comes aft
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a restored lease ends, its keys with it; a restart keeps all', async (t) => {
+void t.test('a restored lease expires with its keys, and the state survives a restart', async (t) => {
   const cluster = new ClusterFixture({ seed: 3n, members: 1 })
   await restoreAll(cluster, fileOf(someStore()))
   await cluster.start()
@@ -166,7 +166,7 @@ void t.test('a restored lease ends, its keys with it; a restart keeps all', asyn
 })
 
 void t.test(
-  'a damaged file is refused by its digest before anything is written; unless that is skipped',
+  'a digest mismatch is rejected before anything is written, unless the check is skipped',
   async (t) => {
     const source = fileOf(someStore(), (bytes) => {
       bytes[bytes.length - 40] = 0xff
@@ -192,7 +192,7 @@ void t.test('a directory that is not empty is refused', async (t) => {
   await t.rejects(cluster.settle(restored), { message: /\/data: it is not empty \(it holds precious\)/ })
 })
 
-void t.test('a restore that was interrupted leaves a directory that no member starts in', async (t) => {
+void t.test('a member cannot start from an interrupted restore', async (t) => {
   const cluster = new ClusterFixture({ seed: 6n, members: 1 })
   const member = defined(cluster.members[0], 'member')
   void restoreSnapshot(member.process.platform, optionsOf(cluster, fileOf(someStore())))
@@ -201,13 +201,13 @@ void t.test('a restore that was interrupted leaves a directory that no member st
   await t.rejects(cluster.restart(member), { message: /no identity file but holds/ })
 })
 
-void t.test('status tells revision, keys and size, and refuses what is damaged', (t) => {
+void t.test('status reports revision, keys and size, and rejects a corrupt file', (t) => {
   const { platform } = defined(new ClusterFixture({ seed: 7n }).members[0], 'member').process
   const real = someStore()
   const source = fileOf(real)
   t.match(readSnapshotStatus(platform.crypto, source), {
     revision: real.state.mvcc.revision,
-    // Records; a lease; auth: 2, 2 users, a role; the cluster's version; meta: 4.
+    // 304 records, 1 lease, 2 auth keys, 2 users, 1 role, the cluster version and 4 meta keys.
     totalKeys: 304 + 1 + 2 + 2 + 1 + 1 + 4,
     totalBytes: source.sizeBytes - 32,
     hasDigest: true,
@@ -221,7 +221,7 @@ void t.test('status tells revision, keys and size, and refuses what is damaged',
   t.end()
 })
 
-/** Restores one member, whose power fails before the effect `crashAt`; what its next start comes to. */
+/** Restores a member, cuts power at crash point `crashAt`, and describes the outcome of the next start. */
 async function restoreAndCrash(
   source: ByteSource,
   crashAt: number | undefined,
@@ -257,7 +257,7 @@ async function restoreAndCrash(
 }
 
 void t.test(
-  'whatever effect of a restore a power cut comes before, the directory is whole, refused or empty',
+  'power loss at any step of a restore leaves a complete, rejected or empty directory',
   async (t) => {
     const source = fileOf(someStore())
     const { effects, outcome: whole } = await restoreAndCrash(source, undefined)
@@ -266,8 +266,8 @@ void t.test(
     let refused = 0
     for (const [i, effect] of effects.entries()) {
       const { outcome } = await restoreAndCrash(source, i + 1)
-      if (/it has no identity file but holds .*Give an empty directory/.test(outcome)) refused += 1
-      // What left nothing behind is a new member's directory.
+      if (/it has no identity file but holds .*Use an empty directory/.test(outcome)) refused += 1
+      // An empty directory starts as a new member.
       else if (outcome !== whole && outcome !== '0 keys at 1')
         t.fail(`before effect ${i + 1}, ${effect}: ${outcome}`)
     }

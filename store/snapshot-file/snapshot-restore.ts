@@ -1,15 +1,15 @@
 /**
- * A snapshot file, of this store or of etcd, as the data directory of one member of a new cluster. Each
- * member of it is restored from the same file; they start as if all had been given one snapshot.
+ * Restores a Skedia or etcd snapshot file into the data directory of one member of a new cluster. All members
+ * must be restored from the same file. They then start as if they had installed the same Raft snapshot.
  *
- * Revisions are raised, and all history is marked compacted, so that a client of the old cluster whose cache
- * is ahead of the snapshot cannot take old revisions for new ones: its watches end with `compacted` and it
- * lists anew (kubernetes 118501, etcd 16028).
+ * The revision is bumped and all history is marked as compacted. A client whose cache is ahead of the
+ * snapshot then gets `compacted` and relists, instead of confusing old revisions with new ones (kubernetes
+ * 118501, etcd 16028).
  *
  *   old cluster    … 1000 (snapshot) … 1800 (lost)
- *   new cluster    1,000,001,000: nothing before can be read or watched; keys keep their own revisions
+ *   new cluster    1,000,001,000: earlier revisions cannot be read or watched; keys keep their revisions
  *
- * The file `identity` comes last: a directory in which a restore was interrupted is refused at start.
+ * The `identity` file is written last, so a member cannot start from an interrupted restore.
  */
 import type { Platform } from '../../platform/platform.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
@@ -34,12 +34,12 @@ import { parseRevisionKey, readFacts } from './etcd-schema.ts'
 import { SnapshotRecords } from './snapshot-records.ts'
 import { checkDigest, withoutDigest } from './snapshot-status.ts'
 
-/** By how much revisions are raised: more than any cluster writes between a snapshot and its loss. */
+/** Must exceed the number of revisions that the old cluster wrote after the snapshot. */
 export const defaultBumpRevision = 1_000_000_000
 /** Where the log of a restored cluster begins. */
 const start = { index: toLogIndex(1), term: toTerm(1) }
 const frameBytes = 256 * 1024
-/** Records wait for the disk beyond so many bytes. */
+/** The restore pauses while the backend's backlog exceeds this size. */
 const pendingBytesMax = 16 * 1024 * 1024
 const waitMs = 5
 
@@ -47,29 +47,29 @@ export interface RestoreOptions {
   readonly source: ByteSource
   /** Must not exist, or be empty. */
   readonly directory: string
-  /** `level`: LevelDB in the directory. */
+  /** `level` uses LevelDB in `directory`. */
   readonly host: 'level' | BackendHost
   readonly name: string
-  /** The names of all members, this one among them. */
+  /** The names of all members, including this one. */
   readonly memberNames: readonly string[]
   readonly clusterToken: string
   /** At least 1. */
   readonly bumpRevision: number
-  /** Takes a file without digest, or with a wrong one. */
+  /** Accept a file with a missing or incorrect digest. */
   readonly skipHashCheck: boolean
 }
 
 export interface Restored {
   readonly memberId: string
   readonly clusterId: string
-  /** Of the new cluster. */
+  /** The new cluster's revision. */
   readonly revision: number
   readonly records: number
 }
 
 type RestorePlatform = Pick<Platform, 'clock' | 'crypto' | 'disk' | 'log' | 'fatal' | 'random'>
 
-/** @throws SnapshotFileError, DataDirectoryError, BackendError, WalError: each says what to do */
+/** @throws SnapshotFileError, DataDirectoryError, BackendError or WalError, each with recovery advice */
 export async function restoreSnapshot(platform: RestorePlatform, options: RestoreOptions): Promise<Restored> {
   const { directory, name, clusterToken } = options
   const source = options.skipHashCheck
@@ -96,11 +96,11 @@ function checkEmpty({ disk }: RestorePlatform, directory: string): void {
   throw new DataDirectoryError({
     code: 'foreign',
     directory,
-    message: `it is not empty (it holds ${found.slice(0, 5).join(', ')}). Give a directory that does not exist yet: a restore never writes over data.`,
+    message: `it is not empty (it holds ${found.slice(0, 5).join(', ')}). Use a new directory: a restore never overwrites data.`,
   })
 }
 
-/** The state as an installed snapshot of a fresh state machine. */
+/** Writes the state by installing it as a snapshot into a new state machine. */
 async function writeState(
   platform: RestorePlatform,
   options: RestoreOptions,
@@ -108,7 +108,7 @@ async function writeState(
 ): Promise<{ readonly revision: number; readonly records: number }> {
   const { directory, source, bumpRevision } = options
   const facts = readFacts(reader, source.path)
-  // The keys alone first: the last revision stands at the head of what is written.
+  // Scan the keys first, because the metadata at the start of the stream needs the last revision.
   const last = lastRevision(reader)
   const revision = Math.max(last, facts.compactRevision) + bumpRevision
   const { host: requested } = options
@@ -137,7 +137,7 @@ async function writeState(
   }
 }
 
-/** Of what can be understood; the rest is refused where it is read whole. */
+/** Skips malformed keys, which the full read rejects later. */
 function lastRevision(reader: BoltReader): number {
   let revision = 1
   for (const { key } of reader.bucket('key')) {
@@ -157,7 +157,7 @@ function restoredMetadata(
   },
 ): Uint8Array {
   const state = new StoreState(() => {
-    throw new Error('a state without records is asked for one')
+    throw new Error('cannot read a record from a metadata-only state')
   })
   state.index = start.index
   state.term = start.term
@@ -171,14 +171,14 @@ function restoredMetadata(
   return encodeMetadata(state, { withTables: true })
 }
 
-/** Lets the event loop turn, and waits while the disk is far behind. */
+/** Yields to the event loop, and waits while the backend's backlog is too large. */
 async function waitForDisk({ clock }: RestorePlatform, host: WatchedHost): Promise<void> {
   const wait = (delayMs: number) => new Promise<void>((resolve) => clock.setTimer(delayMs, resolve))
   await wait(0)
   while (host.pendingBytes > pendingBytesMax) await wait(waitMs)
 }
 
-/** A host whose newest backend can be asked how far behind it is. */
+/** Wraps a host to expose the write backlog of its most recently opened backend. */
 class WatchedHost implements BackendHost {
   readonly #host: BackendHost
   #newest: Backend | undefined

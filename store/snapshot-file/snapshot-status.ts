@@ -1,6 +1,6 @@
 /**
- * What a snapshot file holds, and whether it is intact: the digest at its end, every page, every key. The
- * hash is etcd's (`etcdctl snapshot status`): CRC32C over the buckets' names, keys and values in order.
+ * Verifies a snapshot file's digest, pages and keys, and summarizes its contents. The hash matches `etcdctl
+ * snapshot status`: a CRC32C over the bucket names, keys and values in order.
  */
 import { crc32c } from '../../platform/crc32c.ts'
 import type { Crypto } from '../../platform/crypto.ts'
@@ -10,18 +10,18 @@ import { trailerBytes } from './snapshot-writer.ts'
 
 export interface SnapshotStatus {
   readonly hash: number
-  /** Of the last change in it. */
+  /** The revision of the last change. */
   readonly revision: number
-  /** Items of all buckets. */
+  /** The number of items across all buckets. */
   readonly totalKeys: number
-  /** Of the pages in use, without the digest. */
+  /** The size of the pages in use, excluding the digest. */
   readonly totalBytes: number
   /** False for a copied database file, which carries no digest. */
   readonly hasDigest: boolean
 }
 
 const chunkBytes = 1024 * 1024
-/** Pages are whole sectors; the digest is what remains (etcd's own rule). */
+/** As in etcd, a digest is detected from the file size modulo the sector size. */
 const sectorBytes = 512
 
 /** Whether the file ends with a digest. */
@@ -29,7 +29,7 @@ export function hasDigest(source: ByteSource): boolean {
   return source.sizeBytes % sectorBytes === trailerBytes
 }
 
-/** The file without its digest, which must be right. @throws SnapshotFileError */
+/** Verifies the digest and returns the file without it. @throws SnapshotFileError */
 export function checkDigest(crypto: Crypto, source: ByteSource): ByteSource {
   const sizeBytes = source.sizeBytes - trailerBytes
   if (!hasDigest(source)) {
@@ -37,7 +37,7 @@ export function checkDigest(crypto: Crypto, source: ByteSource): ByteSource {
       path: source.path,
       offset: source.sizeBytes,
       found:
-        'there is no SHA-256 at the end, so whether it is whole cannot be told (--skip-hash-check for a copied database file)',
+        'there is no SHA-256 at the end, so its integrity cannot be verified (use --skip-hash-check for a copied database file)',
     })
   }
   const hasher = crypto.hasher()
@@ -50,13 +50,13 @@ export function checkDigest(crypto: Crypto, source: ByteSource): ByteSource {
     throw new SnapshotFileError({
       path: source.path,
       offset: sizeBytes,
-      found: `the SHA-256 of the data is ${found}, the one that was saved with it ${wanted}`,
+      found: `the SHA-256 of the data is ${found}, but the stored digest is ${wanted}`,
     })
   }
   return withSize(source, sizeBytes)
 }
 
-/** The file without its digest, if it has one, unchecked. */
+/** Strips the digest, if present, without verifying it. */
 export function withoutDigest(source: ByteSource): ByteSource {
   return hasDigest(source) ? withSize(source, source.sizeBytes - trailerBytes) : source
 }

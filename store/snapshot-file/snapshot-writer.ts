@@ -1,10 +1,11 @@
 /**
- * A snapshot of the applied state as a file of etcd's own format, with etcd's trailer (the SHA-256 of all
- * before it), so that `etcdctl snapshot status` and `restore` and a real etcd understand it.
+ * Saves the applied state as an etcd snapshot file, including the SHA-256 trailer, so that etcd and `etcdctl
+ * snapshot status` and `restore` can read it.
  *
- * What it holds is fixed when it is opened: which records there are is taken from the index, their bytes come
- * from a backend snapshot. The file's head tells of its end, so it is written to the member's own disk first,
- * in slices between which the event loop turns, and read from there, once, with the digest made on the way.
+ * The contents are fixed when the snapshot is opened: the list of records comes from the index and their
+ * bytes from a backend snapshot. The meta pages at the start depend on the rest of the file, so it cannot be
+ * streamed directly. It is first written to the member's disk in small slices, then read back once while the
+ * digest is computed.
  */
 import { messageOf } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
@@ -21,20 +22,20 @@ import { readRecord } from '../records/record-source.ts'
 import { BoltWriter } from './bolt-writer.ts'
 import { type BucketName, bucketNames, itemsOf, revisionKey, type SnapshotFacts } from './etcd-schema.ts'
 
-/** Records' bytes written in one turn of the event loop; each record counts for some more than it has. */
+/** Bytes written per event-loop turn, including a fixed charge per record. */
 const sliceBytes = 256 * 1024
 const recordOverheadBytes = 256
 export const trailerBytes = 32
-/** Snapshot files that are written or sent at the same time, at most. */
+/** Maximum number of snapshot files being written or sent at once. */
 const openMax = 2
 
 /** A finished snapshot, read from front to back. */
 export interface SnapshotFile {
-  /** With the trailer. */
+  /** Includes the trailer. */
   readonly sizeBytes: number
   /**
-   * The next bytes, at most so many; undefined at the end.
-   * @throws DiskError; StoreError `closed` after `close`
+   * Returns up to `bytesMax` bytes, or undefined at the end.
+   * @throws DiskError, or StoreError `closed` after `close`
    */
   read(bytesMax: number): Uint8Array | undefined
   /** Removes the file. Idempotent. */
@@ -45,7 +46,7 @@ export interface SnapshotFilesOptions {
   readonly disk: Disk
   readonly clock: Clock
   readonly crypto: Crypto
-  /** A directory of its own. What lies there from an earlier run is removed. */
+  /** A dedicated directory. Files left by an earlier run are deleted. */
   readonly directory: string
   /** The current state and backend. */
   readonly source: () => SnapshotReaderOptions
@@ -62,8 +63,8 @@ export class SnapshotFiles {
   }
 
   /**
-   * `ready` comes as an event of its own, unless the snapshot is closed before. Errors: `too-many-requests`,
-   * `no-space`, `corrupt`, `unavailable`.
+   * Calls `ready` asynchronously, unless closed first. Errors: `too-many-requests`, `no-space`, `corrupt`,
+   * `unavailable`.
    */
   open(ready: (result: SnapshotFile | StoreError) => void): { close(): void } {
     try {
@@ -79,7 +80,7 @@ export class SnapshotFiles {
     if (this.#open.size >= openMax) {
       throw new StoreError(
         'too-many-requests',
-        `${openMax} snapshots are being sent already; try again later`,
+        `${openMax} snapshots are already being sent; try again later`,
       )
     }
     if (this.#count === 0) disk.remove(directory)
@@ -91,7 +92,7 @@ export class SnapshotFiles {
     return held
   }
 
-  /** Ends all. */
+  /** Closes all open snapshots. */
   close(): void {
     for (const each of [...this.#open]) each.close()
   }
@@ -105,13 +106,13 @@ interface WritingOptions extends SnapshotFilesOptions {
 
 function toStoreError(error: unknown): StoreError {
   if (error instanceof StoreError) return error
-  const text = `the snapshot file could not be made: ${messageOf(error)}`
+  const text = `cannot create the snapshot file: ${messageOf(error)}`
   const isFull = error instanceof DiskError && error.code === 'ENOSPC'
   const isCorrupt = error instanceof BackendError && error.code === 'corrupt'
   return new StoreError(isFull ? 'no-space' : isCorrupt ? 'corrupt' : 'unavailable', text, { cause: error })
 }
 
-/** One file, while it is written and while it is read. */
+/** One snapshot file, first written and then read back. */
 class Writing {
   readonly #options: WritingOptions
   readonly #source: SnapshotReaderOptions
@@ -153,7 +154,8 @@ class Writing {
     return {
       sizeBytes: dataBytes + trailerBytes,
       read: (bytesMax) => {
-        if (this.#isClosed) throw new StoreError('closed', 'the snapshot file was closed before its end')
+        if (this.#isClosed)
+          throw new StoreError('closed', 'the snapshot file was closed before it was fully read')
         if (position > dataBytes) return undefined
         if (position === dataBytes) {
           position += 1
@@ -172,7 +174,7 @@ class Writing {
     if (this.#isClosed) return
     this.#isClosed = true
     this.#timer?.cancel()
-    // First: what fails below must not keep the place from others.
+    // Release the slot first, in case the cleanup below fails.
     this.#options.onClose()
     this.#source.snapshot.close()
     this.#file.close()
@@ -181,8 +183,8 @@ class Writing {
 }
 
 /**
- * Takes hold of the state as it is now; running the steps then writes everything. Each yields the bytes that
- * it wrote; the end is the file's size.
+ * Captures the current state and returns a generator that writes it. Each step yields the number of bytes
+ * written, and the generator returns the file size.
  */
 export function writeSnapshot(
   { state, snapshot, path }: SnapshotReaderOptions,
@@ -235,7 +237,6 @@ function* writeKeys(
   }
 }
 
-/** As the state is now. */
 function factsOf(state: StoreState): SnapshotFacts {
   const { clockMs } = state.leases
   const { records, removed } = state.members.contents()

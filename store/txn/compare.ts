@@ -1,5 +1,5 @@
 /**
- * Whether a transaction's compares hold, and so which branches run. All of them, nested ones too, look at the
+ * Evaluates a transaction's compares to choose its branches. All compares, including nested ones, see the
  * state before the transaction. Source: etcd apply.go `compareToPath`, `applyCompare`.
  */
 import { unreachable } from '../../platform/assert.ts'
@@ -12,13 +12,13 @@ import { recordValue } from '../mvcc/record.ts'
 export interface Branch {
   readonly succeeded: boolean
   readonly operations: readonly Operation[]
-  /** Of the nested transactions among the operations, in order. */
+  /** The chosen branch of each nested transaction, in order. */
   readonly nested: readonly Branch[]
 }
 
 const noBranches: readonly Branch[] = []
 
-/** Chooses the branches of `request` and of all that is nested in them. */
+/** Chooses the branches of `request` and its nested transactions. */
 export function chooseBranch(mvcc: Mvcc, request: TxnRequest): Branch {
   const succeeded = request.compare.every((compare) => isTrue(mvcc, compare))
   const operations = succeeded ? request.success : request.failure
@@ -45,7 +45,7 @@ const noKey: KeyHead = { modRevision: 0, createRevision: 0, version: 0, lease: u
 function isTrueOf(mvcc: Mvcc, compare: Compare, key: string): boolean {
   if (compare.target !== 'value') return holdsFor(compare, mvcc.head(key))
   const record = mvcc.get(key)
-  // etcd: a compare of the value of a key that does not exist is false, whatever the operator.
+  // As in etcd, a value compare on a missing key is false for every operator.
   return record !== undefined && holds(Buffer.compare(recordValue(record), compare.value), compare.operator)
 }
 
@@ -64,7 +64,7 @@ function holdsFor(compare: Exclude<Compare, { target: 'value' }>, head: KeyHead)
   }
 }
 
-/** A lease id as etcd's signed number. */
+/** Converts a lease id to a signed 64-bit integer, as etcd compares them. */
 function leaseNumber(lease: string | undefined): bigint {
   return lease === undefined ? 0n : BigInt.asIntN(64, BigInt(`0x${lease}`))
 }

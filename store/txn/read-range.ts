@@ -1,6 +1,4 @@
-/**
- * Answers a range from the key space: revisions checked, sorted and bounded as etcd does (apply.go `Range`).
- */
+/** Reads a range from the key space, with etcd's revision checks, sorting and filters (apply.go `Range`). */
 import { unreachable } from '../../platform/assert.ts'
 import type { RangeSort } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
@@ -12,7 +10,10 @@ import { isSortedOrFiltered, type PagedRange } from './txn-codec.ts'
 /** @throws Refusal `compacted`, `future-revision` */
 export function checkRevision(mvcc: Mvcc, revision: number): void {
   if (revision > mvcc.revision) {
-    throw new Refusal('future-revision', `revision ${revision} is not reached yet, now is ${mvcc.revision}`)
+    throw new Refusal(
+      'future-revision',
+      `revision ${revision} is in the future; the current revision is ${mvcc.revision}`,
+    )
   }
   if (revision > 0 && revision < mvcc.compactRevision) {
     throw new Refusal(
@@ -24,8 +25,8 @@ export function checkRevision(mvcc: Mvcc, revision: number): void {
 }
 
 /**
- * The revision must have been checked. `bytesMax`: a page ends after about so many bytes (never a sorted or
- * bounded range: those are answered whole).
+ * The caller must have checked the revision. `bytesMax` limits the page size, except for sorted or filtered
+ * ranges, which are never paginated.
  */
 export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): RangeResult {
   if (!isSortedOrFiltered(request)) return mvcc.range(toQuery(request, bytesMax))
@@ -33,7 +34,7 @@ export function readRange(mvcc: Mvcc, request: PagedRange, bytesMax?: number): R
   return arrangeRange(request, all)
 }
 
-/** Bounds, sorts and cuts what the whole range holds. `all` is not changed. */
+/** Applies filters, sorting and the limit to a complete range, without modifying `all`. */
 export function arrangeRange(request: PagedRange, all: RangeResult): RangeResult {
   const found = all.records.filter((record) => isWithin(request, record))
   if (request.sort) sortRecords(found, request.sort)
@@ -43,7 +44,6 @@ export function arrangeRange(request: PagedRange, all: RangeResult): RangeResult
   return { records: request.keysOnly ? shown.map(withoutValue) : shown, more, count: all.count }
 }
 
-/** A request as a query of the key space. */
 function toQuery(request: PagedRange, bytesMax?: number): RangeQuery {
   return {
     range: toKeyRange(request.key, request.rangeEnd),
@@ -67,7 +67,7 @@ function isWithin(request: PagedRange, record: Uint8Array): boolean {
   )
 }
 
-/** Stable: what is equal stays in the order of keys. `records` come in the order of keys. */
+/** `records` must be in key order. The sort is stable, so ties stay in that order. */
 function sortRecords(records: Uint8Array[], { order, target }: RangeSort): void {
   const sign = order === 'ascend' ? 1 : -1
   if (target === 'key') {

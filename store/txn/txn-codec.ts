@@ -30,12 +30,10 @@ const operators = ['=', '!=', '<', '>'] as const
 const targets = ['mod', 'create', 'version', 'value', 'lease'] as const
 const sortOrders = ['ascend', 'descend'] as const
 const sortTargets = ['key', 'version', 'create', 'mod', 'value'] as const
-/**
- * Transactions within transactions, at most; every level costs an operation, so no more can be said anyway.
- */
+/** Maximum nesting depth. Each level uses one operation, so the default operation limit implies it. */
 const depthMax = 128
 
-/** Encodes a request. The bytes are the caller's. */
+/** The caller owns the returned bytes. */
 export function encodeTxn(request: TxnRequest): Uint8Array {
   return packCells(txnCells(format, request))
 }
@@ -66,7 +64,6 @@ function operationCells(operation: Operation): readonly unknown[] {
   }
 }
 
-/** Whether a range is sorted or bounded by revisions. */
 export function isSortedOrFiltered(request: RangeRequest): boolean {
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   return (
@@ -75,8 +72,8 @@ export function isSortedOrFiltered(request: RangeRequest): boolean {
 }
 
 /**
- * A range request as a list of cells; `serializable` travels apart. `skipsCount`: the count is known from the
- * page before (counting at an old revision walks the range).
+ * Encodes a range, except for `serializable`, which is sent separately. Later pages set `skipsCount`, because
+ * the count is already known and counting at an old revision may scan the range.
  */
 export function rangeCells(request: PagedRange): readonly unknown[] {
   const cells = [
@@ -106,7 +103,7 @@ export type PagedRange = RangeRequest & { readonly skipsCount?: boolean }
 export function decodeTxn(bytes: Uint8Array): TxnRequest {
   const cells = unpackCells(bytes, 'a transaction')
   if (cells[0] !== format && cells[0] !== 1) {
-    throw new Refusal('invalid-argument', `transaction format ${showValue(cells[0])} is not known here`)
+    throw new Refusal('invalid-argument', `unknown transaction format ${showValue(cells[0])}`)
   }
   return parseTxn(cells, 0)
 }
@@ -127,8 +124,8 @@ function parseCompare(value: unknown): Compare {
   const cells = parseList(value, 'compare')
   const operator = operators[parseCount(cells[1], 'compare.operator')]
   const target = targets[parseCount(cells[2], 'compare.target')]
-  if (operator === undefined) throw new Refusal('invalid-argument', 'compare.operator is not known')
-  if (target === undefined) throw new Refusal('invalid-argument', 'compare.target is not known')
+  if (operator === undefined) throw new Refusal('invalid-argument', 'unknown compare.operator')
+  if (target === undefined) throw new Refusal('invalid-argument', 'unknown compare.target')
   const key = parseBytes(cells[0], 'compare.key')
   const rangeEnd = parseOptionalBytes(cells[4], 'compare.rangeEnd')
   switch (target) {
@@ -170,7 +167,7 @@ function parseOperation(value: unknown, depth: number): Operation {
     case 3:
       return { type: 'txn', request: parseTxn(cells, depth + 1) }
     default:
-      throw new Refusal('invalid-argument', `operation ${showValue(cells[0])} is not known`)
+      throw new Refusal('invalid-argument', `unknown operation ${showValue(cells[0])}`)
   }
 }
 
@@ -200,7 +197,7 @@ function parseSortAndFilters(cells: readonly unknown[]): Partial<RangeRequest> {
   const order = sortOrders[parseCount(cells[0], 'range.sort.order')]
   const target = sortTargets[parseCount(cells[1], 'range.sort.target')]
   if (order === undefined || target === undefined) {
-    throw new Refusal('invalid-sort-option', 'the order or the target of a sorted range is not known')
+    throw new Refusal('invalid-sort-option', 'unknown sort order or target')
   }
   return { ...bounds, sort: { order, target } }
 }

@@ -1,7 +1,6 @@
 /**
- * What is refused before a transaction is proposed, and once more, alike on every member, before it is
- * applied: limits, and keys that a transaction could write twice. Pure. Source: etcd v3rpc/key.go
- * `checkTxnRequest`, `checkIntervals`.
+ * Pure validation of transactions: limits and duplicate keys. It runs before proposing, and again without the
+ * per-member limits at apply time. Source: etcd v3rpc/key.go `checkTxnRequest`, `checkIntervals`.
  */
 import type { Operation, RangeRequest, TxnRequest } from '../client/store-client.ts'
 import { Refusal } from '../errors.ts'
@@ -9,22 +8,22 @@ import { isInRange, type KeyRange, toKeyRange, toKeyText } from '../mvcc/key.ts'
 import { describeKey } from '../mvcc/record.ts'
 
 export interface TxnLimits {
-  /** Operations in one list; a nested transaction has what its parent leaves. etcd's `--max-txn-ops`. */
+  /** The limit per list (etcd's `--max-txn-ops`). A nested transaction gets what its parent leaves unused. */
   readonly operationsMax: number
-  /** Operations in all lists of all nested transactions: checking them must not hold up the member. */
+  /** The limit across all nested transactions, which bounds the time spent validating. */
   readonly operationsInAllMax: number
 }
 
 export const defaultTxnLimits: TxnLimits = { operationsMax: 128, operationsInAllMax: 2_048 }
 
-/** The limits of a member that was started with `--max-txn-ops`. */
+/** Derives the limits from `--max-txn-ops`. */
 export function txnLimitsOf(operationsMax: number): TxnLimits {
   const { operationsInAllMax } = defaultTxnLimits
   if (operationsMax <= defaultTxnLimits.operationsMax) return { operationsMax, operationsInAllMax }
   return { operationsMax, operationsInAllMax: 2 * Math.max(operationsMax, operationsInAllMax) }
 }
 
-/** Bytes of a request at most: 1.5 MiB, etcd's `--max-request-bytes`. */
+/** The default of etcd's `--max-request-bytes`. */
 export const requestBytesMax = 1.5 * 1024 * 1024
 
 /** @throws Refusal `request-too-large` */
@@ -32,7 +31,7 @@ export function checkRequestSize(sizeBytes: number, bytesMax = requestBytesMax):
   if (sizeBytes > bytesMax) {
     throw new Refusal(
       'request-too-large',
-      `the request has ${sizeBytes} bytes, at most ${bytesMax} are taken; send smaller values`,
+      `the request has ${sizeBytes} bytes, but the limit is ${bytesMax}; send smaller values`,
     )
   }
 }
@@ -58,11 +57,11 @@ function checkLists(request: TxnRequest, limit: number, all: { left: number }): 
   if (most > limit) {
     throw new Refusal(
       'too-many-operations',
-      `the transaction has ${most} operations in one list, at most ${limit} are taken`,
+      `the transaction has ${most} operations in one list, but at most ${limit} are allowed`,
     )
   }
   if (all.left < 0) {
-    throw new Refusal('too-many-operations', 'the nested transactions have too many operations in all')
+    throw new Refusal('too-many-operations', 'the nested transactions have too many operations in total')
   }
   for (const { key } of compare) checkKey(key)
   for (const operation of success) checkOperation(operation, limit - most, all)
@@ -77,10 +76,10 @@ function checkOperation(operation: Operation, limit: number, all: { left: number
   checkKey(operation.key)
   if (operation.type !== 'put') return
   if (operation.ignoreValue && operation.value.length > 0) {
-    throw new Refusal('value-provided', 'a put that keeps the value gives one')
+    throw new Refusal('value-provided', 'a put with ignoreValue must not have a value')
   }
   if (operation.ignoreLease && operation.lease !== undefined) {
-    throw new Refusal('lease-provided', 'a put that keeps the lease gives one')
+    throw new Refusal('lease-provided', 'a put with ignoreLease must not have a lease')
   }
 }
 
@@ -90,10 +89,10 @@ export function checkRange(request: RangeRequest): void {
 }
 
 function checkKey(key: Uint8Array): void {
-  if (key.length === 0) throw new Refusal('key-not-provided', 'a key is not given')
+  if (key.length === 0) throw new Refusal('key-not-provided', 'key is not provided')
 }
 
-/** What one list of operations may write, with all that is nested in it. */
+/** The keys and ranges that a list of operations may write, including nested ones. */
 interface Writes {
   readonly puts: Set<string>
   readonly deletes: KeyRange[]
@@ -102,7 +101,7 @@ interface Writes {
 const none: Writes = { puts: new Set(), deletes: [] }
 
 /**
- * Refuses a list that could write a key twice. The two branches of a nested transaction exclude each other,
+ * Rejects a list that could write a key twice. The branches of a nested transaction are mutually exclusive,
  * so both may put the same key.
  */
 function checkWrites(operations: readonly Operation[]): Writes {
@@ -140,7 +139,7 @@ function addPut(into: Writes, key: string, exempt: ReadonlySet<string>): void {
   into.puts.add(key)
 }
 
-/** Whether no branch writes: such a transaction takes the read path. */
+/** Whether no branch writes. Such a transaction takes the read path. */
 export function isReadOnly(request: TxnRequest): boolean {
   return request.success.every(readsOnly) && request.failure.every(readsOnly)
 }
@@ -149,7 +148,7 @@ function readsOnly(operation: Operation): boolean {
   return operation.type === 'range' || (operation.type === 'txn' && isReadOnly(operation.request))
 }
 
-/** Whether some branch puts: what a full store refuses. */
+/** Whether any branch contains a put. A full store rejects such transactions. */
 export function hasPut(request: TxnRequest): boolean {
   return request.success.some(puts) || request.failure.some(puts)
 }

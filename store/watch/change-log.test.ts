@@ -6,13 +6,13 @@ const changesOf = (revision: number, sizeBytes: number) => ({
   changes: [{ main: revision, sub: 0, key: 'k', record: new Uint8Array(sizeBytes), previous: undefined }],
 })
 
-void t.test('the newest changes are held, up to a bound of bytes, and nothing else is kept alive', (t) => {
+void t.test('only the newest changes are retained, up to a size limit', (t) => {
   const log = new ChangeLog()
   for (let revision = 2; revision < 42; revision += 1) {
     log.push(changesOf(revision, logBytesMax / 8))
     log.stored()
   }
-  t.equal(log.size, 7, 'each weighs a little more than an eighth')
+  t.equal(log.size, 7, 'each is slightly more than an eighth of the limit')
   t.same(
     [log.get(34), log.get(35)?.revision, log.get(41)?.revision, log.get(42)],
     [undefined, 35, 41, undefined],
@@ -34,7 +34,7 @@ void t.test('the newest revision is held however large it is', (t) => {
   t.end()
 })
 
-void t.test('revisions come in order; after clearing they may start anywhere', (t) => {
+void t.test('revisions must be consecutive, except after clear', (t) => {
   const log = new ChangeLog()
   log.push(changesOf(2, 10))
   t.throws(() => log.push(changesOf(4, 10)), /revision 4 is out of order/)

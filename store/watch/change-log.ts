@@ -1,20 +1,20 @@
 /**
- * The newest changes in memory, by revision, shared by all watchers: no copy per watcher. A watcher that
- * falls behind its start reads the backend instead. Revisions are dense: the oldest held and the newest say
- * all.
+ * An in-memory buffer of recent changes, shared by all watchers. Its revisions are consecutive. A watcher
+ * that needs an older revision reads the backend instead.
  *
- * What the backend has not been given yet stays here, however much it is: the next command may read it.
+ * Changes that have not been submitted to the backend are kept regardless of size, because the next command
+ * may read them.
  */
 import { AssertionFailed } from '../../platform/assert.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import type { RecordId } from '../mvcc/record.ts'
 
 /**
- * Bytes held at most of records that the backend has; the newest revision is always held. Under load so few
- * die young, which is cheap for V8's collector.
+ * The size limit for changes that the backend already has. The newest revision is always kept. The limit is
+ * small so that, under load, records are freed while still in V8's young generation.
  */
 export const logBytesMax = 512 * 1024
-/** A power of two, as is all that the ring grows through. */
+/** The ring's size is always a power of two. */
 const revisionsAtFirst = 1_024
 
 function sizeOf({ changes }: RevisionChanges): number {
@@ -24,18 +24,16 @@ function sizeOf({ changes }: RevisionChanges): number {
 }
 
 export class ChangeLog {
-  /** A ring: a revision lies at its number modulo the length. */
+  /** A ring buffer indexed by revision modulo its length. */
   #held: (RevisionChanges | undefined)[] = emptyRing(revisionsAtFirst)
-  /**
-   * Of the revisions held, at the same places: what leaves need not be looked at, it has long left the cache.
-   */
+  /** The size of each revision, stored separately so that eviction does not touch cold objects. */
   #sizes = new Float64Array(revisionsAtFirst)
-  /** The oldest revision held; 0: none. */
+  /** The oldest buffered revision, or 0 if the buffer is empty. */
   #first = 0
   #last = 0
   #bytes = 0
 
-  /** Revisions held. */
+  /** The number of buffered revisions. */
   get size(): number {
     return this.#first === 0 ? 0 : this.#last - this.#first + 1
   }
@@ -54,7 +52,7 @@ export class ChangeLog {
     this.#bytes += sizeBytes
   }
 
-  /** The backend has been given all that is here: what is too much may go. */
+  /** Evicts down to the limit. Call once the backend has all buffered changes. */
   stored(): void {
     while (this.#first < this.#last && this.#bytes > logBytesMax) this.#dropFirst()
   }
@@ -76,18 +74,18 @@ export class ChangeLog {
     }
   }
 
-  /** The changes of one revision; undefined when they are no longer, or not yet, here. */
+  /** Returns undefined if the revision is not buffered. */
   get(revision: number): RevisionChanges | undefined {
     const held = this.#held[revision % this.#held.length]
     return held?.revision === revision ? held : undefined
   }
 
-  /** A record that is still here. */
+  /** Returns undefined if the record is not buffered. */
   recordAt(recordId: RecordId): Uint8Array | undefined {
     return this.get(recordId.main)?.changes[recordId.sub]?.record
   }
 
-  /** Forgets all; the next push may have any revision. */
+  /** Empties the buffer. The next push may have any revision. */
   clear(): void {
     this.#held = emptyRing(revisionsAtFirst)
     this.#sizes = new Float64Array(revisionsAtFirst)

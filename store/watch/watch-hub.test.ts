@@ -16,11 +16,11 @@ import {
   type WatchSource,
 } from './watch-hub.ts'
 
-/** A key space with a hub on it, fed by hand. */
+/** A key space and watch hub, driven directly by the test. */
 class Bench {
   readonly real = new Real()
   readonly hub: WatchHub
-  /** Records read for watchers. */
+  /** Number of records read for watchers. */
   reads = 0
 
   constructor() {
@@ -40,7 +40,7 @@ class Bench {
     }
   }
 
-  /** From the records, as after the log has moved on. */
+  /** Reads changes from the records, as if the change log had evicted them. */
   #changesAt(revision: number) {
     const { mvcc } = this.real.state
     const changes: Change[] = []
@@ -53,7 +53,7 @@ class Bench {
     return { revision, changes }
   }
 
-  /** One transaction: puts of keys, a delete when the value is empty. */
+  /** Applies one transaction. An empty value deletes the key. */
   change(writes: readonly (readonly [key: string, value: string])[]): void {
     const before = this.real.changes.length
     this.real.txn({
@@ -115,7 +115,7 @@ class Reader {
 const all: KeyRange = { start: '\0', end: undefined }
 const one = (key: string): KeyRange => ({ start: key, end: `${key}\0` })
 
-void t.test('a watcher gets what happens in its range, with the value before', (t) => {
+void t.test('a watcher receives the changes in its range, with previous values', (t) => {
   const bench = new Bench()
   const reader = bench.watch({ start: 'a', end: 'b' }, 2)
   bench.hub.pump()
@@ -129,7 +129,7 @@ void t.test('a watcher gets what happens in its range, with the value before', (
   t.end()
 })
 
-void t.test('a watcher of the past catches up and goes on without gap or repetition', (t) => {
+void t.test('a watcher from an old revision catches up without gaps or duplicates', (t) => {
   const bench = new Bench()
   for (let i = 0; i < 5; i += 1) bench.change([['k', `${i}`]])
   const reader = bench.watch(one('k'), 4)
@@ -143,7 +143,7 @@ void t.test('a watcher of the past catches up and goes on without gap or repetit
   t.end()
 })
 
-void t.test('a slow reader keeps nothing waiting and later gets everything once', (t) => {
+void t.test('a slow reader needs no buffering and later receives every event once', (t) => {
   const bench = new Bench()
   const reader = bench.watch(all, 2)
   bench.hub.pump()
@@ -161,7 +161,7 @@ void t.test('a slow reader keeps nothing waiting and later gets everything once'
   t.end()
 })
 
-void t.test('all events of one revision come in one batch, also while catching up', (t) => {
+void t.test('a revision is never split across batches, even while catching up', (t) => {
   const bench = new Bench()
   for (let i = 0; i < 2000; i += 1)
     bench.change([
@@ -176,7 +176,7 @@ void t.test('all events of one revision come in one batch, also while catching u
   t.end()
 })
 
-void t.test('etcd 15220: a progress mark comes after every event up to it, never before one', (t) => {
+void t.test('etcd 15220: a progress notification follows every event that it covers', (t) => {
   const bench = new Bench()
   const reader = bench.watch(all, 2)
   bench.hub.pump()
@@ -184,7 +184,7 @@ void t.test('etcd 15220: a progress mark comes after every event up to it, never
   reader.isReady = false
   bench.change([['k', '2']])
   bench.hub.requestProgress(reader.watcher)
-  t.equal(reader.batches.length, 1, 'behind: the mark waits')
+  t.equal(reader.batches.length, 1, 'progress waits while the watcher is behind')
   reader.isReady = true
   bench.hub.pump()
   t.same(
@@ -198,7 +198,7 @@ void t.test('etcd 15220: a progress mark comes after every event up to it, never
   t.end()
 })
 
-void t.test('idle watchers that asked for it hear of the newest revision, others do not', (t) => {
+void t.test('only idle watchers with progressNotify receive periodic progress', (t) => {
   const bench = new Bench()
   const asked = bench.watch(one('x'), 2, { wantsProgress: true })
   const silent = bench.watch(one('x'), 2)
@@ -211,7 +211,7 @@ void t.test('idle watchers that asked for it hear of the newest revision, others
   t.end()
 })
 
-void t.test('etcd 20221: a watch of the future gets neither older events nor older progress', (t) => {
+void t.test('etcd 20221: a watch on a future revision receives no earlier events or progress', (t) => {
   const bench = new Bench()
   const reader = bench.watch(all, 5)
   bench.hub.pump()
@@ -226,7 +226,7 @@ void t.test('etcd 20221: a watch of the future gets neither older events nor old
 })
 
 void t.test(
-  'etcd 18089, 19179: a watch that starts before the compact revision ends as compacted; at it, it sees the delete',
+  'etcd 18089, 19179: a watch before the compact revision fails, and one at it sees the delete',
   (t) => {
     const bench = new Bench()
     bench.change([['k', '1']])
@@ -246,29 +246,26 @@ void t.test(
   },
 )
 
-void t.test(
-  'etcd 15271: after a snapshot took the place of the state, watchers go on from where they were, never back',
-  (t) => {
-    const bench = new Bench()
-    const reader = bench.watch(all, 2)
-    bench.hub.pump()
-    bench.change([['k', '1']])
-    const other = new Bench()
-    other.change([['k', '1']])
-    for (let i = 2; i < 6; i += 1) other.change([['k', `${i}`]])
-    bench.real.state = other.real.state
-    for (const [key, record] of other.real.records) bench.real.records.set(key, record)
-    bench.hub.restart()
-    bench.hub.pump()
-    t.same(
-      reader.lines.map((line) => line.split(' ')[0]),
-      ['2', '3', '4', '5', '6'],
-    )
-    t.end()
-  },
-)
+void t.test('etcd 15271: watchers resume from their own position after a snapshot install', (t) => {
+  const bench = new Bench()
+  const reader = bench.watch(all, 2)
+  bench.hub.pump()
+  bench.change([['k', '1']])
+  const other = new Bench()
+  other.change([['k', '1']])
+  for (let i = 2; i < 6; i += 1) other.change([['k', `${i}`]])
+  bench.real.state = other.real.state
+  for (const [key, record] of other.real.records) bench.real.records.set(key, record)
+  bench.hub.restart()
+  bench.hub.pump()
+  t.same(
+    reader.lines.map((line) => line.split(' ')[0]),
+    ['2', '3', '4', '5', '6'],
+  )
+  t.end()
+})
 
-void t.test('etcd 17247: a transaction of many keys of a range is told once, whatever else watches', (t) => {
+void t.test('etcd 17247: a multi-key transaction is delivered once, regardless of other watchers', (t) => {
   const bench = new Bench()
   const readers = [bench.watch(all, 2), bench.watch({ start: 'a', end: 'd' }, 2), bench.watch(one('b'), 2)]
   const late = bench.watch(all, 2)
@@ -296,27 +293,24 @@ void t.test('etcd 17247: a transaction of many keys of a range is told once, wha
   t.end()
 })
 
-void t.test(
-  'etcd 17529: a starved watcher gets everything later, or an end that says what it missed',
-  (t) => {
-    const bench = new Bench()
-    const slow = [bench.watch(all, 2), bench.watch(all, 2)]
-    const [kept, overtaken] = slow
-    bench.hub.pump()
-    for (const reader of slow) reader.isReady = false
-    for (let i = 0; i < 2_500; i += 1) bench.change([[`k${i % 3}`, `${i}`]])
-    defined(kept, 'reader').isReady = true
-    while (bench.hub.canPump) bench.hub.pump()
-    bench.compact(2_000)
-    defined(overtaken, 'reader').isReady = true
-    while (bench.hub.canPump) bench.hub.pump()
-    t.equal(kept?.lines.length, 2_500)
-    t.same([overtaken?.lines, overtaken?.error?.code, overtaken?.error?.revision], [[], 'compacted', 2_000])
-    t.end()
-  },
-)
+void t.test('etcd 17529: a starved watcher eventually receives every event or a compacted error', (t) => {
+  const bench = new Bench()
+  const slow = [bench.watch(all, 2), bench.watch(all, 2)]
+  const [kept, overtaken] = slow
+  bench.hub.pump()
+  for (const reader of slow) reader.isReady = false
+  for (let i = 0; i < 2_500; i += 1) bench.change([[`k${i % 3}`, `${i}`]])
+  defined(kept, 'reader').isReady = true
+  while (bench.hub.canPump) bench.hub.pump()
+  bench.compact(2_000)
+  defined(overtaken, 'reader').isReady = true
+  while (bench.hub.canPump) bench.hub.pump()
+  t.equal(kept?.lines.length, 2_500)
+  t.same([overtaken?.lines, overtaken?.error?.code, overtaken?.error?.revision], [[], 'compacted', 2_000])
+  t.end()
+})
 
-void t.test('a watch without puts, or without deletes, still hears how far it has come', (t) => {
+void t.test('a watch that filters out puts or deletes still receives progress', (t) => {
   const bench = new Bench()
   const deletes = bench.watch(all, 2, { wantsProgress: true, noPut: true })
   const puts = bench.watch(all, 2, { wantsProgress: true, noDelete: true })
@@ -331,7 +325,7 @@ void t.test('a watch without puts, or without deletes, still hears how far it ha
   t.end()
 })
 
-void t.test('what is published in one turn with its own compaction is told with the value before', (t) => {
+void t.test('a change compacted in the same turn is still delivered with its previous value', (t) => {
   const bench = new Bench()
   const reader = bench.watch(all, 2)
   bench.hub.pump()
@@ -344,7 +338,7 @@ void t.test('what is published in one turn with its own compaction is told with 
   t.end()
 })
 
-void t.test('the value before is read once for however many watchers', (t) => {
+void t.test('the previous value is read once for all watchers', (t) => {
   const bench = new Bench()
   const readers = Array.from({ length: 50 }, () => bench.watch(one('k'), 2))
   bench.hub.pump()
@@ -356,7 +350,7 @@ void t.test('the value before is read once for however many watchers', (t) => {
   t.end()
 })
 
-void t.test('a removed watcher hears nothing more', (t) => {
+void t.test('a removed watcher receives nothing more', (t) => {
   const bench = new Bench()
   const reader = bench.watch(one('k'), 2)
   bench.hub.pump()
@@ -414,7 +408,7 @@ interface Seen {
   readonly isDelete: boolean
 }
 
-/** What a watcher must have been told, given all changes there were. */
+/** Checks a watcher's batches against the full history. */
 function checkReader(reader: Reader, history: readonly Seen[]): void {
   const { range, startRevision, noPut, noDelete } = reader.watcher.options
   let told = startRevision - 1
@@ -436,7 +430,7 @@ function checkReader(reader: Reader, history: readonly Seen[]): void {
   if (found.join() !== wanted.join()) throw new Error(`told ${found.join()} instead of ${wanted.join()}`)
 }
 
-void t.test('whatever is slow, late or compacted: ordered, unique, atomic, bookmarkable, no gap', (t) => {
+void t.test('watch guarantees hold with slow readers, late starts and compaction', (t) => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 80, size: 'max' }), (steps) => {
       const bench = new Bench()
@@ -466,7 +460,7 @@ void t.test('whatever is slow, late or compacted: ordered, unique, atomic, bookm
         const now = bench.real.state.mvcc.revision
         if (each.error) continue
         if (each.watcher.options.startRevision <= now && defined(last, 'last batch').revision !== now) {
-          throw new Error(`a watcher was left at ${last?.revision}, now is ${now}`)
+          throw new Error(`a watcher was left at ${last?.revision}, expected ${now}`)
         }
       }
     }),
@@ -476,7 +470,7 @@ void t.test('whatever is slow, late or compacted: ordered, unique, atomic, bookm
   t.end()
 })
 
-void t.test('watchers that are behind take turns, however little time there is', (t) => {
+void t.test('lagging watchers take turns even with a small time budget', (t) => {
   const bench = new Bench()
   for (let i = 0; i < 10; i += 1) bench.change([['k', `${i}`]])
   const watchers = [bench.watch(all, 2), bench.watch(all, 2), bench.watch(all, 2)]
@@ -488,7 +482,7 @@ void t.test('watchers that are behind take turns, however little time there is',
     if (turns === 2)
       t.ok(
         watchers.every(({ lines }) => lines.length > 0),
-        'all have begun',
+        'all have made progress',
       )
   }
   t.ok(turns >= 10, `${turns} turns`)

@@ -1,14 +1,17 @@
 /**
- * Fans changes out to watchers. What a watcher is promised (etcd's words): ordered, unique, atomic (all
- * events of a revision in one batch), resumable, bookmarkable (a batch's revision says that everything up
- * to it has been delivered), reliable (no gap; where a gap cannot be avoided, the `compacted` end).
+ * Fans changes out to watchers, with etcd's guarantees:
  *
- * A watcher is `synced` (it has everything up to the newest revision, and its cursor needs no touching)
- * or `behind` (it has a cursor of its own and is pumped from the change log or the backend, a bounded
- * piece at a time, while its connection takes more). Memory per watcher is its cursor; what it has not
- * taken stays in the log or on the disk. Progress marks pass through the same door as events.
+ * - Ordered, unique and resumable.
+ * - Atomic: all events of a revision are in one batch.
+ * - Bookmarkable: everything up to a batch's revision has been delivered.
+ * - Reliable: there are no gaps. If history is missing, the watch ends with `compacted`.
  *
- *     add ──▶ behind ──pump reaches now──▶ synced ──▶ publish delivers at once
+ * A `synced` watcher receives changes as they are published. A watcher that is `behind` is pumped from the
+ * change log or the backend in bounded batches, while its connection has capacity. Each watcher stores only a
+ * cursor, never undelivered events. Progress notifications take the same path as events, so they stay in
+ * order.
+ *
+ *     add ──▶ behind ──pump catches up───▶ synced ──▶ publish delivers immediately
  *               ▲                            │
  *               └──── connection is full ────┘
  */
@@ -18,7 +21,7 @@ import { isInRange, type KeyRange } from '../mvcc/key.ts'
 import type { Change, RevisionChanges } from '../mvcc/mvcc.ts'
 import { isTombstone, type RecordId } from '../mvcc/record.ts'
 
-/** Where watchers read. */
+/** The history that watchers read. */
 export interface WatchSource {
   readonly revision: number
   readonly compactRevision: number
@@ -28,12 +31,14 @@ export interface WatchSource {
   recordAt(recordId: RecordId): Uint8Array
 }
 
-/** One object for all watchers that hear of it alike. */
+/** An event shared by all watchers with the same `prevKv` setting. */
 export class OutgoingEvent {
   readonly record: Uint8Array
-  /** The record before, for a watcher that asked and a key that existed. */
+  /** The previous record, if it was requested and the key existed. */
   readonly previous: Uint8Array | undefined
-  /** For the edge that sends it: `once` after the first time, from the second on its bytes. */
+  /**
+   * An encoding cache for the protocol layer: `once` after the first send, and the bytes after the second.
+   */
   encoded: 'once' | Uint8Array | undefined = undefined
 
   constructor(record: Uint8Array, previous: Uint8Array | undefined) {
@@ -47,12 +52,12 @@ export interface OutgoingBatch {
   readonly events: readonly OutgoingEvent[]
 }
 
-/** The far side of a watcher. */
+/** Receives a watcher's batches. */
 export interface WatchSink {
-  /** Whether it takes more now. Progress and the end are always taken. */
+  /** Whether it can accept more events. Progress and `end` are always accepted. */
   readonly isReady: () => boolean
   readonly deliver: (batch: OutgoingBatch) => void
-  /** The watch is over; nothing follows. */
+  /** Ends the watch. No calls follow. */
   readonly end: (error: StoreError) => void
 }
 
@@ -62,25 +67,27 @@ export interface WatchOptions {
   readonly startRevision: number
   readonly wantsPrevious: boolean
   readonly wantsProgress: boolean
-  /** Leave out puts, or deletes. */
+  /** Filters out puts. `noDelete` does the same for deletes. */
   readonly noPut?: boolean
   readonly noDelete?: boolean
 }
 
-/** Revisions and bytes that one pump of one watcher looks at, at most, before others have a turn. */
+/** Limits on the revisions and bytes scanned for one watcher before moving to the next. */
 const pumpRevisionsMax = 1000
 const pumpBytesMax = 512 * 1024
 
 export class Watcher {
   readonly options: WatchOptions
   readonly sink: WatchSink
-  /** Next revision to deliver, while behind; while synced, the first one wanted. */
+  /**
+   * While behind, the next revision to deliver. While synced, only a lower bound on the revisions to deliver.
+   */
   next: number
   isSynced = false
   isEnded = false
-  /** A progress mark is owed as soon as it is synced. */
+  /** Send a progress notification as soon as the watcher is synced. */
   owesProgress = false
-  /** The last revision told to the other side. */
+  /** The last revision reported to the sink. */
   lastToldRevision = 0
 
   constructor(options: WatchOptions, sink: WatchSink) {
@@ -100,7 +107,7 @@ function addTo(into: Gathered, event: OutgoingEvent): void {
   into.bytes += event.record.length + (event.previous?.length ?? 0)
 }
 
-/** A change as watchers are shown it: with the record before or without, each made when first wanted. */
+/** Lazily builds a change's two event variants: with and without the previous record. */
 class ShownChange {
   readonly #change: Change
   readonly #before: () => Uint8Array | undefined
@@ -146,7 +153,7 @@ export class WatchHub {
     this.#revision = source().revision
   }
 
-  /** Every synced watcher has been told all up to here. */
+  /** Every synced watcher has received all events up to this revision. */
   get revision(): number {
     return this.#revision
   }
@@ -159,13 +166,13 @@ export class WatchHub {
     return this.#behind.size
   }
 
-  /** Whether some watcher could take a piece now. */
+  /** Whether any lagging watcher can accept a batch now. */
   get canPump(): boolean {
     for (const watcher of this.#behind) if (watcher.sink.isReady()) return true
     return false
   }
 
-  /** Adds a watcher; it is behind until `pump` has looked at it. */
+  /** Adds a watcher. It is `behind` until `pump` has processed it. */
   add(options: WatchOptions, sink: WatchSink): Watcher {
     const watcher = new Watcher(options, sink)
     this.#all.add(watcher)
@@ -175,8 +182,7 @@ export class WatchHub {
   }
 
   /**
-   * The first revision that `watcher`, which may have ended, was not told of: where another goes on in its
-   * place.
+   * Returns the first revision not delivered to `watcher`, even if it has ended, so that it can be resumed.
    */
   nextOf(watcher: Watcher): number {
     return watcher.isSynced ? Math.max(watcher.next, this.#revision + 1) : watcher.next
@@ -189,7 +195,7 @@ export class WatchHub {
     this.#unlist(watcher)
   }
 
-  /** Delivers revisions just applied to the synced watchers; consecutive with what came before. */
+  /** Delivers newly applied revisions to the synced watchers. Revisions must be consecutive across calls. */
   publish(revisions: readonly RevisionChanges[]): void {
     const last = revisions[revisions.length - 1]
     if (last === undefined) return
@@ -225,14 +231,13 @@ export class WatchHub {
     for (const watcher of this.#byRange) if (isInRange(watcher.options.range, change.key)) take(watcher)
   }
 
-  /** The record before a change, read once for all watchers that are told of it in a row. */
+  /** Reads a change's previous record, caching it for consecutive watchers. */
   #previousOf(change: Change, revision: number): Uint8Array | undefined {
     const { previous } = change
     if (previous === undefined) return undefined
     if (this.#lastShown?.change === change) return this.#lastShown.previous
     const source = this.#source()
-    // What is being published was applied in this turn: a compaction at its side has not removed anything
-    // yet.
+    // While publishing, a compaction applied in the same turn has not removed any records yet.
     const isThere = revision > source.compactRevision || this.#isPublishing
     const shown = { change, previous: isThere ? source.recordAt(previous) : undefined }
     this.#lastShown = shown
@@ -253,14 +258,14 @@ export class WatchHub {
   }
 
   /**
-   * Gives watchers that are behind and ready one bounded piece each, until `isOver`: when a member dies,
-   * hundreds of its watchers may come at once, and each has thousands of revisions read for it, wanted or
-   * not.
+   * Sends one bounded batch to each ready lagging watcher, until `isOver` returns true. The time limit
+   * matters when a member dies: hundreds of watchers may arrive at once, each with thousands of revisions to
+   * scan.
    */
   pump(isOver: () => boolean = () => false): void {
     for (const watcher of [...this.#behind]) {
       if (!watcher.sink.isReady()) continue
-      // The next time it comes after the others.
+      // Move it to the back of the queue.
       this.#behind.delete(watcher)
       this.#behind.add(watcher)
       this.#pumpOne(watcher, isOver)
@@ -313,7 +318,7 @@ export class WatchHub {
     if (same?.delete(watcher) && same.size === 0) this.#byKey.delete(start)
   }
 
-  /** Tells a watcher how far it has come: at once when synced, else as soon as it is. */
+  /** Sends a progress notification now if the watcher is synced, or else once it is. */
   requestProgress(watcher: Watcher): void {
     if (watcher.isSynced) this.#tellProgress(watcher)
     else watcher.owesProgress = true
@@ -325,7 +330,7 @@ export class WatchHub {
     if (!watcher.owesProgress) this.#deliver(watcher, { revision: this.#revision, events: [] })
   }
 
-  /** A mark for every synced watcher that asked for them and has not heard of the newest revision. */
+  /** Sends progress to every synced `progressNotify` watcher that has not seen the newest revision. */
   tellProgress(): void {
     for (const watcher of this.#all) {
       if (!watcher.isSynced) continue
@@ -334,7 +339,7 @@ export class WatchHub {
     }
   }
 
-  /** The state was replaced by a snapshot: each watcher goes on from where it was, or ends as compacted. */
+  /** Resumes each watcher from its cursor after a snapshot install, or ends it with `compacted`. */
   restart(): void {
     const next = this.#revision + 1
     for (const watcher of this.#all) if (watcher.isSynced) this.#fallBehind(watcher, next)

@@ -35,43 +35,40 @@ const key = (text: string) => new TextEncoder().encode(text)
 
 backendConformance('LevelDB', () => Promise.resolve(createLevelHost({ directory: freshDirectory(), clock })))
 
-void t.test(
-  'while the disk is full LevelDB is not written, reads go on, and it recovers by itself',
-  async (t) => {
-    let free = 1e12
-    const failures: Error[] = []
-    // A clock whose timers are fired by hand.
-    const timers: (() => void)[] = []
-    let nowMs = 0
-    const handClock = {
-      wallMs: () => 0,
-      monotonicMs: () => (nowMs += 1000),
-      setTimer: (_delayMs: number, callback: () => void) => {
-        timers.push(callback)
-        return { cancel: () => {} }
-      },
-    }
-    const host = createLevelHost({ directory: freshDirectory(), clock: handClock, freeBytes: () => free })
-    const backend = await host.open('db-1', { onFailure: (error) => failures.push(error) })
-    const checkpoint = () => new Promise<Error | undefined>((resolve) => backend.checkpoint(resolve))
-    backend.write([{ key: key('a'), value: key('1') }])
-    t.equal(await checkpoint(), undefined)
-    free = 0
-    backend.write([{ key: key('b'), value: key('2') }])
-    t.match(await checkpoint(), { code: 'no-space' })
-    t.equal(backend.status().isFull, true)
-    t.same([backend.get(key('a')), backend.get(key('b'))], [key('1'), key('2')])
-    free = 1e12
-    for (const fire of timers.splice(0)) fire()
-    t.equal(await checkpoint(), undefined)
-    t.equal(backend.status().isFull, false)
-    t.same(failures, [])
-    await backend.close()
-    const again = await host.open('db-1', events)
-    t.same(again.get(key('b')), key('2'))
-    await again.close()
-  },
-)
+void t.test('on a full disk, writes are buffered, reads continue, and recovery is automatic', async (t) => {
+  let free = 1e12
+  const failures: Error[] = []
+  // A clock whose timers are fired by hand.
+  const timers: (() => void)[] = []
+  let nowMs = 0
+  const handClock = {
+    wallMs: () => 0,
+    monotonicMs: () => (nowMs += 1000),
+    setTimer: (_delayMs: number, callback: () => void) => {
+      timers.push(callback)
+      return { cancel: () => {} }
+    },
+  }
+  const host = createLevelHost({ directory: freshDirectory(), clock: handClock, freeBytes: () => free })
+  const backend = await host.open('db-1', { onFailure: (error) => failures.push(error) })
+  const checkpoint = () => new Promise<Error | undefined>((resolve) => backend.checkpoint(resolve))
+  backend.write([{ key: key('a'), value: key('1') }])
+  t.equal(await checkpoint(), undefined)
+  free = 0
+  backend.write([{ key: key('b'), value: key('2') }])
+  t.match(await checkpoint(), { code: 'no-space' })
+  t.equal(backend.status().isFull, true)
+  t.same([backend.get(key('a')), backend.get(key('b'))], [key('1'), key('2')])
+  free = 1e12
+  for (const fire of timers.splice(0)) fire()
+  t.equal(await checkpoint(), undefined)
+  t.equal(backend.status().isFull, false)
+  t.same(failures, [])
+  await backend.close()
+  const again = await host.open('db-1', events)
+  t.same(again.get(key('b')), key('2'))
+  await again.close()
+})
 
 const everything = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
 
@@ -104,7 +101,7 @@ async function filledDirectory(): Promise<{ readonly directory: string; readonly
 }
 
 void t.test(
-  'a bit flipped anywhere in a table is met with a refusal or does no harm, never with wrong data',
+  'a flipped bit anywhere in a table is rejected or harmless, and never returns wrong data',
   async (t) => {
     const { directory, wanted } = await filledDirectory()
     const table = defined(
@@ -132,7 +129,7 @@ void t.test(
   },
 )
 
-void t.test('a table that is missing or cut short is refused with a remedy', async (t) => {
+void t.test('a missing or truncated table is rejected with recovery advice', async (t) => {
   const { directory } = await filledDirectory()
   const names = readdirSync(`${directory}/db-1`).filter((name) => name.endsWith('.ldb'))
   for (const harm of ['remove', 'cut']) {

@@ -1,17 +1,16 @@
 /**
- * The backend on LevelDB. Batches are written by LevelDB's threads, one group at a time; while a group is
- * under way the next one gathers. Until a batch has been written it is read from the overlay, so reads
- * see it at once and nothing awaits.
+ * The LevelDB backend. LevelDB's threads write one group of batches at a time while the next group
+ * accumulates. Until a batch is written, reads are served from an in-memory overlay, so callers never wait.
  *
- *   write ─▶ queue (+ overlay) ─▶ group under way ─▶ LevelDB's log (un-synced) ─▶ leaves the overlay
+ *   write ─▶ queue (+ overlay) ─▶ group in flight ─▶ LevelDB's log (unsynced) ─▶ removed from the overlay
  *
- * A checkpoint flushes the memtable (`compactRange` over an empty range syncs table and MANIFEST).
- * `compactRange` reports no error here, so success is proved by its effect: the log files that existed
- * before are gone. A `sync: true` batch would prove nothing: LevelDB 1.20 closes a log un-synced when it
- * switches memtables.
+ * A checkpoint flushes the memtable with `compactRange` on an empty range, which syncs the new table and the
+ * MANIFEST. That call does not report errors, so the checkpoint verifies that the old log files are gone. A
+ * `sync: true` batch would not be enough: LevelDB 1.20 closes its log without syncing when it switches
+ * memtables.
  *
- * A full disk: LevelDB refuses everything for good after a failed flush, so the room is looked at before
- * groups are written, and below the reserve groups wait in memory while reads go on.
+ * After a failed flush, LevelDB permanently rejects writes. Free space is therefore checked before writing,
+ * and below the reserve, groups wait in memory while reads continue.
  */
 import { readdirSync, rmSync, statfsSync } from 'node:fs'
 import { mkdir, open, readdir } from 'node:fs/promises'
@@ -35,22 +34,20 @@ import {
 import { liveTables } from './live-tables.ts'
 import { harmOfTable } from './table-check.ts'
 
-/** A group closes at about so many bytes, because handing it to LevelDB blocks the event loop. */
+/** Approximate size limit of a group. Submitting one to LevelDB blocks the event loop. */
 const groupBytesMax = 1024 * 1024
-/** Batches gather so long before they go: nobody waits for them, and a group costs as much as a batch. */
+/** How long batches accumulate. No caller waits for them, and a group costs about as much as one batch. */
 const gatherMs = 50
 const gatherBytesMax = 512 * 1024
-/** Bytes that may wait in memory while the disk is full; beyond, the member halts. */
+/** The member halts if more than this is buffered while the disk is full. */
 const pendingBytesMax = 256 * 1024 * 1024
 const fullRetryMs = 500
-/**
- * The disk is asked for its room so often at most: in between, the reserve is there for what others write.
- */
+/** How long a free-space reading is cached. The reserve absorbs other writers in the meantime. */
 const roomAgeMs = 200
 const sizeAgeMs = 5_000
-/** What a directory without tables takes. */
+/** The size of a database directory with no tables. */
 const emptyBytes = 4096
-/** Failures in a row, with room on the disk, after which LevelDB will not come back by itself. */
+/** This many consecutive failures on a disk with free space are treated as permanent. */
 const failuresMax = 3
 const scanEntries = 1000
 
@@ -58,15 +55,15 @@ export interface LevelHostOptions {
   /** The member's data directory; each database is a directory in it. */
   readonly directory: string
   readonly clock: Clock
-  /** Room that is left free on the disk; writes wait below it. Default 64 MiB. */
+  /** Writes pause while free disk space is below this. Defaults to 64 MiB. */
   readonly reserveBytes?: number
-  /** Free bytes where `directory` lies; for tests of a full disk. */
+  /** Overrides the free-space check, for tests. */
   readonly freeBytes?: () => number
-  /** Hears how long each write of gathered batches took. */
+  /** Receives the duration of each group write. */
   readonly onWritten?: (durationMs: number) => void
 }
 
-/** What is used of LevelDB's handle; `level`'s own types lack half of it. */
+/** The LevelDB methods used here. The `level` package's types omit about half of them. */
 interface Handle {
   open(): Promise<void>
   close(): Promise<void>
@@ -144,9 +141,9 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
   }
 }
 
-/** @throws BackendError: LevelDB itself would not say, but end the process or read what is wrong. */
+/** @throws BackendError for a corrupt table, on which LevelDB itself would abort or return wrong data */
 async function checkTables(path: string): Promise<void> {
-  // One room for all of them: to fill fresh memory costs several times what the check does.
+  // Reuse one buffer for all tables. Allocating fresh memory costs several times more than the check.
   let room = Buffer.alloc(0)
   for (const name of liveTables(path)) {
     const file = await open(`${path}/${name}`)
@@ -170,7 +167,7 @@ function openError(path: string, error: unknown): BackendError {
   if (code === 'LEVEL_LOCKED') {
     return new BackendError(
       'locked',
-      `cannot open ${path}: another process has it open. End that one first.`,
+      `cannot open ${path}: another process has it open. Stop that process first.`,
       { cause },
     )
   }
@@ -183,7 +180,7 @@ function openError(path: string, error: unknown): BackendError {
   }
   return new BackendError(
     'io',
-    `cannot open ${path}: ${found}. Check that the disk has room and the directory is writable.`,
+    `cannot open ${path}: ${found}. Check that the disk has free space and the directory is writable.`,
     {
       cause,
     },
@@ -225,9 +222,7 @@ class LevelBackend implements Backend {
   readonly #options: LevelHostOptions
   readonly #events: BackendEvents
   readonly #overlay = new Map<string, Overlaid>()
-  /**
-   * What is not in the overlay yet: it is put there when somebody reads, which is rare while much is written.
-   */
+  /** Batches are added to the overlay lazily, on the next read. Reads are rare under heavy write load. */
   #notOverlaid: Queued[] = []
   #queue: Queued[] = []
   #inFlight: readonly Queued[] = []
@@ -239,9 +234,9 @@ class LevelBackend implements Backend {
   #failures = 0
   #hasFailed = false
   #isClosed = false
-  /** The last batch that LevelDB has. */
+  /** The number of the last batch written to LevelDB. */
   #writtenBatch = 0
-  /** Callers that wait until LevelDB has a batch, or until the disk turns out to be full. */
+  /** Callers waiting for a batch to be written. A full disk also releases them. */
   #drains: { readonly batch: number; readonly resolve: () => void }[] = []
   #sizeBytes = emptyBytes
   #measuredAtMs = Number.NEGATIVE_INFINITY
@@ -253,7 +248,7 @@ class LevelBackend implements Backend {
     this.#events = events
   }
 
-  /** All that LevelDB does not have yet, by key. */
+  /** Updates and returns the overlay of unwritten keys. */
   #overlaid(): Map<string, Overlaid> {
     for (const queued of this.#notOverlaid) {
       queued.isOverlaid = true
@@ -338,12 +333,12 @@ class LevelBackend implements Backend {
     return this.#queue.splice(0, count)
   }
 
-  /** Looks at the disk; when it is full, tries again later. */
+  /** Checks free space, and schedules a retry if the disk is full. */
   #hasRoom(): boolean {
     const isFull = this.#freeBytes() < (this.#options.reserveBytes ?? 64 * 1024 * 1024)
     if (isFull && this.#pendingBytes > pendingBytesMax) {
       this.#fail(
-        `no space left, and ${this.#pendingBytes} bytes wait in memory. Make room and start the member again`,
+        `no space left, and ${this.#pendingBytes} bytes are buffered in memory. Free disk space and restart the member`,
       )
       return false
     }
@@ -393,7 +388,7 @@ class LevelBackend implements Backend {
     this.#failures += 1
     if (this.#failures >= failuresMax) {
       this.#fail(
-        `${messageOf(error)}. Check the disk, make room, and start the member again: no acknowledged write is lost`,
+        `${messageOf(error)}. Check the disk, free space, and restart the member; no acknowledged write is lost`,
       )
       return
     }
@@ -433,7 +428,10 @@ class LevelBackend implements Backend {
     const covered = this.#batches
     await this.#drain()
     if (this.#writtenBatch < covered) {
-      throw new BackendError('no-space', `cannot flush ${this.#path}: no space left on the disk; make room`)
+      throw new BackendError(
+        'no-space',
+        `cannot flush ${this.#path}: no space left on the disk; free some space`,
+      )
     }
     const before = this.#logFiles()
     await this.#handle.compactRange(new Uint8Array(1), new Uint8Array(1))
@@ -450,7 +448,7 @@ class LevelBackend implements Backend {
     return readdirSync(this.#path).filter((name) => name.endsWith('.log'))
   }
 
-  /** Resolves when all that is queued now has been written, or nothing can be written for now. */
+  /** Resolves when the currently queued batches are written, or when writing is blocked. */
   #drain(): Promise<void> {
     return new Promise((resolve) => {
       this.#drains.push({ batch: this.#batches, resolve })
@@ -488,11 +486,11 @@ class LevelBackend implements Backend {
     })
     const read = () => {
       const reading = iterator.nextv(scanEntries)
-      reading.catch(() => {}) // seen where it is awaited
+      reading.catch(() => {}) // handled where it is awaited
       return reading
     }
     try {
-      // LevelDB's thread reads the next ones while these are looked at.
+      // Prefetch the next entries on LevelDB's thread while the caller processes these.
       for (let next = read(); ; ) {
         const entries = await next
         if (entries.length === 0) return
@@ -512,10 +510,7 @@ class LevelBackend implements Backend {
     return { sizeBytes: this.#sizeBytes, pendingBytes: this.#pendingBytes, isFull: this.#isFull }
   }
 
-  /**
-   * Asks LevelDB, which knows it of each table: to ask the file system for a thousand files holds up the
-   * event loop.
-   */
+  /** Gets the size from LevelDB. Calling stat on a thousand table files would block the event loop. */
   async measure(): Promise<void> {
     this.#measuredAtMs = this.#options.clock.monotonicMs()
     const tablesBytes = await this.#handle.approximateSize(new Uint8Array(1), Uint8Array.of(0xff))

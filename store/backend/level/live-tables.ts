@@ -1,10 +1,10 @@
 /**
- * Which table files belong to a LevelDB: its MANIFEST is a log of edits, and a table that no edit names is
- * what a crash left of one being written, which LevelDB removes. A MANIFEST that cannot be understood is
- * LevelDB's to refuse: it checks that one.
+ * Finds a LevelDB database's live table files by replaying the edits in its MANIFEST. Any other table is a
+ * leftover from a crash, which LevelDB deletes. An unreadable MANIFEST is left for LevelDB to report, because
+ * it does verify that file.
  *
- *   log: blocks of 32 KiB, of records: u32 checksum · u16 length · u8 type (1 whole, 2 first, 3 middle, 4
- *   last) edit: fields, each a tag and its numbers or length-prefixed bytes
+ *   log   32 KiB blocks of records: u32 checksum · u16 length · u8 type (1 full, 2 first, 3 middle, 4 last)
+ *   edit  a sequence of fields, each a tag followed by numbers or length-prefixed bytes
  *
  * Source: LevelDB doc/log_format.md, db/version_edit.cc.
  */
@@ -13,10 +13,7 @@ import { readdirSync, readFileSync } from 'node:fs'
 const blockBytes = 32 * 1024
 const headerBytes = 7
 
-/**
- * The names of the live tables in `directory`; none when there is no database yet, or none that can be
- * understood.
- */
+/** Returns the names of the live tables, or none if the database is absent or its MANIFEST is unreadable. */
 export function liveTables(directory: string): readonly string[] {
   const names = readdirSync(directory)
   if (!names.includes('CURRENT')) return []
@@ -32,7 +29,7 @@ export function liveTables(directory: string): readonly string[] {
   return names.filter((name) => /\.(ldb|sst)$/.test(name) && live.has(Number.parseInt(name, 10))).sort()
 }
 
-/** The records of a log, put together. @throws RangeError */
+/** Reassembles a log's records from their fragments. @throws RangeError */
 function* editsOf(log: Buffer): Generator<Buffer> {
   let parts: Buffer[] = []
   for (let at = 0; at + headerBytes <= log.length; ) {
@@ -84,6 +81,6 @@ function applyEdit(edit: Buffer, live: Set<number>): void {
       number()
       skipBytes()
       skipBytes()
-    } else throw new RangeError(`a field of kind ${tag} in a MANIFEST`)
+    } else throw new RangeError(`unknown MANIFEST field tag ${tag}`)
   }
 }

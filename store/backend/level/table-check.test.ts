@@ -26,7 +26,7 @@ async function databaseOf(t: Pick<typeof import('tap').t, 'teardown'>, entries: 
   return `${directory}/db-1`
 }
 
-void t.test('each table that LevelDB writes is found sound, and damaged by any flipped bit', async (t) => {
+void t.test('tables written by LevelDB pass the check, and flipped bits are detected', async (t) => {
   const path = await databaseOf(t, 600)
   const [name = ''] = liveTables(path)
   const table = readFileSync(`${path}/${name}`)
@@ -37,13 +37,13 @@ void t.test('each table that LevelDB writes is found sound, and damaged by any f
     flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8))
     if (harmOfTable(flipped) === undefined) harmless += 1
   }
-  // The footer's padding means nothing.
-  t.ok(harmless < 6, `${harmless} flips were not seen`)
-  t.match(harmOfTable(table.subarray(0, table.length - 1)), { what: /does not end as a table/ })
+  // The footer's padding is not checked.
+  t.ok(harmless < 6, `${harmless} flips were not detected`)
+  t.match(harmOfTable(table.subarray(0, table.length - 1)), { what: /table footer is invalid/ })
   t.match(harmOfTable(new Uint8Array(0)), { offset: 0 })
 })
 
-void t.test('what a crash left of a table that was being written is no harm', async (t) => {
+void t.test('a partial table left by a crash is ignored', async (t) => {
   const path = await databaseOf(t, 50)
   writeFileSync(`${path}/000099.ldb`, 'half a table')
   t.notOk(liveTables(path).includes('000099.ldb'))
@@ -53,7 +53,7 @@ void t.test('what a crash left of a table that was being written is no harm', as
   await backend.close()
 })
 
-void t.test('a damaged table is refused with its name, the byte and a remedy', async (t) => {
+void t.test('a corrupt table is reported with its name, the offset and recovery advice', async (t) => {
   const path = await databaseOf(t, 600)
   const name = defined(
     readdirSync(path).find((each) => each.endsWith('.ldb')),

@@ -1,7 +1,7 @@
 /**
- * Checks LevelDB's table files before LevelDB opens them. It reads blocks without looking at their checksums,
- * and what it makes of a damaged one may be an assertion that ends the process without a word. So each start
- * looks at the checksum of every block: footer, index, filter, data.
+ * Verifies LevelDB's table files at startup. LevelDB reads blocks without verifying their checksums, and a
+ * corrupt block can trip an assertion that aborts the process with no explanation. This checks the footer and
+ * every index, filter and data block first.
  *
  *   data blocks · filter block · metaindex block · index block · footer (48 bytes: two handles, magic)
  *   block: contents · u8 compression (0 none, 1 snappy) · u32 masked CRC-32C of both
@@ -15,13 +15,13 @@ const trailerBytes = 5
 const magic = 0xdb4775248b80fb57n
 const maskDelta = 0xa282ead8
 
-/** Where a block lies in the file. */
+/** The location of a block in the file. */
 interface Handle {
   readonly offset: number
   readonly size: number
 }
 
-/** What is wrong with a table, and at which byte; undefined when nothing is. */
+/** Returns the first corruption in a table and its offset, or undefined if the table is intact. */
 export function harmOfTable(
   table: Uint8Array,
 ): { readonly offset: number; readonly what: string } | undefined {
@@ -46,7 +46,7 @@ function checkTable(table: Uint8Array): void {
   const footer = table.length - footerBytes
   const view = new DataView(table.buffer, table.byteOffset, table.byteLength)
   if (footer < 0 || view.getBigUint64(table.length - 8, true) !== magic) {
-    throw new Harm(Math.max(0, footer), 'it does not end as a table does')
+    throw new Harm(Math.max(0, footer), 'the table footer is invalid')
   }
   const reader = new Reader(table.subarray(footer), footer)
   const metaindex = reader.handle()
@@ -56,10 +56,10 @@ function checkTable(table: Uint8Array): void {
   for (const data of handlesIn(checkedBlock(table, index), index.offset)) checkedBlock(table, data)
 }
 
-/** The contents of a block whose checksum is right, still compressed or not as its last byte says. */
+/** Verifies a block's checksum and returns its raw contents. The last byte is the compression type. */
 function checkedBlock(table: Uint8Array, { offset, size }: Handle): Uint8Array {
   const end = offset + size
-  if (end + trailerBytes > table.length) throw new Harm(offset, 'a block reaches beyond the end of the file')
+  if (end + trailerBytes > table.length) throw new Harm(offset, 'a block extends past the end of the file')
   const view = new DataView(table.buffer, table.byteOffset, table.byteLength)
   const crc = crc32c(table.subarray(offset, end + 1))
   const masked = (((crc >>> 15) | (crc << 17)) + maskDelta) >>> 0
@@ -77,7 +77,7 @@ function handlesIn(block: Uint8Array, at: number): readonly Handle[] {
   const reader = new Reader(block, at)
   const handles: Handle[] = []
   while (reader.position < end) {
-    reader.varint() // how much of the key is shared with the one before
+    reader.varint() // length of the shared key prefix
     const keyBytes = reader.varint()
     reader.varint() // length of the handle
     reader.skip(keyBytes)
@@ -91,7 +91,7 @@ class Reader {
   readonly #bytes: Uint8Array
   readonly #at: number
 
-  /** `at`: where `bytes` come from, for messages. */
+  /** `at` is the file offset of `bytes`, for error messages. */
   constructor(bytes: Uint8Array, at: number) {
     this.#bytes = bytes
     this.#at = at
@@ -99,7 +99,7 @@ class Reader {
 
   byte(): number {
     const byte = this.#bytes[this.position]
-    if (byte === undefined) throw new Harm(this.#at, 'it ends too early')
+    if (byte === undefined) throw new Harm(this.#at, 'unexpected end of data')
     this.position += 1
     return byte
   }
@@ -115,7 +115,7 @@ class Reader {
       value += (byte & 0x7f) * factor
       if (byte < 0x80) return value
     }
-    throw new Harm(this.#at, 'a number in it has no end')
+    throw new Harm(this.#at, 'unterminated varint')
   }
 
   handle(): Handle {
@@ -123,7 +123,7 @@ class Reader {
   }
 
   take(count: number): Uint8Array {
-    if (this.position + count > this.#bytes.length) throw new Harm(this.#at, 'it ends too early')
+    if (this.position + count > this.#bytes.length) throw new Harm(this.#at, 'unexpected end of data')
     this.position += count
     return this.#bytes.subarray(this.position - count, this.position)
   }
@@ -133,7 +133,7 @@ class Reader {
   }
 }
 
-/** Undoes snappy's compression: literals, and copies of what came before. */
+/** Decompresses a Snappy block. */
 function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
   const reader = new Reader(bytes, at)
   const output = new Uint8Array(reader.varint())
@@ -143,7 +143,7 @@ function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
     if ((tag & 3) === 0) {
       const short = tag >> 2
       const literal = reader.take(1 + (short < 60 ? short : littleEndian(reader, short - 59)))
-      if (end + literal.length > output.length) throw new Harm(at, 'a block is longer than it says')
+      if (end + literal.length > output.length) throw new Harm(at, 'a block exceeds its declared length')
       output.set(literal, end)
       end += literal.length
     } else {
@@ -151,11 +151,11 @@ function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
       const length = isNear ? ((tag >> 2) & 7) + 4 : (tag >> 2) + 1
       const back = isNear ? ((tag >> 5) << 8) + reader.byte() : littleEndian(reader, (tag & 3) === 2 ? 2 : 4)
       if (back === 0 || back > end || end + length > output.length)
-        throw new Harm(at, 'a block copies from nowhere')
+        throw new Harm(at, 'a block has an invalid back-reference')
       for (let i = 0; i < length; i += 1, end += 1) output[end] = output[end - back] ?? 0
     }
   }
-  if (end !== output.length) throw new Harm(at, 'a block is shorter than it says')
+  if (end !== output.length) throw new Harm(at, 'a block is shorter than its declared length')
   return output
 }
 

@@ -1,7 +1,7 @@
 /**
- * The backend in memory: for the simulation and for tests. The host outlives the member, as a disk
- * outlives a process; `crash` loses batches that no checkpoint covers, from the end and from the middle,
- * as LevelDB does at a power cut.
+ * An in-memory backend for the simulation and tests. The host acts as the disk and outlives the member. Like
+ * LevelDB after power loss, `crash` can lose any batch written since the last checkpoint, not only the newest
+ * ones.
  */
 import { type Clock, sleep } from '../../../platform/clock.ts'
 import type { Random } from '../../../platform/random.ts'
@@ -20,12 +20,12 @@ import type {
 
 type Contents = Map<string, Uint8Array>
 
-/** What lies on the pretended disk of one database. */
+/** One database on the simulated disk. */
 interface Database {
   durable: Contents
   /** Batches that no checkpoint covers yet, oldest first. */
   pending: (readonly BackendWrite[])[]
-  /** Grows with each crash and each opening: a backend of an earlier life is dead. */
+  /** Incremented on each crash and open, which invalidates older backend handles. */
   life: number
   isOpen: boolean
 }
@@ -45,7 +45,7 @@ export interface MemoryBackendOptions {
   readonly closeMs?: number
 }
 
-/** A pretended disk that holds one member's databases. */
+/** A simulated disk that holds one member's databases. */
 export class MemoryBackendHost implements BackendHost {
   readonly #clock: Clock
   readonly #checkpointMs: number
@@ -63,7 +63,7 @@ export class MemoryBackendHost implements BackendHost {
     const found = this.#databases.get(name)
     const database = found ?? { durable: new Map(), pending: [], life: 0, isOpen: false }
     if (database.isOpen) {
-      return Promise.reject(new BackendError('locked', `backend ${name} is open already`))
+      return Promise.reject(new BackendError('locked', `backend ${name} is already open`))
     }
     this.#databases.set(name, database)
     database.isOpen = true
@@ -88,22 +88,22 @@ export class MemoryBackendHost implements BackendHost {
     return Promise.resolve()
   }
 
-  /** All of it gone, as when a disk is replaced. */
+  /** Deletes all databases, as if the disk had been replaced. */
   wipe(): void {
     for (const database of this.#databases.values()) database.life += 1
     this.#databases.clear()
   }
 
-  /** Full: batches stay un-durable and checkpoints fail until there is room again. */
+  /** While the disk is full, checkpoints fail and batches do not become durable. */
   setFull(isFull: boolean): void {
     this.#isFull = isFull
   }
 
-  /** A power cut: of the batches without a checkpoint a random subset survives. Open backends are dead. */
+  /** Simulates power loss: keeps a random subset of the batches since the last checkpoint. */
   crash(random: Random): void {
     for (const database of this.#databases.values()) {
       const { pending } = database
-      // The log in use may be cut anywhere; the one before it may have lost a stretch or all of its tail.
+      // The current log may be truncated anywhere, and the previous log may also have lost its tail.
       const kept = random.int(pending.length + 1)
       const holeStart = random.int(kept + 1)
       const holeEnd = random.int(3) === 0 ? holeStart : holeStart + random.int(kept - holeStart + 1)
@@ -115,7 +115,7 @@ export class MemoryBackendHost implements BackendHost {
     }
   }
 
-  /** kill -9: the process is gone, the operating system keeps all it was given. */
+  /** Simulates SIGKILL: all writes survive in the page cache. */
   kill(): void {
     for (const database of this.#databases.values()) this.#release(database)
   }
@@ -188,12 +188,12 @@ class MemoryBackend implements Backend {
     const covered = this.#database.pending.length
     this.#context.clock.setTimer(this.#context.checkpointMs, () => {
       if (this.#isClosed) {
-        done(new BackendError('io', 'cannot flush the memory backend: it was closed meanwhile'))
+        done(new BackendError('io', 'cannot flush the memory backend: it was closed'))
         return
       }
       if (!this.#isAlive) return
       if (this.#context.isFull()) {
-        done(new BackendError('no-space', 'cannot flush the memory backend: no space left (pretended)'))
+        done(new BackendError('no-space', 'cannot flush the memory backend: no space left (simulated)'))
         return
       }
       for (const batch of this.#database.pending.splice(0, covered)) {

@@ -1,12 +1,10 @@
-/**
- * What every `StoreClient` must promise while members die: nothing lost, nothing twice, nothing pretended.
- */
+/** `StoreClient` conformance under member failures: no loss, no duplicates and no misreported outcomes. */
 import t, { type Test } from 'tap'
 import { sleep } from '../../../platform/clock.ts'
 import { StoreError } from '../store-client.ts'
 import { type CreateStore, Subject, text } from './store-under-test.fixture.ts'
 
-/** Codes of a write that certainly did not happen because of a fault. */
+/** Error codes that guarantee that the write did not happen. */
 const notWritten = new Set(['no-leader', 'leader-changed', 'timeout', 'too-many-requests', 'unavailable'])
 
 /** Needs three members. */
@@ -21,7 +19,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
       }
     })
 
-  void test('a watch goes on elsewhere when its member dies: every change once, in order', async (t, subject) => {
+  void test('a watch resumes on another member and delivers every change once, in order', async (t, subject) => {
     const { client, settle, members } = subject.store
     const startRevision = await subject.put('start', '1')
     const range = { key: subject.key('k'), rangeEnd: subject.key('l') }
@@ -48,7 +46,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
       t.same(
         revisions,
         [...new Set(revisions)].sort((a, b) => a - b),
-        'in order, none twice',
+        'in order, without duplicates',
       )
       t.same(
         written.filter((revision) => !revisions.includes(revision)),
@@ -58,7 +56,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
     }
   })
 
-  void test('writes under way when the leader dies: the acknowledged are there, the refused are not', async (t, subject) => {
+  void test('when the leader dies, acknowledged writes are kept and rejected writes are not applied', async (t, subject) => {
     const { client, settle, clock } = subject.store
     const leader = await leaderIndex(subject)
     const outcomes = new Map<string, string>()
@@ -73,7 +71,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
       }
     }
     const writtenCount = () => [...outcomes.values()].filter((outcome) => outcome === 'written').length
-    /** Writes without waiting for answers, until so many more have been acknowledged. */
+    /** Issues concurrent writes until `more` additional ones have been acknowledged. */
     const writeUntil = async (more: number) => {
       const enough = writtenCount() + more
       for (let tries = 0; writtenCount() < enough; tries += 1) {
@@ -97,7 +95,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
     }
   })
 
-  void test('without a quorum writes and linearizable reads fail in time, a serializable read goes on', async (t, subject) => {
+  void test('without a quorum, writes and linearizable reads fail in time but serializable reads succeed', async (t, subject) => {
     const { client, clock, members } = subject.store
     await subject.put('a', '1')
     const leader = await leaderIndex(subject)
@@ -122,7 +120,7 @@ export function failoverConformance(name: string, create: CreateStore): void {
   })
 }
 
-/** The endpoint whose member leads. */
+/** Returns the index of the leader's endpoint. */
 async function leaderIndex(subject: Subject): Promise<number> {
   for (let tries = 0; tries < 100; tries += 1) {
     const all = await subject.store.settle(subject.store.client.status())
@@ -133,7 +131,7 @@ async function leaderIndex(subject: Subject): Promise<number> {
   throw new Error('nobody leads')
 }
 
-/** Creates a key, and looks when the outcome is unknown. @returns its revision */
+/** Creates a key, reading it back after an unknown outcome. @returns its revision */
 async function putUntilDone(subject: Subject, name: string, value: string): Promise<number> {
   const { client, settle } = subject.store
   const key = subject.key(name)

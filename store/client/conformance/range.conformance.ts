@@ -1,4 +1,4 @@
-/** What every `StoreClient` must answer to a range. */
+/** `StoreClient` conformance for ranges. */
 import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { RangeRequest, RangeSort } from '../store-client.ts'
@@ -30,7 +30,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     t.equal(await subject.get('b'), undefined)
   })
 
-  void test('values are bytes, empty ones too', async (t, subject) => {
+  void test('values are arbitrary bytes and may be empty', async (t, subject) => {
     const all = Uint8Array.from({ length: 256 }, (_, byte) => byte)
     const key = Uint8Array.of(...subject.key('k'), 0, 0xff, 0x80)
     const put = (value: Uint8Array) => ({
@@ -46,7 +46,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     }
   })
 
-  void test('a range ends before its end, in key order; the limit cuts it and the count does not care', async (t, subject) => {
+  void test('a range is half-open and ordered by key, and its count ignores the limit', async (t, subject) => {
     for (const each of ['c', 'a', 'd', 'b']) await subject.put(each, each)
     t.same(await subject.list('a', 'd'), ['a=a', 'b=b', 'c=c'])
     const range = { key: subject.key('a'), rangeEnd: subject.key('e') }
@@ -88,7 +88,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     )
   })
 
-  void test('a read of an older revision shows what was there then, and says the revision of now', async (t, subject) => {
+  void test('a historical read returns the old data and the current revision', async (t, subject) => {
     const first = await subject.put('a', '1')
     await subject.put('a', '2')
     const last = await subject.remove('a')
@@ -107,7 +107,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     t.match(await subject.refusal(asked), { code: 'future-revision' })
   })
 
-  void test('a key that a client has written it reads, by whichever client', async (t, subject) => {
+  void test('a completed write is visible to every client', async (t, subject) => {
     const other = subject.store.connect()
     for (let i = 0; i < 20; i += 1) {
       await subject.put('a', `${i}`)
@@ -119,7 +119,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     await subject.store.settle(other.close())
   })
 
-  void test('a list of many megabytes comes whole, and of one revision though it changes meanwhile', async (t, subject) => {
+  void test('a multi-megabyte list is complete and consistent despite concurrent writes', async (t, subject) => {
     const value = 'x'.repeat(60_000)
     const names = Array.from({ length: 100 }, (_, i) => `k${String(i).padStart(3, '0')}`)
     await subject.store.settle(
@@ -137,7 +137,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     t.same([some.kvs.length, some.more, some.count], [150, true, 200])
   })
 
-  void test('a range is sorted by what is asked for, and the limit cuts what is sorted', async (t, subject) => {
+  void test('a range is sorted before the limit is applied', async (t, subject) => {
     const { client, settle } = subject.store
     for (const [each, value] of [
       ['a', '3'],
@@ -162,7 +162,7 @@ export function rangeConformance(name: string, create: CreateStore): void {
     t.equal(await sorted('mod', 'descend', 2), 'ab')
   })
 
-  void test('bounds of revisions leave keys out, and the count does not care', async (t, subject) => {
+  void test('revision filters exclude keys but do not affect the count', async (t, subject) => {
     const { client, settle } = subject.store
     const first = await subject.put('a', '1')
     const second = await subject.put('b', '1')

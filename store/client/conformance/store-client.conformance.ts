@@ -1,4 +1,4 @@
-/** Test-only: every promise of `store-client.ts`, for any body of it. */
+/** Conformance tests that every `StoreClient` implementation must pass. */
 import { failoverConformance } from './failover.conformance.ts'
 import { rangeConformance } from './range.conformance.ts'
 import type { CreateStore } from './store-under-test.fixture.ts'
@@ -6,7 +6,7 @@ import { txnConformance } from './txn.conformance.ts'
 import { upkeepConformance } from './upkeep.conformance.ts'
 import { watchConformance } from './watch.conformance.ts'
 
-/** Declares the tests. `create` is called once for each; members are three. */
+/** Declares the tests. `create` is called once per test and must provide three members. */
 export function storeClientConformance(name: string, create: CreateStore): void {
   rangeConformance(name, create)
   txnConformance(name, create)

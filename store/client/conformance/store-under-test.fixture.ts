@@ -1,6 +1,6 @@
 /**
- * Test-only: what the conformance of a `StoreClient` is run against. The store may be shared by many tests
- * and hold other keys: each test keeps to its own prefix and to revisions that it has seen.
+ * The store that the conformance tests run against. It may be shared and contain other keys, so each test
+ * uses only its own prefix and the revisions that it has observed.
  */
 import { defined } from '../../../platform/assert.ts'
 import { type Clock, sleep } from '../../../platform/clock.ts'
@@ -14,22 +14,21 @@ import {
 } from '../store-client.ts'
 
 export interface StoreUnderTest {
-  /** Knows every member, in the order of `kill`. */
+  /** Has an endpoint for every member, in the order that `kill` uses. */
   readonly client: StoreClient
   /** Another client of the same store. */
   readonly connect: () => StoreClient
   readonly clock: Clock
-  /** Nobody else writes below it. Ends with a slash. */
+  /** A key prefix reserved for this test. Ends with a slash. */
   readonly prefix: string
-  /** Lets the world go on until the promise settles. */
+  /** Runs the simulation, if any, until the promise settles. */
   readonly settle: <T>(promise: Promise<T>) => Promise<T>
-  /** How many members there are. */
   readonly members: number
-  /** SIGKILL of one member. */
+  /** Kills one member with SIGKILL. */
   readonly kill: (member: number) => Promise<void>
-  /** The killed member comes back; resolves when it serves. */
+  /** Restarts a killed member and resolves when it is serving. */
   readonly restart: (member: number) => Promise<void>
-  /** Closes the clients; no fault is left behind. */
+  /** Closes the clients and undoes all faults. */
   readonly close: () => Promise<void>
 }
 
@@ -41,7 +40,7 @@ const decoder = new TextDecoder()
 export const bytes = (text: string): Uint8Array => encoder.encode(text)
 export const text = (value: Uint8Array): string => decoder.decode(value)
 
-/** One test's hands on a store: keys and values as text, below the test's prefix. */
+/** Test helpers that take string keys and values, relative to the test's prefix. */
 export class Subject {
   readonly store: StoreUnderTest
 
@@ -53,7 +52,7 @@ export class Subject {
     return bytes(`${this.store.prefix}${name}`)
   }
 
-  /** The key's name below the prefix. */
+  /** Returns the key without the prefix. */
   nameOf(kv: KeyValue): string {
     return text(kv.key).slice(this.store.prefix.length)
   }
@@ -64,7 +63,7 @@ export class Subject {
     return { compare: [], success: [put], failure: [] }
   }
 
-  /** A transaction of one delete; `end` is a name too. */
+  /** A transaction with one delete. `end` is also relative to the prefix. */
   deleteOf(name: string, end?: string): TxnRequest {
     const range = end === undefined ? {} : { rangeEnd: this.key(end) }
     return { compare: [], success: [{ type: 'delete' as const, key: this.key(name), ...range }], failure: [] }
@@ -79,7 +78,7 @@ export class Subject {
     return (await this.store.settle(this.store.client.txn(this.deleteOf(name)))).revision
   }
 
-  /** Lets time go by. */
+  /** Advances time. */
   pass(durationMs: number): Promise<void> {
     return this.store.settle(sleep(this.store.clock, durationMs))
   }
@@ -95,7 +94,7 @@ export class Subject {
     return (await this.store.settle(this.store.client.range({ key: this.key(name) }))).kvs[0]
   }
 
-  /** What the promise is rejected with; fails when it is not. */
+  /** Asserts that the promise rejects, and returns the reason. */
   async failure(promise: Promise<unknown>): Promise<unknown> {
     const nothing = Symbol('nothing')
     const outcome = await this.store.settle(
@@ -104,18 +103,18 @@ export class Subject {
         (error: unknown) => error,
       ),
     )
-    if (outcome === nothing) throw new Error('it was not refused')
+    if (outcome === nothing) throw new Error('expected a rejection')
     return outcome
   }
 
-  /** The StoreError that the promise is rejected with; fails when it is not. */
+  /** Asserts that the promise rejects with a StoreError, and returns it. */
   async refusal(promise: Promise<unknown>): Promise<StoreError> {
     const error = await this.failure(promise)
     if (error instanceof StoreError) return error
     throw error
   }
 
-  /** `put a 7`, `delete a 8`, … until there are `count`, and the batches that they came in. */
+  /** Reads `count` events. Returns them as `put a 7`, `delete a 8`, …, along with their batches. */
   async events(
     watch: Watch,
     count: number,

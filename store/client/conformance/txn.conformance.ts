@@ -1,4 +1,4 @@
-/** What every `StoreClient` must do with a transaction. */
+/** `StoreClient` conformance for transactions. */
 import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { Compare, Operation, OperationResult } from '../store-client.ts'
@@ -15,7 +15,7 @@ export function txnConformance(name: string, create: CreateStore): void {
       }
     })
 
-  void test('a write guarded by a revision happens once, and the loser sees what is there', async (t, subject) => {
+  void test('only one write guarded by a revision succeeds, and the loser sees the current value', async (t, subject) => {
     const { client, settle } = subject.store
     const key = subject.key('a')
     const guarded = (expected: number, value: string) =>
@@ -38,7 +38,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(text(defined(await subject.get('a'), 'a').value), 'next')
   })
 
-  void test('all of a transaction happens at one revision, its results in the order asked', async (t, subject) => {
+  void test('a transaction applies at one revision and returns results in request order', async (t, subject) => {
     const { client, settle } = subject.store
     await subject.put('a', 'old')
     await subject.put('b1', '1')
@@ -62,7 +62,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     ])
   })
 
-  void test('what changes nothing takes no revision', async (t, subject) => {
+  void test('a transaction that changes nothing does not increment the revision', async (t, subject) => {
     const { client, settle } = subject.store
     const key = subject.key('a')
     const revision = await subject.put('a', '1')
@@ -77,7 +77,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(await subject.put('a', '2'), revision + 1)
   })
 
-  void test('compares of each target by each operator', async (t, subject) => {
+  void test('every compare target works with every operator', async (t, subject) => {
     const { client, settle } = subject.store
     const created = await subject.put('a', 'm')
     const changed = await subject.put('a', 'n')
@@ -118,7 +118,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(await holds({ key: subject.key('none'), target: 'mod', operator: '=', value: 0 }), true)
   })
 
-  void test('a compare of a range holds when it holds for every key of it', async (t, subject) => {
+  void test('a range compare succeeds only if it holds for every key', async (t, subject) => {
     const { client, settle } = subject.store
     await subject.put('a1', '1')
     await subject.put('a2', '1')
@@ -130,7 +130,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(await holds({ ...range, target: 'version', operator: '=', value: 1 }), false)
   })
 
-  void test('a compare of the lease tells whose the key is', async (t, subject) => {
+  void test('a lease compare checks the lease attached to the key', async (t, subject) => {
     const { client, settle } = subject.store
     const lease = await settle(client.leaseGrant(60))
     await settle(client.txn(subject.putOf('a', '1', { lease })))
@@ -144,7 +144,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     await settle(client.leaseRevoke(lease))
   })
 
-  void test('a transaction may nest in another: one revision, results within results', async (t, subject) => {
+  void test('a nested transaction shares the revision and returns nested results', async (t, subject) => {
     const { client, settle } = subject.store
     await subject.put('a', '1')
     const put = (each: string): Operation => ({ type: 'put', key: subject.key(each), value: bytes('x') })
@@ -218,7 +218,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(await subject.get('b'), undefined)
   })
 
-  void test('what is malformed or too large is refused by name, and nothing of it is written', async (t, subject) => {
+  void test('malformed and oversized requests fail with specific codes and write nothing', async (t, subject) => {
     const { client } = subject.store
     const put = (each: string): Operation => ({ type: 'put', key: subject.key(each), value: bytes('x') })
     const many = Array.from({ length: 129 }, (_, i) => put(`k${i}`))
@@ -246,7 +246,7 @@ export function txnConformance(name: string, create: CreateStore): void {
     t.equal(done.results.filter((result: OperationResult) => result.type === 'put').length, 128)
   })
 
-  void test('a call that is given up is rejected with its reason', async (t, subject) => {
+  void test('an aborted call rejects with the abort reason', async (t, subject) => {
     const { client } = subject.store
     const signal = AbortSignal.abort(new Error('given up'))
     t.match(await subject.failure(client.txn(subject.putOf('a', 'x'), { signal })), { message: 'given up' })

@@ -1,4 +1,4 @@
-/** What every `StoreClient` must do with leases, compaction, status, and at its end. */
+/** `StoreClient` conformance for leases, compaction, status and close. */
 import t, { type Test } from 'tap'
 import { bytes, type CreateStore, Subject } from './store-under-test.fixture.ts'
 
@@ -13,7 +13,7 @@ export function upkeepConformance(name: string, create: CreateStore): void {
       }
     })
 
-  void test('a revoked lease takes its keys with it, in one revision', async (t, subject) => {
+  void test('revoking a lease deletes its keys at one revision', async (t, subject) => {
     const { client, settle } = subject.store
     const lease = await settle(client.leaseGrant(60))
     t.match(lease, /^[0-9a-f]{16}$/)
@@ -47,7 +47,7 @@ export function upkeepConformance(name: string, create: CreateStore): void {
     t.same(await subject.list('a', 'b'), ['a=2'])
   })
 
-  void test('the keys of a lease vanish when its time is over, and not before', async (t, subject) => {
+  void test('leased keys are deleted when the lease expires, and not before', async (t, subject) => {
     const { client, settle, clock } = subject.store
     const ttlSeconds = 3
     const grantedAtMs = clock.monotonicMs()
@@ -73,7 +73,7 @@ export function upkeepConformance(name: string, create: CreateStore): void {
     t.match(await subject.refusal(client.compact(second + 1_000_000)), { code: 'future-revision' })
   })
 
-  void test('a watch from before a compaction is refused and told up to where', async (t, subject) => {
+  void test('a watch on a compacted revision fails and reports the compact revision', async (t, subject) => {
     const { client, settle } = subject.store
     const first = await subject.put('a', '1')
     const second = await subject.put('a', '2')
@@ -86,7 +86,7 @@ export function upkeepConformance(name: string, create: CreateStore): void {
     inTime.cancel()
   })
 
-  void test('status has an entry for each endpoint; one leads, and all know of it', async (t, subject) => {
+  void test('status has an entry per endpoint, and all agree on the leader', async (t, subject) => {
     const { client, settle, members } = subject.store
     const revision = await subject.put('a', '1')
     const all = await settle(client.status())

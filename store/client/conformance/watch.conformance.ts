@@ -1,4 +1,4 @@
-/** What every `StoreClient` must deliver to a watch: each change once, in order, whole revisions. */
+/** `StoreClient` conformance for watches: each change once, in order, with revisions never split. */
 import t, { type Test } from 'tap'
 import { defined } from '../../../platform/assert.ts'
 import type { Operation } from '../store-client.ts'
@@ -15,7 +15,7 @@ export function watchConformance(name: string, create: CreateStore): void {
       }
     })
 
-  void test('a watch from an old revision hears history, then what follows, with the values before', async (t, subject) => {
+  void test('a watch from an old revision receives history and then new events, with previous values', async (t, subject) => {
     const { client, settle } = subject.store
     const first = await subject.put('a', '1')
     await subject.put('a', '2')
@@ -40,7 +40,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('a watch without prevKv does not carry values of before', async (t, subject) => {
+  void test('a watch without prevKv omits previous values', async (t, subject) => {
     const first = await subject.put('a', '1')
     await subject.put('a', '2')
     const watch = subject.store.client.watch({ key: subject.key('a'), startRevision: first })
@@ -49,7 +49,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('a watch without a start hears of what comes after it', async (t, subject) => {
+  void test('a watch without a start revision receives later changes', async (t, subject) => {
     const { client, settle } = subject.store
     await subject.put('a', 'before')
     const watch = client.watch({ key: subject.key('a') })
@@ -57,14 +57,14 @@ export function watchConformance(name: string, create: CreateStore): void {
     let isHeard = false
     void reading.then(() => (isHeard = true))
     const revisions: number[] = []
-    // From when on it hears is the store's to say; from there on it hears everything.
+    // The store decides where the watch starts. From that point on, it must deliver everything.
     while (!isHeard && revisions.length < 100) {
       revisions.push(await subject.put('a', `${revisions.length}`))
       await subject.pass(20)
     }
     const heard = defined(await settle(reading), 'batch').events.map(({ kv }) => kv.modRevision)
     const start = revisions.indexOf(heard[0] ?? 0)
-    t.ok(start >= 0, 'it begins with one of ours')
+    t.ok(start >= 0, 'it starts at a revision written by this test')
     const rest = revisions.length - start - heard.length
     const { batches } = await subject.events(watch, rest)
     const all = [...heard, ...batches.flatMap((batch) => batch.events.map(({ kv }) => kv.modRevision))]
@@ -102,7 +102,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('a watch that leaves out puts or deletes hears the others', async (t, subject) => {
+  void test('a watch can filter out puts or deletes', async (t, subject) => {
     const { client } = subject.store
     const startRevision = await subject.put('a', '1')
     const watch = { key: subject.key('a'), rangeEnd: subject.key('c'), startRevision }
@@ -120,7 +120,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     puts.cancel()
   })
 
-  void test('a watch from a revision to come is silent until then', async (t, subject) => {
+  void test('a watch from a future revision delivers nothing before it', async (t, subject) => {
     const revision = await subject.put('a', '1')
     const watch = subject.store.client.watch({ key: subject.key('a'), startRevision: revision + 3 })
     for (let i = 2; i < 6; i += 1) await subject.put('a', `${i}`)
@@ -128,7 +128,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('a hundred watches of one client each hear their own keys, and go on when others end', async (t, subject) => {
+  void test('a hundred watches on one client are independent', async (t, subject) => {
     const { client } = subject.store
     const startRevision = await subject.put('start', '1')
     const watches = Array.from({ length: 100 }, (_, i) => {
@@ -146,7 +146,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     for (const { watch } of open) watch.cancel()
   })
 
-  void test('history of many megabytes comes whole', async (t, subject) => {
+  void test('a multi-megabyte history is delivered completely', async (t, subject) => {
     const value = 'x'.repeat(1_000_000)
     const first = await subject.put('a0', value)
     for (let i = 1; i < 12; i += 1) await subject.put(`a${i}`, value)
@@ -165,7 +165,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('who reads late reads everything', async (t, subject) => {
+  void test('a slow reader misses no events', async (t, subject) => {
     const { client, settle } = subject.store
     const startRevision = await subject.put('a', '0')
     const watch = client.watch({ key: subject.key('a'), startRevision })
@@ -182,7 +182,7 @@ export function watchConformance(name: string, create: CreateStore): void {
     watch.cancel()
   })
 
-  void test('progress never runs ahead of events, and comes when asked where the store can tell', async (t, subject) => {
+  void test('progress never overtakes events, and is sent on request if the store supports it', async (t, subject) => {
     const { client, settle } = subject.store
     const startRevision = await subject.put('a', '0')
     const watch = client.watch({ key: subject.key('a'), startRevision, progressNotify: true })

@@ -1,6 +1,6 @@
 /**
- * Calls of one client: given to one member as long as it answers, then to the next. What may be sent again is
- * (`etcd-errors`), with growing pauses, until the caller's deadline.
+ * Sends an etcd client's calls to one member until it fails, then to the next. Calls that are safe to retry
+ * (see `etcd-errors.ts`) are retried with backoff until the caller's deadline.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
@@ -14,26 +14,26 @@ export interface EtcdCall {
   readonly path: string
   readonly message: Uint8Array
   readonly kind: 'read' | 'write'
-  /** Needs no leader: a serializable read. */
+  /** True for a serializable read, which needs no leader. */
   readonly isLocal?: boolean
-  /** What is asked, in words. */
+  /** Describes the request for error messages. */
   readonly attempted: string
 }
 
 interface SentWrite {
-  /** The term when it was sent; 0: none was known yet. */
+  /** The latest known term when the write was sent, or 0. */
   term: number
   readonly giveUp: () => void
 }
 
 const defaultTimeoutMs = 5_000
-/** A read that one member has not answered in this time is asked of another. */
+/** A read with no response after this long is retried on another member. */
 const readAttemptMs = 2_000
 const pauseMsMin = 5
 const pauseMsMax = 250
-/** What a write is given, once there is a new leader, to be answered: the old one may have taken it along. */
+/** How long to wait for a write after a leader change. It may have been lost with the old leader. */
 const graceMs = 100
-/** Calls under way at most. */
+/** Maximum number of pending calls. */
 const callsMax = 100_000
 
 export class EtcdCalls {
@@ -42,7 +42,7 @@ export class EtcdCalls {
   readonly #endpoints: readonly EtcdEndpoint[]
   #current: number
   #inFlight = 0
-  /** The highest that any member has told. */
+  /** The highest term reported by any member. */
   #term = 0
   readonly #writes = new Set<SentWrite>()
   readonly #pauses = new Set<() => void>()
@@ -55,7 +55,7 @@ export class EtcdCalls {
     this.#current = platform.random.int(endpoints.length)
   }
 
-  /** The member that is asked now. */
+  /** The endpoint currently in use. */
   get endpoint(): EtcdEndpoint {
     return defined(this.#endpoints[this.#current], 'endpoint')
   }
@@ -64,14 +64,14 @@ export class EtcdCalls {
     return this.#isClosed
   }
 
-  /** `endpoint` did not do well: the next one is asked from now on. */
+  /** Switches to the next endpoint after `endpoint` has failed. */
   moveFrom(endpoint: EtcdEndpoint): void {
     if (endpoint === this.endpoint) this.#current = (this.#current + 1) % this.#endpoints.length
   }
 
   /**
-   * A member tells its raft term. A new one means a new leader: writes that went to a member before it are
-   * given up soon, since etcd lets what was passed to a dead leader hang for seconds.
+   * Records a member's Raft term. After a term change, earlier writes are abandoned within `graceMs`, because
+   * etcd lets a write that was forwarded to a dead leader hang for seconds.
    */
   sawTerm(term: number): void {
     if (term <= this.#term) return
@@ -84,17 +84,17 @@ export class EtcdCalls {
     })
   }
 
-  /** A pause before try number `tries`, with jitter. */
+  /** Returns the jittered backoff before attempt number `tries`. */
   pauseMs(tries: number): number {
     return Math.min(pauseMsMax, pauseMsMin * 2 ** tries) * (0.5 + this.#random.float() / 2)
   }
 
-  /** @returns the answer's message. @throws StoreError; the signal's reason */
+  /** @returns the encoded response. @throws StoreError, or the signal's reason */
   async call(call: EtcdCall, options: CallOptions = {}): Promise<Uint8Array> {
     if (this.#isClosed) throw closed()
     options.signal?.throwIfAborted()
     if (this.#inFlight >= callsMax)
-      throw new StoreError('too-many-requests', `${callsMax} requests are under way in this client`)
+      throw new StoreError('too-many-requests', `this client already has ${callsMax} requests in flight`)
     this.#inFlight += 1
     try {
       return await this.#callUntilDone(call, options)
@@ -113,7 +113,7 @@ export class EtcdCalls {
       if (this.#isClosed) throw closed()
       const leftMs = deadlineMs - this.#clock.monotonicMs()
       if (leftMs <= 0)
-        throw last ?? new StoreError('timeout', `${call.attempted}: no answer within ${timeoutMs} ms`)
+        throw last ?? new StoreError('timeout', `${call.attempted}: no response within ${timeoutMs} ms`)
       const endpoint = this.endpoint
       try {
         return await (call.kind === 'read'
@@ -142,7 +142,7 @@ export class EtcdCalls {
     return endpoint.unary(call.path, call.message, { timeoutMs, signal, ...metadata })
   }
 
-  /** The write itself goes on after it was given up: its answer, if one comes, is nobody's any more. */
+  /** Abandoning a write does not cancel it. A late response is discarded. */
   #sendWrite(
     endpoint: EtcdEndpoint,
     call: EtcdCall,
@@ -150,7 +150,7 @@ export class EtcdCalls {
     signal: AbortSignal | undefined,
   ): Promise<Uint8Array> {
     return new Promise((resolve, reject) => {
-      const message = 'another member leads now'
+      const message = 'the leader changed'
       const write: SentWrite = {
         term: this.#term,
         giveUp: () => reject(new GrpcError({ code: grpcCodes.cancelled, message, maybeDelivered: true })),

@@ -6,7 +6,7 @@ import { storeClientConformance } from '../conformance/store-client.conformance.
 import type { StoreUnderTest } from '../conformance/store-under-test.fixture.ts'
 import { createEtcdClient } from './etcd-client.ts'
 
-// Whole clusters: a busy machine takes its time.
+// Cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
 let seed = 200n

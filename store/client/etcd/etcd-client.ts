@@ -1,7 +1,6 @@
 /**
- * A `StoreClient` over etcd's v3 gRPC API: any etcd from 3.4 on, or Skedia's own store by that door. One
- * member is asked until it fails, then the next; nothing is spread, so that one client's reads do not go back
- * in time.
+ * A `StoreClient` for etcd's v3 gRPC API, which works with etcd 3.4 or later and with Skedia's store. It uses
+ * one member until that fails instead of balancing load, so that its reads do not go back in time.
  *
  * Source: etcd API reference v3 (`rpc.proto`), `clientv3`.
  */
@@ -40,19 +39,21 @@ import { EtcdWatches } from './etcd-watches.ts'
 export interface EtcdClientOptions {
   /** Client addresses of the members; any of them may be down. */
   readonly endpoints: readonly Address[]
-  /** Undefined: plain text. Without a certificate the client is nobody. */
+  /** Undefined disables TLS. Without a certificate, the client is anonymous. */
   readonly tls?: Partial<TlsIdentity> | undefined
 }
 
-/** Keys asked for at once: an answer must fit into memory, and etcd counts the whole range for each page. */
+/**
+ * The page size. A page must fit in memory, but small pages are slow: etcd counts the whole range for each.
+ */
 const pageKeysMax = 5_000
-/** How often a list of many pages is begun again when its revision is compacted meanwhile. */
+/** Maximum number of attempts at a paginated list whose revision keeps being compacted. */
 const listTriesMax = 3
 const statusTimeoutMs = 2_000
 
 type ClientPlatform = { readonly clock: Clock; readonly random: Random; readonly network: Network }
 
-/** Connects when first asked. */
+/** Creates a client that connects on first use. */
 export function createEtcdClient(platform: ClientPlatform, options: EtcdClientOptions): StoreClient {
   return new EtcdClient(platform, options)
 }
@@ -88,7 +89,7 @@ class EtcdClient implements StoreClient {
     }
   }
 
-  /** Pages of one revision, as one answer. */
+  /** Reads all pages at one revision and combines them. */
   async #rangeOnce(request: RangeRequest, options: CallOptions | undefined): Promise<RangeResponse> {
     const wanted = request.limit || Number.POSITIVE_INFINITY
     const isPaged = request.rangeEnd !== undefined && !request.countOnly && isByKey(request)
@@ -200,7 +201,7 @@ class EtcdClient implements StoreClient {
   }
 }
 
-/** @throws StoreError `code` for bytes that are no such message */
+/** @throws StoreError with `code` if the response is malformed */
 function decodeAnswer<Out>(
   table: { decode(bytes: Uint8Array): Out },
   bytes: Uint8Array,
@@ -209,11 +210,11 @@ function decodeAnswer<Out>(
   try {
     return table.decode(bytes)
   } catch (error) {
-    throw new StoreError(code, `the store answered what cannot be understood: ${messageOf(error)}`)
+    throw new StoreError(code, `malformed response from the store: ${messageOf(error)}`)
   }
 }
 
-/** Whether the answer's order is that of the keys and its limit cuts the range itself. */
+/** Whether the range is unfiltered and in key order, so that it can be paginated by key. */
 function isByKey(request: RangeRequest): boolean {
   const { sort, minModRevision, maxModRevision, minCreateRevision, maxCreateRevision } = request
   return !sort && !minModRevision && !maxModRevision && !minCreateRevision && !maxCreateRevision
@@ -228,7 +229,7 @@ function describe(key: Uint8Array): string {
   return JSON.stringify(toKeyText(key.subarray(0, 200)))
 }
 
-/** etcd tells neither its name, nor how its disk does, nor why it leads. */
+/** etcd does not report its name, fsync latency or leadership changes. */
 function toMemberStatus(name: string, status: EndpointStatus): MemberStatus {
   const id = status.header?.memberId ?? noId
   return {

@@ -1,8 +1,7 @@
 /**
- * A client's connection to one member of an etcd. Before anything else it asks who the member is: its version
- * decides what may be asked of it, and a member of another cluster must not answer for this one. While calls
- * are under way and nothing is heard it is asked again, since a cut link or a stopped process is silence, not
- * an error.
+ * A client's connection to one etcd member. It first requests the member's status, to learn its version and
+ * to reject a member of another cluster. It repeats that request as a liveness probe when calls are pending
+ * and nothing arrives, because a partition or a paused process produces no error.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import { type Clock, DeadlineExceeded, type Timer, withDeadline } from '../../../platform/clock.ts'
@@ -23,23 +22,20 @@ export type EndpointStatus = Read<typeof StatusResponse>
 
 export interface EtcdEndpointOptions {
   readonly address: Address
-  /** Undefined: plain text. */
+  /** Undefined disables TLS. */
   readonly tls: Partial<TlsIdentity> | undefined
-  /** Whether a member of that cluster is one of ours. */
+  /** Whether `clusterId` is the expected cluster. */
   readonly accepts: (clusterId: string) => boolean
-  /** Hears the raft term whenever the member tells its status. */
+  /** Receives the Raft term from each status response. */
   readonly onTerm: (term: number) => void
 }
 
 const connectTimeoutMs = 1_000
 const statusTimeoutMs = 1_500
-/**
- * Silence after which the member is asked whether it lives and who leads: with calls under way, and with
- * streams only.
- */
+/** Idle time before a status probe while calls are pending. The next value applies if only streams are. */
 const callSilenceMs = 300
 const streamSilenceMs = 1_000
-/** Answers of a watch's history may be large; etcd bounds them by what is in a thousand revisions. */
+/** Watch responses can be large: etcd limits them to 1,000 revisions, not by size. */
 const messageBytesMax = 512 * 1024 * 1024
 
 export class EtcdEndpoint {
@@ -52,7 +48,7 @@ export class EtcdEndpoint {
   #identity: Promise<EndpointStatus> | undefined
   #version: string | undefined
   #inFlight = 0
-  /** Of what is under way, those that are not streams. */
+  /** Number of pending unary calls. */
   #calls = 0
   #heardMs = 0
   #timer: Timer | undefined
@@ -65,7 +61,7 @@ export class EtcdEndpoint {
     this.#options = options
   }
 
-  /** What the member says it runs; undefined until it has said so on this connection. */
+  /** The member's version; undefined until it is reported on this connection. */
   get version(): string | undefined {
     return this.#version
   }
@@ -99,7 +95,7 @@ export class EtcdEndpoint {
     }
   }
 
-  /** A stream on a member that is known. `onEnd` is called once, also when the member falls silent. */
+  /** Opens a stream to an identified member. `onEnd` is called once, even if the member stops responding. */
   async stream(
     path: string,
     metadata: Readonly<Record<string, string>>,
@@ -131,8 +127,8 @@ export class EtcdEndpoint {
   }
 
   /**
-   * Who the member is, asked once for each connection.
-   * @throws GrpcError that says that nothing else was sent
+   * Fetches the member's status once per connection.
+   * @throws GrpcError that marks the caller's request as not sent
    */
   identify(): Promise<EndpointStatus> {
     this.#identity ??= this.#askIdentity().catch((error: unknown) => {
@@ -159,14 +155,14 @@ export class EtcdEndpoint {
     const clusterId = status.header?.clusterId ?? noId
     if (!this.#options.accepts(clusterId)) {
       throw notSent(
-        `${this.name} belongs to another cluster (${clusterId}) than the first endpoint that answered`,
+        `${this.name} belongs to another cluster (${clusterId}); all endpoints must be in the same cluster`,
       )
     }
     this.#version = status.version
     return status
   }
 
-  /** The member's status now. @throws GrpcError */
+  /** Fetches the member's current status. @throws GrpcError */
   async status(timeoutMs: number): Promise<EndpointStatus> {
     const answer = await this.#open().unary(paths.status, Empty.encode({}), { timeoutMs })
     this.#heard()
@@ -182,7 +178,7 @@ export class EtcdEndpoint {
     this.#reset('the client is closed')
   }
 
-  /** @throws GrpcError when the client is closed: a call may have waited meanwhile */
+  /** @throws GrpcError if the client was closed, possibly while the call was waiting */
   #open(): GrpcChannel {
     if (this.#isClosed) throw notSent('the client is closed')
     this.#channel ??= this.#network.grpcChannel({
@@ -198,7 +194,7 @@ export class EtcdEndpoint {
     this.#heardMs = this.#clock.monotonicMs()
   }
 
-  /** A lost connection may lead to another process next time: who it is must be asked again. */
+  /** Forgets the identity after a lost connection, because reconnecting may reach a different process. */
   #failed(error: GrpcError): void {
     if (error.code === grpcCodes.unavailable && !error.message.startsWith('etcdserver:')) this.#forget()
     else this.#heard()
@@ -224,12 +220,12 @@ export class EtcdEndpoint {
     this.#timer = undefined
   }
 
-  /** Asks a silent member whether it lives, and gives up on it when it does not say so. */
+  /** Probes an idle member and resets the connection if it does not respond. */
   #listen(): void {
     if (this.#isClosed) return
     const silenceMs = this.#calls > 0 ? callSilenceMs : streamSilenceMs
     const leftMs = this.#heardMs + silenceMs - this.#clock.monotonicMs()
-    // At least a millisecond: what rounding leaves over must not be waited for again and again.
+    // Wait at least 1 ms, so that a rounding remainder cannot cause a busy loop.
     this.#timer = this.#clock.setTimer(leftMs > 0 ? Math.max(1, leftMs) : silenceMs, () => {
       const channel = this.#channel
       if (this.#clock.monotonicMs() - this.#heardMs < silenceMs || channel === undefined) {
@@ -240,14 +236,14 @@ export class EtcdEndpoint {
         () => this.#timer && this.#listen(),
         () => {
           if (this.#channel === channel)
-            this.#reset(`${this.name} has not answered for ${statusTimeoutMs} ms and more`)
+            this.#reset(`${this.name} has not responded for at least ${statusTimeoutMs} ms`)
           if (this.#timer) this.#listen()
         },
       )
     })
   }
 
-  /** Ends all that is under way; the next call dials anew. */
+  /** Fails all pending calls and streams. The next call reconnects. */
   #reset(reason: string): void {
     this.#forget()
     this.#channel?.close()
@@ -256,7 +252,7 @@ export class EtcdEndpoint {
   }
 }
 
-/** Paths of what a client calls. */
+/** The gRPC methods that the client uses. */
 export const paths = {
   range: '/etcdserverpb.KV/Range',
   txn: '/etcdserverpb.KV/Txn',
@@ -267,7 +263,7 @@ export const paths = {
   status: '/etcdserverpb.Maintenance/Status',
 } as const
 
-/** etcd: refuse at once while there is no leader, and end streams when it is lost. */
+/** Metadata that makes etcd reject calls and end streams while it has no leader. */
 export const requireLeader = { hasleader: 'true' } as const
 
 function abortOf(signal: AbortSignal): Promise<never> {

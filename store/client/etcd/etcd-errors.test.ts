@@ -6,14 +6,14 @@ import { canTellProgress } from './etcd-version.ts'
 
 const told = (code: number, message: string) => new GrpcError({ code, message, maybeDelivered: true })
 
-void t.test('every text of etcd comes back as the code that it stands for', (t) => {
+void t.test('every etcd error text maps back to its code', (t) => {
   for (const [code, { message }] of Object.entries(statuses)) t.equal(codeOfRefusal(message), code)
   t.equal(codeOfRefusal('etcdserver: request timed out, possibly due to connection lost'), 'timeout')
   t.equal(codeOfRefusal('something else'), undefined)
   t.end()
 })
 
-void t.test('a refusal is passed on, with its code and what was attempted', (t) => {
+void t.test('an error keeps its code and describes the request', (t) => {
   for (const kind of ['read', 'write'] as const) {
     const { error, mayRetry, isEndpointsFault } = judge(
       told(grpcCodes.outOfRange, 'etcdserver: mvcc: required revision has been compacted'),
@@ -26,7 +26,7 @@ void t.test('a refusal is passed on, with its code and what was attempted', (t) 
   t.end()
 })
 
-void t.test('what never reached a member is tried again, whatever it was', (t) => {
+void t.test('any request that was never sent is retried', (t) => {
   const lost = new GrpcError({ code: grpcCodes.unavailable, message: 'ECONNREFUSED', maybeDelivered: false })
   for (const kind of ['read', 'write'] as const) {
     const { error, mayRetry, isEndpointsFault } = judge(lost, kind, 'x')
@@ -35,7 +35,7 @@ void t.test('what never reached a member is tried again, whatever it was', (t) =
   t.end()
 })
 
-void t.test('a write is sent again only after an answer that nothing was proposed', (t) => {
+void t.test('a write is retried only if the error shows that nothing was proposed', (t) => {
   const verdictOn = (code: number, text: string) => {
     const { error, mayRetry } = judge(told(code, text), 'write', 'txn')
     return `${error.code} ${mayRetry}`
@@ -65,7 +65,7 @@ void t.test('a write is sent again only after an answer that nothing was propose
   t.end()
 })
 
-void t.test('a read is asked again of another member after all that is not a refusal', (t) => {
+void t.test('a read is retried on another member unless it was definitively rejected', (t) => {
   for (const text of ['etcdserver: leader changed', 'etcdserver: request timed out', 'connection lost']) {
     const { mayRetry, isEndpointsFault } = judge(told(grpcCodes.unavailable, text), 'read', 'range')
     t.same([mayRetry, isEndpointsFault], [true, true], text)
@@ -73,7 +73,7 @@ void t.test('a read is asked again of another member after all that is not a ref
   t.end()
 })
 
-void t.test('progress is believed from the releases on in which it cannot overtake events', (t) => {
+void t.test('progress is trusted only from etcd versions in which it cannot overtake events', (t) => {
   for (const version of ['3.4.31', '3.5.13', '3.6.0', '3.7.0-rc.0', 'v3.5.21', '4.0.0'])
     t.equal(canTellProgress(version), true, version)
   for (const version of ['3.4.23', '3.4.30', '3.5.12', '3.3.27', '2.3.8', '', 'not a version'])

@@ -1,25 +1,24 @@
 /**
- * What an etcd's refusal means to a caller, and whether the request may be sent again. A read may always be
- * asked again. A write may be only when it is certain that nothing was written: it never reached a handler,
- * or the member said so before it proposed anything. All else that is not a plain refusal is
- * `unknown-outcome`.
+ * Maps etcd's errors to `StoreError`s and decides whether to retry. A read is always safe to retry. A write
+ * is safe only if it never reached a handler or was rejected before being proposed. Any other write failure,
+ * except a definitive rejection, becomes `unknown-outcome`.
  *
- * Source: etcd `v3rpc/interceptor.go` (what is refused before the handler), `etcdserver/v3_server.go` (what
- * is told after a proposal), `clientv3/retry.go`.
+ * Source: etcd `v3rpc/interceptor.go` (errors before the handler), `etcdserver/v3_server.go` (errors after a
+ * proposal), `clientv3/retry.go`.
  */
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import { codeOfText } from '../../etcd-protocol/statuses.ts'
 import { StoreError, type StoreErrorCode } from '../store-client.ts'
 
 export interface Verdict {
-  /** What the caller hears if it is not tried again. */
+  /** The error to report if the request is not retried. */
   readonly error: StoreError
   readonly mayRetry: boolean
-  /** Another member may do better. */
+  /** The request may succeed on another member. */
   readonly isEndpointsFault: boolean
 }
 
-/** Refusals that say "not now" or "not here". */
+/** Errors that are temporary or specific to one member. */
 const transient: ReadonlySet<StoreErrorCode> = new Set([
   'no-leader',
   'leader-changed',
@@ -30,24 +29,21 @@ const transient: ReadonlySet<StoreErrorCode> = new Set([
   'unknown-outcome',
   'not-supported-for-learner',
 ])
-/** Told before anything is proposed: a write may be sent again. */
+/** Errors returned before proposing, after which a write is safe to retry. */
 const beforeProposal: ReadonlySet<StoreErrorCode> = new Set([
   'no-leader',
   'unavailable',
   'not-supported-for-learner',
 ])
 
-/**
- * The code of an error that etcd tells by this text, some of which go on; undefined for a text that is not
- * etcd's.
- */
+/** Maps an etcd error text, which may have a suffix, to its code. Returns undefined for unknown texts. */
 export function codeOfRefusal(text: string): StoreErrorCode | undefined {
   const known = codeOfText(text)
   if (known !== undefined) return known
   return text.startsWith('etcdserver: request timed out') ? 'timeout' : undefined
 }
 
-/** What to make of a call that did not end in OK. `attempted`: what was asked, of whom, in words. */
+/** Classifies a failed call. `attempted` describes the request and endpoint for the error message. */
 export function judge(error: GrpcError, kind: 'read' | 'write', attempted: string): Verdict {
   const told = error.maybeDelivered ? codeOf(error) : undefined
   const text = `${attempted}: ${error.message}`
@@ -80,7 +76,7 @@ function codeOf(error: GrpcError): StoreErrorCode | undefined {
     case grpcCodes.outOfRange:
       return 'invalid-argument'
     case grpcCodes.resourceExhausted:
-      // grpc-go refuses what is larger than the server takes before any handler sees it.
+      // grpc-go rejects an oversized request before it reaches a handler.
       return error.message.includes('larger than max') ? 'request-too-large' : 'too-many-requests'
     case grpcCodes.permissionDenied:
       return 'permission-denied'

@@ -1,4 +1,4 @@
-/** Requests and answers of a `StoreClient` as etcd's messages. Pure. */
+/** Converts between `StoreClient` types and etcd's protobuf messages. */
 import {
   Compare as CompareMessage,
   type ReadResponseOp,
@@ -19,7 +19,6 @@ import type {
   TxnRequest,
 } from '../store-client.ts'
 
-/** A request for keys. */
 export function rangeMessage(request: RangeRequest): Written<typeof kv.RangeRequest> {
   return {
     key: request.key,
@@ -46,7 +45,6 @@ const sortTargets = {
   value: 'VALUE',
 } as const
 
-/** A transaction, with what is nested in it. */
 export function txnMessage(request: TxnRequest): WrittenTxnRequest {
   return {
     compare: request.compare.map(compareMessage),
@@ -90,7 +88,7 @@ function operationMessage(operation: Operation): WrittenRequestOp {
   }
 }
 
-/** A key as users see it: bytes of its own, so that no key holds on to the message that it came in. */
+/** Copies the key and value, so that they do not pin the whole response in memory. */
 export function toKeyValue(message: Read<typeof kv.KeyValue>): KeyValue {
   const { key, value, createRevision, modRevision, version, lease } = message
   return {
@@ -103,7 +101,7 @@ export function toKeyValue(message: Read<typeof kv.KeyValue>): KeyValue {
   }
 }
 
-/** The answer to a range. `revision`: of the reply that it came in, where it has no header of its own. */
+/** `revision` is the enclosing response's revision, used if the range has no header. */
 export function toRange(message: Read<typeof kv.RangeResponse>, revision: number): RangeResponse {
   return {
     revision: message.header?.revision || revision,
@@ -113,7 +111,6 @@ export function toRange(message: Read<typeof kv.RangeResponse>, revision: number
   }
 }
 
-/** Results of a transaction's operations, in their order. */
 export function toResults(
   responses: ReadTxnResponse['responses'],
   revision: number,

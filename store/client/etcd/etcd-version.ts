@@ -1,8 +1,8 @@
-/** What an etcd can do, by what it says it is. */
+/** Feature detection by etcd version. */
 
 /**
- * Whether an answer to a progress request can be believed. Before 3.4.31 and 3.5.13 it could overtake events
- * (etcd issues 15220, 17507). Source: kube-apiserver `storage/feature/feature_support_checker.go`.
+ * Whether responses to progress requests are reliable. Before 3.4.31 and 3.5.13 they could overtake events
+ * (etcd 15220, 17507). Source: kube-apiserver `storage/feature/feature_support_checker.go`.
  */
 export function canTellProgress(version: string): boolean {
   const match = /^v?(\d+)\.(\d+)\.(\d+)/.exec(version)

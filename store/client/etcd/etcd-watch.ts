@@ -1,13 +1,12 @@
 /**
- * One watch as its reader sees it: one unbroken stream, whichever members serve it in turn. The cursor is the
- * next revision wanted: every member is asked from there, so nothing is missed, and what comes below it is
- * dropped, so nothing comes twice.
+ * An etcd watch that appears as one continuous stream across member failures. It tracks the next expected
+ * revision. Resuming from there prevents gaps, and dropping earlier events prevents duplicates.
  *
- *   detached ──attach──▶ asked ──created──▶ attached ──member gone, or queue full──▶ detached
+ *   detached ──attach──▶ requested ──created──▶ attached ──member lost, or queue full──▶ detached
  *
- * What etcd says about how far a watch has come is taken only where it means it: the header of a batch with
- * events may be ahead of them (a watch that catches up gets a thousand revisions at a time), so there the
- * last event counts; a batch without events is progress.
+ * The header revision of a response may be ahead of its events, because a lagging watch receives 1,000
+ * revisions at a time. The header therefore counts as progress only in a response without events; otherwise
+ * the last event's revision is used.
  */
 import type { Read } from '../../../platform/protobuf/message.ts'
 import type { WatchResponse, WatchRequest as WatchRequestMessage } from '../../etcd-protocol/watch.ts'
@@ -25,19 +24,18 @@ import { toKeyValue } from './etcd-messages.ts'
 
 export type WatchAnswer = Read<typeof WatchResponse>
 
-/** The stream that a watch is attached to, and what it may ask of it. */
+/** The stream that a watch is attached to. */
 export interface WatchHost {
   send(message: Written<typeof WatchRequestMessage>): void
-  /** Progress of this watch is wanted. */
   askProgress(): void
-  /** It no longer listens to that id. */
+  /** Stops routing responses with this id to the watch. */
   forget(id: string): void
 }
 
 export interface WatchOwner {
-  /** It wants to be attached (again), soon. */
+  /** Schedules an attempt to attach the watch. */
   attachLater(): void
-  /** Whether progress can be told at all; undefined: not known yet. */
+  /** Whether the server supports progress requests; undefined if not known yet. */
   canTellProgress(): boolean | undefined
   onEnd(watch: EtcdWatch): void
 }
@@ -65,12 +63,12 @@ export class EtcdWatch implements Watch {
     return this.#host === undefined
   }
 
-  /** Somebody waits for progress that only an answer can bring. */
+  /** Whether a progress request is outstanding. */
   get wantsProgress(): boolean {
     return this.#wantsProgress && this.#isCreated
   }
 
-  /** Asks for the watch under that id; nothing happens when it is full or over. @returns whether it asked */
+  /** Sends the create request under `id`, unless the queue is full or ended. @returns whether it was sent */
   attach(host: WatchHost, id: string): boolean {
     if (this.#host || this.#queue.isEnded || this.#queue.isFull) return false
     this.#host = host
@@ -92,13 +90,13 @@ export class EtcdWatch implements Watch {
     return true
   }
 
-  /** The stream is gone. */
+  /** Called when the stream is lost. */
   detach(): void {
     this.#host = undefined
     this.#isCreated = false
   }
 
-  /** An answer that bears this watch's id. */
+  /** Handles a response with this watch's id. */
   take(answer: WatchAnswer): void {
     const revision = answer.header?.revision ?? 0
     if (answer.canceled) {
@@ -133,7 +131,7 @@ export class EtcdWatch implements Watch {
     this.#push({ revision: last.kv.modRevision, events }, sizeBytes)
   }
 
-  /** Nothing up to `revision` is still to come. A revision that was reported already is dropped. */
+  /** Reports that all events up to `revision` have arrived. Ignores a revision that was already reported. */
   progress(revision: number): void {
     if (!this.#isCreated || this.#next === undefined || revision < this.#next - 1) return
     if (!this.#wantsProgress && !this.#request.progressNotify) return
@@ -160,7 +158,7 @@ export class EtcdWatch implements Watch {
     else this.#owner.attachLater()
   }
 
-  /** Ends with an error, after what is unread. */
+  /** Ends the watch with an error, which is delivered after any unread batches. */
   fail(error: StoreError): void {
     if (this.#queue.isEnded) return
     this.#queue.fail(error)

@@ -1,6 +1,6 @@
 /**
- * All watches of a client: one stream to one member carries them. When it ends, all are asked for again at
- * the next member from where each of them was.
+ * Multiplexes a client's watches over one stream to one member. If the stream ends, each watch resumes from
+ * its own position on the next member.
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import type { GrpcClientStream } from '../../../platform/grpc.ts'
@@ -12,11 +12,11 @@ import { type EtcdEndpoint, paths, requireLeader } from './etcd-endpoint.ts'
 import { canTellProgress } from './etcd-version.ts'
 import { EtcdWatch, type WatchAnswer, type WatchHost } from './etcd-watch.ts'
 
-/** Watches of one client at most. */
+/** Maximum number of watches per client. */
 const watchesMax = 10_000
-/** etcd leaves a request for progress unanswered while a watch catches up: it is repeated. */
+/** Retry interval for progress requests, which etcd ignores while any watch is catching up. */
 const progressAgainMs = 100
-/** The id of answers that concern the whole stream: −1. */
+/** The watch id (−1) of responses that apply to the whole stream. */
 const wholeStream = 'ffffffffffffffff'
 
 export class EtcdWatches {
@@ -43,7 +43,7 @@ export class EtcdWatches {
     if (this.#calls.isClosed) watch.fail(new StoreError('closed', 'the store client is closed'))
     else if (this.#watches.size >= watchesMax) {
       watch.fail(
-        new StoreError('too-many-requests', `this client has ${watchesMax} watches, which is the most`),
+        new StoreError('too-many-requests', `this client has reached the limit of ${watchesMax} watches`),
       )
     } else {
       this.#watches.add(watch)
@@ -130,7 +130,7 @@ interface StreamEvents {
   readonly onOpen: () => void
   readonly onAnswer: (raftTerm: number) => void
   readonly onProgressWanted: () => void
-  /** Once; not after an own `close`. */
+  /** Called once, unless the stream is ended by `close`. */
   readonly onEnd: () => void
 }
 
@@ -156,7 +156,7 @@ class Stream implements WatchHost {
       )
   }
 
-  /** Watches may be asked for. */
+  /** Whether watches can be attached. */
   get isOpen(): boolean {
     return this.#stream !== undefined
   }
@@ -214,7 +214,7 @@ class Stream implements WatchHost {
   }
 }
 
-/** Undefined for what is no answer of an etcd: the stream is then worth nothing. */
+/** Returns undefined for a malformed response, after which the stream is unusable. */
 function decodeAnswer(bytes: Uint8Array): WatchAnswer | undefined {
   try {
     return WatchResponse.decode(bytes)

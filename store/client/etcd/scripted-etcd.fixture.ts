@@ -1,4 +1,4 @@
-/** Test-only: members of an etcd that say what a test tells them to, in a simulated world. */
+/** Simulated etcd members with scripted responses. */
 import type { GrpcServerCall } from '../../../platform/grpc.ts'
 import { grpcCodes } from '../../../platform/grpc.ts'
 import { type SimProcess, SimWorld } from '../../../platform/sim/index.ts'
@@ -23,12 +23,12 @@ export interface ScriptedStream {
 export class ScriptedEtcd {
   readonly world = new SimWorld(1n)
   readonly streams: ScriptedStream[] = []
-  /** What was asked: `m1 KV/Txn`. */
+  /** The calls received, such as `m1 KV/Txn`. */
   readonly asked: string[] = []
-  /** How a call other than status and watch is answered. */
+  /** Handles calls other than status and watch. */
   onCall: (call: GrpcServerCall, member: string) => void = (call) =>
     call.finish({ code: grpcCodes.unimplemented, message: 'not scripted' })
-  /** How a range is answered; undefined: as any call. */
+  /** Handles range calls. Defaults to `onCall`. */
   onRange: ((call: GrpcServerCall, message: Uint8Array) => void) | undefined
   /** Called for each message of a watch stream. */
   onWatch: (request: Read<typeof WatchRequest>, stream: ScriptedStream) => void = () => {}

@@ -37,7 +37,7 @@ async function refusal(etcd: ScriptedEtcd, promise: Promise<unknown>): Promise<S
   throw new Error('it was not refused')
 }
 
-void t.test('a write that a member refuses for want of a leader is given to the others', async (t) => {
+void t.test('a write rejected for lack of a leader is retried on other members', async (t) => {
   const etcd = await scripted()
   let refusals = 0
   etcd.onCall = (call) => {
@@ -52,7 +52,7 @@ void t.test('a write that a member refuses for want of a leader is given to the 
   await client.close()
 })
 
-void t.test('a write whose member dies before it answers is not sent again', async (t) => {
+void t.test('a write is not retried if its member dies before responding', async (t) => {
   const etcd = await scripted()
   etcd.onCall = (_call, member) => etcd.world.kill(defined(etcd.processes.get(member), member))
   const client = etcd.client(members)
@@ -63,7 +63,7 @@ void t.test('a write whose member dies before it answers is not sent again', asy
   await client.close()
 })
 
-void t.test('a read whose member dies is asked of another', async (t) => {
+void t.test('a read is retried on another member if its member dies', async (t) => {
   const etcd = await scripted()
   etcd.onCall = (call, member) => {
     if (etcd.asked.length === 1) etcd.world.kill(defined(etcd.processes.get(member), member))
@@ -76,7 +76,7 @@ void t.test('a read whose member dies is asked of another', async (t) => {
 })
 
 void t.test(
-  'calls to a stopped member end within three seconds: writes unknown, reads elsewhere',
+  'within three seconds of a member pausing, writes fail as unknown and reads move on',
   async (t) => {
     const etcd = await scripted()
     etcd.onCall = (call, member) => {
@@ -93,45 +93,39 @@ void t.test(
   },
 )
 
-void t.test(
-  'a write that a dead leader took along ends soon after there is another one, as unknown',
-  async (t) => {
-    const etcd = await scripted()
-    etcd.onCall = () => {
-      etcd.raftTerm = 3
-    }
-    const client = etcd.client(members)
-    const startMs = etcd.world.nowMs
-    const error = await refusal(etcd, client.txn(put('a')))
-    t.equal(error.code, 'unknown-outcome')
-    t.match(error.message, /another member leads now/)
-    t.ok(etcd.world.nowMs - startMs < 600, `after ${etcd.world.nowMs - startMs} ms`)
-    etcd.onCall = (call) =>
-      call.reply(TxnResponse.encode({ header: { revision: 7, raftTerm: 3 }, succeeded: true }))
-    t.equal((await etcd.settle(client.txn(put('a')))).revision, 7)
-    await client.close()
-  },
-)
+void t.test('a write lost with a dead leader fails as unknown soon after the next election', async (t) => {
+  const etcd = await scripted()
+  etcd.onCall = () => {
+    etcd.raftTerm = 3
+  }
+  const client = etcd.client(members)
+  const startMs = etcd.world.nowMs
+  const error = await refusal(etcd, client.txn(put('a')))
+  t.equal(error.code, 'unknown-outcome')
+  t.match(error.message, /the leader changed/)
+  t.ok(etcd.world.nowMs - startMs < 600, `after ${etcd.world.nowMs - startMs} ms`)
+  etcd.onCall = (call) =>
+    call.reply(TxnResponse.encode({ header: { revision: 7, raftTerm: 3 }, succeeded: true }))
+  t.equal((await etcd.settle(client.txn(put('a')))).revision, 7)
+  await client.close()
+})
 
-void t.test(
-  'the first term that is heard of is no change of leaders for writes that were sent before',
-  async (t) => {
-    const etcd = await scripted()
-    etcd.onCall = (call, member) => {
-      const { clock } = defined(etcd.processes.get(member), member).platform
-      const answer = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
-      clock.setTimer(500, () => call.reply(answer))
-    }
-    const client = etcd.client(members)
-    const writes = Array.from({ length: 20 }, (_, i) => client.txn(put(`${i}`)))
-    const done = await etcd.settle(Promise.all(writes))
-    t.equal(done.length, 20)
-    t.equal(etcd.asked.length, 20)
-    await client.close()
-  },
-)
+void t.test('the first observed term does not count as a leader change', async (t) => {
+  const etcd = await scripted()
+  etcd.onCall = (call, member) => {
+    const { clock } = defined(etcd.processes.get(member), member).platform
+    const answer = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
+    clock.setTimer(500, () => call.reply(answer))
+  }
+  const client = etcd.client(members)
+  const writes = Array.from({ length: 20 }, (_, i) => client.txn(put(`${i}`)))
+  const done = await etcd.settle(Promise.all(writes))
+  t.equal(done.length, 20)
+  t.equal(etcd.asked.length, 20)
+  await client.close()
+})
 
-void t.test('nobody listens: a call ends at its deadline, as not written', async (t) => {
+void t.test('with no reachable member, a call fails at its deadline as not written', async (t) => {
   const etcd = await scripted([])
   const client = etcd.client(members)
   const startMs = etcd.world.nowMs
@@ -145,7 +139,7 @@ void t.test('nobody listens: a call ends at its deadline, as not written', async
   await client.close()
 })
 
-void t.test('a member of another cluster is never asked', async (t) => {
+void t.test('no request is sent to a member of another cluster', async (t) => {
   const etcd = await scripted()
   etcd.clusterIds = { m2: '00000000000000c2' }
   etcd.onCall = (call) => call.reply(RangeResponse.encode({ header: { revision: 5 }, count: 0 }))
@@ -162,45 +156,42 @@ void t.test('a member of another cluster is never asked', async (t) => {
   await client.close()
 })
 
-void t.test(
-  'a list is asked for in pages of one revision, and begun again when that is compacted',
-  async (t) => {
-    const etcd = await scripted()
-    const requests: string[] = []
-    const total = 12_000
-    const answer = (bytesOfRequest: Uint8Array) => {
-      const { key, limit, revision } = RangeRequest.decode(bytesOfRequest)
-      const from = key.length === 1 ? 0 : Number(new TextDecoder().decode(key.subarray(1, 7))) + 1
-      requests.push(`${from} ${limit} ${revision}`)
-      const length = Math.min(limit, total - from)
-      const kvs = Array.from({ length }, (_, i) => ({
-        key: bytes(`k${String(from + i).padStart(6, '0')}`),
-        modRevision: 3,
-      }))
-      return { header: { revision: 9 }, kvs, more: from + length < total, count: total - from }
+void t.test('a list is paginated at one revision and restarts if that revision is compacted', async (t) => {
+  const etcd = await scripted()
+  const requests: string[] = []
+  const total = 12_000
+  const answer = (bytesOfRequest: Uint8Array) => {
+    const { key, limit, revision } = RangeRequest.decode(bytesOfRequest)
+    const from = key.length === 1 ? 0 : Number(new TextDecoder().decode(key.subarray(1, 7))) + 1
+    requests.push(`${from} ${limit} ${revision}`)
+    const length = Math.min(limit, total - from)
+    const kvs = Array.from({ length }, (_, i) => ({
+      key: bytes(`k${String(from + i).padStart(6, '0')}`),
+      modRevision: 3,
+    }))
+    return { header: { revision: 9 }, kvs, more: from + length < total, count: total - from }
+  }
+  etcd.onRange = (call, message) => {
+    if (requests.length !== 1) {
+      call.reply(RangeResponse.encode(answer(message)))
+      return
     }
-    etcd.onRange = (call, message) => {
-      if (requests.length !== 1) {
-        call.reply(RangeResponse.encode(answer(message)))
-        return
-      }
-      requests.push('compacted')
-      call.finish({
-        code: grpcCodes.outOfRange,
-        message: 'etcdserver: mvcc: required revision has been compacted',
-      })
-    }
-    const client = etcd.client(['m1'])
-    const found = await etcd.settle(client.range({ key: bytes('k'), rangeEnd: bytes('l') }))
-    t.same([found.kvs.length, found.count, found.more, found.revision], [total, total, false, 9])
-    t.same(requests, ['0 5000 0', 'compacted', '0 5000 0', '5000 5000 9', '10000 5000 9'])
-    const some = await etcd.settle(client.range({ key: bytes('k'), rangeEnd: bytes('l'), limit: 7_000 }))
-    t.same([some.kvs.length, some.count, some.more], [7_000, total, true])
-    await client.close()
-  },
-)
+    requests.push('compacted')
+    call.finish({
+      code: grpcCodes.outOfRange,
+      message: 'etcdserver: mvcc: required revision has been compacted',
+    })
+  }
+  const client = etcd.client(['m1'])
+  const found = await etcd.settle(client.range({ key: bytes('k'), rangeEnd: bytes('l') }))
+  t.same([found.kvs.length, found.count, found.more, found.revision], [total, total, false, 9])
+  t.same(requests, ['0 5000 0', 'compacted', '0 5000 0', '5000 5000 9', '10000 5000 9'])
+  const some = await etcd.settle(client.range({ key: bytes('k'), rangeEnd: bytes('l'), limit: 7_000 }))
+  t.same([some.kvs.length, some.count, some.more], [7_000, total, true])
+  await client.close()
+})
 
-/** A watch whose first stream and id are known. */
+/** Starts a watch and returns it with its stream and id. */
 async function watched(
   etcd: ScriptedEtcd,
   options: { readonly startRevision?: number; readonly progressNotify?: boolean } = {},
@@ -221,7 +212,7 @@ async function read(etcd: ScriptedEtcd, watch: Watch) {
   return { revision: batch.revision, events: batch.events.map(({ kv }) => kv.modRevision) }
 }
 
-void t.test('a batch reaches as far as its last event, whatever its header says', async (t) => {
+void t.test('the revision of a batch is that of its last event, not of its header', async (t) => {
   const etcd = await scripted()
   const { client, watch, stream, id } = await watched(etcd, { startRevision: 3 })
   t.equal(stream.metadata['hasleader'], 'true')
@@ -234,24 +225,27 @@ void t.test('a batch reaches as far as its last event, whatever its header says'
   t.not(etcd.streams[1]?.member, stream.member, 'another member')
   etcd.streams[1]?.send(created(idOf(etcd, 1), 900))
   etcd.streams[1]?.send({ watchId: idOf(etcd, 1), header: { revision: 900 }, events: [event(4), event(5)] })
-  t.same(await read(etcd, watch), { revision: 5, events: [5] }, 'what came twice is dropped')
-  await client.close()
-})
-
-void t.test('a watch without a start begins after the revision at which it was made', async (t) => {
-  const etcd = await scripted()
-  const { client, stream, id } = await watched(etcd)
-  t.equal(stream.requests[0]?.createRequest?.startRevision, 0)
-  stream.send(created(id, 41))
-  await etcd.world.run(10)
-  stream.end('gone')
-  await etcd.world.runUntil(() => (etcd.streams[1]?.requests.length ?? 0) > 0, 5_000, 1)
-  t.equal(etcd.streams[1]?.requests[0]?.createRequest?.startRevision, 42)
+  t.same(await read(etcd, watch), { revision: 5, events: [5] }, 'duplicates are dropped')
   await client.close()
 })
 
 void t.test(
-  'progress of the whole stream is told to those who asked, never below what they know',
+  'a watch without a start revision begins after the revision at which it was created',
+  async (t) => {
+    const etcd = await scripted()
+    const { client, stream, id } = await watched(etcd)
+    t.equal(stream.requests[0]?.createRequest?.startRevision, 0)
+    stream.send(created(id, 41))
+    await etcd.world.run(10)
+    stream.end('gone')
+    await etcd.world.runUntil(() => (etcd.streams[1]?.requests.length ?? 0) > 0, 5_000, 1)
+    t.equal(etcd.streams[1]?.requests[0]?.createRequest?.startRevision, 42)
+    await client.close()
+  },
+)
+
+void t.test(
+  'stream-wide progress goes only to watches that requested it, and never moves back',
   async (t) => {
     const etcd = await scripted()
     const { client, watch, stream, id } = await watched(etcd, { startRevision: 3 })
@@ -259,11 +253,11 @@ void t.test(
     await etcd.world.run(10)
     stream.send({ watchId: wholeStream, header: { revision: 8 }, events: [] })
     stream.send({ watchId: id, header: { revision: 10 }, events: [event(9)] })
-    t.same(await read(etcd, watch), { revision: 9, events: [9] }, 'nobody had asked')
+    t.same(await read(etcd, watch), { revision: 9, events: [9] }, 'no watch requested progress')
     t.equal(watch.requestProgress(), true)
     await etcd.world.run(350)
     const asked = stream.requests.filter((request) => request.progressRequest !== undefined).length
-    t.ok(asked >= 3, `while there is no answer it is asked again (${asked})`)
+    t.ok(asked >= 3, `the request is repeated until there is a response (${asked})`)
     stream.send({ watchId: wholeStream, header: { revision: 7 }, events: [] })
     stream.send({ watchId: wholeStream, header: { revision: 12 }, events: [] })
     t.same(await read(etcd, watch), { revision: 12, events: [] })
@@ -271,7 +265,7 @@ void t.test(
   },
 )
 
-void t.test('an etcd that cannot tell progress safely is not asked for it', async (t) => {
+void t.test('progress is not requested from an etcd version where it is unreliable', async (t) => {
   const etcd = await scripted()
   etcd.version = '3.4.23'
   const { client, watch, stream, id } = await watched(etcd, { startRevision: 3, progressNotify: true })
@@ -281,44 +275,48 @@ void t.test('an etcd that cannot tell progress safely is not asked for it', asyn
   await etcd.world.run(300)
   t.equal(stream.requests.length, 1)
   stream.send({ watchId: id, header: { revision: 11 }, events: [] })
-  t.same(await read(etcd, watch), { revision: 11, events: [] }, 'its own news are in order')
-  await client.close()
-})
-
-void t.test('a compacted watch ends with the compact revision, a forbidden one as forbidden', async (t) => {
-  const etcd = await scripted()
-  const { client, watch, stream, id } = await watched(etcd, { startRevision: 3 })
-  stream.send(created(id, 90))
-  stream.send({ watchId: id, canceled: true, compactRevision: 50, header: { revision: 90 } })
-  t.match(await refusal(etcd, watch.read()), { code: 'compacted', revision: 50 })
-  const other = client.watch({ key: bytes('k') })
-  await etcd.world.run(100)
-  const last = defined(etcd.streams.at(-1), 'stream')
-  const otherId = last.requests.findLast((request) => request.createRequest)?.createRequest?.watchId ?? ''
-  last.send({
-    watchId: otherId,
-    created: true,
-    canceled: true,
-    cancelReason: 'etcdserver: permission denied',
-  })
-  t.match(await refusal(etcd, other.read()), { code: 'permission-denied' })
+  t.same(
+    await read(etcd, watch),
+    { revision: 11, events: [] },
+    'periodic progress notifications are still delivered',
+  )
   await client.close()
 })
 
 void t.test(
-  'an answer that cannot be understood ends its call, or moves the watch to another member',
+  'a compacted watch reports the compact revision, and a forbidden watch reports the denial',
   async (t) => {
     const etcd = await scripted()
-    etcd.onCall = (call) => call.reply(Uint8Array.of(0x0a, 0xff))
-    const { client, watch, stream } = await watched(etcd, { startRevision: 3 })
-    stream.sendBytes(Uint8Array.of(0x0a, 0xff))
-    await etcd.world.runUntil(() => (etcd.streams[1]?.requests.length ?? 0) > 0, 5_000, 1)
-    t.equal(etcd.streams[1]?.requests[0]?.createRequest?.startRevision, 3)
-    t.not(etcd.streams[1]?.member, stream.member)
-    t.equal((await refusal(etcd, client.range({ key: bytes('a') }))).code, 'unavailable')
-    t.equal((await refusal(etcd, client.txn(put('a')))).code, 'unknown-outcome')
-    watch.cancel()
+    const { client, watch, stream, id } = await watched(etcd, { startRevision: 3 })
+    stream.send(created(id, 90))
+    stream.send({ watchId: id, canceled: true, compactRevision: 50, header: { revision: 90 } })
+    t.match(await refusal(etcd, watch.read()), { code: 'compacted', revision: 50 })
+    const other = client.watch({ key: bytes('k') })
+    await etcd.world.run(100)
+    const last = defined(etcd.streams.at(-1), 'stream')
+    const otherId = last.requests.findLast((request) => request.createRequest)?.createRequest?.watchId ?? ''
+    last.send({
+      watchId: otherId,
+      created: true,
+      canceled: true,
+      cancelReason: 'etcdserver: permission denied',
+    })
+    t.match(await refusal(etcd, other.read()), { code: 'permission-denied' })
     await client.close()
-    t.same(etcd.world.violations, [])
   },
 )
+
+void t.test('a malformed response fails its call, or moves the watch to another member', async (t) => {
+  const etcd = await scripted()
+  etcd.onCall = (call) => call.reply(Uint8Array.of(0x0a, 0xff))
+  const { client, watch, stream } = await watched(etcd, { startRevision: 3 })
+  stream.sendBytes(Uint8Array.of(0x0a, 0xff))
+  await etcd.world.runUntil(() => (etcd.streams[1]?.requests.length ?? 0) > 0, 5_000, 1)
+  t.equal(etcd.streams[1]?.requests[0]?.createRequest?.startRevision, 3)
+  t.not(etcd.streams[1]?.member, stream.member)
+  t.equal((await refusal(etcd, client.range({ key: bytes('a') }))).code, 'unavailable')
+  t.equal((await refusal(etcd, client.txn(put('a')))).code, 'unknown-outcome')
+  watch.cancel()
+  await client.close()
+  t.same(etcd.world.violations, [])
+})

@@ -20,7 +20,7 @@ async function start(seed: bigint) {
   return { world, call, tokenOf }
 }
 
-void t.test('users, roles and permissions are made, shown and taken away', async (t) => {
+void t.test('users, roles and permissions can be created, listed and deleted', async (t) => {
   const { call } = await start(1n)
   const ok = async (answer: ReturnType<typeof call>) => t.equal((await answer).status?.message, '')
   await ok(call('UserAdd', table.UserAddRequest, { name: 'ann', password: 'p' }))
@@ -55,7 +55,7 @@ void t.test('users, roles and permissions are made, shown and taken away', async
   await ok(call('UserDelete', table.NameRequest, { name: 'ann' }))
 })
 
-void t.test("auth is refused and granted in etcd's words", async (t) => {
+void t.test("auth responses and errors match etcd's", async (t) => {
   const { call, tokenOf } = await start(2n)
   const refused = async (answer: ReturnType<typeof call>, code: number, message: string) =>
     t.match((await answer).status, { code, message: `etcdserver: ${message}` })
@@ -87,7 +87,7 @@ void t.test("auth is refused and granted in etcd's words", async (t) => {
   )
   await refused(call('UserList', Empty, {}), 3, 'user name is empty')
   await refused(call('UserList', Empty, {}, 'invented.1'), 16, 'invalid auth token')
-  // A client whose token is over sends it along when it asks for the next.
+  // Clients send their expired token along with the request for a new one.
   const right = call('Authenticate', table.AuthenticateRequest, { name: 'ann', password: 'p' }, 'invented.1')
   t.match((await right).status, { code: 0 })
   await refused(call('UserList', Empty, {}, await tokenOf('ann', 'p')), 7, 'permission denied')

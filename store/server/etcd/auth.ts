@@ -1,4 +1,4 @@
-/** Service Auth: one line of translation per RPC. Source: etcd `v3rpc/auth.go`. */
+/** The gRPC Auth service. Source: etcd `v3rpc/auth.go`. */
 import type { Permission } from '../../auth/actions.ts'
 import {
   AuthenticateRequest,
@@ -22,7 +22,6 @@ import type { Read, Written } from '../../../platform/protobuf/message.ts'
 import { fromKeyText, toKeyText } from '../../mvcc/key.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 
-/** The methods, by name. */
 export function authMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   return { ...switchMethods(context), ...userMethods(context), ...roleMethods(context) }
 }
@@ -154,7 +153,7 @@ function roleMethods(context: EtcdContext): Readonly<Record<string, CallHandler>
 const types = { READ: 'read', WRITE: 'write', READWRITE: 'readwrite' } as const
 const names = { read: 'READ', write: 'WRITE', readwrite: 'READWRITE' } as const
 
-/** A type without a name is no permission. */
+/** Returns undefined for an unknown permission type. */
 function fromPermission({ permType, key, rangeEnd }: Read<typeof PermissionTable>): Permission | undefined {
   if (permType === 'UNKNOWN') return undefined
   return { type: types[permType], key: toKeyText(key), rangeEnd: toKeyText(rangeEnd) }

@@ -1,9 +1,9 @@
 /**
- * From gRPC calls to the service and back: what every method of etcd's API does alike. A unary method is a
- * function from the request's bytes to an answer; whatever it throws or is told becomes etcd's status.
+ * Handling shared by all gRPC methods: authentication, error mapping and leader checks. A unary handler turns
+ * request bytes into a response, and its errors are converted to etcd's statuses.
  *
- * `hasleader: true` in the metadata (etcd's require-leader): a call fails at once on a member that knows no
- * leader; a stream that has begun ends when the member has known none for three election timeouts.
+ * With the metadata `hasleader: true` (etcd's require-leader), a call fails immediately if the member has no
+ * leader, and an open stream ends after three election timeouts without one.
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
@@ -27,12 +27,12 @@ export interface EtcdContext {
 
 export type CallHandler = (call: GrpcServerCall) => void
 
-/** What one call is told. */
+/** The response side of one call. */
 export class Reply {
   readonly call: GrpcServerCall
-  /** Whose call it is; undefined: nobody's, or auth is off. */
+  /** Undefined if the call is anonymous or auth is disabled. */
   readonly caller: Caller | undefined
-  /** The service's verbs as the caller may use them. */
+  /** The service's operations, restricted to the caller's permissions. */
   readonly verbs: ClientOperations
 
   constructor(service: StoreService, call: GrpcServerCall, caller: Caller | undefined) {
@@ -41,7 +41,7 @@ export class Reply {
     this.verbs = service.verbsOf(caller)
   }
 
-  /** One message and OK. */
+  /** Sends one message and ends the call with OK. */
   send(message: Uint8Array): void {
     this.call.reply(message)
   }
@@ -54,7 +54,7 @@ export class Reply {
     this.call.finish(status)
   }
 
-  /** For the service's callbacks: fails by itself, else hands the result on. */
+  /** Returns a service callback that fails the call on an error and otherwise passes the result to `use`. */
   onResult<T>(use: (result: T) => void): (result: T | StoreError | NotLeader) => void {
     return (result) => {
       if (result instanceof StoreError || result instanceof NotLeader) this.fail(result)
@@ -63,11 +63,11 @@ export class Reply {
   }
 }
 
-/** The status for what a handler threw; bugs are thrown on. */
+/** Converts a handler's exception to a status. Rethrows unexpected errors. */
 export function statusOfThrown(error: unknown): GrpcStatus {
   if (error instanceof EtcdRefusal) return error.status
   if (error instanceof StoreError || error instanceof NotLeader) return statusOf(error)
-  // Only transactions are read up to a number.
+  // Only transactions are decoded with a message limit.
   if (error instanceof TooManyMessages) return statuses['too-many-operations']
   if (error instanceof ProtoError) {
     return { code: grpcCodes.internal, message: `grpc: error unmarshalling request: ${error.message}` }
@@ -75,14 +75,14 @@ export function statusOfThrown(error: unknown): GrpcStatus {
   throw error
 }
 
-/** Whether the call wants a member that knows a leader. */
+/** Whether the call has etcd's require-leader metadata. */
 function requiresLeader(call: GrpcServerCall): boolean {
   return call.metadata['hasleader'] === 'true'
 }
 
 /**
- * Finds out whose call it is (the token of its metadata, else the name in its certificate), then goes on.
- * What `run` throws is the call's status.
+ * Authenticates the call by its token, or else its certificate, then calls `run`. An error thrown by `run`
+ * becomes the call's status.
  */
 export function withCaller(
   { service }: EtcdContext,
@@ -110,9 +110,8 @@ export function withCaller(
 }
 
 /**
- * The token of the metadata (`authorization` is the gateway's name for it), and the name in the certificate.
- * What comes through a gateway comes with the gateway's certificate, which is nobody's user (etcd does the
- * same).
+ * Extracts the token (called `authorization` by the gateway) and the certificate's common name. As in etcd,
+ * the certificate is ignored for calls through a gateway, because it is the gateway's own.
  */
 export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
   const isPassedOn = metadata['grpcgateway-accept'] !== undefined
@@ -122,23 +121,22 @@ export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
   }
 }
 
-/** Services whose verbs say themselves what their callers may do. */
+/** Services whose operations do their own authorization. */
 const selfChecked =
   /^\/(etcdserverpb\.(KV|Watch|Lease|Auth)|v3lockpb\.Lock|v3electionpb\.Election|grpc\.health\.v1\.Health)\//
 
-/** Of the other services' methods: what is not named is root's. */
+/** Access levels for the other services. Methods that are not listed require root. */
 const rights: Readonly<Record<string, MethodRight>> = {
   '/etcdserverpb.Maintenance/Status': 'user',
   '/etcdserverpb.Maintenance/Alarm': 'user',
   '/etcdserverpb.Cluster/MemberList': 'user',
 }
 
-/** What a method needs of its caller. */
 function rightOf(path: string): MethodRight {
   return rights[path] ?? (selfChecked.test(path) ? 'open' : 'root')
 }
 
-/** A method of one request and one answer (or, with `call.send`, of many answers). */
+/** Builds a handler for a single-request method. It may stream responses with `call.send`. */
 export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Reply) => void): CallHandler {
   return (call) => {
     let isAsked = false
@@ -149,7 +147,7 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
         call.finish(noLeader)
         return
       }
-      // Whose token it is may take a while to tell, and no handler hears of an end before `run`.
+      // Authentication may be asynchronous, so track cancellation here until `run` installs its handler.
       let isGone = false
       if (context.service.auth.isEnabled) {
         call.onCancel = () => {
@@ -166,20 +164,20 @@ export function unary(context: EtcdContext, run: (message: Uint8Array, reply: Re
   }
 }
 
-/** A stream whose client leaves so many bytes of answers unread is ended. */
+/** A stream is ended once its unread responses exceed this size. */
 const unreadBytesMax = 64 * 1024 * 1024
 
-/** Ends a stream whose client asks and does not read; whether it did. */
+/** Ends the stream if the client is not reading its responses. Returns whether it did. */
 export function endIfUnread(call: GrpcServerCall): boolean {
   const isUnread = call.bufferedBytes() > unreadBytesMax
   if (isUnread) {
-    const text = `${call.bufferedBytes()} bytes of answers are unread`
+    const text = `${call.bufferedBytes()} bytes of responses are unread`
     call.finish(statusOf(new StoreError('too-many-requests', text)))
   }
   return isUnread
 }
 
-/** Ends streams that require a leader when this member has known none for too long. */
+/** Ends require-leader streams when this member has had no leader for too long. */
 export class LeaderGuard {
   readonly #clock: Clock
   readonly #hasLeader: () => boolean
@@ -198,10 +196,7 @@ export class LeaderGuard {
     this.#leaderlessMs = options.leaderlessMs
   }
 
-  /**
-   * Watches over a stream if it asked for that; `end` is called once, perhaps within this call. `remove`
-   * undoes.
-   */
+  /** Guards a require-leader stream until `remove`. `end` is called at most once, possibly synchronously. */
   add(call: GrpcServerCall, end: () => void): void {
     if (!requiresLeader(call)) return
     if (!this.#hasLeader()) {

@@ -67,7 +67,7 @@ void t.test('members are listed with names and URLs, added as learners, updated 
   })
 })
 
-void t.test('leadership is moved by the leader, and by nobody else', async (t) => {
+void t.test('only the leader accepts MoveLeader', async (t) => {
   const { world, leader, ask } = await start(2n)
   const target = world.cluster.members.find((member) => member !== leader)
   const targetId = target?.member?.id ?? ''
@@ -84,7 +84,7 @@ void t.test('leadership is moved by the leader, and by nobody else', async (t) =
   t.equal(world.cluster.leader(), target)
 })
 
-void t.test('members of one state have one hash, and a defragmentation changes none', async (t) => {
+void t.test('members with the same state have the same hash, before and after defragmentation', async (t) => {
   const { world, ask } = await start(3n)
   await world.put('a', '1')
   await world.put('a', '2')
@@ -104,7 +104,7 @@ void t.test('members of one state have one hash, and a defragmentation changes n
   t.equal((await world.at().raw('/etcdserverpb.Maintenance/HashKV', bytes('?'))).status?.code, 13)
 })
 
-void t.test('a learner answers what may be stale, and nothing else, until it is promoted', async (t) => {
+void t.test('a learner serves only serializable reads until it is promoted', async (t) => {
   const { world, ask } = await start(4n)
   const { cluster } = world
   await world.put('a', '1')

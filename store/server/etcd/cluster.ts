@@ -1,4 +1,4 @@
-/** Service Cluster. Source: etcd `v3rpc/member.go`. */
+/** The gRPC Cluster service. Source: etcd `v3rpc/member.go`. */
 import {
   type Member,
   MemberAddRequest,
@@ -13,7 +13,6 @@ import type { MemberInfo, MembershipChange } from '../../members/member-info.ts'
 import { replacesKey } from '../../members/replace-call.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 
-/** The methods, by name. */
 export function clusterMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service } = context
   const header = () => context.replies.header(service.watches.hub.revision)

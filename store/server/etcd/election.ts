@@ -1,6 +1,6 @@
 /**
- * Service Election: one leader by name, who may say something (`proclaim`) and whom others watch (`observe`).
- * Source: etcd `v3election/election.go`, `concurrency/election.go`.
+ * The gRPC Election service. Each named election has one leader, which can publish a value (`proclaim`) for
+ * others to watch (`observe`). Source: etcd `v3election/election.go`, `concurrency/election.go`.
  */
 import type { GrpcServerCall } from '../../../platform/grpc.ts'
 import { prefixEnd } from '../../client/store-client.ts'
@@ -24,10 +24,9 @@ import { runRecipe } from './run-recipe.ts'
 const missingLeader = unknownError('"leader" field must be provided')
 const notElected = unknownError('election: not leader')
 const noLeaderYet = unknownError('election: no leader')
-/** Leaders told to an observer that does not read, in bytes, before it waits. */
+/** An observe stream pauses while more than this is unsent. */
 const brakeBytes = 256 * 1024
 
-/** The methods, by name. */
 export function electionMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { replies } = context
   const headerOnly = (revision: number) => HeaderOnly.encode({ header: replies.header(revision) })
@@ -76,7 +75,7 @@ async function proclaim(recipe: Recipe, { key, rev, lease }: Key, value: Uint8Ar
   return revision
 }
 
-/** Gives leadership up, or the place in the queue. @returns the revision */
+/** Gives up leadership, or leaves the queue of candidates. @returns the revision */
 async function resign(recipe: Recipe, { key, rev }: Pick<Key, 'key' | 'rev'>): Promise<number> {
   const { revision } = await recipe.txn({
     compare: [{ key, operator: '=', target: 'create', value: rev }],
@@ -112,7 +111,7 @@ async function campaign(context: EtcdContext, message: Uint8Array, reply: Reply)
   return CampaignResponse.encode({ header, leader: { name, ...leader } })
 }
 
-/** Tells each leader that it sees, and what he proclaims; not every one that there was. */
+/** Streams the current leader and its proclamations. Short-lived leaders may be skipped. */
 async function observe(context: EtcdContext, name: Uint8Array, reply: Reply): Promise<undefined> {
   const { call } = reply
   const recipe = new Recipe(context, reply)

@@ -1,10 +1,10 @@
-/** Statuses that calls end in: the store's errors by their table, and those of etcd's server alone. */
+/** gRPC statuses for store errors, and for errors specific to etcd's API. */
 import { grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { StoreError } from '../../client/store-client.ts'
 import { etcdStatus, statuses } from '../../etcd-protocol/statuses.ts'
 import type { NotLeader } from '../answer.ts'
 
-/** MoveLeader asks the leader and nobody else. */
+/** Returned by MoveLeader, which must be sent to the leader. */
 export const notLeader = etcdStatus('failedPrecondition', 'not leader')
 export const noLeader: GrpcStatus = statuses['no-leader']
 export const notForLearner: GrpcStatus = statuses['not-supported-for-learner']
@@ -15,7 +15,7 @@ export const noInflightDowngrade = etcdStatus('failedPrecondition', 'no inflight
 export const badDowngradeVersion = etcdStatus('invalidArgument', 'wrong downgrade target version format')
 export const invalidDowngradeTarget = etcdStatus('invalidArgument', 'invalid downgrade target version')
 
-/** What etcd's recipes on the server say without a code of their own. */
+/** etcd reports lock and election errors with the code UNKNOWN. */
 export function unknownError(text: string): GrpcStatus {
   return { code: grpcCodes.unknown, message: text }
 }

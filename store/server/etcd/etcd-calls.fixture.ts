@@ -1,6 +1,4 @@
-/**
- * Calls of etcd's API on a simulated member, without a wire between: what the handler does is what is seen.
- */
+/** Calls a simulated member's gRPC handlers directly, without a network. */
 import { defined } from '../../../platform/assert.ts'
 import type { GrpcHandler, GrpcServerCall, GrpcStatus } from '../../../platform/grpc.ts'
 import type { Message } from '../../../platform/protobuf/message.ts'
@@ -14,7 +12,7 @@ export class TestCall implements GrpcServerCall {
   readonly timeoutMs = undefined
   readonly sent: Uint8Array[] = []
   status: GrpcStatus | undefined
-  /** What `bufferedBytes` tells. */
+  /** The value that `bufferedBytes` returns. */
   unsentBytes = 0
   onMessage: (message: Uint8Array) => void = () => {}
   onEnd: () => void = () => {}
@@ -26,7 +24,7 @@ export class TestCall implements GrpcServerCall {
     this.metadata = metadata
   }
 
-  /** A client that reads at once: the call drains before `send` returns, as it may on a wire. */
+  /** Simulates a fast client: the call drains before `send` returns, as it can on a real connection. */
   send(message: Uint8Array): void {
     if (this.status !== undefined) return
     this.sent.push(message.slice())
@@ -52,7 +50,7 @@ export interface CallWorld {
   readonly runUntil: (isDone: () => boolean) => Promise<boolean>
 }
 
-/** Makes calls and waits, in virtual time, for their answers. */
+/** Makes calls and waits for their responses in virtual time. */
 export class EtcdCalls {
   readonly #world: CallWorld
 
@@ -60,7 +58,7 @@ export class EtcdCalls {
     this.#world = world
   }
 
-  /** One request and its end. */
+  /** Sends one raw request and waits for the call to end. */
   async raw(
     path: string,
     request: Uint8Array,
@@ -73,7 +71,7 @@ export class EtcdCalls {
     return call
   }
 
-  /** The answer, decoded, or the status as an error. */
+  /** Returns the decoded response, or throws the status as an error. */
   async unary<Out, In, Out2, In2>(
     path: string,
     messages: readonly [Message<Out, In>, Message<Out2, In2>],
@@ -82,10 +80,10 @@ export class EtcdCalls {
     const [requests, responses] = messages
     const { status, sent } = await this.raw(path, requests.encode(request))
     if (status?.code !== 0) throw new CallFailed(defined(status, `status of ${path}`))
-    return responses.decode(defined(sent[0], `answer of ${path}`))
+    return responses.decode(defined(sent[0], `response to ${path}`))
   }
 
-  /** A call that stays open: send with `onMessage`, look at `sent`. */
+  /** Opens a streaming call. Send requests with `onMessage` and read responses from `sent`. */
   stream(path: string, metadata?: Readonly<Record<string, string>>): TestCall {
     const call = new TestCall(path, metadata)
     this.#world.handle()(call)
@@ -94,7 +92,7 @@ export class EtcdCalls {
 
   async until(isDone: () => boolean): Promise<void> {
     const inTime = await this.#world.runUntil(isDone)
-    if (!inTime) throw new Error('it did not happen in time')
+    if (!inTime) throw new Error('timed out waiting for the condition')
   }
 }
 

@@ -22,7 +22,7 @@ export class EtcdWorld {
     return leader
   }
 
-  /** Calls on one member; on the leader when none is named. */
+  /** Returns a caller for the given member, by default the leader. */
   at(member?: FixtureMember): EtcdCalls {
     return new EtcdCalls({
       handle: () => defined((member ?? this.cluster.leader())?.member, 'running member').etcd,

@@ -1,14 +1,13 @@
-/** Service grpc.health.v1: this member serves while it lives; with a leader or without, as etcd. */
+/** The grpc.health.v1 service. As in etcd, a running member reports SERVING even without a leader. */
 import { grpcCodes } from '../../../platform/grpc.ts'
 import { HealthCheckRequest, HealthCheckResponse, HealthListResponse } from '../../etcd-protocol/health.ts'
 import { type CallHandler, type EtcdContext, unary } from './calls.ts'
 import { EtcdRefusal } from './errors.ts'
 
-/** Services whose health is told: the whole server, and etcd's own. */
+/** The recognized service names. The empty name means the whole server. */
 const known: ReadonlySet<string> = new Set(['', 'etcdserverpb.Health'])
 const unknownService = { code: grpcCodes.notFound, message: 'unknown service' }
 
-/** The methods, by name. */
 export function healthMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const status = () => (context.service.replica.isClosed ? ('NOT_SERVING' as const) : ('SERVING' as const))
   const serving = () => HealthCheckResponse.encode({ status: status() })
@@ -21,7 +20,7 @@ export function healthMethods(context: EtcdContext): Readonly<Record<string, Cal
       const statuses = [...known].map((key) => ({ key, value: { status: status() } }))
       reply.send(HealthListResponse.encode({ statuses }))
     }),
-    // Its one change is the member's end, which ends the stream as well.
+    // The status changes only at shutdown, which also ends the stream.
     Watch: unary(context, (message, reply) => {
       const isKnown = known.has(HealthCheckRequest.decode(message).service)
       reply.call.send(isKnown ? serving() : HealthCheckResponse.encode({ status: 'SERVICE_UNKNOWN' }))

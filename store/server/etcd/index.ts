@@ -1,6 +1,6 @@
 /**
- * etcd's v3 API on one member: a handler for gRPC calls that dispatches to one small file per service, all of
- * them on top of `StoreService`. The messages are `store/etcd-protocol`.
+ * Serves etcd's v3 gRPC API on top of `StoreService`, with one file per service. The messages are defined in
+ * `store/etcd-protocol`.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import { type GrpcHandler, grpcCodes } from '../../../platform/grpc.ts'
@@ -24,13 +24,13 @@ export interface EtcdApiParts {
   /** 16 hex digits. */
   readonly clusterId: string
   readonly memberId: string
-  /** Streams that require a leader end after so long without one: three election timeouts. */
+  /** Require-leader streams end after this long without a leader (three election timeouts). */
   readonly leaderlessMs: number
 }
 
 export interface EtcdApi {
   readonly handle: GrpcHandler
-  /** Ends what it does by the clock; the calls end with their connections. */
+  /** Stops timers. Open calls end when their connections close. */
   close(): void
 }
 
@@ -60,8 +60,8 @@ export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
 }
 
 /**
- * What a learner answers; of Range only what may be stale (`kv.ts`). Source: etcd `v3rpc/util.go`,
- * `interceptor.go`.
+ * The methods that a learner serves. `kv.ts` further limits Range to serializable reads. Source: etcd
+ * `v3rpc/util.go`, `interceptor.go`.
  */
 const learnerMethods: ReadonlySet<string> = new Set([
   '/etcdserverpb.KV/Range',
@@ -86,7 +86,7 @@ function servicesOf(context: EtcdContext): Readonly<Record<string, Readonly<Reco
   }
 }
 
-/** As grpc-go says it. */
+/** Returns grpc-go's error text for an unknown method or service. */
 function whatIsUnknown(path: string, services: Readonly<Record<string, unknown>>): string {
   const [, service = '', method = ''] = path.split('/')
   return service in services

@@ -14,28 +14,25 @@ const b = bytes
 const keys = (response: { readonly kvs: readonly { readonly key: Uint8Array }[] }) =>
   response.kvs.map(({ key }) => text(key))
 
-void t.test(
-  'a put, a get and a delete answer with the revisions, versions and headers of etcd',
-  async (t) => {
-    const world = await start(1n)
-    const put = await world.put('a', '1')
-    t.match(put, { header: { revision: 2 }, prevKv: undefined })
-    t.match(put.header?.clusterId, /^[0-9a-f]{16}$/)
-    t.ok((put.header?.raftTerm ?? 0) > 0)
-    t.equal(put.header?.memberId, world.cluster.leader()?.member?.id)
-    const again = await world.put('a', '2', { prevKv: true })
-    t.match(again, { header: { revision: 3 }, prevKv: { createRevision: 2, modRevision: 2, version: 1 } })
-    t.equal(text(again.prevKv?.value), '1')
-    const got = await world.range({ key: b('a') })
-    t.match(got, { header: { revision: 3 }, count: 1, more: false })
-    t.match(got.kvs, [{ createRevision: 2, modRevision: 3, version: 2, lease: '0000000000000000' }])
-    t.equal(text(got.kvs[0]?.value), '2')
-    const gone = await world.deleteRange({ key: b('a'), rangeEnd: b('b'), prevKv: true })
-    t.match(gone, { header: { revision: 4 }, deleted: 1 })
-    t.equal(text(gone.prevKvs[0]?.value), '2')
-    t.match(await world.deleteRange({ key: b('a') }), { header: { revision: 4 }, deleted: 0 })
-  },
-)
+void t.test('put, get and delete return the same revisions, versions and headers as etcd', async (t) => {
+  const world = await start(1n)
+  const put = await world.put('a', '1')
+  t.match(put, { header: { revision: 2 }, prevKv: undefined })
+  t.match(put.header?.clusterId, /^[0-9a-f]{16}$/)
+  t.ok((put.header?.raftTerm ?? 0) > 0)
+  t.equal(put.header?.memberId, world.cluster.leader()?.member?.id)
+  const again = await world.put('a', '2', { prevKv: true })
+  t.match(again, { header: { revision: 3 }, prevKv: { createRevision: 2, modRevision: 2, version: 1 } })
+  t.equal(text(again.prevKv?.value), '1')
+  const got = await world.range({ key: b('a') })
+  t.match(got, { header: { revision: 3 }, count: 1, more: false })
+  t.match(got.kvs, [{ createRevision: 2, modRevision: 3, version: 2, lease: '0000000000000000' }])
+  t.equal(text(got.kvs[0]?.value), '2')
+  const gone = await world.deleteRange({ key: b('a'), rangeEnd: b('b'), prevKv: true })
+  t.match(gone, { header: { revision: 4 }, deleted: 1 })
+  t.equal(text(gone.prevKvs[0]?.value), '2')
+  t.match(await world.deleteRange({ key: b('a') }), { header: { revision: 4 }, deleted: 0 })
+})
 
 void t.test('ranges: pages, limits, counts, keys only, sorting, bounds, old revisions', async (t) => {
   const world = await start(2n)
@@ -56,7 +53,7 @@ void t.test('ranges: pages, limits, counts, keys only, sorting, bounds, old revi
   t.match(await world.range({ key: b('k05'), serializable: true }), { count: 1 })
 })
 
-void t.test('a long range comes whole although the member reads it in pages', async (t) => {
+void t.test('a large range is returned in one response although it is read in pages', async (t) => {
   const world = await start(3n)
   const operations = (from: number) =>
     Array.from({ length: 128 }, (_, i) => ({
@@ -108,7 +105,7 @@ void t.test("Kubernetes' transactions: create, update, delete, each with its get
   })
 })
 
-void t.test('results in one transaction bear the revision as of their operation', async (t) => {
+void t.test('each result in a transaction has the revision as of its operation', async (t) => {
   const world = await start(5n)
   await world.put('a', '1')
   const outcome = await world.txn({
@@ -127,7 +124,7 @@ void t.test('results in one transaction bear the revision as of their operation'
   ])
 })
 
-void t.test('compares of all targets and of ranges, with numbers below zero too', async (t) => {
+void t.test('compares work for all targets, for ranges and with negative numbers', async (t) => {
   const world = await start(6n)
   await world.put('a', 'x')
   await world.put('b', 'x')
@@ -143,7 +140,7 @@ void t.test('compares of all targets and of ranges, with numbers below zero too'
   t.equal(await holds([{ key, target: 'MOD', result: 'EQUAL', modRevision: -1 }]), false)
 })
 
-void t.test("what is refused bears etcd's code and text", async (t) => {
+void t.test("errors have etcd's codes and texts", async (t) => {
   const world = await start(7n)
   await world.put('a', '1')
   await world.put('a', '2')
@@ -206,7 +203,7 @@ void t.test("what is refused bears etcd's code and text", async (t) => {
   })
 })
 
-void t.test('a transaction of a million compares is refused before it is read whole', async (t) => {
+void t.test('a transaction with a million compares is rejected before it is fully decoded', async (t) => {
   const world = await start(12n)
   const compares = Buffer.from('0a00'.repeat(1_000_000), 'hex')
   const { status } = await world.at().raw('/etcdserverpb.KV/Txn', compares)
@@ -223,7 +220,7 @@ void t.test('a request outlives an election, however long elections take', async
     links.cut(leader.name, name)
     links.cut(name, leader.name)
   }
-  // Until the links are known to be dead.
+  // Wait until the connections are detected as dead.
   await world.cluster.world.run(4_000)
   const begin = (method: string, message: Uint8Array) => {
     const call = world.at(followers[0]).stream(`/etcdserverpb.KV/${method}`)
@@ -236,7 +233,7 @@ void t.test('a request outlives an election, however long elections take', async
   t.match([put.status, range.status], [{ code: 0 }, { code: 0 }])
 })
 
-void t.test('a request as large as any member may be told to take is written', async (t) => {
+void t.test('a request of the largest configurable size is written', async (t) => {
   const world = await start(10n, { maxRequestBytes: requestBytesLargest })
   const value = b('x'.repeat(requestBytesLargest - 100))
   const put = (more: number) =>
@@ -246,7 +243,7 @@ void t.test('a request as large as any member may be told to take is written', a
   t.same(world.cluster.world.violations, [])
 })
 
-void t.test('what is no message, no method or no service is refused as grpc-go does', async (t) => {
+void t.test('malformed messages and unknown methods and services are rejected as in grpc-go', async (t) => {
   const world = await start(8n)
   const { status } = await world.at().raw('/etcdserverpb.KV/Put', Buffer.from('0a05', 'hex'))
   t.match(status, { code: 13, message: 'grpc: error unmarshalling request: unexpected EOF' })
@@ -264,7 +261,7 @@ void t.test('what is no message, no method or no service is refused as grpc-go d
 })
 
 void t.test(
-  'a write at a follower is carried out; a member without a leader says so at once when asked to',
+  'a follower accepts writes, and require-leader calls fail immediately without a leader',
   async (t) => {
     const world = new EtcdWorld({ seed: 9n })
     const leader = await world.start()
@@ -286,8 +283,12 @@ void t.test(
     t.match(
       (await read(true, true)).status,
       { code: 0 },
-      'a transaction of reads that may be stale needs none',
+      'a transaction of serializable reads needs no leader',
     )
-    t.match((await read(true, false)).status, { code: 14 }, 'one that has another read does')
+    t.match(
+      (await read(true, false)).status,
+      { code: 14 },
+      'a transaction with a linearizable read needs a leader',
+    )
   },
 )

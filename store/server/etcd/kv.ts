@@ -1,6 +1,6 @@
 /**
- * Service KV. A put and a delete are transactions of one operation; a streamed range is sent in the service's
- * pages, all of them at the revision of the first.
+ * The gRPC KV service. Put and DeleteRange run as single-operation transactions. RangeStream sends a range in
+ * pages, all at the first page's revision.
  */
 import { grpcCodes } from '../../../platform/grpc.ts'
 import { type Operation, StoreError, type TxnRequest } from '../../client/store-client.ts'
@@ -14,17 +14,16 @@ import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.t
 import { EtcdRefusal, notForLearner, statusOf } from './errors.ts'
 import { countOf, toDelete, toPut, toRange, toTxn } from './model.ts'
 
-/** A stream of a range waits while so many bytes are unsent. */
+/** A range stream pauses while more than this is unsent. */
 const streamBrakeBytes = 1024 * 1024
 
 /**
- * A transaction with more messages in it is refused before it is read whole, which would take seconds. Far
- * above what the service takes, which counts exactly.
+ * A generous decoding limit that rejects huge transactions before they block the event loop for seconds. The
+ * service enforces the exact operation limit afterwards.
  */
 const messagesPerOperation = 32
 const operationsLeast = 2048
 
-/** The methods, by name. */
 export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   return {
     Range: unary(context, (message, reply) => range(context, message, reply)),
@@ -55,7 +54,7 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
   }
 }
 
-/** Whether a transaction does nothing but read what may be stale. Source: etcd txn.go `IsTxnSerializable`. */
+/** Whether a transaction contains only serializable reads. Source: etcd txn.go `IsTxnSerializable`. */
 function isSerializable({ success, failure }: TxnRequest): boolean {
   const mayBeStale = (each: Operation) => each.type === 'range' && each.serializable === true
   return success.length + failure.length > 0 && success.every(mayBeStale) && failure.every(mayBeStale)
@@ -73,7 +72,7 @@ function writeOne(
     reply.onResult(({ results, revision }) => {
       const [result] = results
       if (result) reply.send(encode(result, revision))
-      else reply.fail(new StoreError('closed', 'a write came to no result'))
+      else reply.fail(new StoreError('closed', 'a write returned no result'))
     }),
   )
 }
@@ -103,7 +102,7 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
   call.onCancel = () => {
     isOver = true
   }
-  // A call may drain at any time, even within `send`: only a page that waits is asked for, and once.
+  // `onDrain` can fire at any time, even inside `send`. Resume only a waiting page, and only once.
   call.onDrain = () => {
     const go = onReady
     onReady = undefined
@@ -129,10 +128,10 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
 }
 
 interface PageSink {
-  /** Whether the next page may be read now; else `again` is called when it may. */
+  /** Whether the next page may be read now. If not, `again` is called when it may. */
   readonly isReady: (again: () => void) => boolean
   readonly isOver: () => boolean
-  /** `whole` with the last page: what is true of all of them. */
+  /** Receives each page. The last one includes `whole`, the totals for the range. */
   readonly page: (
     records: readonly Uint8Array[],
     whole: { readonly revision: number; readonly more: boolean; readonly count: number } | undefined,
@@ -175,7 +174,9 @@ function readPages(
   ask(request)
 }
 
-/** The rest of a range behind the key of `last`; this member has what it needs for it. */
+/**
+ * Builds the request for the keys after `last`. This member already has that revision, so it reads locally.
+ */
 function pageAfter(
   request: ServiceRange,
   from: { readonly last: Uint8Array; readonly revision: number; readonly left: number },

@@ -33,7 +33,7 @@ async function start(seed: bigint) {
 }
 
 void t.test(
-  'a lease is granted with an id of its own or of the client, tells its keys, and takes them along',
+  'a lease has a generated or client-chosen id, lists its keys, and deletes them when revoked',
   async (t) => {
     const leases = await start(1n)
     const own = await leases.grant(60)
@@ -59,36 +59,33 @@ void t.test(
   },
 )
 
-void t.test(
-  'a stream of renewals keeps a lease alive; one that is gone is answered with a TTL of 0',
-  async (t) => {
-    const leases = await start(2n)
-    const { id } = await leases.grant(5)
-    const call = leases.world.at().stream(path('LeaseKeepAlive'))
-    const answers = () => call.sent.map((message) => lease.LeaseKeepAliveResponse.decode(message))
-    const renew = async (which: string) => {
-      const before = call.sent.length
-      call.onMessage(lease.LeaseIdRequest.encode({ id: which }))
-      await leases.world.at().until(() => call.sent.length > before)
-    }
-    for (let i = 0; i < 4; i += 1) {
-      await leases.world.cluster.world.runUntil(() => false, 3_000)
-      await renew(id)
-    }
-    t.match(await leases.timeToLive(id), { grantedTtl: 5 })
-    await renew('0000000000000077')
-    t.match(answers()[0], { id, ttl: 5 })
-    t.match(answers()[4], { id: '0000000000000077', ttl: 0 })
-    call.onMessage(lease.LeaseIdRequest.encode({ id }))
-    call.onEnd()
-    t.equal(call.status, undefined, 'it ends with its last answer')
-    await leases.world.at().until(() => call.status !== undefined)
-    t.equal(call.status?.code, 0)
-    t.equal(call.sent.length, 6)
-  },
-)
+void t.test('a keep-alive stream renews a lease and returns a TTL of 0 for a missing one', async (t) => {
+  const leases = await start(2n)
+  const { id } = await leases.grant(5)
+  const call = leases.world.at().stream(path('LeaseKeepAlive'))
+  const answers = () => call.sent.map((message) => lease.LeaseKeepAliveResponse.decode(message))
+  const renew = async (which: string) => {
+    const before = call.sent.length
+    call.onMessage(lease.LeaseIdRequest.encode({ id: which }))
+    await leases.world.at().until(() => call.sent.length > before)
+  }
+  for (let i = 0; i < 4; i += 1) {
+    await leases.world.cluster.world.runUntil(() => false, 3_000)
+    await renew(id)
+  }
+  t.match(await leases.timeToLive(id), { grantedTtl: 5 })
+  await renew('0000000000000077')
+  t.match(answers()[0], { id, ttl: 5 })
+  t.match(answers()[4], { id: '0000000000000077', ttl: 0 })
+  call.onMessage(lease.LeaseIdRequest.encode({ id }))
+  call.onEnd()
+  t.equal(call.status, undefined, 'the stream ends after its last response')
+  await leases.world.at().until(() => call.status !== undefined)
+  t.equal(call.status?.code, 0)
+  t.equal(call.sent.length, 6)
+})
 
-void t.test('a lease that is not renewed ends, and its keys with it', async (t) => {
+void t.test('a lease that is not renewed expires with its keys', async (t) => {
   const leases = await start(3n)
   const { id } = await leases.grant(2)
   await leases.world.put('a', '1', { lease: id })

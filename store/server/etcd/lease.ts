@@ -1,4 +1,4 @@
-/** Service Lease. Source: etcd `v3rpc/lease.go`. */
+/** The gRPC Lease service. Source: etcd `v3rpc/lease.go`. */
 import { type GrpcServerCall, type GrpcStatus, grpcCodes } from '../../../platform/grpc.ts'
 import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
@@ -17,11 +17,10 @@ import { NotLeader } from '../answer.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'
 
-/** Renewals of one stream that wait for their answers at most. */
+/** Maximum number of pending renewals per stream. */
 const waitingMax = 10_000
 const ok: GrpcStatus = { code: grpcCodes.ok, message: '' }
 
-/** The methods, by name. */
 export function leaseMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service, replies } = context
   return {
@@ -80,7 +79,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
   }
 }
 
-/** A stream of renewals, each answered by itself; a lease that is gone is answered with a TTL of 0. */
+/** Responds to each renewal independently. A missing lease gets a TTL of 0. */
 function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
   const { service, replies, leaderGuard } = context
   let waiting = 0
@@ -91,7 +90,7 @@ function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
   }
   const renew = (id: string, caller: Caller | undefined): void => {
     if (waiting >= waitingMax) {
-      end(statusOf(new StoreError('too-many-requests', `${waiting} renewals are under way`)))
+      end(statusOf(new StoreError('too-many-requests', `${waiting} renewals are in flight`)))
       return
     }
     waiting += 1

@@ -1,5 +1,5 @@
 /**
- * Service Lock: a mutex by name, held by a session's lease. Source: etcd `v3lock/lock.go`,
+ * The gRPC Lock service: named mutexes tied to a session's lease. Source: etcd `v3lock/lock.go`,
  * `concurrency/mutex.go`.
  */
 import { LockRequest, LockResponse, UnlockRequest } from '../../etcd-protocol/concurrency.ts'
@@ -11,7 +11,6 @@ import { runRecipe } from './run-recipe.ts'
 
 const noValue = new Uint8Array(0)
 
-/** The methods, by name. */
 export function lockMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   return {
     Lock: unary(context, (message, reply) => runRecipe(reply, () => lock(context, message, reply))),
@@ -49,13 +48,13 @@ async function lock(context: EtcdContext, message: Uint8Array, reply: Reply): Pr
     await checkHeld(recipe, key, createRevision)
     return LockResponse.encode({ header: context.replies.header(revision), key })
   } catch (error) {
-    // Whoever waits no more must not hold up those behind.
+    // Delete the key so that it does not block later waiters.
     await afterwards(() => remove(recipe, key))
     throw error
   }
 }
 
-/** The session may have ended while it waited. */
+/** Verifies that the session did not expire while waiting for the lock. */
 async function checkHeld(recipe: Recipe, key: Uint8Array, createRevision: number): Promise<void> {
   const [record] = (await recipe.range({ key })).records
   if (record === undefined || createRevisionOf(record) !== createRevision) {

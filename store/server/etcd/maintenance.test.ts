@@ -11,7 +11,7 @@ import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
 
 const path = (method: string) => `/etcdserverpb.Maintenance/${method}`
 
-void t.test('the status tells versions, sizes, leader and indexes, and the alarms in words', async (t) => {
+void t.test('status reports versions, sizes, leader, indexes and alarms', async (t) => {
   const world = new EtcdWorld({ seed: 1n })
   const leader = await world.start()
   await world.put('a', '1')
@@ -35,7 +35,7 @@ void t.test('the status tells versions, sizes, leader and indexes, and the alarm
   t.match(await world.put('a', '3'), { header: {} })
 })
 
-void t.test('there is nothing to downgrade to', async (t) => {
+void t.test('every downgrade request is rejected', async (t) => {
   const world = new EtcdWorld({ seed: 2n, members: 1 })
   await world.start()
   const ask = (request: Parameters<typeof DowngradeRequest.encode>[0]) =>
@@ -53,7 +53,7 @@ void t.test('there is nothing to downgrade to', async (t) => {
   })
 })
 
-void t.test('the health service says that the member serves, and knows no other service', async (t) => {
+void t.test('the health service reports SERVING and rejects unknown service names', async (t) => {
   const world = new EtcdWorld({ seed: 3n, members: 1 })
   await world.start()
   const check = [HealthCheckRequest, HealthCheckResponse] as const

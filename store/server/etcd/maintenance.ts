@@ -1,6 +1,6 @@
 /**
- * Service Maintenance. There is nothing to downgrade to, so Downgrade refuses each target as one that etcd
- * would refuse. Source: etcd `v3rpc/maintenance.go`.
+ * The gRPC Maintenance service. Downgrades are not supported, so every target gets etcd's error for an
+ * invalid one. Source: etcd `v3rpc/maintenance.go`.
  */
 import { StoreError } from '../../client/store-client.ts'
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
@@ -26,7 +26,6 @@ const actions = { GET: 'get', ACTIVATE: 'activate', DEACTIVATE: 'deactivate', UN
 const alarms = { NONE: 'none', NOSPACE: 'nospace', CORRUPT: 'corrupt', UNKNOWN: 'none' } as const
 const alarmNames = { none: 'NONE', nospace: 'NOSPACE', corrupt: 'CORRUPT' } as const
 
-/** The methods, by name. */
 export function maintenanceMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { service, replies } = context
   return {

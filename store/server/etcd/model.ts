@@ -1,4 +1,6 @@
-/** Requests of service KV as the store's model has them. Shapes are checked here; limits by the service. */
+/**
+ * Converts KV protobuf requests to the store's types. This validates structure; the service enforces limits.
+ */
 import type { Compare, Operation, RangeSort, TxnRequest } from '../../client/store-client.ts'
 import type * as kv from '../../etcd-protocol/kv.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
@@ -7,17 +9,17 @@ import { EtcdRefusal, invalidSortOption, keyNotFound } from './errors.ts'
 
 const never = Number.MAX_SAFE_INTEGER
 
-/** A revision or limit: what is not above 0 is not given, and none is above 2^53. */
+/** Clamps a revision or limit to [0, 2^53), where 0 means unset. */
 export function countOf(value: number): number {
   return value > 0 ? Math.min(value, never) : 0
 }
 
 /**
- * A range that is answered whole, alone or in a transaction. Of one shape, without spreading: the hot path.
+ * An unpaginated range, alone or in a transaction. Built with a fixed shape because it is on the hot path.
  */
 type WholeRange = Operation & { readonly type: 'range'; readonly isWhole: true }
 
-/** @throws EtcdRefusal for a sort order or target without meaning */
+/** @throws EtcdRefusal for an unknown sort order or target */
 export function toRange(request: Read<typeof kv.RangeRequest>): WholeRange {
   return {
     type: 'range',
@@ -43,7 +45,7 @@ function endOf(rangeEnd: Uint8Array): Uint8Array | undefined {
 
 const targets = { KEY: 'key', VERSION: 'version', CREATE: 'create', MOD: 'mod', VALUE: 'value' } as const
 
-/** etcd sorts by another target than the key in ascending order when no order is given. */
+/** As in etcd, a target other than the key with no order sorts ascending. */
 function toSort({ sortOrder, sortTarget }: Read<typeof kv.RangeRequest>): RangeSort | undefined {
   if (sortOrder === 'UNKNOWN' || sortTarget === 'UNKNOWN') throw new EtcdRefusal(invalidSortOption)
   if (sortTarget === 'KEY' && sortOrder !== 'DESCEND') return undefined
@@ -99,7 +101,7 @@ function toCompare(compare: Read<typeof kv.Compare>): Compare {
       return numberCompare({ key, rangeEnd, operator, target: 'mod', value: compare.modRevision })
     case 'CREATE':
       return numberCompare({ key, rangeEnd, operator, target: 'create', value: compare.createRevision })
-    // A number without a name compares nothing with nothing.
+    // An unknown target is treated as VERSION.
     case 'VERSION':
     case 'UNKNOWN':
       return numberCompare({ key, rangeEnd, operator, target: 'version', value: compare.version })
@@ -108,7 +110,7 @@ function toCompare(compare: Read<typeof kv.Compare>): Compare {
 
 type NumberCompare = Compare & { readonly target: 'mod' | 'create' | 'version' }
 
-/** The store's numbers are never negative: a compare with one that is holds always or never. */
+/** Stored numbers are never negative, so a compare with a negative value is always true or always false. */
 function numberCompare(compare: NumberCompare): Compare {
   const { value, operator } = compare
   if (value >= 0 && value <= never) return compare

@@ -1,7 +1,4 @@
-/**
- * What no sensible client sends is answered; above all it never gets into the log as something that members
- * cannot read.
- */
+/** Nonsensical requests must get a response, and must never put an undecodable entry in the log. */
 import t from 'tap'
 import * as auth from '../../etcd-protocol/auth.ts'
 import * as cluster from '../../etcd-protocol/cluster.ts'
@@ -58,7 +55,7 @@ const requests: readonly (readonly [method: string, request: Uint8Array])[] = [
   ['Cluster/MemberUpdate', cluster.MemberUpdateRequest.encode({ id: noId, peerUrls: [] })],
 ]
 
-void t.test('every one of them is answered, and every member lives on', async (t) => {
+void t.test('every nonsensical request gets a response, and no member halts', async (t) => {
   const world = new EtcdWorld({ seed: 1n })
   await world.start()
   for (const [method, request] of requests) {

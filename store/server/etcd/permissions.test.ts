@@ -15,7 +15,10 @@ const denied = { code: 7, message: 'etcdserver: permission denied' }
 const nobody = { code: 3, message: 'etcdserver: user name is empty' }
 const fine = { code: 0 }
 
-/** A cluster with auth on: root may all, joe may read and write `a` and read `b`, cert has no password. */
+/**
+ * Starts a cluster with auth enabled and the users root, joe (read-write `a`, read `b`) and cert (no
+ * password).
+ */
 async function start(seed: bigint, members = 1) {
   const world = new EtcdWorld({ seed, members })
   await world.start()
@@ -47,7 +50,7 @@ async function start(seed: bigint, members = 1) {
 const range = (key: string, rangeEnd = '') => kv.RangeRequest.encode({ key: b(key), rangeEnd: b(rangeEnd) })
 const put = (key: string, more = {}) => kv.PutRequest.encode({ key: b(key), value: b('v'), ...more })
 
-void t.test('keys: each RPC is open to whom its keys are, and to nobody without a user', async (t) => {
+void t.test('keys: each RPC requires permission on its keys and rejects anonymous callers', async (t) => {
   const { call, joe, root } = await start(1n)
   const inner = { success: [{ requestPut: { key: b('b'), value: b('v') } }] }
   const cases = [
@@ -67,41 +70,44 @@ void t.test('keys: each RPC is open to whom its keys are, and to nobody without 
   ] as const
   for (const [method, message, expected] of cases) {
     t.match(await call(`etcdserverpb.KV/${method}`, message, joe), expected, `${method} as joe`)
-    t.match(await call(`etcdserverpb.KV/${method}`, message), nobody, `${method} as nobody`)
+    t.match(await call(`etcdserverpb.KV/${method}`, message), nobody, `${method} anonymously`)
   }
   t.match(await call('etcdserverpb.KV/Put', put('b'), root), fine)
 })
 
-void t.test('leases: one with a key of others is not read, renewed, revoked or attached to', async (t) => {
-  const { world, call, joe, root } = await start(2n)
-  const on = (method: string, message: Uint8Array, token?: string) =>
-    call(`etcdserverpb.Lease/${method}`, message, token)
-  t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 })), nobody)
-  t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 }), joe), fine)
-  const renew = async (token: string) => {
-    const stream = world.at().stream('/etcdserverpb.Lease/LeaseKeepAlive', { token })
-    stream.onMessage(lease.LeaseIdRequest.encode({ id }))
-    await world.cluster.world.runUntil(() => stream.sent.length > 0 || stream.status !== undefined, 5_000)
-    return stream.status ?? fine
-  }
-  t.match(await renew(joe), fine)
-  t.match(await call('etcdserverpb.KV/Put', put('c', { lease: id }), root), fine)
-  t.match(await renew(joe), denied)
-  t.match(await renew(root), fine)
-  t.match(await on('LeaseTimeToLive', lease.LeaseTimeToLiveRequest.encode({ id }), joe), fine)
-  const ttl = lease.LeaseTimeToLiveRequest.encode({ id, keys: true })
-  t.match(await on('LeaseTimeToLive', ttl, joe), denied)
-  t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), joe), denied)
-  t.match(await call('etcdserverpb.KV/Put', put('a', { lease: id }), joe), denied)
-  t.match(await on('LeaseLeases', Empty.encode({})), nobody)
-  t.match(await on('LeaseLeases', Empty.encode({}), joe), denied, 'not even those that he may read')
-  t.match(await on('LeaseLeases', Empty.encode({}), root), fine)
-  t.match(await on('LeaseTimeToLive', ttl, root), fine)
-  t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), root), fine)
-  t.match(await on('LeaseLeases', Empty.encode({}), joe), fine)
-})
+void t.test(
+  'leases: a lease with an inaccessible key cannot be read, renewed, revoked or attached to',
+  async (t) => {
+    const { world, call, joe, root } = await start(2n)
+    const on = (method: string, message: Uint8Array, token?: string) =>
+      call(`etcdserverpb.Lease/${method}`, message, token)
+    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 })), nobody)
+    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 }), joe), fine)
+    const renew = async (token: string) => {
+      const stream = world.at().stream('/etcdserverpb.Lease/LeaseKeepAlive', { token })
+      stream.onMessage(lease.LeaseIdRequest.encode({ id }))
+      await world.cluster.world.runUntil(() => stream.sent.length > 0 || stream.status !== undefined, 5_000)
+      return stream.status ?? fine
+    }
+    t.match(await renew(joe), fine)
+    t.match(await call('etcdserverpb.KV/Put', put('c', { lease: id }), root), fine)
+    t.match(await renew(joe), denied)
+    t.match(await renew(root), fine)
+    t.match(await on('LeaseTimeToLive', lease.LeaseTimeToLiveRequest.encode({ id }), joe), fine)
+    const ttl = lease.LeaseTimeToLiveRequest.encode({ id, keys: true })
+    t.match(await on('LeaseTimeToLive', ttl, joe), denied)
+    t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), joe), denied)
+    t.match(await call('etcdserverpb.KV/Put', put('a', { lease: id }), joe), denied)
+    t.match(await on('LeaseLeases', Empty.encode({})), nobody)
+    t.match(await on('LeaseLeases', Empty.encode({}), joe), denied, 'not even the readable ones are returned')
+    t.match(await on('LeaseLeases', Empty.encode({}), root), fine)
+    t.match(await on('LeaseTimeToLive', ttl, root), fine)
+    t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), root), fine)
+    t.match(await on('LeaseLeases', Empty.encode({}), joe), fine)
+  },
+)
 
-void t.test('maintenance and cluster: root alone, but for what every user may ask', async (t) => {
+void t.test('maintenance and cluster: root is required, except for methods open to all users', async (t) => {
   const { call, joe, root } = await start(3n)
   const raise = AlarmRequest.encode({ action: 'ACTIVATE', alarm: 'NOSPACE' })
   const none = Empty.encode({})
@@ -125,7 +131,7 @@ void t.test('maintenance and cluster: root alone, but for what every user may as
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise, root), fine)
 })
 
-void t.test('locks and elections: their keys are keys', async (t) => {
+void t.test('locks and elections: normal key permissions apply', async (t) => {
   const { call, joe } = await start(4n)
   t.match(await call('v3lockpb.Lock/Lock', LockRequest.encode({ name: b('x') }), joe), denied)
   t.match(await call('v3lockpb.Lock/Lock', LockRequest.encode({ name: b('x') })), nobody)
@@ -133,7 +139,7 @@ void t.test('locks and elections: their keys are keys', async (t) => {
   t.match(await call('v3electionpb.Election/Campaign', campaign, joe), denied)
 })
 
-void t.test('who waits for a lock while users change gets it all the same', async (t) => {
+void t.test('a lock waiter still acquires the lock after users change', async (t) => {
   const { world, call, joe, root } = await start(7n)
   const change = (method: string, message: Uint8Array) => call(`etcdserverpb.Auth/${method}`, message, root)
   const perm = { key: b('m/'), rangeEnd: b('m0'), permType: 'READWRITE' as const }
@@ -157,25 +163,31 @@ void t.test('who waits for a lock while users change gets it all the same', asyn
   t.match(second.status, fine)
 })
 
-void t.test('watches: created for what may be read, cancelled with the reason as Go prints it', async (t) => {
-  const { world, joe } = await start(5n)
-  const watch = async (key: string, rangeEnd: string, token?: string) => {
-    const call = world.at().stream('/etcdserverpb.Watch/Watch', token === undefined ? {} : { token })
-    call.onMessage(WatchRequest.encode({ createRequest: { key: b(key), rangeEnd: b(rangeEnd) } }))
-    await world.cluster.world.runUntil(() => call.sent.length > 0, 5_000)
-    const { canceled, cancelReason } = WatchResponse.decode(call.sent[0] ?? b(''))
-    return canceled ? cancelReason : 'created'
-  }
-  const deniedReason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
-  t.equal(await watch('b', '', joe), 'created')
-  t.equal(await watch('b', '\0', joe), deniedReason)
-  t.equal(await watch('b', 'c', joe), deniedReason)
-  t.equal(await watch('', '\0', joe), deniedReason)
-  t.match(await watch('b', ''), /code = InvalidArgument desc = etcdserver: user name is empty/)
-  t.match(await watch('b', '', 'invented.1'), /code = Unauthenticated desc = etcdserver: invalid auth token/)
-})
+void t.test(
+  'watches: read permission is required, and the cancel reason has the format of a Go error',
+  async (t) => {
+    const { world, joe } = await start(5n)
+    const watch = async (key: string, rangeEnd: string, token?: string) => {
+      const call = world.at().stream('/etcdserverpb.Watch/Watch', token === undefined ? {} : { token })
+      call.onMessage(WatchRequest.encode({ createRequest: { key: b(key), rangeEnd: b(rangeEnd) } }))
+      await world.cluster.world.runUntil(() => call.sent.length > 0, 5_000)
+      const { canceled, cancelReason } = WatchResponse.decode(call.sent[0] ?? b(''))
+      return canceled ? cancelReason : 'created'
+    }
+    const deniedReason = 'rpc error: code = PermissionDenied desc = etcdserver: permission denied'
+    t.equal(await watch('b', '', joe), 'created')
+    t.equal(await watch('b', '\0', joe), deniedReason)
+    t.equal(await watch('b', 'c', joe), deniedReason)
+    t.equal(await watch('', '\0', joe), deniedReason)
+    t.match(await watch('b', ''), /code = InvalidArgument desc = etcdserver: user name is empty/)
+    t.match(
+      await watch('b', '', 'invented.1'),
+      /code = Unauthenticated desc = etcdserver: invalid auth token/,
+    )
+  },
+)
 
-void t.test('a token works on every member, also on one that has not applied its entry yet', async (t) => {
+void t.test('a token works on every member, even one that has not yet applied its entry', async (t) => {
   const { world, joe } = await start(6n, 3)
   for (const member of world.cluster.members) {
     const found = await world.at(member).raw('/etcdserverpb.KV/Range', range('a'), { token: joe })
@@ -183,7 +195,7 @@ void t.test('a token works on every member, also on one that has not applied its
   }
 })
 
-void t.test('a put that is taken back while its token is awaited is not made', async (t) => {
+void t.test('a put canceled while waiting for its token is not applied', async (t) => {
   const { world, tokenOf } = await start(8n, 3)
   const { world: simulated, members } = world.cluster
   const leader = defined(world.cluster.leader(), 'leader')

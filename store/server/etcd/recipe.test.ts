@@ -33,7 +33,7 @@ async function start(seed: bigint) {
   }
 }
 
-void t.test('a lock is held by one, and goes to the next in the order of coming', async (t) => {
+void t.test('a lock has one holder and passes to waiters in FIFO order', async (t) => {
   const { world, call, grant, lock } = await start(1n)
   const first = lock(await grant(60))
   await world.at().until(() => first.status !== undefined)
@@ -56,30 +56,27 @@ void t.test('a lock is held by one, and goes to the next in the order of coming'
   t.equal(third.status?.code, 0)
 })
 
-void t.test(
-  'who waits for a lock and goes away leaves no key; who holds it already has it again',
-  async (t) => {
-    const { world, grant, lock } = await start(2n)
-    const holder = await grant(60)
-    const first = lock(holder)
-    await world.at().until(() => first.status !== undefined)
-    const again = lock(holder)
-    await world.at().until(() => again.status !== undefined)
-    t.same(
-      again.sent.map((message) => text(table.LockResponse.decode(message).key)),
-      [text(table.LockResponse.decode(first.sent[0] ?? b('')).key)],
-    )
-    const waiter = lock(await grant(60))
-    await world.cluster.world.runUntil(() => false, 500)
-    t.equal((await world.range({ key: b('l/'), rangeEnd: b('l0') })).count, 2)
-    waiter.onCancel()
-    await world.cluster.world.runUntil(() => false, 500)
-    t.equal((await world.range({ key: b('l/'), rangeEnd: b('l0') })).count, 1)
-  },
-)
+void t.test('a canceled waiter leaves no key, and a holder can reacquire its lock', async (t) => {
+  const { world, grant, lock } = await start(2n)
+  const holder = await grant(60)
+  const first = lock(holder)
+  await world.at().until(() => first.status !== undefined)
+  const again = lock(holder)
+  await world.at().until(() => again.status !== undefined)
+  t.same(
+    again.sent.map((message) => text(table.LockResponse.decode(message).key)),
+    [text(table.LockResponse.decode(first.sent[0] ?? b('')).key)],
+  )
+  const waiter = lock(await grant(60))
+  await world.cluster.world.runUntil(() => false, 500)
+  t.equal((await world.range({ key: b('l/'), rangeEnd: b('l0') })).count, 2)
+  waiter.onCancel()
+  await world.cluster.world.runUntil(() => false, 500)
+  t.equal((await world.range({ key: b('l/'), rangeEnd: b('l0') })).count, 1)
+})
 
 void t.test(
-  'a lock without a lease brings its own, and ends with it; an unknown lease gets none',
+  'a lock without a lease gets one and expires with it, and an unknown lease is rejected',
   async (t) => {
     const { world, lock } = await start(3n)
     const first = lock('0000000000000000')
@@ -94,7 +91,7 @@ void t.test(
   },
 )
 
-void t.test('who waits for a lock at a member that loses its leader goes on waiting', async (t) => {
+void t.test('a lock waiter keeps waiting when its member loses the leader', async (t) => {
   const world = new EtcdWorld({ seed: 5n })
   const leader = await world.start()
   const [follower, other] = world.cluster.members.filter((member) => member !== leader)
@@ -119,37 +116,41 @@ void t.test('who waits for a lock at a member that loses its leader goes on wait
   t.match(second.status, { code: 0 })
 })
 
-void t.test('an election has one leader, whom others see, and the next when that one resigns', async (t) => {
-  const { world, call, grant, campaign } = await start(4n)
-  const leaderOf = [table.LeaderRequest, table.LeaderResponse] as const
-  const ask = () => call('/v3electionpb.Election/Leader', leaderOf, { name: b('e') })
-  await t.rejects(ask(), { code: 2, message: 'election: no leader' })
-  const observer = world.at().stream('/v3electionpb.Election/Observe')
-  observer.onMessage(table.LeaderRequest.encode({ name: b('e') }))
-  const observed = () => observer.sent.map((message) => text(table.LeaderResponse.decode(message).kv?.value))
-  const one = campaign(await grant(60), 'one')
-  await world.at().until(() => one.status !== undefined)
-  const two = campaign(await grant(60), 'two')
-  await world.cluster.world.runUntil(() => false, 500)
-  t.equal(two.status, undefined)
-  t.equal(text((await ask()).kv?.value), 'one')
-  const { leader } = table.CampaignResponse.decode(one.sent[0] ?? b(''))
-  t.equal(text(leader?.name), 'e')
-  const proclaim = [table.ProclaimRequest, HeaderOnly] as const
-  await call('/v3electionpb.Election/Proclaim', proclaim, { leader, value: b('one says') })
-  await world.at().until(() => observed().includes('one says'))
-  await call('/v3electionpb.Election/Resign', [table.ResignRequest, HeaderOnly], { leader })
-  await world.at().until(() => two.status !== undefined && observed().includes('two'))
-  t.same(observed(), ['one', 'one says', 'two'])
-  await t.rejects(call('/v3electionpb.Election/Proclaim', proclaim, { leader, value: b('late') }), {
-    code: 2,
-    message: 'election: not leader',
-  })
-  await t.rejects(call('/v3electionpb.Election/Proclaim', proclaim, {}), {
-    code: 2,
-    message: '"leader" field must be provided',
-  })
-  observer.onCancel()
-  await world.at().until(() => observer.status !== undefined)
-  t.equal(observer.status?.code, 1)
-})
+void t.test(
+  'an election has one observable leader, and the next candidate takes over when it resigns',
+  async (t) => {
+    const { world, call, grant, campaign } = await start(4n)
+    const leaderOf = [table.LeaderRequest, table.LeaderResponse] as const
+    const ask = () => call('/v3electionpb.Election/Leader', leaderOf, { name: b('e') })
+    await t.rejects(ask(), { code: 2, message: 'election: no leader' })
+    const observer = world.at().stream('/v3electionpb.Election/Observe')
+    observer.onMessage(table.LeaderRequest.encode({ name: b('e') }))
+    const observed = () =>
+      observer.sent.map((message) => text(table.LeaderResponse.decode(message).kv?.value))
+    const one = campaign(await grant(60), 'one')
+    await world.at().until(() => one.status !== undefined)
+    const two = campaign(await grant(60), 'two')
+    await world.cluster.world.runUntil(() => false, 500)
+    t.equal(two.status, undefined)
+    t.equal(text((await ask()).kv?.value), 'one')
+    const { leader } = table.CampaignResponse.decode(one.sent[0] ?? b(''))
+    t.equal(text(leader?.name), 'e')
+    const proclaim = [table.ProclaimRequest, HeaderOnly] as const
+    await call('/v3electionpb.Election/Proclaim', proclaim, { leader, value: b('one says') })
+    await world.at().until(() => observed().includes('one says'))
+    await call('/v3electionpb.Election/Resign', [table.ResignRequest, HeaderOnly], { leader })
+    await world.at().until(() => two.status !== undefined && observed().includes('two'))
+    t.same(observed(), ['one', 'one says', 'two'])
+    await t.rejects(call('/v3electionpb.Election/Proclaim', proclaim, { leader, value: b('late') }), {
+      code: 2,
+      message: 'election: not leader',
+    })
+    await t.rejects(call('/v3electionpb.Election/Proclaim', proclaim, {}), {
+      code: 2,
+      message: '"leader" field must be provided',
+    })
+    observer.onCancel()
+    await world.at().until(() => observer.status !== undefined)
+    t.equal(observer.status?.code, 1)
+  },
+)

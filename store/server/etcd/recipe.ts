@@ -1,12 +1,12 @@
 /**
- * What locks and elections are made of: keys under a prefix, each bound to a lease, in the order of their
- * creation. The oldest one holds; every other waits for the one right before it, so that an end wakes one.
+ * The shared basis of locks and elections: a queue of leased keys under a prefix, ordered by create revision.
+ * The oldest key is the owner. Every other key waits for its predecessor, so a release wakes only one waiter.
  *
- *     prefix/lease-a  created 10   holds
+ *     prefix/lease-a  created 10   owner
  *     prefix/lease-b  created 12   waits for a
  *     prefix/lease-c  created 15   waits for b
  *
- * Verbs of the service as promises. Source: etcd `client/v3/concurrency` key.go, mutex.go, session.go.
+ * Source: etcd `client/v3/concurrency` key.go, mutex.go, session.go.
  */
 import type { Caller } from '../../auth/actions.ts'
 import { prefixEnd, StoreError, type TxnRequest } from '../../client/store-client.ts'
@@ -22,21 +22,21 @@ import type { RangeAnswer, ServiceRange } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 import { credentialsOf, type EtcdContext, type Reply } from './calls.ts'
 
-/** A session's lease, where the request brings none. */
+/** The TTL of the lease created for a request that has none. */
 const sessionTtlSeconds = 60
 const slash = 0x2f
 
-/** The client of a recipe went away. */
+/** The client canceled the call or disconnected. */
 export class CallGone extends Error {
   constructor() {
-    super('the client went away')
+    super('the client disconnected')
     this.name = 'CallGone'
   }
 }
 
 /**
- * One call's view of the service. It may wait for long, and users change meanwhile: each verb asks anew whose
- * it is.
+ * Promise-based service operations for one call. A call can wait a long time while users change, so each
+ * operation authenticates again.
  */
 export class Recipe {
   readonly #service: StoreService
@@ -86,7 +86,7 @@ export class Recipe {
     return this.#ask((verbs, answer) => verbs.kv.range(request, answer))
   }
 
-  /** The lease of a session: the one given, renewed, or a new one. */
+  /** Renews the given lease, or grants a new one if none is given. */
   async session(lease: string): Promise<string> {
     if (lease === noId) {
       const granted = await this.#ask<{ readonly id: string }>((verbs, answer) =>
@@ -111,7 +111,7 @@ export class Recipe {
     return { record: found.records[0], revision: found.revision }
   }
 
-  /** Waits until no key under `prefix` was created before `createRevision`. @returns the revision of then */
+  /** Waits until no key under `prefix` is older than `createRevision`. @returns the revision at that point */
   async untilOldest(prefix: Uint8Array, createRevision: number): Promise<number> {
     for (;;) {
       const before = await this.range({
@@ -128,7 +128,7 @@ export class Recipe {
     }
   }
 
-  /** The first event of a key, or of all keys to `rangeEnd`, from a revision on, that is as wanted. */
+  /** Waits for the first matching event on a key or range, starting at a revision. */
   async untilEvent(
     watch: { readonly key: Uint8Array; readonly rangeEnd?: Uint8Array; readonly startRevision: number },
     isWanted: (event: OutgoingEvent) => boolean,
@@ -152,7 +152,7 @@ export class Recipe {
             hub.remove(watcher)
             resolve(wanted)
           },
-          // Its key keeps the place in the queue: it waits on until this member has a leader again.
+          // The key keeps its place in the queue, so keep waiting until there is a leader again.
           end: (error) => (error.code === 'no-leader' ? listen(hub.nextOf(watcher)) : reject(error)),
         })
         this.#onGone = () => {
@@ -165,7 +165,7 @@ export class Recipe {
   }
 }
 
-/** Clears up after a failure; when that fails too, the lease's end does it. */
+/** Best-effort cleanup after a failure. If it fails too, lease expiry removes the key. */
 export async function afterwards(clear: () => Promise<unknown>): Promise<void> {
   try {
     await clear()
@@ -174,7 +174,7 @@ export async function afterwards(clear: () => Promise<unknown>): Promise<void> {
   }
 }
 
-/** `name` + "/": under which all its keys lie. */
+/** Returns `name` + "/", the prefix of a lock's or election's keys. */
 export function prefixOf(name: Uint8Array): Uint8Array {
   const prefix = new Uint8Array(name.length + 1)
   prefix.set(name)
@@ -182,13 +182,12 @@ export function prefixOf(name: Uint8Array): Uint8Array {
   return prefix
 }
 
-/** The key of a session: the prefix and its lease in hexadecimal, as Go prints an int64. */
+/** Returns the prefix followed by the lease id in hex, formatted as Go prints an int64. */
 export function sessionKey(prefix: Uint8Array, lease: string): Uint8Array {
   const id = BigInt.asIntN(64, BigInt(`0x${lease}`)).toString(16)
   return Buffer.concat([prefix, Buffer.from(id, 'latin1')])
 }
 
-/** The revision at which a record's key came to be. */
 export function createRevisionOf(record: Uint8Array): number {
   return recordFields(record).createRevision
 }

@@ -1,9 +1,9 @@
 /**
- * Replies of the hot calls, written by hand from stored records to bytes: a value is copied once, from its
- * record into the reply, and no object is made per key. All other messages go by their tables. (What that
- * is worth: docs/decisions/etcd-api.md.)
+ * Hand-written encoders for the responses on the hot path. Each value is copied once, from its stored record
+ * into the response, with no object allocated per key. All other messages use the generic tables. See
+ * docs/decisions/etcd-api.md for the benefit.
  *
- * Written from back to front, as `ProtoWriter` wants it: fields with the highest number come first.
+ * `ProtoWriter` writes backwards, so fields are written in descending order.
  */
 import type { ResponseHeader } from '../../etcd-protocol/header.ts'
 import type { Written } from '../../../platform/protobuf/message.ts'
@@ -13,7 +13,7 @@ import { isTombstone } from '../../mvcc/record.ts'
 import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'
 
-/** Tags: number × 8 + 2 for what has a length, + 0 for numbers. */
+/** A tag is the field number × 8, plus 2 for a length-delimited field or 0 for a varint. */
 const bytesTag = (number: number) => number * 8 + 2
 const numberTag = (number: number) => number * 8
 const kvsTag = bytesTag(2)
@@ -27,7 +27,7 @@ const versionAt = 22
 const leaseAt = 30
 const keyLengthAt = 38
 const headerBytes = 42
-/** Bytes of a KeyValue beyond its record, at most. */
+/** The most that an encoded KeyValue can exceed its record in size. */
 const overheadBytes = 24
 
 export interface RangePage {
@@ -41,7 +41,7 @@ export interface EventsOf {
   readonly watchId: string
   readonly revision: number
   readonly events: readonly OutgoingEvent[]
-  /** More of the same revisions follows. */
+  /** More fragments of the same response follow. */
   readonly isFragment: boolean
 }
 
@@ -65,7 +65,7 @@ export class Replies {
     this.#ids = this.#writer.finish().slice()
   }
 
-  /** The header as a row of its table. */
+  /** Returns the header for responses that use the generic encoder. */
   header(revision: number): Written<typeof ResponseHeader> {
     return { ...this.#self, revision, raftTerm: this.#term() }
   }
@@ -80,7 +80,7 @@ export class Replies {
     this.#close(before, bytesTag(1))
   }
 
-  /** A header within a transaction's answer: the revision alone. */
+  /** Writes the header of a nested transaction result, which has only the revision. */
   #innerHeader(revision: number): void {
     const before = this.#writer.length
     this.#number(3, revision)
@@ -99,7 +99,7 @@ export class Replies {
     this.#writer.byte(numberTag(number))
   }
 
-  /** Length and tag of the nested message written since `before`. */
+  /** Writes the length and tag of the nested message written since `before`. */
   #close(before: number, tag: number): void {
     this.#writer.varint(this.#writer.length - before)
     this.#writer.byte(tag)
@@ -161,7 +161,7 @@ export class Replies {
     this.#records(records, kvsTag)
   }
 
-  /** A piece of a streamed range; the last one has header, count and `more`. */
+  /** Encodes one page of a streamed range. Only the last page has the header, count and `more`. */
   streamed(
     records: readonly Uint8Array[],
     last?: { revision: number; more: boolean; count: number },
@@ -233,7 +233,7 @@ export class Replies {
     return writer.finish()
   }
 
-  /** An event that goes to many is written once and copied from then on. */
+  /** Caches the encoding of an event that is sent to several watchers. */
   #event(event: OutgoingEvent): void {
     const { encoded } = event
     if (encoded instanceof Uint8Array) {
@@ -254,13 +254,15 @@ export class Replies {
   }
 }
 
-/** The revision that the header of one operation's result bears, and those of what is nested in it. */
+/** The header revision of an operation's result and of its nested results. */
 interface ResultRevision {
   readonly at: number
   readonly nested: readonly ResultRevision[]
 }
 
-/** As etcd counts: the transaction's own revision from its first change on, the one before until then. */
+/**
+ * As in etcd, results before the transaction's first change have the old revision, and the rest the new one.
+ */
 function revisionsOf(
   results: readonly OperationOutcome[],
   count: { readonly before: number; now: number },
@@ -279,7 +281,7 @@ function sizeOf(records: readonly Uint8Array[]): number {
   return bytes
 }
 
-/** Bytes of an event's message, about. */
+/** Estimates an event's encoded size. */
 export function sizeOfEvent({ record, previous }: OutgoingEvent): number {
   return record.length + (previous?.length ?? 0) + 2 * overheadBytes
 }

@@ -1,9 +1,9 @@
-/** Runs a recipe, which waits, within a call, which is told its end. */
+/** Adapts an asynchronous lock or election recipe to a gRPC call. */
 import { grpcCodes } from '../../../platform/grpc.ts'
 import { type Reply, statusOfThrown } from './calls.ts'
 import { CallGone } from './recipe.ts'
 
-/** The recipe's message is the answer; what it throws is the call's status. */
+/** Sends the recipe's result as the response, or its error as the call's status. */
 export function runRecipe(reply: Reply, recipe: () => Promise<Uint8Array | undefined>): void {
   const run = async () => {
     try {

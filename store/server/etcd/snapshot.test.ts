@@ -29,7 +29,7 @@ function keysOf(call: TestCall): { readonly keys: readonly string[]; readonly da
 }
 
 void t.test(
-  'a snapshot is sent in chunks of 32 KiB that count down, and ends with the digest of all',
+  'a snapshot is sent in 32 KiB chunks with a remaining byte count, followed by its digest',
   async (t) => {
     const world = new EtcdWorld({ seed: 1n, members: 1 })
     await world.start()
@@ -45,21 +45,18 @@ void t.test(
   },
 )
 
-void t.test(
-  'a snapshot holds what there was when it was asked for, whatever is written meanwhile',
-  async (t) => {
-    const world = new EtcdWorld({ seed: 2n, members: 1 })
-    await world.start()
-    for (let index = 0; index < 20; index += 1) await world.put(`k${index}`, 'v')
-    const call = world.at().stream(path)
-    call.onMessage(Empty.encode({}))
-    await world.put('later', 'v')
-    await world.at().until(() => call.status !== undefined)
-    t.notOk(keysOf(call).keys.includes('later'))
-  },
-)
+void t.test('a snapshot is unaffected by writes after it was requested', async (t) => {
+  const world = new EtcdWorld({ seed: 2n, members: 1 })
+  await world.start()
+  for (let index = 0; index < 20; index += 1) await world.put(`k${index}`, 'v')
+  const call = world.at().stream(path)
+  call.onMessage(Empty.encode({}))
+  await world.put('later', 'v')
+  await world.at().until(() => call.status !== undefined)
+  t.notOk(keysOf(call).keys.includes('later'))
+})
 
-void t.test('a client that does not read stops its snapshot; two are sent at once, no more', async (t) => {
+void t.test('a snapshot pauses for a slow client, and at most two are sent at once', async (t) => {
   const world = new EtcdWorld({ seed: 3n, members: 1 })
   const leader = await world.start()
   await world.put('k', 'v'.repeat(1_000_000))
@@ -88,7 +85,7 @@ void t.test('a client that does not read stops its snapshot; two are sent at onc
   t.strictSame(files(), [])
 })
 
-void t.test('a disk without room for the file refuses the snapshot; the member goes on', async (t) => {
+void t.test('a full disk fails the snapshot but not the member', async (t) => {
   const world = new EtcdWorld({ seed: 4n, members: 1 })
   const leader = await world.start()
   await world.put('k', 'v'.repeat(500_000))
@@ -102,7 +99,7 @@ void t.test('a disk without room for the file refuses the snapshot; the member g
   t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
 })
 
-void t.test('a client that reads as fast as it is sent to hears one message after the other', async (t) => {
+void t.test('a client that drains synchronously receives messages one at a time', async (t) => {
   const world = new EtcdWorld({ seed: 5n, members: 1 })
   await world.start()
   await world.put('k', 'v'.repeat(1_000_000))
@@ -122,7 +119,7 @@ void t.test('a client that reads as fast as it is sent to hears one message afte
 })
 
 void t.test(
-  'a client that reads nothing for a minute loses its snapshot; one that reads a little does not',
+  'a snapshot is aborted if the client reads nothing for a minute, but not if it reads slowly',
   async (t) => {
     const world = new EtcdWorld({ seed: 6n, members: 1 })
     await world.start()
@@ -137,13 +134,13 @@ void t.test(
     t.equal(still?.status, undefined)
     if (slow) slow.unsentBytes -= 1000
     await world.cluster.world.run(20_000)
-    t.match(still?.status, { code: 10, message: /read nothing/ })
+    t.match(still?.status, { code: 10, message: /has not read any/ })
     t.equal(slow?.status, undefined)
     t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
   },
 )
 
-void t.test('snapshots whose files cannot be removed keep nobody from the next one', async (t) => {
+void t.test('failing to delete snapshot files does not block later snapshots', async (t) => {
   let isBroken = false
   const remove = (disk: Disk, file: string) => {
     if (isBroken) throw new DiskError({ code: 'EIO', path: file, attempted: 'remove' })
@@ -168,7 +165,7 @@ void t.test('snapshots whose files cannot be removed keep nobody from the next o
   t.match((await world.at().raw(path, Empty.encode({}))).status, { code: 0 })
 })
 
-void t.test('a snapshot that the end of its member cuts short does not end well', async (t) => {
+void t.test('a snapshot interrupted by shutdown ends with an error', async (t) => {
   const world = new EtcdWorld({ seed: 8n, members: 1 })
   const leader = await world.start()
   await world.put('k', 'v'.repeat(1_000_000))

@@ -1,6 +1,6 @@
 /**
- * Maintenance.Snapshot: the snapshot file in messages of 32 KiB, the SHA-256 of all before in a last one. A
- * client that does not read holds nothing up but its own file. Source: etcd `v3rpc/maintenance.go`.
+ * Maintenance.Snapshot: streams the snapshot file in 32 KiB messages, followed by its SHA-256. A slow client
+ * blocks only its own stream. Source: etcd `v3rpc/maintenance.go`.
  */
 import { messageOf } from '../../../platform/assert.ts'
 import type { Timer } from '../../../platform/clock.ts'
@@ -13,15 +13,15 @@ import { statusOf } from './errors.ts'
 import { clusterVersion } from './version.ts'
 
 const chunkBytes = 32 * 1024
-/** The file waits while so many bytes are unsent. */
+/** Sending pauses while more than this is unsent. */
 const brakeBytes = 1024 * 1024
-/** Messages in one turn of the event loop. */
+/** Maximum number of messages per event-loop turn. */
 const chunksPerTurn = 16
 
-/** A client that has read nothing for so long loses its snapshot: there is room for few. */
+/** A client that reads nothing for this long is cut off, because only a few snapshots can be open. */
 const unreadMs = 60_000
 
-/** Sends a snapshot; the call is at its first message. */
+/** Sends a snapshot on a call whose request has arrived. */
 export function sendSnapshot(context: EtcdContext, call: GrpcServerCall): void {
   const held = context.service.snapshots.open((result) => {
     if (result instanceof StoreError) {
@@ -36,7 +36,7 @@ export function sendSnapshot(context: EtcdContext, call: GrpcServerCall): void {
   call.onCancel = () => held.close()
 }
 
-/** Sends in turns of the event loop; between them it waits for the next one, or for the client to read. */
+/** Sends a few chunks per event-loop turn, pausing when the client falls behind. */
 class Sending {
   readonly #context: EtcdContext
   readonly #call: GrpcServerCall
@@ -52,7 +52,9 @@ class Sending {
     this.#left = file.sizeBytes - trailerBytes
   }
 
-  /** The client has read all. That may be heard within `send`, whose turn goes on by itself. */
+  /**
+   * Resumes after the client has caught up. If called from inside `send`, the current turn simply continues.
+   */
   drained(): void {
     if (!this.#isUnread) return
     this.#isUnread = false
@@ -92,7 +94,7 @@ class Sending {
     this.#timer = this.#context.clock.setTimer(unreadMs, () => {
       if (this.#call.bufferedBytes() < unreadBytes) this.#waitForClient()
       else {
-        const message = `etcdserver: the client has read nothing of the snapshot for ${unreadMs / 1000} s`
+        const message = `etcdserver: the client has not read any snapshot data for ${unreadMs / 1000} s`
         this.#end({ code: grpcCodes.aborted, message })
       }
     })

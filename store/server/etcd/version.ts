@@ -1,6 +1,6 @@
 /**
- * The etcd whose API this is: what clients look for a feature by. Kubernetes asks for progress of a watch
- * from 3.5.13 on. RangeStream, of 3.7, is served too; who knows it tries it.
+ * The etcd version reported to clients, which use it to detect features. For example, Kubernetes requests
+ * watch progress only from 3.5.13 on. RangeStream from etcd 3.7 is also served.
  */
 export const etcdVersion = '3.6.7'
 /** The lowest version of all members. */

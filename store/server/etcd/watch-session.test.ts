@@ -8,7 +8,7 @@ const b = bytes
 const all = 'ffffffffffffffff'
 const hex = (id: number) => id.toString(16).padStart(16, '0')
 
-/** A watch stream and what came out of it. */
+/** A watch stream and the responses it has received. */
 class Stream {
   readonly world: EtcdWorld
   readonly call: TestCall
@@ -44,7 +44,7 @@ async function start(seed: bigint, config: object = {}) {
   return world
 }
 
-void t.test('a watch is created, hears events with their previous values, and is cancelled', async (t) => {
+void t.test('a watch is created, receives events with previous values, and is canceled', async (t) => {
   const world = await start(1n)
   await world.put('a', '1')
   const stream = new Stream(world)
@@ -68,11 +68,11 @@ void t.test('a watch is created, hears events with their previous values, and is
   await world.put('a', '3')
   t.equal(stream.seen.length, 4)
   stream.ask({ cancelRequest: { watchId: hex(0) } })
-  t.equal(stream.seen.length, 4, 'a watch that is not there is cancelled in silence')
+  t.equal(stream.seen.length, 4, 'canceling an unknown watch sends no response')
 })
 
 void t.test(
-  'history from a revision on, a future revision, filters, and all events of a revision together',
+  'watches support past and future revisions and filters, and never split a revision',
   async (t) => {
     const world = await start(2n)
     for (let i = 0; i < 5; i += 1) await world.put(`k${i}`, 'v')
@@ -100,38 +100,32 @@ void t.test(
   },
 )
 
-void t.test(
-  'the whole key space is watched by key and end of one zero byte, and by an empty key',
-  async (t) => {
-    const world = await start(3n)
-    const stream = new Stream(world)
-    stream.ask({ createRequest: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } })
-    stream.ask({ createRequest: { rangeEnd: Uint8Array.of(0) } })
-    await world.put('a', '1')
-    await stream.until(() => stream.events.length === 2)
-    t.same(stream.events, ['PUT a 2', 'PUT a 2'])
-  },
-)
+void t.test('a watch with a zero-byte range end covers all keys from a zero-byte or empty key', async (t) => {
+  const world = await start(3n)
+  const stream = new Stream(world)
+  stream.ask({ createRequest: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } })
+  stream.ask({ createRequest: { rangeEnd: Uint8Array.of(0) } })
+  await world.put('a', '1')
+  await stream.until(() => stream.events.length === 2)
+  t.same(stream.events, ['PUT a 2', 'PUT a 2'])
+})
 
-void t.test(
-  'what cannot be created is answered as created and cancelled at once, with the reason',
-  async (t) => {
-    const world = await start(4n)
-    const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
-    stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
-    stream.ask({ createRequest: { key: b('b'), rangeEnd: b('a') } })
-    stream.ask({ createRequest: { key: b('b'), startRevision: -1 } })
-    const refused = { created: true, canceled: true, watchId: all }
-    t.match(stream.seen.slice(1), [
-      { ...refused, cancelReason: 'mvcc: duplicate watch ID provided on the WatchStream' },
-      { ...refused, cancelReason: 'mvcc: watcher range is empty' },
-      { ...refused, cancelReason: 'etcdserver: mvcc: required revision has been compacted' },
-    ])
-    stream.ask({ createRequest: { key: b('c') } })
-    t.match(stream.seen[4], { created: true, canceled: false }, 'the stream goes on')
-  },
-)
+void t.test('an invalid watch gets one response with created, canceled and the reason', async (t) => {
+  const world = await start(4n)
+  const stream = new Stream(world)
+  stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
+  stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
+  stream.ask({ createRequest: { key: b('b'), rangeEnd: b('a') } })
+  stream.ask({ createRequest: { key: b('b'), startRevision: -1 } })
+  const refused = { created: true, canceled: true, watchId: all }
+  t.match(stream.seen.slice(1), [
+    { ...refused, cancelReason: 'mvcc: duplicate watch ID provided on the WatchStream' },
+    { ...refused, cancelReason: 'mvcc: watcher range is empty' },
+    { ...refused, cancelReason: 'etcdserver: mvcc: required revision has been compacted' },
+  ])
+  stream.ask({ createRequest: { key: b('c') } })
+  t.match(stream.seen[4], { created: true, canceled: false }, 'the stream stays open')
+})
 
 void t.test(
   'a watch from a compacted revision is created and then ended with the compact revision',
@@ -149,7 +143,7 @@ void t.test(
   },
 )
 
-void t.test('a progress request is answered once for the stream, after all that it covers', async (t) => {
+void t.test('a progress request gets one response per stream, after all the events it covers', async (t) => {
   const world = await start(6n)
   for (let i = 0; i < 5; i += 1) await world.put('a', `${i}`)
   const stream = new Stream(world)
@@ -179,43 +173,37 @@ void t.test('a progress request without a watch is not answered, as in etcd', as
   t.equal(stream.seen.length, 2)
 })
 
-void t.test(
-  'a watch of the future holds back progress until the present is there (etcd 20221)',
-  async (t) => {
-    const world = await start(7n)
-    const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a'), startRevision: 4 } })
-    stream.ask({ progressRequest: {} })
-    await world.put('b', '1')
-    t.equal(stream.seen.length, 1)
-    await world.put('b', '2')
-    const seen = await stream.until((answers) => answers.length > 1)
-    t.match(seen[1], { watchId: all, header: { revision: 3 } })
-  },
-)
+void t.test('a watch on a future revision withholds progress until it is reached (etcd 20221)', async (t) => {
+  const world = await start(7n)
+  const stream = new Stream(world)
+  stream.ask({ createRequest: { key: b('a'), startRevision: 4 } })
+  stream.ask({ progressRequest: {} })
+  await world.put('b', '1')
+  t.equal(stream.seen.length, 1)
+  await world.put('b', '2')
+  const seen = await stream.until((answers) => answers.length > 1)
+  t.match(seen[1], { watchId: all, header: { revision: 3 } })
+})
 
-void t.test(
-  'progress that becomes true with a write is told after all of its events (etcd 15220)',
-  async (t) => {
-    const world = await start(15n)
-    const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a') } })
-    stream.ask({ createRequest: { key: b('z'), startRevision: 4 } })
-    stream.ask({ createRequest: { key: b('b') } })
-    await world.cluster.world.runUntil(() => false, 500)
-    stream.ask({ progressRequest: {} })
-    const both = { success: ['a', 'b'].map((key) => ({ requestPut: { key: b(key) } })) }
-    await world.txn(both)
-    await world.txn(both)
-    const seen = await stream.until((answers) => answers.some(({ watchId }) => watchId === all))
-    const at = seen.findIndex(({ watchId }) => watchId === all)
-    t.equal(seen[at]?.header?.revision, 3)
-    t.equal(stream.events.length, 4)
-    t.equal(seen.slice(at).flatMap(({ events }) => events).length, 0, 'no event follows that it covers')
-  },
-)
+void t.test('progress triggered by a write is sent after all of its events (etcd 15220)', async (t) => {
+  const world = await start(15n)
+  const stream = new Stream(world)
+  stream.ask({ createRequest: { key: b('a') } })
+  stream.ask({ createRequest: { key: b('z'), startRevision: 4 } })
+  stream.ask({ createRequest: { key: b('b') } })
+  await world.cluster.world.runUntil(() => false, 500)
+  stream.ask({ progressRequest: {} })
+  const both = { success: ['a', 'b'].map((key) => ({ requestPut: { key: b(key) } })) }
+  await world.txn(both)
+  await world.txn(both)
+  const seen = await stream.until((answers) => answers.some(({ watchId }) => watchId === all))
+  const at = seen.findIndex(({ watchId }) => watchId === all)
+  t.equal(seen[at]?.header?.revision, 3)
+  t.equal(stream.events.length, 4)
+  t.equal(seen.slice(at).flatMap(({ events }) => events).length, 0, 'no covered event follows it')
+})
 
-void t.test('progress is told by itself to those who asked for it', async (t) => {
+void t.test('periodic progress is sent to watches with progress_notify', async (t) => {
   const world = await start(8n, { progressEveryMs: 1000 })
   const stream = new Stream(world)
   stream.ask({ createRequest: { key: b('a'), progressNotify: true } })
@@ -227,30 +215,27 @@ void t.test('progress is told by itself to those who asked for it', async (t) =>
   t.equal(stream.seen.length, 3)
 })
 
-void t.test(
-  'a large revision is cut into fragments for a watch that asked, and else is one answer',
-  async (t) => {
-    const world = await start(9n)
-    const stream = new Stream(world)
-    const range = { key: b('k'), rangeEnd: b('l') }
-    stream.ask({ createRequest: { ...range, fragment: true, prevKv: true } })
-    stream.ask({ createRequest: { ...range, prevKv: true } })
-    for (let i = 0; i < 3; i += 1) await world.put(`k${i}`, 'x'.repeat(1_000_000))
-    await world.deleteRange(range)
-    const of = (id: number) =>
-      stream.seen.filter(({ watchId, header }) => watchId === hex(id) && header?.revision === 5)
-    await stream.until(() => of(1).length > 0)
-    t.match(of(1), [{ events: { length: 3 }, fragment: false }])
-    t.same(
-      of(0).map(({ fragment, events }) => [fragment, events.length]),
-      [
-        [true, 1],
-        [true, 1],
-        [false, 1],
-      ],
-    )
-  },
-)
+void t.test('a large revision is fragmented only if the watch requested it', async (t) => {
+  const world = await start(9n)
+  const stream = new Stream(world)
+  const range = { key: b('k'), rangeEnd: b('l') }
+  stream.ask({ createRequest: { ...range, fragment: true, prevKv: true } })
+  stream.ask({ createRequest: { ...range, prevKv: true } })
+  for (let i = 0; i < 3; i += 1) await world.put(`k${i}`, 'x'.repeat(1_000_000))
+  await world.deleteRange(range)
+  const of = (id: number) =>
+    stream.seen.filter(({ watchId, header }) => watchId === hex(id) && header?.revision === 5)
+  await stream.until(() => of(1).length > 0)
+  t.match(of(1), [{ events: { length: 3 }, fragment: false }])
+  t.same(
+    of(0).map(({ fragment, events }) => [fragment, events.length]),
+    [
+      [true, 1],
+      [true, 1],
+      [false, 1],
+    ],
+  )
+})
 
 void t.test('a client that does not read falls behind and catches up without a gap', async (t) => {
   const world = await start(10n)
@@ -268,7 +253,7 @@ void t.test('a client that does not read falls behind and catches up without a g
 })
 
 void t.test(
-  'a client that asks on and on and never reads loses its stream, and its watches with it',
+  'a client that keeps sending requests without reading loses its stream and watches',
   async (t) => {
     const world = await start(13n)
     const stream = new Stream(world)
@@ -283,7 +268,7 @@ void t.test(
 )
 
 void t.test(
-  'one event that is heard by many is the same for each, with the value before for those who asked',
+  'a shared event is the same for all watches, with the previous value only where requested',
   async (t) => {
     const world = await start(14n)
     await world.put('a', '1')
@@ -316,51 +301,49 @@ void t.test('the end of the call ends its watches', async (t) => {
   t.equal(stream.call.status, undefined)
 })
 
-void t.test(
-  "a member that closes ends a watch as a lost connection does, so that clients' watches go on",
-  async (t) => {
-    const world = new EtcdWorld({ seed: 13n })
-    const leader = await world.start()
-    const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a') } })
-    await stream.until((seen) => seen.length === 1)
-    await world.cluster.settle(Promise.resolve(leader.member?.close()))
-    t.match(stream.call.status, { code: 14, message: 'etcdserver: server stopped' })
-    t.equal(stream.seen.length, 1, 'and not by an answer that cancels')
-  },
-)
+void t.test('shutdown ends a stream like a lost connection, so that clients resume elsewhere', async (t) => {
+  const world = new EtcdWorld({ seed: 13n })
+  const leader = await world.start()
+  const stream = new Stream(world)
+  stream.ask({ createRequest: { key: b('a') } })
+  await stream.until((seen) => seen.length === 1)
+  await world.cluster.settle(Promise.resolve(leader.member?.close()))
+  t.match(stream.call.status, { code: 14, message: 'etcdserver: server stopped' })
+  t.equal(stream.seen.length, 1, 'no cancel response is sent')
+})
 
-void t.test(
-  'a stream that requires a leader ends without one; one that does not goes on where it was',
-  async (t) => {
-    const world = new EtcdWorld({ seed: 12n })
-    const leader = await world.start()
-    const [follower, other] = world.cluster.members.filter((member) => member !== leader)
-    if (!follower || !other) throw new Error('no followers')
-    await world.put('a', '1')
-    const at = world.at(follower)
-    const ask = WatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
-    const strict = at.stream('/etcdserverpb.Watch/Watch', { hasleader: 'true' })
-    const patient = at.stream('/etcdserverpb.Watch/Watch')
-    strict.onMessage(ask)
-    patient.onMessage(ask)
-    await at.until(() => patient.sent.length === 2 && strict.sent.length === 2)
-    world.cluster.kill(leader)
-    world.cluster.kill(other)
-    await at.until(() => strict.status !== undefined)
-    t.match(strict.status, { code: 14, message: 'etcdserver: no leader' })
-    for (const path of ['/etcdserverpb.Watch/Watch', '/etcdserverpb.Lease/LeaseKeepAlive']) {
-      const late = at.stream(path, { hasleader: 'true' })
-      t.match(late.status, { code: 14, message: 'etcdserver: no leader' }, `${path}, asked now, ends at once`)
-    }
-    await world.cluster.world.runUntil(() => false, 10_000)
-    t.equal(patient.status, undefined)
-    t.equal(patient.sent.length, 2)
-    await world.cluster.settle(world.cluster.restart(leader))
-    await world.cluster.waitForLeader()
-    await world.put('a', '2')
-    await at.until(() => patient.sent.length === 3)
-    const last = patient.sent.map((message) => WatchResponse.decode(message))[2]
-    t.match(last, { events: [{ kv: { modRevision: 3 } }] })
-  },
-)
+void t.test('losing the leader ends a require-leader stream, while other streams resume', async (t) => {
+  const world = new EtcdWorld({ seed: 12n })
+  const leader = await world.start()
+  const [follower, other] = world.cluster.members.filter((member) => member !== leader)
+  if (!follower || !other) throw new Error('no followers')
+  await world.put('a', '1')
+  const at = world.at(follower)
+  const ask = WatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
+  const strict = at.stream('/etcdserverpb.Watch/Watch', { hasleader: 'true' })
+  const patient = at.stream('/etcdserverpb.Watch/Watch')
+  strict.onMessage(ask)
+  patient.onMessage(ask)
+  await at.until(() => patient.sent.length === 2 && strict.sent.length === 2)
+  world.cluster.kill(leader)
+  world.cluster.kill(other)
+  await at.until(() => strict.status !== undefined)
+  t.match(strict.status, { code: 14, message: 'etcdserver: no leader' })
+  for (const path of ['/etcdserverpb.Watch/Watch', '/etcdserverpb.Lease/LeaseKeepAlive']) {
+    const late = at.stream(path, { hasleader: 'true' })
+    t.match(
+      late.status,
+      { code: 14, message: 'etcdserver: no leader' },
+      `a new ${path} call fails immediately`,
+    )
+  }
+  await world.cluster.world.runUntil(() => false, 10_000)
+  t.equal(patient.status, undefined)
+  t.equal(patient.sent.length, 2)
+  await world.cluster.settle(world.cluster.restart(leader))
+  await world.cluster.waitForLeader()
+  await world.put('a', '2')
+  await at.until(() => patient.sent.length === 3)
+  const last = patient.sent.map((message) => WatchResponse.decode(message))[2]
+  t.match(last, { events: [{ kv: { modRevision: 3 } }] })
+})

@@ -1,9 +1,9 @@
 /**
- * One Watch stream: many watches by ids of the stream, answers in the order of revisions. A client that does
- * not read stops its own watches (they fall behind, at no cost in memory).
+ * One gRPC Watch stream, which multiplexes watches by id and delivers each in revision order. If the client
+ * stops reading, its watches fall behind without buffering events.
  *
- *     create ─▶ created ─▶ events … ─▶ canceled (asked for, compacted, or the member lost its leader)
- *     progress ─▶ one answer with id −1, once every watch of the stream has been told all up to its revision
+ *     create ─▶ created ─▶ events … ─▶ canceled (on request, compacted, or leader lost)
+ *     progress ─▶ one response with id −1, once every watch on the stream has caught up
  *
  * Source: etcd `v3rpc/watch.go`, `mvcc/watchable_store.go` `progressIfSync`.
  */
@@ -18,12 +18,12 @@ import { endIfUnread, credentialsOf, type EtcdContext, statusOfThrown } from './
 import { compacted, noLeader, statusOf } from './errors.ts'
 import { sizeOfEvent } from './replies.ts'
 
-/** Watches stop while so many bytes wait to be sent. */
+/** Watches pause while more than this is unsent. */
 const brakeBytes = 1024 * 1024
-/** Bytes of one answer to a watch that asked for fragments, about. */
+/** The approximate response size for a watch that requested fragments. */
 const fragmentBytes = 1536 * 1024
 const watchesMax = 10_000
-/** No watch, or all of the stream. */
+/** The watch id −1, which means no watch or the whole stream. */
 const allId = 'ffffffffffffffff'
 const noBytes = Uint8Array.of(0)
 
@@ -59,7 +59,7 @@ class WatchSession {
     this.#context.leaderGuard.remove(this.#call)
   }
 
-  /** The member has had no leader for too long. */
+  /** Ends the stream after the member has had no leader for too long. */
   #finish(): void {
     this.#end()
     this.#call.finish(noLeader)
@@ -87,7 +87,7 @@ class WatchSession {
     this.#call.send(WatchResponse.encode({ header, ...response }))
   }
 
-  /** Finds out whose watch it is to be, and whether he may read all of it. */
+  /** Authenticates and authorizes a create request. */
   #ask(request: Read<typeof WatchCreateRequest>): void {
     const { auth } = this.#context.service
     auth.callerOf(credentialsOf(this.#call), (caller) => {
@@ -125,7 +125,7 @@ class WatchSession {
     this.#start({ id, wantsProgress: request.progressNotify, wantsFragments: request.fragment, options })
   }
 
-  /** Why a watch is not created. */
+  /** Returns the reason to reject a create request, if any. */
   #refusal(
     { watchId, startRevision }: Read<typeof WatchCreateRequest>,
     isEmpty: boolean,
@@ -164,7 +164,7 @@ class WatchSession {
     const entry = this.#entries.get(id)
     if (!entry) return
     if (batch.events.length > 0) {
-      // No word of progress now: others of this stream have yet to hear of the same revision.
+      // Do not send progress here: other watches on this stream may not have received this revision yet.
       this.#sendEvents(entry, batch)
       return
     }
@@ -184,20 +184,20 @@ class WatchSession {
     const entry = this.#entries.get(id)
     if (!entry) return
     if (error.code === 'no-leader') {
-      // Only those who require a leader end for want of one: their stream's guard sees to that.
+      // Resume the watch. `LeaderGuard` ends the streams that require a leader.
       const startRevision = this.#context.service.watches.hub.nextOf(entry.watcher)
       entry.watcher = this.#watcher(id, { ...entry.options, startRevision })
       return
     }
     this.#entries.delete(id)
     if (error.code === 'closed') {
-      // UNAVAILABLE, as a lost connection: clients go on at another member. CANCELED would end their watches.
+      // Use UNAVAILABLE so that clients resume on another member. CANCELED would end their watches.
       this.#end()
       this.#call.finish(statusOf(error))
       return
     }
     if (error.code === 'compacted') {
-      // As in etcd: the header bears no revision, the reason is the compact revision alone.
+      // As in etcd, the header has no revision and the compact revision is the only reason given.
       this.#send(0, { watchId: id, canceled: true, compactRevision: error.revision })
     } else {
       const cancelReason = statusOf(error).message
@@ -214,14 +214,14 @@ class WatchSession {
     if (this.#owesProgress) this.#progress()
   }
 
-  /** Answers for all watches of the stream, or remembers to. */
+  /** Sends stream-wide progress, or defers it until all watches have caught up. */
   #progress(): void {
     const { hub } = this.#context.service.watches
     const waiting = [...this.#entries.values()].filter(
       ({ watcher }) => !watcher.isSynced || hub.revision < watcher.options.startRevision - 1,
     )
     this.#owesProgress = waiting.length > 0
-    // Without watches there is nothing to say: etcd does not answer either.
+    // Like etcd, do not respond if the stream has no watches.
     if (waiting.length === 0 && this.#entries.size > 0) this.#send(hub.revision, { watchId: allId })
     for (const { watcher } of waiting) hub.requestProgress(watcher)
   }
@@ -243,12 +243,12 @@ const codeNames: Readonly<Record<number, string>> = {
   [grpcCodes.unauthenticated]: 'Unauthenticated',
 }
 
-/** A status as Go prints it: that is what etcd gives as the reason, and what its clients compare. */
+/** Formats a status as Go does. etcd uses that text as the cancel reason, and its clients compare it. */
 function goError({ code, message }: GrpcStatus): string {
   return `rpc error: code = ${codeNames[code] ?? 'Unknown'} desc = ${message}`
 }
 
-/** Events in pieces of bounded size; at least one in each. */
+/** Splits events into size-bounded fragments of at least one event each. */
 function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly OutgoingEvent[])[] {
   const pieces: OutgoingEvent[][] = []
   let bytes = Number.POSITIVE_INFINITY
@@ -264,7 +264,7 @@ function fragmentsOf(events: readonly OutgoingEvent[]): readonly (readonly Outgo
   return pieces
 }
 
-/** The stream's end for a client that only half-closes: as etcd, nothing; it goes on hearing events. */
+/** As in etcd, a client that half-closes the stream keeps receiving events. */
 export function watchStream(context: EtcdContext): (call: GrpcServerCall) => void {
   return (call) => {
     if (context.service.replica.isClosed)

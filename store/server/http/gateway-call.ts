@@ -1,11 +1,8 @@
-/**
- * A gRPC call that no wire brought: the gateway makes it of an HTTP request and takes the answers out as they
- * come.
- */
+/** An in-process gRPC call, which the gateway creates from an HTTP request and reads responses from. */
 import { type GrpcHandler, type GrpcServerCall, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { Address } from '../../../platform/network.ts'
 
-/** What the answering side has said so far. */
+/** A message or final status from the handler. */
 export type GatewayAnswer =
   | { readonly kind: 'message'; readonly message: Uint8Array }
   | { readonly kind: 'end'; readonly status: GrpcStatus }
@@ -13,7 +10,7 @@ export type GatewayAnswer =
 export class GatewayCall implements GrpcServerCall {
   readonly path: string
   readonly metadata: Readonly<Record<string, string>>
-  /** As in etcd, a certificate says nothing about who asks through the gateway. */
+  /** As in etcd, client certificates do not authenticate gateway requests. */
   readonly peer = undefined
   readonly remote: Address
   readonly timeoutMs = undefined
@@ -37,7 +34,9 @@ export class GatewayCall implements GrpcServerCall {
     this.remote = options.remote
   }
 
-  /** Hands the call to its handler, unless the client has gone away: the handler would never hear of it. */
+  /**
+   * Passes the call to its handler, unless it is already canceled: the handler would miss the cancellation.
+   */
   start(handler: GrpcHandler): void {
     if (!this.#isCancelled) handler(this)
   }
@@ -63,7 +62,7 @@ export class GatewayCall implements GrpcServerCall {
     this.#put({ kind: 'end', status })
   }
 
-  /** The client went away. Idempotent. */
+  /** Call when the client disconnects. Idempotent. */
   cancel(): void {
     if (this.#isCancelled) return
     this.#isCancelled = true
@@ -73,7 +72,7 @@ export class GatewayCall implements GrpcServerCall {
     if (!wasOver) this.onCancel()
   }
 
-  /** The next answer; undefined when the call was cancelled. One reader at a time. */
+  /** Returns the next response, or undefined if the call was canceled. Only one read may be pending. */
   async next(): Promise<GatewayAnswer | undefined> {
     while (!this.#isCancelled) {
       const answer = this.#answers.shift()

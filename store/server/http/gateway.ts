@@ -1,9 +1,9 @@
 /**
- * etcd's API as JSON over HTTP: `POST /v3/kv/range` and its siblings, as grpc-gateway maps them. Bytes are
- * base64, 64-bit numbers are texts, what is zero is left out. A stream takes JSON values one after the other
- * and gives a line per answer. The handlers are those of gRPC.
+ * Serves etcd's API as JSON over HTTP (`POST /v3/kv/range` and so on) using the gRPC handlers. The mapping
+ * follows grpc-gateway: bytes are base64, 64-bit integers are strings, and zero values are omitted. A stream
+ * reads concatenated JSON values and writes one line per response.
  *
- * Source: grpc-gateway v1 `runtime`, as etcd 3.4 answers (errors, headers, what is tolerated).
+ * Source: grpc-gateway v1 `runtime`, as used by etcd 3.4, including its errors, headers and leniency.
  */
 import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { ByteSource, HttpRequest, HttpResponse } from '../../../platform/network.ts'
@@ -12,12 +12,12 @@ import { ProtoError } from '../../../platform/protobuf/reader.ts'
 import { type GatewayAnswer, GatewayCall } from './gateway-call.ts'
 import { JsonBodyError, JsonValues } from './json-values.ts'
 
-/** JSON is longer than the message that it stands for: base64 by a third, escapes and names a little more. */
+/** Allowance for JSON being larger than protobuf: base64 adds a third, and names and escapes add more. */
 const jsonPerMessage = 2
 
 /**
- * A longer range is refused: making JSON of it would hold up the member for longer than an election waits.
- * Only a range: whatever else answers at length may have written, and that must be told.
+ * Larger range responses are rejected, because converting them to JSON could outlast an election timeout.
+ * Other methods are exempt: they may have written data, so the client must get their response.
  */
 const rangeBytesMax = 4 * 1024 * 1024
 
@@ -93,9 +93,7 @@ export function createGateway(options: {
   }
 }
 
-/**
- * A token goes by the name that etcd's gateway gives it; `Grpc-Metadata-` marks what is for the call itself.
- */
+/** Maps the `Authorization` and `Grpc-Metadata-*` headers to gRPC metadata, as etcd's gateway does. */
 function metadataOf(headers: HttpRequest['headers']): Readonly<Record<string, string>> {
   const metadata: Record<string, string> = {}
   for (const [name, value] of Object.entries(headers)) {
@@ -105,7 +103,7 @@ function metadataOf(headers: HttpRequest['headers']): Readonly<Record<string, st
   return metadata
 }
 
-/** The JSON values of a request's body, up to a bound. */
+/** Reads JSON values from a request body, with a size limit. */
 class Body {
   readonly #source: ByteSource
   readonly #bytesMax: number
@@ -119,7 +117,7 @@ class Body {
     this.#bytesMax = bytesMax
   }
 
-  /** The next value; undefined at the end. @throws JsonBodyError; NetworkError when the client went away */
+  /** Returns the next value, or undefined at the end. @throws JsonBodyError, or NetworkError on disconnect */
   async next(): Promise<{ readonly value: unknown } | undefined> {
     while (this.#ready.length === 0 && !this.#hasEnded) {
       const chunk = await this.#source.read()
@@ -131,7 +129,7 @@ class Body {
     return this.#ready.length === 0 ? undefined : { value: this.#ready.shift() }
   }
 
-  /** Starts the count over: a stream may go on for ever, its messages may not. */
+  /** Resets the byte count. The limit applies to each message, not to the whole stream. */
   forgetSize(): void {
     this.#bytes = 0
   }
@@ -148,7 +146,7 @@ class BodyTooLarge extends Error {
   }
 }
 
-/** How an unreadable request is refused; anything else is thrown on. */
+/** Converts a parse error to a response. Rethrows other errors. */
 function refusalOf(error: unknown, codeOfJson: number): HttpResponse {
   if (error instanceof BodyTooLarge) return refused(grpcCodes.resourceExhausted, error.message)
   if (error instanceof JsonBodyError || error instanceof ProtoError) return refused(codeOfJson, error.message)
@@ -162,7 +160,7 @@ interface Exchange {
   readonly grpc: GrpcHandler
 }
 
-/** One value in; one answer, or a stream of them. What follows the value is not looked at. */
+/** Handles a method with one request and one or more responses. Trailing data in the body is ignored. */
 async function oneRequest({ method, call, body, grpc }: Exchange): Promise<HttpResponse> {
   let message: Uint8Array
   try {
@@ -196,7 +194,7 @@ async function bidirectional({ method, call, body, grpc }: Exchange): Promise<Ht
     }
     call.onEnd()
   }
-  // A client that goes away, or sends what is no message, has no more to say.
+  // Cancel the call if the client disconnects or sends a malformed message.
   feed().catch(() => call.cancel())
   return manyAnswers(method, call)
 }
@@ -217,11 +215,11 @@ async function oneAnswer(method: EtcdMethod, call: GatewayCall): Promise<HttpRes
 }
 
 function rangeTooLarge(bytes: number): HttpResponse {
-  const text = `the range has ${bytes} bytes, as JSON at most ${rangeBytesMax} are given; ask with a limit, or over gRPC`
+  const text = `the range has ${bytes} bytes, but the JSON gateway returns at most ${rangeBytesMax}; set a limit or use gRPC`
   return refused(grpcCodes.resourceExhausted, `etcdserver: ${text}`)
 }
 
-/** The head waits for the first answer: an error that comes before any is the whole response. */
+/** Delays the HTTP headers until the first message, so that an immediate error becomes the whole response. */
 async function manyAnswers(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
   const first = await call.next()
   if (first === undefined) return refused(grpcCodes.cancelled, 'context canceled')

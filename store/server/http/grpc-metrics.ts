@@ -1,6 +1,6 @@
 /**
- * Counts of gRPC calls under the names of go-grpc-prometheus and etcd. Calls are many, so they are counted in
- * plain numbers and told to the registry only when somebody looks.
+ * gRPC metrics with the names used by go-grpc-prometheus and etcd. To keep calls cheap, they are counted in
+ * plain numbers and flushed to the registry on each scrape.
  */
 import { grpcCodes, type GrpcObserver } from '../../../platform/grpc.ts'
 import type { Counter, Metrics } from '../../../platform/metrics.ts'
@@ -65,7 +65,7 @@ export function createGrpcMetrics(metrics: Metrics): GrpcObserver {
   }
 }
 
-/** Moves what was counted into the registry's counters, and starts again at zero. */
+/** Returns a function that flushes the counts to the registry and resets them. */
 function createTeller(metrics: Metrics) {
   const counter = (name: string, help: string, more: readonly string[] = []): Counter =>
     metrics.counter({ name, help, labels: [...labels, ...more] })

@@ -1,6 +1,6 @@
 /**
- * Health as etcd tells it. `/health`: one JSON word for the whole member. `/livez` and `/readyz`: named
- * checks, each with a path of its own; `?verbose` lists them, `?exclude=` leaves one out.
+ * etcd's health endpoints. `/health` returns one JSON status for the member. `/livez` and `/readyz` run named
+ * checks, each of which also has its own path. `?verbose` lists the checks and `?exclude=` skips one.
  *
  * Source: etcd `server/etcdserver/api/etcdhttp/health.go` (3.5.11, 3.6).
  */
@@ -11,11 +11,11 @@ import type { StoreService } from '../service.ts'
 
 const plain = { 'content-type': 'text/plain; charset=utf-8', 'x-content-type-options': 'nosniff' }
 
-/** Why it fails; undefined: it does not. */
+/** Resolves with the reason for failure, or undefined if healthy. */
 type Check = () => Promise<string | undefined>
 
 export interface HealthPaths {
-  /** Undefined when the path is none of these. */
+  /** Returns undefined if the path is not a health endpoint. */
   answer(request: HttpRequest): Promise<HttpResponse> | undefined
 }
 
@@ -110,7 +110,7 @@ async function health(service: StoreService, query: URLSearchParams): Promise<st
   return failure === undefined ? undefined : `RANGE ERROR:${failure}`
 }
 
-/** Counts each answer under etcd's names, and makes it a response. */
+/** Records each result under etcd's metric names and builds its response. */
 function createHealthMetrics(metrics: Metrics) {
   const success = metrics.counter({
     name: 'etcd_server_health_success',

@@ -13,7 +13,7 @@ interface Answer {
   readonly headers: Readonly<Record<string, string>>
 }
 
-/** A cluster without TLS on its client ports, asked over HTTP. */
+/** Starts a cluster that serves plain HTTP. */
 async function served(options: FixtureOptions) {
   const metrics = createNodeMetrics()
   const cluster = new ClusterFixture({
@@ -44,7 +44,7 @@ async function served(options: FixtureOptions) {
   return { cluster, leader, http, ask, at: `${leader.name}:2379` }
 }
 
-void t.test('the gateway maps requests, answers and errors as grpc-gateway does', async (t) => {
+void t.test('the gateway maps requests, responses and errors as grpc-gateway does', async (t) => {
   const { ask, at } = await served({ seed: 1n, members: 1 })
   const put = await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('bar') }))
   t.equal(put.status, 200)
@@ -81,7 +81,7 @@ void t.test('the gateway maps requests, answers and errors as grpc-gateway does'
   t.match(JSON.parse((await ask(at, '/version')).text), { etcdserver: /^3\./, etcdcluster: /^3\./ })
 })
 
-void t.test('a message nested without end is refused, not followed', async (t) => {
+void t.test('an excessively nested message is rejected', async (t) => {
   const { ask, at, cluster } = await served({ seed: 6n, members: 1 })
   for (const [depth, message] of [
     [150, /nested too deeply/],
@@ -93,14 +93,14 @@ void t.test('a message nested without end is refused, not followed', async (t) =
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a body above the limit is refused, whatever it holds', async (t) => {
+void t.test('an oversized body is rejected regardless of its contents', async (t) => {
   const { ask, at } = await served({ seed: 2n, members: 1 })
   const answer = await ask(at, '/v3/kv/put', `{"key":"${'A'.repeat(5_000_000)}"}`)
   t.equal(answer.status, 429)
   t.match(JSON.parse(answer.text), { code: 8, message: /received message larger than max/ })
 })
 
-void t.test('a watch gives a line per answer until the client goes away', async (t) => {
+void t.test('a watch writes one line per response until the client disconnects', async (t) => {
   const { ask, at, http, cluster, leader } = await served({ seed: 3n, members: 1 })
   const body = JSON.stringify({ create_request: { key: base64('foo') } })
   const response = await cluster.settle(
@@ -120,27 +120,24 @@ void t.test('a watch gives a line per answer until the client goes away', async 
   t.ok(await cluster.world.runUntil(() => watchers() === 0, 1000))
 })
 
-void t.test(
-  'a range that would take long to be written as JSON is refused; its pages are not, nor what has written',
-  async (t) => {
-    const { ask, at } = await served({ seed: 7n, members: 1 })
-    for (let key = 0; key < 9; key += 1)
-      await ask(
-        at,
-        '/v3/kv/put',
-        JSON.stringify({ key: base64(`k${key}`), value: base64('v'.repeat(1_000_000)) }),
-      )
-    const all = { key: base64('k'), range_end: base64('l') }
-    const whole = await ask(at, '/v3/kv/range', JSON.stringify(all))
-    t.match(JSON.parse(whole.text), { code: 8, message: /ask with a limit/ })
-    const page = await ask(at, '/v3/kv/range', JSON.stringify({ ...all, limit: 2 }))
-    t.match(JSON.parse(page.text), { count: '9', kvs: { length: 2 } })
-    const gone = await ask(at, '/v3/kv/deleterange', JSON.stringify({ ...all, prev_kv: true }))
-    t.match(JSON.parse(gone.text), { deleted: '9', prev_kvs: { length: 9 } })
-  },
-)
+void t.test('an oversized range response is rejected, but pages and write responses are not', async (t) => {
+  const { ask, at } = await served({ seed: 7n, members: 1 })
+  for (let key = 0; key < 9; key += 1)
+    await ask(
+      at,
+      '/v3/kv/put',
+      JSON.stringify({ key: base64(`k${key}`), value: base64('v'.repeat(1_000_000)) }),
+    )
+  const all = { key: base64('k'), range_end: base64('l') }
+  const whole = await ask(at, '/v3/kv/range', JSON.stringify(all))
+  t.match(JSON.parse(whole.text), { code: 8, message: /set a limit/ })
+  const page = await ask(at, '/v3/kv/range', JSON.stringify({ ...all, limit: 2 }))
+  t.match(JSON.parse(page.text), { count: '9', kvs: { length: 2 } })
+  const gone = await ask(at, '/v3/kv/deleterange', JSON.stringify({ ...all, prev_kv: true }))
+  t.match(JSON.parse(gone.text), { deleted: '9', prev_kvs: { length: 9 } })
+})
 
-void t.test('a call whose client goes away as soon as it has asked is not begun', async (t) => {
+void t.test('a call is not started if its client has already disconnected', async (t) => {
   let begun = 0
   const gateway = createGateway({ grpc: () => (begun += 1), messageBytesMax: 1000 })
   for (const url of ['/v3/watch', '/v3/lock/lock']) {
@@ -196,35 +193,32 @@ void t.test('health is false with an alarm that is not excluded, and without a l
   t.match(await ask(alone, '/readyz/nothing'), { status: 404 })
 })
 
-void t.test(
-  "metrics have etcd's names, also where only monitoring listens, which serves nothing else",
-  async (t) => {
-    const { ask, at, cluster } = await served({
-      seed: 5n,
-      members: 1,
-      config: { listenMetrics: [{ address: { host: 'm1', port: 2381 }, tls: undefined }] },
-    })
-    await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
-    const { platform } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') })
-    const channel = platform.network.grpcChannel({
-      address: { host: 'm1', port: 2379 },
-      connectTimeoutMs: 1000,
-      messageBytesMax: 1000,
-    })
-    await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array([10, 1, 97])))
-    await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array()).catch(() => {}))
-    await cluster.world.runUntil(() => false, 1000)
-    const { text } = await ask('m1:2381', '/metrics')
-    t.match(text, /^etcd_server_has_leader 1$/m)
-    t.match(text, /^etcd_server_is_leader 1$/m)
-    t.match(text, /^etcd_server_leader_changes_seen_total 1$/m)
-    t.match(text, /^etcd_disk_wal_fsync_duration_seconds_count [1-9]/m)
-    t.match(text, /^etcd_mvcc_db_total_size_in_use_in_bytes [1-9]/m)
-    const range = 'grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"'
-    t.match(text, `grpc_server_started_total{${range}} 2`)
-    t.match(text, 'grpc_server_handled_total{grpc_code="OK",' + range + '} 1')
-    t.match(text, 'grpc_server_handled_total{grpc_code="InvalidArgument",' + range + '} 1')
-    t.match(await ask('m1:2381', '/health'), { status: 200 })
-    t.match(await ask('m1:2381', '/v3/kv/range', '{}'), { status: 404 })
-  },
-)
+void t.test("metrics use etcd's names, and the metrics port does not serve the API", async (t) => {
+  const { ask, at, cluster } = await served({
+    seed: 5n,
+    members: 1,
+    config: { listenMetrics: [{ address: { host: 'm1', port: 2381 }, tls: undefined }] },
+  })
+  await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
+  const { platform } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') })
+  const channel = platform.network.grpcChannel({
+    address: { host: 'm1', port: 2379 },
+    connectTimeoutMs: 1000,
+    messageBytesMax: 1000,
+  })
+  await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array([10, 1, 97])))
+  await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array()).catch(() => {}))
+  await cluster.world.runUntil(() => false, 1000)
+  const { text } = await ask('m1:2381', '/metrics')
+  t.match(text, /^etcd_server_has_leader 1$/m)
+  t.match(text, /^etcd_server_is_leader 1$/m)
+  t.match(text, /^etcd_server_leader_changes_seen_total 1$/m)
+  t.match(text, /^etcd_disk_wal_fsync_duration_seconds_count [1-9]/m)
+  t.match(text, /^etcd_mvcc_db_total_size_in_use_in_bytes [1-9]/m)
+  const range = 'grpc_method="Range",grpc_service="etcdserverpb.KV",grpc_type="unary"'
+  t.match(text, `grpc_server_started_total{${range}} 2`)
+  t.match(text, 'grpc_server_handled_total{grpc_code="OK",' + range + '} 1')
+  t.match(text, 'grpc_server_handled_total{grpc_code="InvalidArgument",' + range + '} 1')
+  t.match(await ask('m1:2381', '/health'), { status: 200 })
+  t.match(await ask('m1:2381', '/v3/kv/range', '{}'), { status: 404 })
+})

@@ -1,6 +1,6 @@
 /**
- * What a member serves over HTTP beside its protocols: the JSON gateway, health, version, metrics. On the
- * clients' ports all of it; where only monitoring listens, health and metrics.
+ * A member's HTTP endpoints. Client ports serve the JSON gateway, health, version and metrics. Metrics ports
+ * serve only health and metrics.
  */
 import type { GrpcHandler } from '../../../platform/grpc.ts'
 import type { Metrics } from '../../../platform/metrics.ts'
@@ -11,13 +11,13 @@ import { createGateway } from './gateway.ts'
 import { createHealthPaths } from './health.ts'
 
 export interface HttpApi {
-  /** For the clients' ports. */
+  /** The handler for client ports. */
   readonly clients: HttpHandler
-  /** For ports of monitoring alone. */
+  /** The handler for metrics ports. */
   readonly monitors: HttpHandler
 }
 
-/** Browsers of any origin may ask (etcd's `--cors` as it is by default). */
+/** Allows any origin, like etcd's default `--cors`. */
 const anyOrigin = {
   'access-control-allow-methods': 'POST, GET, OPTIONS, PUT, DELETE',
   'access-control-allow-origin': '*',

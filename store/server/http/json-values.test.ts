@@ -4,7 +4,7 @@ import { JsonValues } from './json-values.ts'
 const body = ' {"a":"\\\\\\"}[","b":[1,{"c":"ü"}]}\n"t\\"x" 12 [true,null]{} false'
 const wanted = [{ a: '\\"}[', b: [1, { c: 'ü' }] }, 't"x', 12, [true, null], {}, false]
 
-void t.test('the values of a body are the same, wherever it is cut into pieces', (t) => {
+void t.test('a body parses to the same values however it is chunked', (t) => {
   const bytes = new TextEncoder().encode(body)
   for (let size = 1; size <= bytes.length; size += 1) {
     const values = new JsonValues()

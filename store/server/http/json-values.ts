@@ -1,6 +1,6 @@
-/** Takes whole JSON values out of a body that holds several, one after the other, as Go's decoder does. */
+/** Splits a stream of concatenated JSON values, like Go's `json.Decoder`. */
 
-/** What is wrong with a body, in the words of Go's decoder. */
+/** A malformed body. The error texts match Go's decoder. */
 export class JsonBodyError extends Error {
   constructor(message: string) {
     super(message)
@@ -10,15 +10,15 @@ export class JsonBodyError extends Error {
 
 const isSpace = (char: string): boolean => char === ' ' || char === '\n' || char === '\r' || char === '\t'
 
-/** Lists and objects within each other: more than any message of etcd's has. */
+/** Maximum nesting depth, far above that of any etcd message. */
 const depthMax = 1_000
 
-/** Where in a value that has begun its next piece continues. */
+/** The scanner's state within a partly received value. */
 interface Scan {
   depth: number
   isInText: boolean
   isEscaped: boolean
-  /** A number or a word: ends with what follows it, or with the body. */
+  /** True for a number or literal, which ends at the next delimiter or at the end of the body. */
   readonly isBare: boolean
 }
 
@@ -30,7 +30,7 @@ function beginValue(first: string): Scan {
 }
 
 /**
- * Where the value ends (exclusive) in `text`, its next piece; undefined: not in there.
+ * Scans the next chunk of a value. Returns its exclusive end in `text`, or undefined if it continues.
  * @throws JsonBodyError
  */
 function endOfValue(text: string, start: number, scan: Scan): number | undefined {
@@ -54,12 +54,12 @@ function endOfValue(text: string, start: number, scan: Scan): number | undefined
 
 export class JsonValues {
   readonly #decoder = new TextDecoder('utf-8', { fatal: false })
-  /** Of the value that has begun: each is looked at once, however small they come. */
+  /** The chunks of the incomplete value. Each is scanned only once. */
   #pieces: string[] = []
   #scan: Scan | undefined
 
   /**
-   * Adds bytes of the body; undefined: it has ended. Gives the values that are whole now.
+   * Consumes a chunk (undefined at the end of the body) and returns the values it completes.
    * @throws JsonBodyError
    */
   read(bytes: Uint8Array | undefined): readonly unknown[] {

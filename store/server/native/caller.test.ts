@@ -4,7 +4,7 @@ import type { AuthAction } from '../../auth/actions.ts'
 import { permit } from '../../auth/auth.fixture.ts'
 import { bytes, ClusterFixture, deleteOf, putOf } from '../../cluster.fixture.ts'
 
-/** A cluster with auth on: root, and joe, who may read and write `a`. */
+/** Starts a cluster with auth enabled and the users root and joe, who may read and write `a`. */
 async function start(seed: bigint) {
   const cluster = new ClusterFixture({ seed, members: 1 })
   await cluster.start()
@@ -43,7 +43,7 @@ void t.test("the native protocol's user is the name in the client's certificate"
   await t.rejects(cluster.settle(stranger.leaseGrant(60)), { code: 'user-not-found' })
 })
 
-void t.test('a native watch from a single key on is refused to who may read that key alone', async (t) => {
+void t.test('permission on one key does not allow an open-ended native watch from it', async (t) => {
   const cluster = await start(2n)
   const joe = cluster.client('joe')
   const refused = joe.watch({ key: bytes('a'), rangeEnd: bytes('\0'), startRevision: 1 })

@@ -1,14 +1,13 @@
-/** Accepts clients of the native protocol, and tells them of each change of leader or members. */
+/** Accepts native protocol clients and notifies them of leader and membership changes. */
 import type { FrameConnection } from '../../../platform/network.ts'
 import { Session, type SessionOptions } from './session.ts'
 
-/** Connections at most; further ones are closed at once. */
+/** Connections beyond this limit are closed immediately. */
 const sessionsMax = 10_000
 
 export interface NativeServer {
-  /** A client has connected. */
   accept(connection: FrameConnection): void
-  /** Sends the last answers and ends all sessions. */
+  /** Flushes pending responses and closes all sessions. */
   close(): void
 }
 

@@ -6,7 +6,7 @@ import { bytes, ClusterFixture, putOf } from '../../cluster.fixture.ts'
 import { decodeMessages, encodeMessages, type Message, protocolVersion } from '../../native-protocol.ts'
 import { encodeTxn } from '../../txn/txn-codec.ts'
 
-/** A client that speaks the wire itself. */
+/** A client that sends raw protocol frames. */
 class RawClient {
   readonly #cluster: ClusterFixture
   readonly #connection: FrameConnection
@@ -42,7 +42,7 @@ class RawClient {
     await this.#cluster.world.run(100)
   }
 
-  /** Answers of a kind, or to an id. */
+  /** Returns the responses with the given type or request id. */
   answers(to: string | number): readonly Message[] {
     return this.received.filter((message) => message[typeof to === 'string' ? 0 : 1] === to)
   }
@@ -58,7 +58,7 @@ async function started(): Promise<{ readonly cluster: ClusterFixture; readonly r
   return { cluster, raw: await RawClient.dial(cluster) }
 }
 
-void t.test('a member greets with its cluster, its name and who leads', async (t) => {
+void t.test('a member greets a client with its cluster, its name and the leader', async (t) => {
   const { cluster, raw } = await started()
   await raw.send(hello)
   const id = cluster.members[0]?.member?.id
@@ -67,7 +67,7 @@ void t.test('a member greets with its cluster, its name and who leads', async (t
 })
 
 void t.test(
-  'another version of the protocol, or no msgpack, is answered with a reason and hung up on',
+  'a wrong protocol version or invalid msgpack gets an error and closes the connection',
   async (t) => {
     for (const frame of [
       encodeMessages([['hello', 99]]),
@@ -84,7 +84,7 @@ void t.test(
   },
 )
 
-void t.test('what one request gets wrong is its own error; the connection lives on', async (t) => {
+void t.test('an invalid request fails without closing the connection', async (t) => {
   const { cluster, raw } = await started()
   await raw.send(hello)
   await raw.send(
@@ -118,12 +118,12 @@ void t.test('a frame beyond the limit ends the connection, not the member', asyn
   t.same(cluster.world.violations, [])
 })
 
-void t.test('a watch that is given up while it starts is gone; one id is one watch', async (t) => {
+void t.test('a watch can be canceled while starting, and duplicate ids are rejected', async (t) => {
   const { cluster, raw } = await started()
   await raw.send(hello)
   const watch: Message = ['watch', 1, bytes('k'), null, 0, false, false]
   await raw.send(watch, watch, ['unwatch', 1])
-  t.match(raw.answers('error'), [['error', 1, 'invalid-argument', /there already/]])
+  t.match(raw.answers('error'), [['error', 1, 'invalid-argument', /already exists/]])
   await raw.send(['txn', 2, encodeTxn(putOf('k', '1'))])
   t.same([raw.answers('watched'), raw.answers('events')], [[], []])
   await raw.send(
@@ -149,7 +149,7 @@ void t.test('many requests in one frame are answered together', async (t) => {
   )
 })
 
-void t.test('a request that holds what nobody can show is refused, and the member goes on', async (t) => {
+void t.test('a request with an unprintable value is rejected without halting the member', async (t) => {
   const { cluster, raw } = await started()
   const hostile = { toString: 1, valueOf: 1 }
   const pack = (value: unknown) => createPackr().pack(value)
@@ -164,7 +164,7 @@ void t.test('a request that holds what nobody can show is refused, and the membe
   t.same(cluster.world.violations, [])
 })
 
-void t.test('what nobody understands of a transaction does not enter the log', async (t) => {
+void t.test('unknown fields of a transaction do not enter the log', async (t) => {
   const { cluster, raw } = await started()
   const put = [0, Buffer.from('k'), Buffer.from('v'), null, false]
   await raw.send(hello, [

@@ -1,7 +1,7 @@
 /**
- * One client connection of the native protocol. Requests are parsed at this door, answered in any order,
- * and the answers of one turn leave in one frame. A client that does not read stops its own watches (they
- * fall behind, at no cost in memory) and, when even answers pile up, loses the connection.
+ * One native protocol connection. Responses may be sent in any order, and those from one event-loop turn
+ * share a frame. If the client stops reading, its watches fall behind without buffering events. If other
+ * responses pile up too, the connection is closed.
  */
 import type { Clock } from '../../../platform/clock.ts'
 import type { FrameConnection } from '../../../platform/network.ts'
@@ -37,9 +37,9 @@ import type { ClientOperations } from '../authorized-operations.ts'
 import type { RangeAnswer } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 
-/** Watches stop while so many bytes wait to be sent. */
+/** Watches pause while more than this is unsent. */
 const watchBrakeBytes = 1024 * 1024
-/** A client that leaves so many bytes of answers unread loses its connection. */
+/** The connection is closed once its unread responses exceed this size. */
 const unreadBytesMax = 256 * 1024 * 1024
 const watchesMax = 10_000
 
@@ -54,7 +54,7 @@ export class Session {
   readonly #connection: FrameConnection
   readonly #options: SessionOptions
   readonly #watchers = new Map<number, Watcher>()
-  /** Watches whose first revision is being asked for, and whether progress was asked for meanwhile. */
+  /** Watches waiting for their start revision, and whether progress has been requested for them. */
   readonly #starting = new Map<number, { wantsProgress: boolean }>()
   #outgoing: Message[] = []
   #outgoingBytes = 0
@@ -68,7 +68,7 @@ export class Session {
     connection.onClose = () => this.#end()
   }
 
-  /** Sends what has gathered, then ends the session, its watches and its connection. Idempotent. */
+  /** Flushes pending messages, then closes the watches and the connection. Idempotent. */
   close(): void {
     this.#flush()
     this.#end()
@@ -84,7 +84,7 @@ export class Session {
     this.#options.onEnd(this)
   }
 
-  /** Tells the client who leads, and where the members are. */
+  /** Sends the current leader and member endpoints to the client. */
   tellLeader(): void {
     const { replica } = this.#options.service
     if (this.#hasGreeted) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
@@ -111,7 +111,7 @@ export class Session {
     try {
       for (const message of decodeMessages(frame)) this.#readMessage(message)
     } catch (error) {
-      // No id to answer to: say why and hang up.
+      // There is no request id to respond to, so send the reason and close the connection.
       if (!(error instanceof StoreError)) throw error
       this.#send(['error', 0, error.code, error.message, null], 0)
       this.close()
@@ -136,9 +136,7 @@ export class Session {
     }
   }
 
-  /**
-   * A follower sends a writing client to the leader, which saves a hop. With `pass-on` it forwards the write.
-   */
+  /** A follower redirects writes to the leader, which saves a hop. It forwards only `pass-on` requests. */
   #redirectOrCarryOut(id: number, message: Message): void {
     const { service } = this.#options
     if (service.replica.isLeader || !isWrite(message)) this.#carryOut(id, message)
@@ -186,17 +184,17 @@ export class Session {
       case 'ping':
         return this.#send(['done', id], 8)
       default:
-        throw new StoreError('invalid-argument', `verb ${JSON.stringify(verb)} is not known here`)
+        throw new StoreError('invalid-argument', `unknown request type ${JSON.stringify(verb)}`)
     }
   }
 
-  /** While auth is on, the name in the client's certificate is its user; this protocol has no tokens. */
+  /** This protocol has no tokens. With auth enabled, the user is the client certificate's common name. */
   #caller(): Caller | undefined {
     const { auth } = this.#options.service
     return auth.isEnabled ? auth.callerOfCertificate(this.#connection.peer?.commonName) : undefined
   }
 
-  /** The answer to request `id`: its message, or the error. */
+  /** Returns a callback that sends the result or error for request `id`. */
   #answer<T>(
     id: number,
     message: (id: number, result: T) => Message,
@@ -208,7 +206,7 @@ export class Session {
     }
   }
 
-  /** The answer to a request whose result says nothing but that it was carried out. */
+  /** Returns a callback that sends `done` or the error for request `id`. */
   #done(id: number): (result: unknown) => void {
     return this.#answer<unknown>(id, doneMessage)
   }
@@ -221,12 +219,12 @@ export class Session {
 
   #watch(id: number, message: Message): void {
     if (this.#watchers.has(id) || this.#starting.has(id)) {
-      throw new StoreError('invalid-argument', `watch ${id} is there already`)
+      throw new StoreError('invalid-argument', `watch ${id} already exists`)
     }
     if (this.#watchers.size + this.#starting.size >= watchesMax) {
       throw new StoreError(
         'too-many-requests',
-        `this connection has ${watchesMax} watches, which is the most`,
+        `this connection has reached the limit of ${watchesMax} watches`,
       )
     }
     const startRevision = parseCount(message[4], 'watch.startRevision')
@@ -286,7 +284,7 @@ export class Session {
   }
 }
 
-/** In this protocol it is an error to renew a lease that is gone. */
+/** Unlike etcd's API, this protocol returns an error when renewing a missing lease. */
 function keepAlive({ leases }: ClientOperations, id: string, answer: (result: unknown) => void): void {
   leases.keepAlive(id, (result) => {
     const isGone = !(result instanceof Error) && result.ttlSeconds === 0
