@@ -119,7 +119,9 @@ export class Transport {
     }
   }
 
-  /** Waits between one and two times `delayMs`, so that clients that failed together do not retry together. */
+  /**
+   * Waits between one and two times `delayMs`, so that clients that failed together do not retry together.
+   */
   #pause(delayMs: number, signal: AbortSignal | undefined): Promise<void> {
     return sleep(this.platform.clock, delayMs * (1 + this.#jitter.float()), signal)
   }
@@ -246,8 +248,8 @@ export class Transport {
 }
 
 /**
- * A server that knows the deadline rejects a queued request with 429 in time. Otherwise the client would time out
- * without knowing the outcome, and move all its watches to another server.
+ * A server that knows the deadline rejects a queued request with 429 in time. Otherwise the client would time
+ * out without knowing the outcome, and move all its watches to another server.
  */
 function withTimeout({ path, timeoutMs = requestTimeoutMsDefault }: TransportRequest): string {
   return `${path}${path.includes('?') ? '&' : '?'}timeout=${Math.floor(timeoutMs / 1000) + 1}s`

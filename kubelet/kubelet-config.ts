@@ -5,7 +5,10 @@ import type { TlsIdentity } from '../platform/network.ts'
 export interface KubeletConfig {
   readonly nodeName: string
   readonly client: ApiClient
-  /** A new pod's Pending status is held back this long, so a pod that starts sooner costs one write. Default: 0. */
+  /**
+   * A new pod's Pending status is held back this long, so a pod that starts sooner costs one write. Default:
+   * 0.
+   */
   readonly pendingStatusDelayMs?: number | undefined
   /** The node's own directory. */
   readonly rootDir: string

@@ -4,7 +4,10 @@ import { untilAborted } from './signals.ts'
 
 export interface ReadAllOptions {
   readonly sizeBytesMax: number
-  /** An oversized stream is still read and discarded up to this size, so that its sender receives the response. */
+  /**
+   * An oversized stream is still read and discarded up to this size, so that its sender receives the
+   * response.
+   */
   readonly drainBytesMax?: number
   /** The error for an oversized stream. Default: NetworkError EMSGSIZE. */
   readonly tooLarge?: () => Error

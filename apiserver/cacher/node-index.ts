@@ -1,6 +1,6 @@
 /**
- * Pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and is authorized by
- * them, so without this index the work per pod grows with the size of the cluster.
+ * Pods and their watchers by `spec.nodeName`. Every kubelet lists and watches its own pods, and is authorized
+ * by them, so without this index the work per pod grows with the size of the cluster.
  */
 import { fieldOf } from '../../api/meta/json.ts'
 import type { StoredObject } from '../storage/stored-object.ts'

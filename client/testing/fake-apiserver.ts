@@ -300,7 +300,8 @@ async function answer(
 ): Promise<HttpResponse> {
   const url = new URL(request.url, 'http://fake')
   if (url.pathname === '/livez') return { status: 200, headers: {}, body: 'ok' }
-  const served = request.method === 'GET' ? cluster.serve(request.url) : undefined
+  const withoutTimeout = request.url.replace(/[?&]timeout=\w+$/, '')
+  const served = request.method === 'GET' ? cluster.serve(withoutTimeout) : undefined
   if (served !== undefined) return json(200, served)
   if (url.pathname === '/apis') return json(200, discoveryOf(cluster.kinds))
   const target = targetOf(cluster.kinds, url.pathname)

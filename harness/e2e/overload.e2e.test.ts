@@ -1,4 +1,6 @@
-/** Asserts order and progress, not speed, so it also holds on a busy machine. The nightly test checks times. */
+/**
+ * Asserts order and progress, not speed, so it also holds on a busy machine. The nightly test checks times.
+ */
 import t from 'tap'
 import { Workload } from '../bench/cluster/workload.ts'
 import { E2eCluster, testTimeoutMs } from './cluster.ts'

@@ -3,7 +3,7 @@
  * `receive` and go out through the transport. Receive windows are large and replenished when half used, so
  * small calls need no WINDOW_UPDATE frames.
  *
- * Server push, priorities and the upgrade from HTTP/1.1 are not implemented.
+ * Server push, priorities and the upgrade from HTTP/1.1 are unsupported.
  */
 import { RecentMap } from '../recent-map.ts'
 import { HpackDecoder, type HeaderField, headerListBytesMax } from './hpack.ts'

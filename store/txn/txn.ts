@@ -82,8 +82,8 @@ function readBranch(mvcc: Mvcc, branch: Branch, budget: ReadBudget): readonly Op
 }
 
 /**
- * Applies the same limit to a transaction with writes, before it is proposed: once committed it cannot be refused.
- * This is an estimate from the member's current state.
+ * Applies the same limit to a transaction with writes, before it is proposed: once committed it cannot be
+ * refused. This is an estimate from the member's current state.
  * @throws Refusal
  */
 export function checkTxnReads(mvcc: Mvcc, request: TxnRequest, bytesMax: number): void {

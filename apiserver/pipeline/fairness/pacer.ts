@@ -1,13 +1,14 @@
 /**
- * Shares the event loop between requests. Priority and Fairness limits concurrency, but on one thread even the
- * admitted requests can make an iteration of the event loop last for seconds, and an accept, a TLS handshake and
- * a Lease renewal each need several iterations. The pacer therefore starts a bounded amount of work per iteration:
+ * Shares the event loop between requests. Priority and Fairness limits concurrency, but on one thread even
+ * the admitted requests can make an iteration of the event loop last for seconds, and an accept, a TLS
+ * handshake and a Lease renewal each need several iterations. The pacer therefore starts a bounded amount of
+ * work per iteration:
  *
  *     request ─▶ seats (flow-control.ts) ─▶ lane of its FlowSchema ─▶ queue of its client ─▶ handler
  *
- * Lanes take turns by weight, and the clients of a lane take equal turns. Exempt requests are paced too, because
- * they run on the same thread. Work is estimated (`work-estimate.ts`), so a simulation behaves like a real server.
- * See docs/overload.md.
+ * Lanes take turns by weight, and the clients of a lane take equal turns. Exempt requests are paced too,
+ * because they run on the same thread. Work is estimated (`work-estimate.ts`), so a simulation behaves like a
+ * real server. See docs/overload.md.
  */
 import type { Clock, Timer } from '../../../platform/clock.ts'
 
@@ -17,12 +18,16 @@ export const costPerIteration = 16
 const costPerIterationWhileAccepting = 2
 /** Bounds the work that resumes at once when the store responds, and the store's queue ahead of a Lease. */
 const executingCostPerLane = 128
-/** A request that has run this long is waiting for something else, such as a webhook, and no longer counts. */
+/**
+ * A request that has run this long is waiting for something else, such as a webhook, and no longer counts.
+ */
 const executingMsMax = 500
 /** Divided between the clients that wait in a lane. A client's first request is always queued. */
 const queuedCostPerLane = 2_000
 const clientsPerLaneMax = 4_000
-/** As in CoDel (RFC 8289), overload is a standing queue: a backlog of `backlogMs` that delays by `delayMs`. */
+/**
+ * As in CoDel (RFC 8289), overload is a standing queue: a backlog of `backlogMs` that delays by `delayMs`.
+ */
 const overload = { backlogMs: 2_000, delayMs: 100, holdMs: 3_000 } as const
 
 export interface PacedRequest {

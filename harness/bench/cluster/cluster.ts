@@ -1,6 +1,6 @@
 /**
- * `npm run bench -- cluster`: the same fake nodes and Deployments on a cluster started by `skedia up`, and then
- * on Kubernetes' own control plane.
+ * `npm run bench -- cluster`: the same fake nodes and Deployments on a cluster started by `skedia up`, and
+ * then on Kubernetes' own control plane.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { setTimeout as delay } from 'node:timers/promises'

@@ -1,7 +1,7 @@
 /**
  * Kubernetes' own control plane in the shape of a default Skedia cluster: three etcd members, and two each of
- * kube-apiserver, kube-controller-manager and kube-scheduler. It takes over the certificates and ports of a stopped
- * Skedia cluster, so that the fake nodes run with the same command line on both.
+ * kube-apiserver, kube-controller-manager and kube-scheduler. It takes over the certificates and ports of a
+ * stopped Skedia cluster, so that the fake nodes run with the same command line on both.
  */
 import type { ChildProcess } from 'node:child_process'
 import { mallocEnvironment } from '../../../cluster/memory-settings.ts'

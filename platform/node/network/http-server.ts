@@ -28,7 +28,9 @@ import { serveHttp2Socket } from './serve-http2.ts'
 /** Idle client connections are kept this long; longer than our client keeps them, so that it closes first. */
 const keepAliveMs = 120_000
 
-/** Headers may be as large as Go's servers allow. The stream limit bounds the burst that one read can bring. */
+/**
+ * Headers may be as large as Go's servers allow. The stream limit bounds the burst that one read can bring.
+ */
 const limits = { streamsMax: 1_000, headerBytesMax: 1024 * 1024 } as const
 
 export function joinHeaders(headers: IncomingMessage['headers']): Record<string, string> {

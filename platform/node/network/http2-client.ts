@@ -1,6 +1,7 @@
 /**
- * Multiplexes requests over one HTTP/2 connection per server. A controller-manager opens a hundred watches when
- * it becomes leader; with a TLS handshake for each, its Lease would expire behind them on a busy machine.
+ * Multiplexes requests over one HTTP/2 connection per server. A controller-manager opens a hundred watches
+ * when it becomes leader; with a TLS handshake for each, its Lease would expire behind them on a busy
+ * machine.
  *
  * A connection is closed when a request on it was aborted without a response and a ping then times out.
  */
@@ -19,8 +20,8 @@ const streamsMax = 100
 /** client-go's value. */
 const pingTimeoutMs = 15_000
 /**
- * The connect timeout doubles after each timeout, up to this factor. Otherwise a crowd of reconnecting clients
- * could keep a server busy with handshakes that they have already abandoned.
+ * The connect timeout doubles after each timeout, up to this factor. Otherwise a crowd of reconnecting
+ * clients could keep a server busy with handshakes that they have already abandoned.
  */
 const connectTimeoutFactorMax = 4
 
@@ -46,7 +47,9 @@ export class Http2Pool {
     this.#connectTimeoutMs = connectTimeoutMs
   }
 
-  /** Like `HttpClient.request`. Returns undefined, with nothing sent, if the server supports only HTTP/1.1. */
+  /**
+   * Like `HttpClient.request`. Returns undefined, with nothing sent, if the server supports only HTTP/1.1.
+   */
   async request(call: HttpCall): Promise<HttpClientResponse | undefined> {
     const url = new URL(call.url)
     if (url.protocol !== 'https:' || this.#http1Origins.has(url.origin)) return undefined
