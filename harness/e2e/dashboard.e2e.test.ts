@@ -3,6 +3,10 @@ import { readFileSync } from 'node:fs'
 import t from 'tap'
 import { openPage, requireChromium } from '../../dashboard/testing/browser.ts'
 import { E2eCluster, testTimeoutMs as timeout } from './cluster.ts'
+import { skipFile } from '../../platform/testing/skip.ts'
+import { hasKubectl } from './user.ts'
+
+if (!hasKubectl()) skipFile(t, 'needs kubectl')
 
 requireChromium()
 

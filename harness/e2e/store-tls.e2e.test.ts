@@ -7,6 +7,7 @@ import { createCa, issueCertificate } from '../../platform/node/certificates.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { hasEtcd } from '../processes/store-member.ts'
 import { StoreProcesses } from '../processes/store-processes.ts'
+import { skip } from '../../platform/testing/skip.ts'
 
 t.setTimeout(120_000)
 
@@ -120,7 +121,7 @@ void t.test(
     t.equal(health.status, 200)
     health.body.cancel()
     http.close()
-    if (!hasEtcd()) return
+    if (!hasEtcd()) return skip(t, 'needs etcdctl')
     const endpoints = names.map((_, index) => `https://127.0.0.1:${clientPort(index)}`).join()
     const tls = [`--cacert=${pki}/ca.crt`, `--cert=${pki}/client.crt`, `--key=${pki}/client.key`]
     t.match(await store.etcdctl(endpoints, ...tls, 'get', 'a'), { code: 0, stdout: 'a\n1\n' })

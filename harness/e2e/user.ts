@@ -86,11 +86,6 @@ export class User {
     await this.client.resource(deployments, namespace).create(deployment)
   }
 
-  async scale(name: string, replicas: number): Promise<void> {
-    if (this.#kubectl) await this.kubectl('scale', `deployment/${name}`, `--replicas=${replicas}`)
-    else await this.#patch(name, { spec: { replicas } })
-  }
-
   async setImage(name: string, image: string): Promise<void> {
     if (this.#kubectl) await this.kubectl('set', 'image', `deployment/${name}`, `web=${image}`)
     else await this.#patch(name, { spec: { template: { spec: { containers: [{ name: 'web', image }] } } } })
