@@ -21,6 +21,8 @@ export interface MemberKeeperOptions {
   /** The members that this one was started with. */
   readonly initial: readonly MemberRecord[]
   readonly self: MemberRecord
+  /** Called whenever this member's name and client URLs are found in the member list. */
+  readonly onPublished: () => void
 }
 
 export class MemberKeeper {
@@ -59,6 +61,7 @@ export class MemberKeeper {
   }
 
   #tick(): void {
+    if (this.#isPublished()) this.#options.onPublished()
     const { isLeader, hasLeader } = this.#options.replica
     if (this.#isBusy || !hasLeader) return
     const unpublished = this.#options.verbs.unpublished()
@@ -89,12 +92,15 @@ export class MemberKeeper {
     replica.propose({ kind: 'member', action }, () => this.#done())
   }
 
+  #isPublished(): boolean {
+    const { replica, self } = this.#options
+    const known = replica.machine.state.members.get(self.id)
+    return known?.name === self.name && known.clientUrls.join() === self.clientUrls.join()
+  }
+
   #publishSelf(): void {
     const { replica, self } = this.#options
-    const { members } = replica.machine.state
-    const known = members.get(self.id)
-    const isPublished = known?.name === self.name && known.clientUrls.join() === self.clientUrls.join()
-    if (!known || isPublished) return
+    if (!replica.machine.state.members.get(self.id) || this.#isPublished()) return
     this.#isBusy = true
     replica.propose({ kind: 'member', action: { type: 'attributes', member: self } }, () => this.#done())
   }

@@ -31,6 +31,7 @@ import { createCommitMetric } from './metrics.ts'
 import { createNativeServer, type NativeServer } from './native/native-server.ts'
 import { newClusterOptions } from './new-cluster.ts'
 import { createService, type ServiceParts, type StoreService } from './service.ts'
+import { StartupGate } from './startup-gate.ts'
 
 export interface StoreMember extends Component {
   readonly id: MemberId
@@ -132,7 +133,8 @@ async function serve(
   const etcd = createEtcdApi({ clock, service, clusterId, memberId: id, leaderlessMs })
   const removal = deferred<string>()
   await raft.start(raftHandlers(service, removal.resolve))
-  const ports = await openPorts({ platform, config, service, server, etcd })
+  const gate = new StartupGate()
+  const ports = await openPorts({ platform, config, service, server, etcd, gate })
   const chores = startPeriodicTasks(platform, service)
   const self = selfOf(config, { identity, client: ports.address })
   const keeper = new MemberKeeper(platform, {
@@ -140,6 +142,7 @@ async function serve(
     verbs: service.members,
     initial,
     self,
+    onPublished: () => gate.open(),
   })
   keeper.start()
 
@@ -198,13 +201,14 @@ function openPorts(parts: {
   readonly service: StoreService
   readonly server: NativeServer
   readonly etcd: EtcdApi
+  readonly gate: StartupGate
 }): Promise<ClientPorts> {
-  const { platform, config, service, server, etcd } = parts
+  const { platform, config, service, server, etcd, gate } = parts
   const { requestBytesMax } = service.limits
   const http = createHttpApi({
     service,
     metrics: platform.metrics,
-    grpc: etcd.handle,
+    grpc: gate.grpc(etcd.handle),
     messageBytesMax: requestBytesMax + grpcOverheadBytes,
   })
   return openClientPorts({
@@ -212,10 +216,10 @@ function openPorts(parts: {
     clients: [{ address: config.listenClient, tls: config.tls }, ...(config.alsoListen ?? [])],
     monitors: config.listenMetrics ?? [],
     onFrames: (connection) => server.accept(connection),
-    grpc: etcd.handle,
+    grpc: gate.grpc(etcd.handle),
     observer: createGrpcMetrics(platform.metrics),
-    http: http.clients,
-    monitorHttp: http.monitors,
+    http: gate.http(http.clients),
+    monitorHttp: gate.http(http.monitors),
     messageBytesMax: requestBytesMax + grpcOverheadBytes,
   })
 }
