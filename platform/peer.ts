@@ -12,6 +12,8 @@ export interface PeerIdentity {
   readonly commonName: string
   /** Subject organizations: the Kubernetes groups. */
   readonly organizations: readonly string[]
+  /** When the certificate expires, in Unix time. Absent in a simulation. */
+  readonly expiresAtMs?: number
   /** Whether one of these authorities (PEM) has issued its certificate, for servers that trust several. */
   readonly isIssuedBy?: (authorities: string) => boolean
 }

@@ -19,6 +19,7 @@ import { type Dialect, type Digest, iptablesDialect, ipvsDialect, nftablesDialec
 import { FamilyRules, zoneOf } from './family-rules.ts'
 import { HealthPorts, healthPorts } from './health-ports.ts'
 import type { KernelRules } from './kernel-rules.ts'
+import { measuredSync } from './metrics.ts'
 import { isHeadless } from './rules.ts'
 import { SyncLoop } from './sync-loop.ts'
 
@@ -192,7 +193,7 @@ class ProxyWorker {
       clock: platform.clock,
       minIntervalMs: config.minSyncMs ?? defaultMinSyncMs,
       maxIntervalMs: this.#maxSyncMs,
-      sync: (isRegular) => this.#sync(isRegular),
+      sync: measuredSync(platform, (isRegular) => this.#sync(isRegular)),
       onFailure: (error, failures, retryMs) =>
         platform.log.error('could not change the rules', { error: messageOf(error), failures, retryMs }),
     })

@@ -1,13 +1,13 @@
-/** What the scheduler counts, under kube-scheduler's names. */
+/** The scheduler's metrics, under kube-scheduler's names. */
 import type { Metrics } from '../platform/metrics.ts'
+import type { QueuedPod } from './queue/queued-pod.ts'
 import type { QueueLengths } from './queue/scheduling-queue.ts'
 
 export interface SchedulerMetrics {
   cycleMs(durationMs: number): void
   pending(lengths: QueueLengths): void
-  /** From first seen to bound. */
-  scheduled(durationMs: number): void
-  failed(reason: 'Unschedulable' | 'SchedulerError'): void
+  scheduled(pod: QueuedPod, nowMs: number): void
+  failed(reason: 'Unschedulable' | 'SchedulerError', pod: QueuedPod, nowMs: number): void
 }
 
 const durationBuckets = [0.001, 0.002, 0.004, 0.008, 0.016, 0.032, 0.064, 0.128, 0.256, 0.512, 1, 2, 4, 8, 16]
@@ -33,6 +33,22 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
     help: 'Time from the first sight of a pod to its binding',
     buckets: durationBuckets,
   })
+  const attemptSeconds = metrics.histogram({
+    name: 'scheduler_scheduling_attempt_duration_seconds',
+    help: 'Duration of a scheduling attempt, including binding',
+    labels: ['profile', 'result'],
+    buckets: durationBuckets,
+  })
+  const attemptsPerPod = metrics.histogram({
+    name: 'scheduler_pod_scheduling_attempts',
+    help: 'Number of attempts needed to schedule a pod',
+    buckets: [1, 2, 4, 8, 16],
+  })
+  const recordAttempt = (result: string, { info, attemptStartedMs }: QueuedPod, nowMs: number): void => {
+    attempts.add(1, { result })
+    const profile = info.pod.spec?.schedulerName ?? 'default-scheduler'
+    attemptSeconds.observe((nowMs - (attemptStartedMs ?? nowMs)) / 1000, { profile, result })
+  }
   return {
     cycleMs: (durationMs) => cycle.observe(durationMs / 1000),
     pending({ active, backoff, unschedulable, gated }) {
@@ -41,10 +57,11 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
       pendingPods.set(unschedulable, { queue: 'unschedulable' })
       pendingPods.set(gated, { queue: 'gated' })
     },
-    scheduled(durationMs) {
-      attempts.add(1, { result: 'scheduled' })
-      total.observe(durationMs / 1000)
+    scheduled(pod, nowMs) {
+      recordAttempt('scheduled', pod, nowMs)
+      attemptsPerPod.observe(pod.attempts)
+      total.observe((nowMs - pod.firstSeenMs) / 1000)
     },
-    failed: (reason) => attempts.add(1, { result: reason === 'Unschedulable' ? 'unschedulable' : 'error' }),
+    failed: (reason, pod, nowMs) => recordAttempt(reason === 'Unschedulable' ? 'unschedulable' : 'error', pod, nowMs),
   }
 }

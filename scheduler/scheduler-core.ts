@@ -187,6 +187,7 @@ export class SchedulerCore {
       return
     }
     const startedMs = this.#options.platform.clock.monotonicMs()
+    queued.attemptStartedMs = startedMs
     const state = new CycleState()
     const decision = await this.#decide(info, state, signal).catch(errorFailure)
     this.#metrics.cycleMs(this.#options.platform.clock.monotonicMs() - startedMs)
@@ -271,7 +272,7 @@ export class SchedulerCore {
     if (outcome.kind === 'bound') {
       this.cache.finishBinding(pod.uid)
       this.queue.done(pod.uid)
-      this.#metrics.scheduled(this.#options.platform.clock.monotonicMs() - queued.firstSeenMs)
+      this.#metrics.scheduled(queued, this.#options.platform.clock.monotonicMs())
       const message = `Successfully assigned ${pod.key} to ${nodeName}`
       this.#options.api.event(pod, { type: 'Normal', reason: 'Scheduled', message })
       return
@@ -302,7 +303,7 @@ export class SchedulerCore {
     if (failure.nominatedNodeName !== undefined)
       this.queue.nominator.nominate(info, failure.nominatedNodeName)
     this.queue.requeue(queued, info, failure)
-    this.#metrics.failed(failure.reason)
+    this.#metrics.failed(failure.reason, queued, this.#options.platform.clock.monotonicMs())
     const { api, platform } = this.#options
     const message = truncated(failure.message)
     api.event(info, { type: 'Warning', reason: 'FailedScheduling', message })

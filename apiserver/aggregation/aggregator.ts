@@ -25,6 +25,7 @@ import {
   type HttpUpgrade,
   type TlsIdentity,
 } from '../../platform/network.ts'
+import type { Counter } from '../../platform/metrics.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { User } from '../authn/user.ts'
 import type { CacherSet } from '../cacher/cacher-set.ts'
@@ -47,7 +48,7 @@ import {
 } from './remote-api.ts'
 
 export interface AggregatorParts {
-  readonly platform: Pick<Platform, 'clock' | 'log' | 'network'>
+  readonly platform: Pick<Platform, 'clock' | 'log' | 'metrics' | 'network'>
   readonly cachers: CacherSet
   readonly registry: RegistryParts
   readonly resolve: ResolveService
@@ -82,11 +83,27 @@ export class Aggregator {
   readonly #parts: AggregatorParts
   /** By `group/version`. */
   readonly #known = new Map<string, Known>()
+  readonly #outages: Counter
   #revision = 0
   #version = 0
 
   constructor(parts: AggregatorParts) {
     this.#parts = parts
+    const { metrics } = parts.platform
+    this.#outages = metrics.counter({
+      name: 'aggregator_unavailable_apiservice_total',
+      help: 'Number of times that an APIService became unavailable.',
+      labels: ['name', 'reason'],
+    })
+    const isUnavailable = metrics.gauge({
+      name: 'aggregator_unavailable_apiservice',
+      help: '1 if an aggregated APIService is unavailable.',
+      labels: ['name'],
+    })
+    metrics.collect(() => {
+      isUnavailable.clear()
+      for (const { api, resources } of this.#known.values()) isUnavailable.set(resources ? 0 : 1, { name: api.name })
+    })
   }
 
   /** Grows whenever `discovered` changes. */
@@ -243,6 +260,7 @@ export class Aggregator {
     const before = known.resources
     const finding = await this.#ask(known, signal)
     if (JSON.stringify(before) !== JSON.stringify(known.resources)) this.#version += 1
+    if (before !== undefined && !finding.isAvailable) this.#outages.add(1, { name: known.api.name, reason: finding.reason })
     await this.#report(known.api.name, finding)
   }
 

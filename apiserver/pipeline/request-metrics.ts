@@ -52,6 +52,8 @@ export class RequestMetrics {
   readonly #isInstalled: (info: RequestInfo) => boolean
   readonly #requests
   readonly #seconds
+  readonly #sliSeconds
+  readonly #certificateSeconds
   readonly #sizes
   readonly #bodySizes
   readonly #terminations
@@ -71,6 +73,17 @@ export class RequestMetrics {
       help: 'Time from a request to the head of its response, long-running requests aside.',
       labels: [...resourceLabels, 'dry_run'],
       buckets: latencyBuckets,
+    })
+    this.#sliSeconds = metrics.histogram({
+      name: 'apiserver_request_sli_duration_seconds',
+      help: 'Request latency for SLO rules. Unlike upstream, it includes time in webhooks and queues.',
+      labels: resourceLabels,
+      buckets: latencyBuckets,
+    })
+    this.#certificateSeconds = metrics.histogram({
+      name: 'apiserver_client_certificate_expiration_seconds',
+      help: 'Remaining lifetime of the client certificate of each request.',
+      buckets: [0, 0.5, 1, 2, 6, 12, 24, 48, 96, 168, 720, 2160, 4320, 8640].map((hours) => hours * 3600),
     })
     this.#sizes = metrics.histogram({
       name: 'apiserver_response_sizes',
@@ -95,6 +108,8 @@ export class RequestMetrics {
   /** `info` is undefined for a path that cannot be read. */
   begin(http: HttpRequest, info: RequestInfo | undefined): MeasuredRequest {
     const startMs = this.#clock.monotonicMs()
+    const expiresAtMs = http.peer?.expiresAtMs
+    if (expiresAtMs) this.#certificateSeconds.observe((expiresAtMs - this.#clock.wallMs()) / 1000)
     const labels = info ? this.labelsOf(http, info) : emptyLabels
     return {
       received: (bytes) => {
@@ -128,6 +143,7 @@ export class RequestMetrics {
     if (terminations.has(response.status)) this.#terminations.add(1, { ...labels, code })
     if (seconds === undefined) return
     this.#seconds.observe(seconds, { ...labels, dry_run: dryRun })
+    this.#sliSeconds.observe(seconds, labels)
     const size = sizeOf(response)
     if (size !== undefined && (labels.verb === 'GET' || labels.verb === 'LIST'))
       this.#sizes.observe(size, labels)

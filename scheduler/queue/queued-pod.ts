@@ -12,6 +12,8 @@ export interface QueuedPod {
   sequence: number
   /** How often it was taken out to be scheduled. */
   attempts: number
+  /** Start of the latest attempt. The scheduling cycle sets it, for metrics. */
+  attemptStartedMs?: number
   /** Rejections since it was first seen: what the back-off grows by. */
   rejections: number
   /** Errors in a row; any rejection ends the row. */
