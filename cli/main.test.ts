@@ -114,3 +114,9 @@ void t.test('a fix means the cluster that the failed command meant', async (t) =
   await main(shell)
   t.match(shell.err.join(''), "skedia up --dir '/no where'")
 })
+
+void t.test('all unknown flags are reported at once', async (t) => {
+  const shell = fakeShell({ args: ['scheduler', '--one=1', '--kubeconfig=k', '--two', 'x'] })
+  t.equal(await main(shell), 64)
+  t.match(shell.err.join(''), "unknown options '--one', '--two'")
+})

@@ -58,7 +58,7 @@ async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonl
   } catch (error) {
     const lacksSubverb =
       error instanceof CommanderError && error.code === 'commander.help' && error.exitCode !== 0
-    if (!lacksSubverb) return usage(error, entry.name, unknownFlag(command, args))
+    if (!lacksSubverb) return usage(error, entry.name, unknownFlags(command, args))
   }
   if (chosen === undefined) {
     command.outputHelp()
@@ -67,22 +67,21 @@ async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonl
   return await chosen(shell)
 }
 
-/** The first flag that the verb does not have. A misspelt one is the reason why the right one is missing. */
-function unknownFlag(command: Command, args: readonly string[]): string | undefined {
-  const known = new Set(command.options.map((option) => option.long))
-  return args
-    .filter((arg) => arg.startsWith('--') && arg.length > 2)
-    .map((arg) => arg.split('=', 1)[0] ?? arg)
-    .find((flag) => !known.has(flag))
+/** Commander stops at the first error, and would report a misspelt required flag as missing. */
+function unknownFlags(command: Command, args: readonly string[]): readonly string[] {
+  const child = command.commands.find((candidate) => candidate.name() === args[0])
+  const known = new Set([...command.options, ...(child?.options ?? [])].map((option) => option.long))
+  const flags = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined).flatMap((arg) => /^--[^=]+/.exec(arg) ?? [])
+  return [...new Set(flags)].filter((flag) => !known.has(flag) && flag !== '--help')
 }
 
-function usage(error: unknown, subcommand: string, unknown: string | undefined): number {
+function usage(error: unknown, subcommand: string, unknown: readonly string[]): number {
   if (!(error instanceof CommanderError)) throw error
   if (error.exitCode === 0) return exitCodes.ok
   const isMissing = error.code === 'commander.missingMandatoryOptionValue'
   const message =
-    isMissing && unknown !== undefined
-      ? `unknown option '${unknown}'`
+    unknown.length > (isMissing ? 0 : 1)
+      ? `unknown ${unknown.length > 1 ? 'options' : 'option'} '${unknown.join("', '")}'`
       : error.message.replace(/^error: /, '').replaceAll('\n', ' ')
   throw new CliError({
     code: 'E_USAGE',

@@ -222,8 +222,9 @@ class Elector {
     } catch (error) {
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
         await this.#observe({ signal, timeoutMs }).catch(() => {})
+      } else if (!signal.aborted) {
+        this.#platform.log.warn('cannot acquire or renew the Lease', { lease: this.#options.leaseName, error: messageOf(error) })
       }
-      this.#platform.log.debug('lease not held', { lease: this.#options.leaseName, error: messageOf(error) })
       return false
     }
   }

@@ -10,6 +10,7 @@ import { runLeaderElection } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Component } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
+import { resolveAlias } from './aliases.ts'
 import { controllers } from './catalog.ts'
 import { createContext } from './framework/context.ts'
 import type { Controller, ControllerManagerConfig, ControllerPlatform } from './framework/controller.ts'
@@ -37,8 +38,8 @@ export function chooseControllers(
   all: readonly Controller[],
   names: readonly string[] | undefined,
 ): readonly Controller[] {
-  const wanted = names ?? ['*']
   const known = new Set(all.map(({ name }) => name))
+  const wanted = (names ?? ['*']).map((name) => resolveAlias(name, known))
   for (const name of wanted) {
     if (name === '*' || known.has(name.replace(/^-/, ''))) continue
     throw new Error(`unknown controller "${name}"; known are: ${[...known].sort().join(', ')}`)
@@ -57,16 +58,16 @@ export async function startControllerManager(
   const chosen = chooseControllers([...controllers, ...(config.cloudControllers ?? [])], config.controllers)
   poolsOf(config) // a wrong cluster CIDR is refused now, not when the lead is won
   let isRunning = false
-  const election = runLeaderElection(platform, {
-    client: config.client,
-    leaseName,
-    identity: config.identity,
-    timings: config.leaderElection,
-    onStartedLeading: async (signal) => {
-      await runTerm(platform, config, { chosen, signal, onRunning: () => (isRunning = true) })
-      isRunning = false
-    },
-  })
+  const lead = async (signal: AbortSignal): Promise<void> => {
+    await runTerm(platform, config, { chosen, signal, onRunning: () => (isRunning = true) })
+    isRunning = false
+  }
+  const { client, identity, leaderElection: timings } = config
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const election = config.isOnlyReplica
+    ? { isLeading: () => !tasks.isClosed, holder: () => identity, close: () => tasks.close() }
+    : runLeaderElection(platform, { client, leaseName, identity, timings, onStartedLeading: lead })
+  if (config.isOnlyReplica) tasks.run('controllers', lead)
   return {
     isLeading: () => election.isLeading(),
     status: () => ({

@@ -1,8 +1,9 @@
 /** `skedia controller-manager`: one controller manager, with kube-controller-manager's flags. */
+import { parseIpBlock, sizeOfBlock } from '../../api/meta/ip-address.ts'
 import { createAccountClients } from '../../client/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 import { startControllerManager } from '../../controllers/index.ts'
-import { createNodeFiles } from '../../platform/node/files.ts'
+import type { Platform } from '../../platform/platform.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
 import { addCloudFlags, type CloudFlags, cloudControllersFrom } from './cloud-flags.ts'
@@ -13,15 +14,19 @@ import {
   leaderElectionTimingsOf,
 } from './leader-election-flags.ts'
 import { defaultLeaderIdentity } from './replica-names.ts'
-import { runComponent } from './run-component.ts'
+import { type RunningComponent, runComponent } from './run-component.ts'
 import { addSigningFlags, type SigningFlags, signingFrom } from './signing-flags.ts'
+import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from './secure-serving.ts'
 
 interface ControllerManagerFlags
   extends ComponentFlags,
     ApiAccessFlags,
     LeaderElectionFlags,
     CloudFlags,
+    SecureServingFlags,
     SigningFlags {
+  readonly allocateNodeCidrs?: boolean
+  readonly serviceClusterIpRange?: string
   readonly controllers: string
   readonly rootCaFile: string
   readonly serviceAccountPrivateKeyFile?: string
@@ -31,34 +36,50 @@ interface ControllerManagerFlags
   readonly useServiceAccountCredentials: boolean
 }
 
+const securePort = 10_257
 const userAgent = 'skedia-controller-manager'
 
-/** The verb. */
 export const controllerManager: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
-      .option('--controllers <name,…>', '* is all, -name leaves one out', '*')
-      .requiredOption('--root-ca-file <file>', 'published in every namespace as kube-root-ca.crt')
-      .option('--service-account-private-key-file <file>', 'signs the tokens of token Secrets')
-      .option('--cluster-cidr <cidr,…>', "the pods' addresses, one range per IP family")
-      .option('--node-cidr-mask-size-ipv4 <bits>', "of a node's part of them (default: 24)", Number)
-      .option('--node-cidr-mask-size-ipv6 <bits>', 'the same for IPv6 (default: 64)', Number)
+      .option('--controllers <name,…>', 'controllers to run: * enables all, -name disables one', '*')
+      .requiredOption('--root-ca-file <file>', 'CA to publish in every namespace as kube-root-ca.crt')
+      .option(
+        '--service-account-private-key-file <file>',
+        'private key that signs ServiceAccount token Secrets',
+      )
+      .option('--cluster-name <name>', 'accepted for compatibility; no controller uses it')
+      .option('--allocate-node-cidrs [bool]', 'assign pod ranges to nodes (default: true if --cluster-cidr is set)', parseBoolean)
+      .option('--service-cluster-ip-range <cidr,…>', 'Service address ranges, which --cluster-cidr must not overlap')
+      .option('--cluster-cidr <cidr,…>', 'pod address ranges, one per IP family')
+      .option(
+        '--node-cidr-mask-size-ipv4 <bits>',
+        "prefix length of a node's IPv4 pod range (default: 24)",
+        Number,
+      )
+      .option(
+        '--node-cidr-mask-size-ipv6 <bits>',
+        "prefix length of a node's IPv6 pod range (default: 64)",
+        Number,
+      )
       .option(
         '--use-service-account-credentials [true|false]',
-        'each controller acts as a ServiceAccount with its own rights',
+        'run each controller as its own ServiceAccount',
         parseBoolean,
         true,
       )
     addSigningFlags(addLeaderElectionFlags(command))
-    addComponentFlags(addCloudFlags(command)).action(() =>
-      choose((shell) => {
-        const flags = command.opts<ControllerManagerFlags>()
-        const files = createNodeFiles()
-        return runComponent({
-          shell,
-          name: flags.identity ?? 'controller-manager',
-          flags,
-          start: async (platform) => {
+    addSecureServingFlags(command, securePort)
+    addComponentFlags(addCloudFlags(command)).action(() => {
+      const flags = command.opts<ControllerManagerFlags>()
+      const name = flags.identity ?? 'controller-manager'
+      choose((shell) => runComponent({ shell, name, flags, start: (platform) => start(platform, flags) }))
+    })
+  },
+}
+
+async function start(platform: Platform, flags: ControllerManagerFlags): Promise<RunningComponent> {
+  const { files } = platform
             const access = await readApiAccess(flags)
             const client = clientOf(platform, access, userAgent)
             const accounts = flags.useServiceAccountCredentials
@@ -71,7 +92,8 @@ export const controllerManager: Subcommand = {
                 })
               : undefined
             const key = flags.serviceAccountPrivateKeyFile
-            const manager = await startControllerManager(platform, {
+            const server = await openSecurePort(platform, flags, securePort)
+const manager = await startControllerManager(platform, {
               identity: flags.identity ?? defaultLeaderIdentity(platform.random),
               client,
               ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
@@ -82,7 +104,8 @@ export const controllerManager: Subcommand = {
                 : {
                     serviceAccountPrivateKey: readFlagFile(files, '--service-account-private-key-file', key),
                   }),
-              clusterCidr: flags.clusterCidr,
+              clusterCidr: podRangesOf(flags),
+isOnlyReplica: !flags.leaderElect,
               nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
               ...signingFrom(flags),
               leaderElection: leaderElectionTimingsOf(flags),
@@ -93,13 +116,21 @@ export const controllerManager: Subcommand = {
               detail: () => manager.status(),
               close: async () => {
                 await manager.close()
+await server?.close()
                 accounts?.close()
                 client.close()
               },
             }
-          },
-        })
-      }),
-    )
-  },
+}
+
+/** @throws if pods could be given the addresses of Services */
+function podRangesOf({ allocateNodeCidrs, clusterCidr, serviceClusterIpRange }: ControllerManagerFlags): string | undefined {
+  if (allocateNodeCidrs === false) return undefined
+  if (allocateNodeCidrs && !clusterCidr) throw new Error('--allocate-node-cidrs requires --cluster-cidr')
+  const blocksOf = (list = '') => list.split(',').flatMap((cidr) => parseIpBlock(cidr) ?? [])
+  for (const a of blocksOf(clusterCidr))
+    for (const b of blocksOf(serviceClusterIpRange))
+      if (a.family === b.family && a.first < b.first + sizeOfBlock(b) && b.first < a.first + sizeOfBlock(a))
+        throw new Error('--cluster-cidr overlaps --service-cluster-ip-range')
+  return clusterCidr
 }

@@ -1,34 +1,39 @@
-/** The flags of Lease leader election, as kube-controller-manager and kube-scheduler have them. */
+/** The leader election flags of kube-controller-manager and kube-scheduler. */
 import type { Command } from 'commander'
-import { parseDurationFlag } from './component-flags.ts'
+import { parseBoolean, parseDurationFlag } from './component-flags.ts'
 
 export interface LeaderElectionFlags {
   readonly identity?: string
+  readonly leaderElect: boolean
   readonly leaderElectLeaseDuration: number
   readonly leaderElectRenewDeadline: number
   readonly leaderElectRetryPeriod: number
 }
 
-/** Adds `--identity` and the three `--leader-elect-…` durations. */
 export function addLeaderElectionFlags(command: Command): Command {
   return command
+    .option('--leader-elect [bool]', 'elect a leader; disable only for a single replica', parseBoolean, true)
     .option('--identity <name>', 'unique holder identity in the Lease (default: hostname and a random UUID)')
     .option(
       '--leader-elect-lease-duration <duration>',
-      'how long a Lease holds without renewal',
+      'how long a Lease is valid without renewal',
       parseDurationFlag,
       15_000,
     )
     .option(
       '--leader-elect-renew-deadline <duration>',
-      'a leader that could not renew for so long steps down',
+      'how long the leader tries to renew before it steps down',
       parseDurationFlag,
       10_000,
     )
-    .option('--leader-elect-retry-period <duration>', 'between two attempts', parseDurationFlag, 2_000)
+    .option(
+      '--leader-elect-retry-period <duration>',
+      'interval between attempts to acquire or renew the Lease',
+      parseDurationFlag,
+      2_000,
+    )
 }
 
-/** The timings in milliseconds, by the names that the components know them by. */
 export function leaderElectionTimingsOf(flags: LeaderElectionFlags) {
   return {
     leaseDurationMs: flags.leaderElectLeaseDuration,

@@ -1,6 +1,4 @@
-/**
- * `skedia scheduler`: one scheduler, with kube-scheduler's flags. A flag that is given wins over `--config`.
- */
+/** `skedia scheduler`, with kube-scheduler's flags. Flags override `--config`. */
 import { type Command, Option } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import { schedulerConfigurationAt } from '../../cluster/scheduler-configuration.ts'
@@ -13,20 +11,21 @@ import {
 } from '../../scheduler/index.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { type ApiAccessFlags, addApiAccessFlags, clientOf, readApiAccess } from './api-access.ts'
-import { addComponentFlags, type ComponentFlags, parseBoolean } from './component-flags.ts'
+import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { addLeaderElectionFlags, type LeaderElectionFlags } from './leader-election-flags.ts'
 import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
+import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from './secure-serving.ts'
 
-interface SchedulerFlags extends ComponentFlags, Partial<ApiAccessFlags>, LeaderElectionFlags {
+interface SchedulerFlags extends ComponentFlags, Partial<ApiAccessFlags>, LeaderElectionFlags, SecureServingFlags {
   readonly config?: string
   readonly schedulerName?: string
-  readonly leaderElect: boolean
   readonly leaderElectResourceName: string
   readonly leaderElectResourceNamespace: string
 }
 
-/** The verb. */
+const securePort = 10_259
+
 export const scheduler: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command, { isRequired: false })
@@ -34,23 +33,18 @@ export const scheduler: Subcommand = {
       .addOption(
         new Option(
           '--scheduler-name <name>',
-          'pods that name another are left alone (default: default-scheduler)',
+          'schedule only pods with this schedulerName (default: default-scheduler)',
         ).conflicts('config'),
       )
     addLeaderElectionFlags(command)
-      .option(
-        '--leader-elect [bool]',
-        'false: schedule without a Lease, as the only replica',
-        parseBoolean,
-        true,
-      )
+      
       .option(
         '--leader-elect-resource-name <name>',
-        'the Lease; a second scheduler needs its own',
+        'name of the Lease; an additional scheduler needs its own',
         'kube-scheduler',
       )
       .option('--leader-elect-resource-namespace <name>', "the Lease's namespace", 'kube-system')
-    addComponentFlags(command).action(() => choose((shell) => runScheduler(shell, command)))
+    addComponentFlags(addSecureServingFlags(command, securePort)).action(() => choose((shell) => runScheduler(shell, command)))
   },
 }
 
@@ -61,9 +55,8 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
   if (kubeconfig === undefined) {
     throw new CliError({
       code: 'E_USAGE',
-      message:
-        'skedia scheduler: --kubeconfig is required, or clientConnection.kubeconfig in the file of --config',
-      fixes: [{ command: 'skedia scheduler --help', why: 'every flag' }],
+      message: 'skedia scheduler: --kubeconfig is required unless --config sets clientConnection.kubeconfig',
+      fixes: [{ command: 'skedia scheduler --help', why: 'list all flags' }],
     })
   }
   return runComponent({
@@ -75,6 +68,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
         platform.log.warn(`${flags.config}: ${field} has no effect`)
       const access = await readApiAccess({ ...flags, kubeconfig })
       const client = clientOf(platform, { ...access, rateLimit: file?.rateLimit }, 'skedia-scheduler')
+      const server = await openSecurePort(platform, flags, securePort)
       const running = await startScheduler(platform, {
         identity: flags.identity ?? defaultLeaderIdentity(platform.random),
         client,
@@ -85,6 +79,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
         isLeading: () => running.isLeading(),
         close: async () => {
           await running.close()
+ await server?.close()
           client.close()
         },
       }
@@ -97,17 +92,17 @@ function leaderElectionOf(
   file: SchedulerConfiguration['leaderElection'] | undefined,
 ): NonNullable<SchedulerConfig['leaderElection']> {
   const flags = command.opts<SchedulerFlags>()
-  const settled = <K extends keyof SchedulerFlags>(
+  const resolve = <K extends keyof SchedulerFlags>(
     flag: K,
-    ofFile: SchedulerFlags[K] | undefined,
+    fromFile: SchedulerFlags[K] | undefined,
   ): SchedulerFlags[K] =>
-    command.getOptionValueSource(flag) === 'cli' ? flags[flag] : (ofFile ?? flags[flag])
+    command.getOptionValueSource(flag) === 'cli' ? flags[flag] : (fromFile ?? flags[flag])
   return {
-    isEnabled: settled('leaderElect', file?.isEnabled),
-    leaseName: settled('leaderElectResourceName', file?.leaseName),
-    leaseNamespace: settled('leaderElectResourceNamespace', file?.leaseNamespace),
-    leaseDurationMs: settled('leaderElectLeaseDuration', file?.leaseDurationMs),
-    renewDeadlineMs: settled('leaderElectRenewDeadline', file?.renewDeadlineMs),
-    retryPeriodMs: settled('leaderElectRetryPeriod', file?.retryPeriodMs),
+    isEnabled: resolve('leaderElect', file?.isEnabled),
+    leaseName: resolve('leaderElectResourceName', file?.leaseName),
+    leaseNamespace: resolve('leaderElectResourceNamespace', file?.leaseNamespace),
+    leaseDurationMs: resolve('leaderElectLeaseDuration', file?.leaseDurationMs),
+    renewDeadlineMs: resolve('leaderElectRenewDeadline', file?.renewDeadlineMs),
+    retryPeriodMs: resolve('leaderElectRetryPeriod', file?.retryPeriodMs),
   }
 }

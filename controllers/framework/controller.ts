@@ -43,6 +43,8 @@ export interface ControllerManagerConfig {
   /** The prefix length of a node's range. Default: 24 and 64. */
   readonly nodeCidrMaskSizes?: Readonly<Record<IpFamily, number | undefined>> | undefined
   readonly leaderElection?: Partial<LeaderElectionTimings> | undefined
+  /** Runs the controllers without a Lease (`--leader-elect=false`). */
+  readonly isOnlyReplica?: boolean
   /** Controllers of the cloud that the cluster runs on, beside those of the catalogue. */
   readonly cloudControllers?: readonly Controller[] | undefined
 }
