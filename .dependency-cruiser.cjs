@@ -1,7 +1,7 @@
-/** Who may import whom: ARCHITECTURE.md's picture, as rules. Each comment says what to do instead. */
+/** The module dependencies in ARCHITECTURE.md, as rules. Each comment says how to fix a violation. */
 const rooms = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library']
 
-/** A room may reach itself, npm packages, and the rooms named; everything else is an error. */
+/** A module may import itself, npm packages and the allowed modules. */
 function only(room, allowed, comment, options = {}) {
   const forbidden = rooms.filter((other) => other !== room && !allowed.includes(other))
   return {
@@ -13,34 +13,34 @@ function only(room, allowed, comment, options = {}) {
   }
 }
 
-/** Tests, and what only tests import. */
+/** Tests and their support files. */
 const test = '\\.(test|fixture|conformance)\\.ts$|/testing/'
 const simulated = '^platform/sim/'
 
 module.exports = {
   forbidden: [
-    { name: 'no-cycle', severity: 'error', comment: 'Two files that need each other are one, or a third is missing.', from: {}, to: { circular: true } },
+    { name: 'no-cycle', severity: 'error', comment: 'Merge the files, or move what they share into a third.', from: {}, to: { circular: true } },
     { name: 'no-orphan-import', severity: 'error', comment: 'The file does not exist.', from: {}, to: { couldNotResolve: true } },
-    only('platform', [], 'platform/ is the ground: move what it needs down into it.'),
-    only('raft', ['platform'], 'Raft knows neither the store nor Kubernetes: state what it needs in raft/state-machine.ts.'),
-    only('store', ['platform', 'raft'], 'The store knows nothing of Kubernetes.'),
-    only('api', [], 'api/ is pure: no I/O, no powers. Hand in what it needs as an argument.', { exceptFrom: test, exceptTo: '^platform/der\\.ts$', exceptTo: '^platform/duration\\.ts$' }),
-    only('client', ['platform', 'api'], 'Clients meet the API server at the API.', { exceptFrom: test }),
-    only('dashboard', ['platform', 'api', 'client'], 'What needs the supervisor or the store belongs in cli/observer.'),
-    only('apiserver', ['platform', 'api', 'store'], 'The apiserver stands between clients and the store.', { exceptFrom: test }),
-    { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver knows the store by store/client/store-client.ts alone.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
+    only('platform', [], 'platform/ is the lowest layer. Move what it needs into it.'),
+    only('raft', ['platform'], 'Raft must not depend on the store or Kubernetes. Declare what it needs in raft/state-machine.ts.'),
+    only('store', ['platform', 'raft'], 'The store must not depend on Kubernetes.'),
+    only('api', [], 'api/ is pure and does no I/O. Pass in what it needs.', { exceptFrom: test, exceptTo: '^platform/der\\.ts$', exceptTo: '^platform/duration\\.ts$' }),
+    only('client', ['platform', 'api'], 'Clients reach the API server only through the API.', { exceptFrom: test }),
+    only('dashboard', ['platform', 'api', 'client'], 'Code that needs the supervisor or the store belongs in cluster/observer.'),
+    only('apiserver', ['platform', 'api', 'store'], 'The apiserver must not depend on its clients.', { exceptFrom: test }),
+    { name: 'apiserver-store-client-only', severity: 'error', comment: 'The apiserver reaches the store only through store/client.', from: { path: '^apiserver/', pathNot: test }, to: { path: '^(store|raft)/', pathNot: '^store/client/' } },
     ...['controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud'].map((room) =>
-      only(room, ['platform', 'api', 'client'], 'Components meet at the API, never at each other: use client/.', { exceptFrom: test }),
+      only(room, ['platform', 'api', 'client'], 'Components communicate only through the API. Use client/.', { exceptFrom: test }),
     ),
     { name: 'cluster-below-its-users', severity: 'error', comment: 'cluster/ is used by the CLI, the harness and the library. Pass in what it needs from them.', from: { path: '^cluster/', pathNot: test }, to: { path: '^(cli|harness|library)/' } },
     { name: 'nothing-imports-cli', severity: 'error', comment: 'cli/ only parses and prints. Move shared code into cluster/.', from: { pathNot: `^(cli|tools)/|${test}` }, to: { path: '^cli/' } },
-    { name: 'component-entry-points', severity: 'error', comment: "Start a component through its front door (index.ts).", from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
-    { name: 'light-start', severity: 'error', comment: 'Every process loads this, thirteen of them at once: what one component needs belongs to its own verb.', from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
-    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/ may import the harness, and only harness/index.ts.', from: { pathNot: `^(cli|library|harness|tools)/|^cluster/.*(${test})` }, to: { path: '^harness/' } },
-    { name: 'powers-only-in-platform', severity: 'error', comment: 'Sockets, files, processes and Node itself are powers: take them from platform/.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(e2e|bench|processes|jepsen|planted|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
+    { name: 'component-entry-points', severity: 'error', comment: 'Import a component through its entry point, index.ts.', from: { path: '^(cli|cluster)/', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/', pathNot: '^(store/index\\.ts|store/client/index\\.ts|raft/index\\.ts|(apiserver|controllers|scheduler|kubelet|proxy|dns|cloud)/index\\.ts|kubelet/images/index\\.ts)$' } },
+    { name: 'light-start', severity: 'error', comment: "Every process loads this file. Move what one component needs into that component's command.", from: { path: '^(cli/(main|catalog|components/run-component|components/component-flags)|cluster/(cli-error|health/.*))\\.ts$', pathNot: test }, to: { path: '^(raft|store|apiserver|controllers|scheduler|kubelet|proxy|dns|cloud|harness)/', dependencyTypesNot: ['type-only'] } },
+    { name: 'cli-alone-imports-harness', severity: 'error', comment: 'Only cli/, library/ and tools/ may import the harness.', from: { pathNot: `^(cli|library|harness|tools)/|^cluster/.*(${test})` }, to: { path: '^harness/' } },
+    { name: 'powers-only-in-platform', severity: 'error', comment: 'Use platform/ for sockets, files, processes and other Node APIs.', from: { pathNot: `^(platform|library|tools|bin|store/backend/level|kubelet/runtime/oci|harness/(e2e|bench|processes|jepsen|planted|upstream))/|${test}` }, to: { dependencyTypes: ['core'] } },
     { name: 'libraries-behind-powers', severity: 'error', comment: 'ws and level are reached through platform/ and store/backend/level.', from: { pathNot: `^(platform|store/backend/level|harness/bench)/|${test}` }, to: { path: 'node_modules/(ws|level|classic-level)/' } },
-    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not know that it is simulated.', from: { pathNot: `^(platform/sim|library|harness|tools)/|${test}` }, to: { path: simulated } },
-    { name: 'no-node-bodies-above-platform', severity: 'error', comment: 'Only entries (cli/) build real powers; the rooms get them handed in.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
+    { name: 'no-simulation-in-production', severity: 'error', comment: 'Production code must not depend on the simulation.', from: { pathNot: `^(platform/sim|library|harness|tools)/|${test}` }, to: { path: simulated } },
+    { name: 'no-node-bodies-above-platform', severity: 'error', comment: 'Only entry points create the real platform. Other modules receive it as an argument.', from: { pathNot: `^(platform|cluster|cli|library|tools|harness|bin)/|${test}` }, to: { path: '^platform/node/' } },
   ],
   options: {
     doNotFollow: { path: 'node_modules' },

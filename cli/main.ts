@@ -71,7 +71,9 @@ async function runSubcommand(shell: Shell, entry: SubcommandEntry, args: readonl
 function unknownFlags(command: Command, args: readonly string[]): readonly string[] {
   const child = command.commands.find((candidate) => candidate.name() === args[0])
   const known = new Set([...command.options, ...(child?.options ?? [])].map((option) => option.long))
-  const flags = args.slice(0, args.includes('--') ? args.indexOf('--') : undefined).flatMap((arg) => /^--[^=]+/.exec(arg) ?? [])
+  const flags = args
+    .slice(0, args.includes('--') ? args.indexOf('--') : undefined)
+    .flatMap((arg) => /^--[^=]+/.exec(arg) ?? [])
   return [...new Set(flags)].filter((flag) => !known.has(flag) && flag !== '--help')
 }
 

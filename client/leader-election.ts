@@ -223,7 +223,10 @@ class Elector {
       if (isConflict(error) || isAlreadyExists(error) || isNotFound(error)) {
         await this.#observe({ signal, timeoutMs }).catch(() => {})
       } else if (!signal.aborted) {
-        this.#platform.log.warn('cannot acquire or renew the Lease', { lease: this.#options.leaseName, error: messageOf(error) })
+        this.#platform.log.warn('cannot acquire or renew the Lease', {
+          lease: this.#options.leaseName,
+          error: messageOf(error),
+        })
       }
       return false
     }

@@ -30,13 +30,13 @@ function start(revocations: string | Buffer) {
 }
 
 const sequence = (...parts: readonly (readonly number[])[]) => [0x30, parts.flat().length, ...parts.flat()]
-/** The skeleton of a list that revokes one serial number: algorithm, issuer, date, entries. */
+/** A minimal CRL that revokes one serial number: algorithm, issuer, date, entries. */
 const der = (serial: number) =>
   Buffer.from(sequence(sequence(sequence(), sequence(), [0x17, 0], sequence(sequence([2, 1, serial])))))
 const pem = (serial: number) =>
   `-----BEGIN X509 CRL-----\n${der(serial).toString('base64')}\n-----END X509 CRL-----\n`
 
-void t.test('the revoked certificates follow their file, PEM or DER', async (t) => {
+void t.test('the CRL is reloaded from its PEM or DER file', async (t) => {
   const { clock, file, open } = start(pem(1) + pem(2))
   const { rules } = open()
   const serials = () => [...(rules?.revocations?.keys() ?? [])]
@@ -47,10 +47,10 @@ void t.test('the revoked certificates follow their file, PEM or DER', async (t) 
   t.same(serials(), ['03'])
   file('crl', der(4).subarray(0, -1))
   await clock.advance(1000)
-  t.same(serials(), ['03'], 'half a list changes nothing')
+  t.same(serials(), ['03'], 'a truncated CRL is ignored')
 })
 
-void t.test('a file that holds no list is refused at the start: it would let in everybody', (t) => {
+void t.test('an invalid CRL is rejected at startup', (t) => {
   t.throws(() => start('').open(), { message: /holds no list of revoked certificates/ })
   t.end()
 })

@@ -1,4 +1,4 @@
-/** Identities that follow their files: certificates, keys and authorities are renewed without a restart. */
+/** TLS identities that reload their certificate, key and CA files without a restart. */
 import { messageOf } from '../platform/assert.ts'
 import type { Clock } from '../platform/clock.ts'
 import type { Files } from '../platform/files.ts'
@@ -6,22 +6,22 @@ import type { Log } from '../platform/log.ts'
 import type { TlsIdentity, TlsRules } from '../platform/network.ts'
 import { parseRevocations, type Revocations } from '../platform/revocation-list.ts'
 
-/** How long what was read counts as fresh. */
+/** How long file contents are cached. */
 const freshMs = 1000
 
 export interface IdentityFiles {
   readonly certificate: string
   readonly key: string
-  /** Undefined: the system's authorities. */
+  /** Defaults to the system's CAs. */
   readonly authority: string | undefined
-  /** Lists of certificates that were taken back, PEM, or one as DER. Undefined: none is looked at. */
+  /** A file of PEM CRLs, or one DER CRL. Without it, revocation is not checked. */
   readonly revocations?: string | undefined
 }
 
 /**
- * The identity of these files, read again whenever a connection asks for it, once a second at most. Files
- * that cannot be read later are a warning, and what they last held stays in use.
- * @throws FilesError when one cannot be read now
+ * Rereads the files when a connection needs them, at most once a second. If a reload fails, it logs a warning
+ * and keeps the previous contents.
+ * @throws FilesError if the first read fails
  */
 export function liveIdentity(
   platform: { readonly files: Files; readonly clock: Clock; readonly log: Log },
@@ -44,7 +44,7 @@ export function liveIdentity(
     try {
       texts = read()
     } catch (error) {
-      log.warn('certificate files cannot be read; those before stay in use', { error: messageOf(error) })
+      log.warn('cannot reload certificate files; keeping the previous ones', { error: messageOf(error) })
     }
     return texts
   }
@@ -67,7 +67,7 @@ export function liveIdentity(
   }
 }
 
-/** @throws Error when the file holds no list */
+/** @throws Error if the file contains no CRL */
 function readRevocations(files: Files, path: string): Revocations {
   const bytes = files.readBytes(path)
   try {

@@ -62,6 +62,7 @@ export function createSchedulerMetrics(metrics: Metrics): SchedulerMetrics {
       attemptsPerPod.observe(pod.attempts)
       total.observe((nowMs - pod.firstSeenMs) / 1000)
     },
-    failed: (reason, pod, nowMs) => recordAttempt(reason === 'Unschedulable' ? 'unschedulable' : 'error', pod, nowMs),
+    failed: (reason, pod, nowMs) =>
+      recordAttempt(reason === 'Unschedulable' ? 'unschedulable' : 'error', pod, nowMs),
   }
 }

@@ -1,27 +1,26 @@
 /**
- * Bundles the command into `dist/bundle`: thirteen processes start with each `skedia up`, and one that reads a few
- * files instead of hundreds needs two thirds of the processor time. Names and comments with each module's path
- * stay, so that a stack trace can be read. `level`, `msgpackr` and `ws` stay packages (native code); of all
- * others the licences lie beside the bundle, in LICENSES.txt.
+ * Bundles the package into `dist/bundle`. `skedia up` starts many processes, and bundling cuts the CPU time
+ * of each start by a third. Function names and module path comments are kept for stack traces and profiles.
+ * The licences of bundled packages are written to LICENSES.txt.
  */
 import { build } from 'esbuild'
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { objectSpreadPlugin } from './object-spread.mjs'
 
-/** The packages that an installation needs besides the bundle; `dependencies` in package.json. */
+/** Not bundled, because they load native code. They are the `dependencies` in package.json. */
 const external = ['level', 'classic-level', 'msgpackr', 'ws']
 
-/** What `exports` in package.json names. */
+/** The `exports` in package.json. */
 export const entryPoints = ['library/index.ts', 'harness/testing.ts']
 
-/** Every entry lies flat beside its chunks, where `new URL('./x.js', import.meta.url)` finds the others. */
+/** Entries and chunks share one directory, so that `new URL('./x.js', import.meta.url)` resolves. */
 const entries = [...entryPoints, 'cli/main.ts', 'cli/components/side-worker.ts', 'platform/node/password-worker.ts']
 
-/** Packages of CommonJS ask for Node's own modules by `require`. */
+/** Bundled CommonJS packages load Node's built-in modules with `require`. */
 const banner = "import { createRequire as createRequireOfBundle } from 'node:module'\nconst require = createRequireOfBundle(import.meta.url)"
 
-/** Bundles from the sources below `root`. @returns nothing; throws what esbuild found. */
+/** @throws the errors that esbuild reports */
 export async function bundle(root) {
   const outdir = join(root, 'dist', 'bundle')
   rmSync(outdir, { recursive: true, force: true })
@@ -63,7 +62,7 @@ function bundlePage(root, outdir) {
   })
 }
 
-/** Folders of the packages whose files are in the bundle, sorted. */
+/** The sorted directories of all bundled packages. */
 function packagesIn(inputs) {
   const found = new Set()
   for (const path of Object.keys(inputs)) {
@@ -80,5 +79,5 @@ function licences(root, packages) {
     const text = file && existsSync(join(root, folder, file)) ? readFileSync(join(root, folder, file), 'utf8').trim() : ''
     return `${name} ${version} (${license})\n\n${text}\n`
   })
-  return `The bundle holds parts of these packages.\n\n${texts.join(`\n${'-'.repeat(80)}\n\n`)}`
+  return `The bundle contains parts of these packages.\n\n${texts.join(`\n${'-'.repeat(80)}\n\n`)}`
 }

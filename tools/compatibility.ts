@@ -7,7 +7,7 @@ import { subresourcesOf } from '../api/meta/kind-definition.ts'
 import { controllerCatalog } from '../controllers/index.ts'
 import { access, admissionPlugins, controllerTests, type Feature } from './features.ts'
 
-/** What no catalogue tells. */
+/** The part of the page that is not derived from the code. */
 const notes = `## Missing features
 
 | | what happens |
@@ -42,7 +42,7 @@ function resourceRow(kind: Kind): readonly string[] {
   ]
 }
 
-/** A feature works if its test is there: `npm test` runs it. */
+/** A feature counts as working if `npm test` has a test for it. */
 function featureRow({ name, test, missing }: Feature): readonly string[] {
   if (test === undefined) return [name, 'absent', '']
   const [file, claim] = test
@@ -62,7 +62,6 @@ function controllerRow([name, test]: readonly [string, string]): readonly string
   return [name, isRun ? 'works' : 'only its logic is tested', `\`${file}\``]
 }
 
-/** The page as it should be. */
 export function compatibilityPage(): string {
   const running = new Set(controllerCatalog.map(({ name }) => name))
   const more = [...running].filter((name) => !(name in controllerTests)).sort()

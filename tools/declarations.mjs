@@ -1,4 +1,4 @@
-/** Writes the types of the package's front doors into `dist/types`: their declarations and what these import. */
+/** Writes the type declarations of the package's entry points and their imports to `dist/types`. */
 import { execFileSync } from 'node:child_process'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'

@@ -1,20 +1,19 @@
 /**
- * Writes `dist/descriptions.json`: what each field of each type is for, as `kubectl explain` shows it. The texts are
- * Kubernetes' own (Apache-2.0), taken from the doc comments of its JavaScript client, a package of the build alone.
- * That client has no text for a field that refers to another type; those come from `kubernetes-types`.
+ * Writes `dist/descriptions.json`, the field descriptions that `kubectl explain` shows. They are Kubernetes'
+ * own (Apache-2.0), extracted at build time from the doc comments of its JavaScript client. Fields that refer
+ * to another type have no comment there and are taken from `kubernetes-types`.
  *
- * Keys are the client's names of types (`V1Container`, or `CoreV1Event` where two groups have one), then fields;
- * '' is the type itself. `apiserver/openapi/descriptions.ts` reads it.
+ * The keys are the client's type names (`V1Container`, or `CoreV1Event` if ambiguous), then field names; ''
+ * describes the type itself. `apiserver/openapi/descriptions.ts` reads the file.
  */
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 
 const models = 'node_modules/@kubernetes/client-node/dist/gen/models'
-/** Stable versions: no other is served. */
+/** Stable versions only. */
 const served = /^((?:[A-Z][a-z]+)?V[12][A-Z]\w*)\.d\.ts$/
 const commented = /\/\*\*\s*([^]*?)\s*\*\/\s*(?:export declare class \w+ \{|'_?([^']+)'\??:)/g
 
-/** @returns nothing */
 export function writeDescriptions(root) {
   const types = {}
   for (const file of readdirSync(join(root, models)).sort()) {
@@ -38,7 +37,7 @@ function addReferences(types, folder) {
 }
 
 function fieldsOf(text) {
-  // The first comment is the generator's own.
+  // Skip the file header.
   const code = text.slice(text.indexOf('*/') + 2)
   const fields = {}
   for (const [, comment, field = ''] of code.matchAll(commented)) fields[field.replaceAll('_', '-')] = plain(comment)

@@ -1,13 +1,13 @@
-/** Features of Kubernetes 1.33 that no catalogue lists, each with the test that shows it. */
+/** Features of Kubernetes 1.33 and their tests, for the compatibility page. */
 
 export interface Feature {
   readonly name: string
-  /** A file, and words from the name of a test in it. Without one the feature is absent. */
+  /** A test file and part of a test name in it. A feature without a test is listed as absent. */
   readonly test?: readonly [file: string, claim: string]
   readonly missing?: string
 }
 
-/** Those that kube-apiserver runs by default, in its order, and NodeRestriction, which everybody turns on. */
+/** kube-apiserver's default plugins in its order, plus the commonly enabled NodeRestriction. */
 export const admissionPlugins: readonly Feature[] = [
   { name: 'NamespaceLifecycle', test: ['apiserver/server.test.ts', 'is going away takes nothing new'] },
   { name: 'LimitRanger', test: ['apiserver/admission/limit-ranger.test.ts', 'is held to its bounds'] },

@@ -1,11 +1,10 @@
 /**
- * Sets up what is missing, so that `npm start` and `npm test` each work from a fresh clone: the locked npm
- * dependencies, the system packages (as root, where apt-get exists), and the build where sources are newer.
- * Plain JavaScript, because it runs before anything is built or installed.
+ * Prepares a fresh clone: installs the locked npm dependencies and, as root with apt-get, missing system
+ * packages, then rebuilds if sources have changed. It is plain JavaScript because it runs before the build.
  *
- *     node tools/setup.mjs               dependencies, what the node needs of the system, build
- *     node tools/setup.mjs --tests       … and what only tests and benchmarks need: a real etcd to compare with
- *     node tools/setup.mjs --no-system   dependencies and build
+ *     node tools/setup.mjs               dependencies, packages for running containers, build
+ *     node tools/setup.mjs --tests       also the packages for tests and benchmarks
+ *     node tools/setup.mjs --no-system   only dependencies and build
  */
 import { spawnSync } from 'node:child_process'
 import { cpSync, existsSync, lstatSync, mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
@@ -16,26 +15,26 @@ import { removeServicePolicy, withServicesDenied } from './service-policy.mjs'
 const root = dirname(dirname(fileURLToPath(import.meta.url)))
 const sourceDirectories = ['platform', 'raft', 'store', 'api', 'client', 'apiserver', 'controllers', 'scheduler', 'kubelet', 'proxy', 'dns', 'cloud', 'cluster', 'cli', 'dashboard', 'harness', 'library', 'tools']
 
-/** What the node needs of the system: the program that is looked for, its Debian package, and why. */
+/** Programs that a node needs, with their Debian packages. */
 const systemPackages = [
   { program: 'runc', package: 'runc', why: 'runs the containers' },
   { program: 'ip', package: 'iproute2', why: 'gives each node and pod a network namespace' },
   { program: 'nft', package: 'nftables', why: 'programs Services into the kernel' },
-  { program: 'iptables', package: 'iptables', why: 'the fallback of nftables, and what the CNI plugins call' },
-  { program: 'conntrack', package: 'conntrack', why: 'forgets UDP flows to endpoints that are gone' },
-  { program: 'busybox', package: 'busybox-static', why: 'is the content of the first images' },
+  { program: 'iptables', package: 'iptables', why: 'used by the CNI plugins, and if nftables is unavailable' },
+  { program: 'conntrack', package: 'conntrack', why: 'clears stale UDP flows' },
+  { program: 'busybox', package: 'busybox-static', why: 'the base of the built-in images' },
   { program: '/usr/lib/cni/bridge', package: 'containernetworking-plugins', why: 'connects pods to their node' },
 ]
 
-/** What only tests and benchmarks need. The packages' services are never started, nor at the next boot. */
+/** Needed only by tests and benchmarks. Their services are neither started nor enabled. */
 const testPackages = [
-  { program: 'chromium', package: 'chromium', why: 'is the browser in which the dashboard is tested' },
-  { program: 'etcd', package: 'etcd-server', why: 'is what the store is compared with' },
-  { program: 'etcdctl', package: 'etcd-client', why: 'is the client that the store must serve' },
-  { program: 'containerd', package: 'containerd', why: 'is the CRI runtime that the kubelet is tested with' },
-  { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'is another client of the store' },
-  { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'is another client of the API' },
-  { program: 'redis-check-rdb', package: 'redis-tools', why: 'is the database in the images of the workload tests' },
+  { program: 'chromium', package: 'chromium', why: 'for the dashboard tests' },
+  { program: 'etcd', package: 'etcd-server', why: 'for comparisons with the store' },
+  { program: 'etcdctl', package: 'etcd-client', why: 'for the etcd API tests' },
+  { program: 'containerd', package: 'containerd', why: 'for the CRI tests' },
+  { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'for the etcd API tests' },
+  { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'for the client tests' },
+  { program: 'redis-check-rdb', package: 'redis-tools', why: 'for the workload tests' },
 ]
 
 function fail(message) {
@@ -102,7 +101,7 @@ function installPackages(packages, consequence) {
     process.stdout.write(`setup: missing ${list}; this needs root and apt-get; ${consequence}\n`)
     return
   }
-  process.stdout.write(`setup: installing system packages with apt-get (SKEDIA_NO_APT=1 refuses): ${list}\n`)
+  process.stdout.write(`setup: installing system packages with apt-get (set SKEDIA_NO_APT=1 to prevent this): ${list}\n`)
   if (!withoutServices((env) => aptInstall(missing, env))) process.stdout.write(`setup: apt-get failed (above); ${consequence}\n`)
 }
 
@@ -116,7 +115,7 @@ function withoutServices(install) {
   }
 }
 
-/** Neither tool needs its init system to run; which of them are there differs. */
+/** Uses whichever tool exists. Both work without a running init system. */
 function disableService(name) {
   for (const [program, ...args] of [['systemctl', 'disable', name], ['update-rc.d', name, 'disable']]) {
     if (isInstalled({ program })) spawnSync(program, args, { stdio: 'ignore' })
@@ -158,7 +157,7 @@ function removeStale(dist) {
   }
 }
 
-/** Everything beside the sources that the running code reads: test data and generated tables. */
+/** Copies test data and other non-source files that the compiled code reads. */
 function copyData(dist) {
   for (const room of sourceDirectories) {
     const directory = join(root, room)
@@ -180,9 +179,9 @@ async function build() {
   const builtFrom = new Date()
   removeStale(dist)
   const compiler = join(root, 'node_modules', 'typescript7', 'bin', 'tsc')
-  if (run(process.execPath, [compiler, '-p', root]) !== 0) fail('the build failed; the compiler said why above')
+  if (run(process.execPath, [compiler, '-p', root]) !== 0) fail('the build failed; see the compiler errors above')
   copyData(dist)
-  // Loaded here: before the first `npm ci` there is no esbuild.
+  // Imported here, because esbuild does not exist before the first `npm ci`.
   const { bundle } = await import('./bundle.mjs')
   await bundle(root)
   const { writeDeclarations } = await import('./declarations.mjs')
@@ -195,6 +194,6 @@ async function build() {
 checkNodeVersion()
 if (process.getuid?.() === 0) removeServicePolicy()
 installDependencies()
-if (!process.argv.includes('--no-system')) installPackages(systemPackages, 'without them pods are simulated: see the banner')
-if (process.argv.includes('--tests')) installPackages(testPackages, 'without them what is compared with a real etcd is left out')
+if (!process.argv.includes('--no-system')) installPackages(systemPackages, 'without them, pods are simulated')
+if (process.argv.includes('--tests')) installPackages(testPackages, 'tests that need them are skipped')
 await build()

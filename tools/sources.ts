@@ -1,7 +1,7 @@
-/** Where the sources are, seen from the project's root. */
+/** Lists source files, relative to the project root. */
 import { readdirSync } from 'node:fs'
 
-/** The top-level folders that hold TypeScript. */
+/** The top-level directories that contain TypeScript. */
 export function moduleNames(): readonly string[] {
   return [...new Set(sourcePaths().map((path) => path.slice(0, path.indexOf('/'))))]
 }

@@ -1,7 +1,5 @@
 /**
- * House rules that no linter knows, checked over the sources as text.
- *
- *     node dist/tools/tidy.js        exit 0: tidy; 1: what is not, a line each
+ * Checks project rules that no linter covers. Prints one line per violation and exits with 1 if there is any.
  */
 import { existsSync, readFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -44,7 +42,7 @@ const lineRules: readonly LineRule[] = [
     name: 'ambient time',
     pattern: /\bnew Date\(\)|\bDate\.now\(/,
     applies: abovePlatform,
-    instead: 'the Clock power',
+    instead: 'platform/clock.ts',
   },
   {
     name: 'ambient environment',
@@ -68,7 +66,7 @@ const lineRules: readonly LineRule[] = [
     name: 'unfinished',
     pattern: /\b(TODO|FIXME|XXX|HACK)\b|not implemented/,
     applies: (source) => source.path !== 'tools/tidy.ts',
-    instead: 'finishing it',
+    instead: 'finished code',
   },
   {
     name: 'skipped or focused test',
@@ -103,17 +101,17 @@ function checkLines(sources: readonly Source[]): string[] {
   return problems
 }
 
-/** In the bundle, a CommonJS package that is imported late has nothing but its default export. */
-function checkLateImports(sources: readonly Source[]): string[] {
+/** In the bundle, a dynamically imported CommonJS package has only a default export. */
+function checkDynamicImports(sources: readonly Source[]): string[] {
   return sources
     .filter(
       (source) =>
         inProduction(source) && /import\('(?!\.|node:)[^']+'\)(?!\)\.default)/.test(source.lines.join('\n')),
     )
-    .map(({ path }) => `${path}: take the default export of a package that is imported late`)
+    .map(({ path }) => `${path}: use the default export of a dynamically imported package`)
 }
 
-/** The formatter leaves comments alone. Drawings and tables cannot be wrapped, and are exempt. */
+/** The formatter does not wrap comments. Diagrams and tables are exempt. */
 function checkCommentWidths(sources: readonly Source[]): string[] {
   const width: number = JSON.parse(readFileSync('biome.json', 'utf8')).formatter.lineWidth
   const isTooWide = (line: string): boolean =>
@@ -135,10 +133,7 @@ function checkNames(sources: readonly Source[]): string[] {
     (source) => !/^[a-z0-9][a-z0-9-]*(\.[a-z0-9-]+)*\.tsx?$/.test(source.path.split('/').at(-1) ?? ''),
   )
   return [
-    ...junk.map(
-      (source) =>
-        `${source.path}: a junk-drawer name: put each thing beside its only user, or name what it is`,
-    ),
+    ...junk.map((source) => `${source.path}: the name is too generic; name the file after its contents`),
     ...notKebab.map((source) => `${source.path}: file names are kebab-case nouns`),
   ]
 }
@@ -150,9 +145,7 @@ function checkHeaders(sources: readonly Source[]): string[] {
       !(source.lines[0] ?? '').startsWith('/**') &&
       source.path.split('/').at(-1) !== 'index.ts',
   )
-  return headless.map(
-    (source) => `${source.path}:1: no header: say what the file is for, in a comment at its top`,
-  )
+  return headless.map((source) => `${source.path}:1: add a header comment that states the file's purpose`)
 }
 
 function checkTests(sources: readonly Source[]): string[] {
@@ -164,7 +157,7 @@ function checkTests(sources: readonly Source[]): string[] {
   return empty.map((source) => `${source.path}: a test file without a test`)
 }
 
-/** For each catalogue, how a file below its folder exports an entry. */
+/** For each catalog, the pattern of an exported entry in its directory. */
 const entryPatterns: Readonly<Record<string, RegExp>> = {
   'api/catalog.ts': /^export const (\w+) = defineKind\b/gm,
   'api/cel/library/catalog.ts': /^export const (\w+): readonly Overload\[\]/gm,
@@ -178,13 +171,13 @@ const entryPatterns: Readonly<Record<string, RegExp>> = {
   'scheduler/plugins/catalog.ts': /^export function (\w+)\([^)]*\): Plugin /gm,
 }
 
-/** Every entry stands in its catalogue, and no catalogue goes unchecked. */
-function checkCatalogues(sources: readonly Source[]): string[] {
+/** Checks that every entry is listed in its catalog, and that every catalog has a pattern. */
+function checkCatalogs(sources: readonly Source[]): string[] {
   return sources
     .filter(({ path }) => path.endsWith('catalog.ts'))
     .flatMap(({ path, lines }) => {
       const pattern = entryPatterns[path]
-      if (pattern === undefined) return [`${path}: say in tools/tidy.ts what its entries look like`]
+      if (pattern === undefined) return [`${path}: add a pattern for its entries to tools/tidy.ts`]
       const entries = sources
         .filter(
           (source) =>
@@ -225,12 +218,12 @@ if (sources.length < 50)
   throw new Error(`tidy saw only ${sources.length} sources: run it from the project's root`)
 const problems = [
   ...checkLines(sources),
-  ...checkLateImports(sources),
+  ...checkDynamicImports(sources),
   ...checkCommentWidths(sources),
   ...checkNames(sources),
   ...checkHeaders(sources),
   ...checkTests(sources),
-  ...checkCatalogues(sources),
+  ...checkCatalogs(sources),
   ...checkModuleReadmes(),
   ...checkReadingPath(),
 ]

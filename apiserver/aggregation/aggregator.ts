@@ -102,7 +102,8 @@ export class Aggregator {
     })
     metrics.collect(() => {
       isUnavailable.clear()
-      for (const { api, resources } of this.#known.values()) isUnavailable.set(resources ? 0 : 1, { name: api.name })
+      for (const { api, resources } of this.#known.values())
+        isUnavailable.set(resources ? 0 : 1, { name: api.name })
     })
   }
 
@@ -260,7 +261,8 @@ export class Aggregator {
     const before = known.resources
     const finding = await this.#ask(known, signal)
     if (JSON.stringify(before) !== JSON.stringify(known.resources)) this.#version += 1
-    if (before !== undefined && !finding.isAvailable) this.#outages.add(1, { name: known.api.name, reason: finding.reason })
+    if (before !== undefined && !finding.isAvailable)
+      this.#outages.add(1, { name: known.api.name, reason: finding.reason })
     await this.#report(known.api.name, finding)
   }
 

@@ -41,7 +41,7 @@ async function read(args: readonly string[]) {
   return await readAccess(files, command.parse(args, { from: 'user' }).opts<AccessFlags>(), ownIssuer)
 }
 
-void t.test('without flags callers are known as always, and Node and RBAC decide', async (t) => {
+void t.test('the defaults are the built-in authenticators and Node and RBAC authorization', async (t) => {
   const { authentication, authorization } = await read([])
   t.match(authentication, { anonymousPaths: 'all', issuers: [] })
   t.same(
@@ -51,7 +51,7 @@ void t.test('without flags callers are known as always, and Node and RBAC decide
   t.same(authorization, [{ type: 'Node' }, { type: 'RBAC' }])
 })
 
-void t.test('flags of OpenID make one issuer, with the prefixes that upstream takes', async (t) => {
+void t.test("the OIDC flags configure one issuer with upstream's default prefixes", async (t) => {
   const prefixOf = async (...more: readonly string[]) =>
     (await read([...issuer, ...more])).authentication.issuers?.[0]?.claimMappings.username.prefix
   t.equal(await prefixOf(), 'https://id.example.com#')
@@ -72,7 +72,7 @@ void t.test('flags of OpenID make one issuer, with the prefixes that upstream ta
   })
 })
 
-void t.test('webhooks are told of by a kubeconfig, and remember for as long as they are told', async (t) => {
+void t.test('webhooks are configured by a kubeconfig and cache TTLs', async (t) => {
   const { authentication, authorization } = await read([
     '--authentication-token-webhook-config-file=/webhook',
     '--authentication-token-webhook-cache-ttl=1m30s',
@@ -93,7 +93,7 @@ void t.test('webhooks are told of by a kubeconfig, and remember for as long as t
   ])
 })
 
-void t.test('an AuthorizationConfiguration says who decides, and where its webhooks are', async (t) => {
+void t.test('an AuthorizationConfiguration sets the authorizers and their webhooks', async (t) => {
   const { authorization } = await read(['--authorization-config=/authorization'])
   t.match(authorization, [
     { type: 'RBAC' },
@@ -101,7 +101,7 @@ void t.test('an AuthorizationConfiguration says who decides, and where its webho
   ])
 })
 
-void t.test('what would not take effect is refused', async (t) => {
+void t.test('flags that would have no effect are rejected', async (t) => {
   for (const args of [
     ['--oidc-issuer-url=https://id.example.com'],
     ['--oidc-issuer-url=http://id.example.com', '--oidc-client-id=a'],

@@ -1,7 +1,4 @@
-/**
- * kube-apiserver's flags about who callers are and what they may do, read into the API server's
- * configuration. A flag that needs another one says so.
- */
+/** kube-apiserver's authentication and authorization flags. */
 import { type Command, InvalidArgumentError } from 'commander'
 import {
   type AuthenticationOptions,
@@ -57,37 +54,51 @@ export interface AccessFlags {
   readonly tokenAuthFile?: string
 }
 
-/** Adds all of them. */
 export function addAccessFlags(command: Command): Command {
   addTokenFlags(command)
   return command
-    .option('--requestheader-client-ca-file <file>', 'who issues the certificates of front proxies')
-    .option('--requestheader-allowed-names <name,…>', 'common names of front proxies; none: any', words, [])
-    .option('--requestheader-username-headers <name,…>', 'where a front proxy names the user', words, [
+    .option(
+      '--requestheader-client-ca-file <file>',
+      'CA that verifies the client certificates of front proxies',
+    )
+    .option(
+      '--requestheader-allowed-names <name,…>',
+      'allowed common names of front proxies (default: any)',
+      words,
+      [],
+    )
+    .option('--requestheader-username-headers <name,…>', 'request headers that carry the user name', words, [
       'X-Remote-User',
     ])
-    .option('--requestheader-group-headers <name,…>', '… its groups', words, ['X-Remote-Group'])
-    .option('--requestheader-uid-headers <name,…>', '… its uid', words, [])
-    .option('--requestheader-extra-headers-prefix <name,…>', '… and the rest', words, ['X-Remote-Extra-'])
+    .option('--requestheader-group-headers <name,…>', 'request headers that carry the groups', words, [
+      'X-Remote-Group',
+    ])
+    .option('--requestheader-uid-headers <name,…>', 'request headers that carry the user UID', words, [])
+    .option(
+      '--requestheader-extra-headers-prefix <name,…>',
+      'prefixes of request headers that carry extra user attributes',
+      words,
+      ['X-Remote-Extra-'],
+    )
     .option('--authorization-mode <mode,…>', `${authorizationModes.join(', ')}; default Node, RBAC`, modes)
     .option('--authorization-config <file>', 'an AuthorizationConfiguration: modes, webhooks, conditions')
-    .option('--authorization-policy-file <file>', 'the policies of mode ABAC, one a line')
-    .option('--authorization-webhook-config-file <file>', 'a kubeconfig that says whom mode Webhook asks')
+    .option('--authorization-policy-file <file>', 'ABAC policies, one JSON object per line')
+    .option('--authorization-webhook-config-file <file>', 'kubeconfig of the authorization webhook')
     .option(
       '--authorization-webhook-version <v1|v1beta1>',
-      'of the reviews that are sent',
+      'API version of the SubjectAccessReviews sent to the webhook',
       version,
       'v1beta1',
     )
     .option(
       '--authorization-webhook-cache-authorized-ttl <duration>',
-      'how long a yes holds',
+      'how long to cache allowed responses',
       parseDurationFlag,
       300_000,
     )
     .option(
       '--authorization-webhook-cache-unauthorized-ttl <duration>',
-      'how long a no holds',
+      'how long to cache denied responses',
       parseDurationFlag,
       30_000,
     )
@@ -97,45 +108,48 @@ function addTokenFlags(command: Command): void {
   command
     .option(
       '--anonymous-auth [true|false]',
-      'callers without credentials are system:anonymous',
+      'treat requests without credentials as system:anonymous',
       parseBoolean,
       true,
     )
-    .option('--token-auth-file <file>', 'lines of token,user,uid,"group1,group2"')
+    .option('--token-auth-file <file>', 'CSV file of static tokens: token,user,uid,"group1,group2"')
     .option(
       '--enable-bootstrap-token-auth [true|false]',
-      'Secrets of type bootstrap.kubernetes.io/token let nodes join',
+      'authenticate bootstrap tokens, which nodes use to join',
       parseBoolean,
     )
     .option(
       '--authentication-config <file>',
-      'an AuthenticationConfiguration: issuers of tokens, anonymous paths',
+      'AuthenticationConfiguration file with JWT issuers and anonymous paths',
     )
     .option(
       '--authentication-token-webhook-config-file <file>',
-      'a kubeconfig that says who knows other tokens',
+      'kubeconfig of the token authentication webhook',
     )
     .option(
       '--authentication-token-webhook-version <v1|v1beta1>',
-      'of the reviews that are sent',
+      'API version of the TokenReviews sent to the webhook',
       version,
       'v1beta1',
     )
     .option(
       '--authentication-token-webhook-cache-ttl <duration>',
-      'how long an answer holds',
+      "how long to cache the webhook's responses",
       parseDurationFlag,
       120_000,
     )
-    .option('--oidc-issuer-url <url>', 'an OpenID issuer whose ID tokens are taken')
-    .option('--oidc-client-id <id>', 'for whom its tokens have to be')
-    .option('--oidc-ca-file <file>', "who issues the issuer's certificate; default: the system's authorities")
-    .option('--oidc-username-claim <claim>', 'the claim with the user name', 'sub')
-    .option('--oidc-username-prefix <text>', 'before user names; default: the issuer and #, - for none')
-    .option('--oidc-groups-claim <claim>', 'the claim with the groups')
-    .option('--oidc-groups-prefix <text>', 'before groups')
-    .option('--oidc-required-claim <key=value,…>', 'claims that a token has to have', words)
-    .option('--oidc-signing-algs <name,…>', 'how tokens may be signed', methods, ['RS256'])
+    .option('--oidc-issuer-url <url>', 'URL of the OpenID Connect issuer')
+    .option('--oidc-client-id <id>', 'required audience of ID tokens')
+    .option('--oidc-ca-file <file>', "CA that verifies the issuer (default: the system's CAs)")
+    .option('--oidc-username-claim <claim>', 'claim to use as the user name', 'sub')
+    .option(
+      '--oidc-username-prefix <text>',
+      'prefix for user names, or - for none (default: the issuer URL and #)',
+    )
+    .option('--oidc-groups-claim <claim>', 'claim to use as the groups')
+    .option('--oidc-groups-prefix <text>', 'prefix for group names')
+    .option('--oidc-required-claim <key=value,…>', 'claims that an ID token must contain', words)
+    .option('--oidc-signing-algs <name,…>', 'accepted signing algorithms', methods, ['RS256'])
 }
 
 function words(text: string): readonly string[] {
@@ -146,7 +160,7 @@ function modes(text: string): readonly AuthorizationMode[] {
   return text.split(',').map((name) => {
     const mode = authorizationModes.find((known) => known === name)
     if (mode) return mode
-    throw new InvalidArgumentError(`expected some of ${authorizationModes.join(', ')}, found ${name}.`)
+    throw new InvalidArgumentError(`expected one or more of ${authorizationModes.join(', ')}, found ${name}.`)
   })
 }
 
@@ -154,7 +168,7 @@ function methods(text: string): readonly SignMethod[] {
   return text.split(',').map((name) => {
     const method = signMethods.find((known) => known === name && !known.startsWith('HS'))
     if (method) return method
-    throw new InvalidArgumentError(`${name} is no way to sign that is known.`)
+    throw new InvalidArgumentError(`unsupported signing algorithm ${name}.`)
   })
 }
 
@@ -163,13 +177,13 @@ function version(text: string): WebhookConfig['version'] {
   throw new InvalidArgumentError('expected v1 or v1beta1.')
 }
 
-/** The part of the API server's configuration that these flags say. Plain data. */
+/** The configuration that these flags produce, as plain data. */
 export interface AccessOptions {
   readonly authentication: AuthenticationOptions
   readonly authorization: readonly AuthorizerConfig[]
 }
 
-/** Reads the files that are named. @throws CliError naming the flag that is wrong */
+/** Reads the files that the flags name. @throws CliError naming the invalid flag */
 export async function readAccess(
   files: Files,
   flags: AccessFlags,
@@ -231,7 +245,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
   const { authorizationMode, authorizationWebhookConfigFile: webhookFile } = flags
   if (authorizationConfig !== undefined) {
     if (authorizationMode ?? policyFile ?? webhookFile)
-      throw wrong('--authorization-config', 'says it all: the other flags of authorization do not go with it')
+      throw wrong('--authorization-config', 'cannot be combined with other authorization flags')
     return await readAuthorizers(files, authorizationConfig)
   }
   const chosen = authorizationMode ?? ['Node', 'RBAC']
@@ -240,7 +254,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
     ['ABAC', policyFlag, policyFile],
   ] as const)
     if (chosen.includes(mode) !== (path !== undefined))
-      throw wrong(flag, `goes with --authorization-mode=…,${mode}, and that with it`)
+      throw wrong(flag, `must be set together with --authorization-mode=…,${mode}`)
   const authorizers: AuthorizerConfig[] = []
   for (const type of chosen) {
     if (type === 'ABAC') {
@@ -262,7 +276,7 @@ async function readAuthorization(files: Files, flags: AccessFlags): Promise<read
 const webhookFlag = '--authorization-webhook-config-file'
 const policyFlag = '--authorization-policy-file'
 
-/** Those of an AuthorizationConfiguration. */
+/** Reads an AuthorizationConfiguration file. */
 async function readAuthorizers(files: Files, path: string): Promise<readonly AuthorizerConfig[]> {
   const flag = '--authorization-config'
   const text = readFlagFile(files, flag, path)
@@ -276,7 +290,7 @@ async function readAuthorizers(files: Files, path: string): Promise<readonly Aut
   return authorizers
 }
 
-/** The server that the kubeconfig behind a flag names. @throws CliError naming the flag */
+/** Reads a webhook's kubeconfig. @throws CliError naming the flag */
 export async function readWebhook(
   files: Files,
   flag: string,
@@ -296,7 +310,7 @@ function oidcIssuers(flags: AccessFlags, certificateAuthority: string | undefine
   const { oidcIssuerUrl: url, oidcClientId: clientId, oidcUsernameClaim: claim, oidcUsernamePrefix } = flags
   if (url === undefined && clientId === undefined) return []
   if (url === undefined || clientId === undefined)
-    throw wrong('--oidc-issuer-url', 'and --oidc-client-id go together')
+    throw wrong('--oidc-issuer-url', 'must be set together with --oidc-client-id')
   if (!url.startsWith('https://')) throw wrong('--oidc-issuer-url', `must be an https URL, found ${url}`)
   const usual = claim === 'email' ? '' : `${url}#`
   const prefix = oidcUsernamePrefix === '-' ? '' : (oidcUsernamePrefix ?? usual)
@@ -319,7 +333,7 @@ function oidcIssuers(flags: AccessFlags, certificateAuthority: string | undefine
   ]
 }
 
-/** What `read` gives. @throws CliError naming the flag, for whatever it throws */
+/** Calls `read` and wraps any error in a CliError that names the flag. */
 export function parsed<T>(flag: string, read: () => T): T {
   try {
     return read()

@@ -36,7 +36,7 @@ function problemOf(config: string): string | undefined {
 
 const file = '--admission-control-config-file=/etc/admission.yaml'
 
-void t.test('plugins are named as upstream names them', async (t) => {
+void t.test('plugins have their upstream names', async (t) => {
   t.same(read([]), { enabled: [], disabled: [] })
   const args = [
     '--enable-admission-plugins=NodeRestriction,AlwaysPullImages',
@@ -47,33 +47,30 @@ void t.test('plugins are named as upstream names them', async (t) => {
   t.throws(() => read(['--enable-admission-plugins=Priority', '--disable-admission-plugins=Priority']))
 })
 
-void t.test(
-  'the file holds defaults and exemptions of PodSecurity, or names the file that does',
-  async (t) => {
-    t.match(read([file]).podSecurity, {
-      defaults: {
-        enforce: { level: 'baseline', version: 'latest' },
-        audit: { level: 'privileged' },
-        warn: { level: 'restricted' },
-      },
-      exemptions: { namespaces: ['kube-system'] },
-    })
-    const inline = standard.trim().replaceAll('\n', ', ')
-    const here = read([file], configuration(`{name: PodSecurity, configuration: {${inline}}}`))
-    t.same(here, read([file]))
-    const rows: readonly (readonly [plugin: string, found: RegExp])[] = [
-      ['{name: EventRateLimit}', /plugins\[0\]\.name: only PodSecurity/],
-      ['{name: PodSecurity}', /plugins\[0\]\.configuration: must be an object/],
-      ['{name: PodSecurity, path: none.yaml}', /none\.yaml/],
-      [
-        `{name: PodSecurity, configuration: {${inline.replace('baseline', 'strict')}}}`,
-        /defaults\.enforce: must be one of/,
-      ],
-      [
-        `{name: PodSecurity, configuration: {${inline.replace('namespaces', 'spaces')}}}`,
-        /exemptions\.spaces: unknown field/,
-      ],
-    ]
-    for (const [plugin, found] of rows) t.match(problemOf(configuration(plugin)), found)
-  },
-)
+void t.test('the PodSecurity configuration can be inline or in a separate file', async (t) => {
+  t.match(read([file]).podSecurity, {
+    defaults: {
+      enforce: { level: 'baseline', version: 'latest' },
+      audit: { level: 'privileged' },
+      warn: { level: 'restricted' },
+    },
+    exemptions: { namespaces: ['kube-system'] },
+  })
+  const inline = standard.trim().replaceAll('\n', ', ')
+  const here = read([file], configuration(`{name: PodSecurity, configuration: {${inline}}}`))
+  t.same(here, read([file]))
+  const rows: readonly (readonly [plugin: string, found: RegExp])[] = [
+    ['{name: EventRateLimit}', /plugins\[0\]\.name: only PodSecurity/],
+    ['{name: PodSecurity}', /plugins\[0\]\.configuration: must be an object/],
+    ['{name: PodSecurity, path: none.yaml}', /none\.yaml/],
+    [
+      `{name: PodSecurity, configuration: {${inline.replace('baseline', 'strict')}}}`,
+      /defaults\.enforce: must be one of/,
+    ],
+    [
+      `{name: PodSecurity, configuration: {${inline.replace('namespaces', 'spaces')}}}`,
+      /exemptions\.spaces: unknown field/,
+    ],
+  ]
+  for (const [plugin, found] of rows) t.match(problemOf(configuration(plugin)), found)
+})

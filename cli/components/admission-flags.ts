@@ -1,4 +1,4 @@
-/** kube-apiserver's flags about admission plugins, read into the API server's configuration. */
+/** kube-apiserver's admission flags. */
 import { type Command, InvalidArgumentError } from 'commander'
 import {
   type AdmissionOptions,
@@ -16,19 +16,18 @@ export interface AdmissionFlags {
   readonly enableAdmissionPlugins: readonly string[]
 }
 
-/** Adds all of them. */
 export function addAdmissionFlags(command: Command): Command {
   return command
     .option(
       '--enable-admission-plugins <name,…>',
-      'run these as well: AlwaysPullImages, DenyServiceExternalIPs',
+      'additional plugins to enable: AlwaysPullImages, DenyServiceExternalIPs',
       plugins,
       [],
     )
-    .option('--disable-admission-plugins <name,…>', 'of those that run by default', plugins, [])
+    .option('--disable-admission-plugins <name,…>', 'default plugins to disable', plugins, [])
     .option(
       '--admission-control-config-file <file>',
-      'an AdmissionConfiguration: defaults and exemptions of PodSecurity',
+      'AdmissionConfiguration file with PodSecurity defaults and exemptions',
     )
 }
 
@@ -36,10 +35,12 @@ function plugins(text: string, before: readonly string[] = []): readonly string[
   const names = text.split(',').filter((name) => name !== '')
   const unknown = names.find((name) => !admissionPluginNames.includes(name))
   if (unknown === undefined) return [...before, ...names]
-  throw new InvalidArgumentError(`expected some of ${admissionPluginNames.join(', ')}, found ${unknown}.`)
+  throw new InvalidArgumentError(
+    `expected one or more of ${admissionPluginNames.join(', ')}, found ${unknown}.`,
+  )
 }
 
-/** Reads the file that is named. @throws CliError naming the flag that is wrong */
+/** @throws CliError naming the invalid flag */
 export function readAdmission(files: Files, flags: AdmissionFlags): AdmissionOptions {
   const { enableAdmissionPlugins: enabled, disableAdmissionPlugins: disabled } = flags
   const both = enabled.find((name) => disabled.includes(name))

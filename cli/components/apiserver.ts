@@ -55,53 +55,57 @@ export interface ApiserverFlags
   readonly apiAudiences?: readonly string[]
   readonly serviceClusterIpRange: string
   readonly clusterDomain: string
-  /** What the access flags say, once their files are read. */
+  /** The parsed authentication and authorization configuration. */
   readonly access?: AccessOptions
   readonly admission?: AdmissionOptions
-  /** The descriptions of all fields, that the build made. */
+  /** Path of the field descriptions that the build generates. */
   readonly descriptionsFile?: string
   readonly encryptionProviderConfig?: string
-  /** What that file says. */
+  /** The parsed encryption configuration. */
   readonly encryption?: readonly EncryptionRule[] | undefined
 }
 
-/** The verb. */
 export const apiserver: Subcommand = {
   define: (command, choose) => {
     command
       .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
       .option('--bind-address <ip,…>', 'addresses to listen on', '127.0.0.1')
-      .option('--secure-port <port>', 'the port for all of them', parsePort, 6443)
-      .option('--advertise-address <ip>', 'where pods reach it (default: the first bind address)')
-    addStoreFlags(command)
-      .requiredOption('--client-ca-file <file>', 'who issues the certificates of clients')
-      .option('--tls-cert-file <file>', 'certificate towards clients (default: apiserver.crt in --cert-dir)')
-      .option('--tls-private-key-file <file>', 'its key')
-      .option('--cert-dir <dir>', 'where a certificate is made when none is given')
-      .option('--kubelet-certificate-authority <file>', "who issues kubelets' certificates")
-      .option('--kubelet-client-certificate <file>', 'certificate towards kubelets (default: the own one)')
-      .option('--kubelet-client-key <file>', 'its key')
+      .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
       .option(
-        '--allow-privileged [bool]',
-        'false refuses privileged containers (default: true)',
-        parseBoolean,
+        '--advertise-address <ip>',
+        'address advertised to the cluster (default: the first bind address)',
       )
-      .option('--proxy-client-cert-file <file>', 'certificate towards aggregated API servers')
-      .option('--proxy-client-key-file <file>', 'its key')
+    addStoreFlags(command)
+      .requiredOption('--client-ca-file <file>', 'CA that verifies client certificates')
+      .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
+      .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
+      .option('--cert-dir <dir>', 'directory for a self-signed serving certificate, if none is given')
+      .option('--kubelet-certificate-authority <file>', "CA that verifies kubelets' serving certificates")
+      .option(
+        '--kubelet-client-certificate <file>',
+        'client certificate for kubelets (default: the serving certificate)',
+      )
+      .option('--kubelet-client-key <file>', 'private key for --kubelet-client-certificate')
+      .option('--allow-privileged [bool]', 'allow privileged containers (default: true)', parseBoolean)
+      .option('--proxy-client-cert-file <file>', 'client certificate for aggregated API servers')
+      .option('--proxy-client-key-file <file>', 'private key for --proxy-client-cert-file')
       .requiredOption(
         '--service-account-key-file <file>',
-        'public key of tokens; may be given again',
+        'public key that verifies ServiceAccount tokens; repeatable',
         collect,
       )
-      .requiredOption('--service-account-signing-key-file <file>', 'private key of tokens')
+      .requiredOption(
+        '--service-account-signing-key-file <file>',
+        'private key that signs ServiceAccount tokens',
+      )
       .option(
         '--service-account-issuer <url>',
-        'issuer of tokens',
+        'issuer of ServiceAccount tokens',
         'https://kubernetes.default.svc.cluster.local',
       )
       .option(
         '--api-audiences <name,…>',
-        'for whom tokens are that name nobody (default: the issuer)',
+        'token audiences that identify this API (default: the issuer)',
         (text: string) => text.split(','),
       )
       .option(
@@ -110,12 +114,9 @@ export const apiserver: Subcommand = {
         parseBoolean,
         true,
       )
-      .option('--service-cluster-ip-range <cidr>', 'virtual addresses of Services', '10.96.0.0/16')
+      .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-      .option(
-        '--encryption-provider-config <file>',
-        'an EncryptionConfiguration: what is encrypted in the store, and by which keys',
-      )
+      .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
     addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(command))))
     addComponentFlags(command).action(() =>
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
@@ -172,12 +173,11 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
   })
 }
 
-/** The table that the build made. */
 function readDescriptions(path: string): DescriptionTable {
   return JSON.parse(createNodeFiles().readText(path)) as DescriptionTable // unsafe: tools/descriptions.mjs writes it
 }
 
-/** What the flags say, with a client for the store. */
+/** Builds the configuration and opens a store client. */
 export function configOf(
   platform: Platform,
   flags: ApiserverFlags,
@@ -208,7 +208,7 @@ export function configOf(
   }
 }
 
-/** Files of the certificate towards clients. @throws CliError when there is no place for one */
+/** Paths of the serving certificate and key. @throws CliError if no flag specifies them */
 function servingFiles(flags: ApiserverFlags): { readonly certificate: string; readonly key: string } {
   const { tlsCertFile, tlsPrivateKeyFile, certDir } = flags
   if (tlsCertFile !== undefined && tlsPrivateKeyFile !== undefined)
@@ -222,7 +222,7 @@ function servingFiles(flags: ApiserverFlags): { readonly certificate: string; re
   })
 }
 
-/** Makes a self-signed certificate in `--cert-dir` where there is none. */
+/** Creates a self-signed certificate in `--cert-dir` unless one exists. */
 async function ensureServingCertificate(flags: ApiserverFlags): Promise<void> {
   const { certificate, key } = servingFiles(flags)
   const files = createNodeFiles()

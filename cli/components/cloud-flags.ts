@@ -1,4 +1,4 @@
-/** `--cloud-provider` and `--cloud-config`, as kube-controller-manager has them. */
+/** kube-controller-manager's `--cloud-provider` and `--cloud-config`. */
 import { type Command, Option } from 'commander'
 import { type CloudController, cloudControllers, createLocalCloud } from '../../cloud/index.ts'
 import { CliError } from '../../cluster/cli-error.ts'
@@ -11,13 +11,12 @@ export interface CloudFlags {
   readonly cloudConfig?: string
 }
 
-/** Adds both. */
 export function addCloudFlags(command: Command): Command {
   return command
     .addOption(
       new Option(
         '--cloud-provider <name>',
-        'external: none here; local: this machine, for the nodes on its bridge',
+        'local provides load balancers and routes on this machine; external runs no cloud controllers',
       )
         .choices(['external', 'local'])
         .default('external'),
@@ -25,7 +24,7 @@ export function addCloudFlags(command: Command): Command {
     .option('--cloud-config <file>', "the provider's own configuration, as JSON")
 }
 
-/** The controllers of that cloud. @throws CliError */
+/** The controllers of the selected provider. @throws CliError */
 export function cloudControllersFrom(platform: Platform, flags: CloudFlags): readonly CloudController[] {
   if (flags.cloudProvider === 'external') return []
   const path = flags.cloudConfig ?? ''
@@ -35,7 +34,7 @@ export function cloudControllersFrom(platform: Platform, flags: CloudFlags): rea
   } catch (error) {
     throw new CliError({
       code: 'E_COMPONENT',
-      message: 'cannot use the file of --cloud-config',
+      message: 'invalid --cloud-config file',
       found: `${path}: ${error instanceof Error ? error.message : String(error)}`,
       fixes: [{ command: `cat ${path}`, why: 'it needs balancerRange, such as "10.64.128.0/17"' }],
       cause: error,

@@ -49,8 +49,15 @@ export const controllerManager: Subcommand = {
         'private key that signs ServiceAccount token Secrets',
       )
       .option('--cluster-name <name>', 'accepted for compatibility; no controller uses it')
-      .option('--allocate-node-cidrs [bool]', 'assign pod ranges to nodes (default: true if --cluster-cidr is set)', parseBoolean)
-      .option('--service-cluster-ip-range <cidr,…>', 'Service address ranges, which --cluster-cidr must not overlap')
+      .option(
+        '--allocate-node-cidrs [bool]',
+        'assign pod ranges to nodes (default: true if --cluster-cidr is set)',
+        parseBoolean,
+      )
+      .option(
+        '--service-cluster-ip-range <cidr,…>',
+        'Service address ranges, which --cluster-cidr must not overlap',
+      )
       .option('--cluster-cidr <cidr,…>', 'pod address ranges, one per IP family')
       .option(
         '--node-cidr-mask-size-ipv4 <bits>',
@@ -80,51 +87,55 @@ export const controllerManager: Subcommand = {
 
 async function start(platform: Platform, flags: ControllerManagerFlags): Promise<RunningComponent> {
   const { files } = platform
-            const access = await readApiAccess(flags)
-            const client = clientOf(platform, access, userAgent)
-            const accounts = flags.useServiceAccountCredentials
-              ? createAccountClients(platform, {
-                  root: client,
-                  namespace: 'kube-system',
-                  servers: access.servers,
-                  certificateAuthority: access.context.tls?.certificateAuthority,
-                  userAgent,
-                })
-              : undefined
-            const key = flags.serviceAccountPrivateKeyFile
-            const server = await openSecurePort(platform, flags, securePort)
-const manager = await startControllerManager(platform, {
-              identity: flags.identity ?? defaultLeaderIdentity(platform.random),
-              client,
-              ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
-              controllers: flags.controllers.split(','),
-              rootCa: readFlagFile(files, '--root-ca-file', flags.rootCaFile),
-              ...(key === undefined
-                ? {}
-                : {
-                    serviceAccountPrivateKey: readFlagFile(files, '--service-account-private-key-file', key),
-                  }),
-              clusterCidr: podRangesOf(flags),
-isOnlyReplica: !flags.leaderElect,
-              nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
-              ...signingFrom(flags),
-              leaderElection: leaderElectionTimingsOf(flags),
-              cloudControllers: cloudControllersFrom(platform, flags),
-            })
-            return {
-              isLeading: () => manager.isLeading(),
-              detail: () => manager.status(),
-              close: async () => {
-                await manager.close()
-await server?.close()
-                accounts?.close()
-                client.close()
-              },
-            }
+  const access = await readApiAccess(flags)
+  const client = clientOf(platform, access, userAgent)
+  const accounts = flags.useServiceAccountCredentials
+    ? createAccountClients(platform, {
+        root: client,
+        namespace: 'kube-system',
+        servers: access.servers,
+        certificateAuthority: access.context.tls?.certificateAuthority,
+        userAgent,
+      })
+    : undefined
+  const key = flags.serviceAccountPrivateKeyFile
+  const server = await openSecurePort(platform, flags, securePort)
+  const manager = await startControllerManager(platform, {
+    identity: flags.identity ?? defaultLeaderIdentity(platform.random),
+    client,
+    ...(accounts ? { clientOf: (account: string) => accounts.for(account) } : {}),
+    controllers: flags.controllers.split(','),
+    rootCa: readFlagFile(files, '--root-ca-file', flags.rootCaFile),
+    ...(key === undefined
+      ? {}
+      : {
+          serviceAccountPrivateKey: readFlagFile(files, '--service-account-private-key-file', key),
+        }),
+    clusterCidr: podRangesOf(flags),
+    isOnlyReplica: !flags.leaderElect,
+    nodeCidrMaskSizes: { IPv4: flags.nodeCidrMaskSizeIpv4, IPv6: flags.nodeCidrMaskSizeIpv6 },
+    ...signingFrom(flags),
+    leaderElection: leaderElectionTimingsOf(flags),
+    cloudControllers: cloudControllersFrom(platform, flags),
+  })
+  return {
+    isLeading: () => manager.isLeading(),
+    detail: () => manager.status(),
+    close: async () => {
+      await manager.close()
+      await server?.close()
+      accounts?.close()
+      client.close()
+    },
+  }
 }
 
 /** @throws if pods could be given the addresses of Services */
-function podRangesOf({ allocateNodeCidrs, clusterCidr, serviceClusterIpRange }: ControllerManagerFlags): string | undefined {
+function podRangesOf({
+  allocateNodeCidrs,
+  clusterCidr,
+  serviceClusterIpRange,
+}: ControllerManagerFlags): string | undefined {
   if (allocateNodeCidrs === false) return undefined
   if (allocateNodeCidrs && !clusterCidr) throw new Error('--allocate-node-cidrs requires --cluster-cidr')
   const blocksOf = (list = '') => list.split(',').flatMap((cidr) => parseIpBlock(cidr) ?? [])

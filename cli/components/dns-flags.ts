@@ -1,4 +1,4 @@
-/** The flags of whoever serves names or stands by for it, without loading a name server. */
+/** Cluster DNS flags. They are separate from `dns.ts` so that parsing them does not load the DNS server. */
 import { type Command, InvalidArgumentError } from 'commander'
 import type { Address } from '../../platform/network.ts'
 import { parseAddress } from './component-flags.ts'
@@ -17,24 +17,21 @@ export function addDnsFlags(command: Command): Command {
   return command
     .option(
       '--dns-upstream <ip[:port],…>',
-      "name servers for names outside of the cluster (default: the machine's)",
+      "DNS servers for names outside the cluster (default: the host's)",
       parseUpstreams,
     )
-    .option(
-      '--dns-relay <ip>',
-      'whom to ask instead where the machine has name servers on its loopback alone',
-    )
-    .option('--dns-state-file <file>', 'where names are written down, for when the API is away')
+    .option('--dns-relay <ip>', "relay to query if the host's DNS servers listen only on loopback")
+    .option('--dns-state-file <file>', 'file that caches DNS records for API outages')
 }
 
-/** `10.0.0.2`, `10.0.0.2:5353`, `[fd00::2]:53`, several with commas. */
+/** Parses a comma-separated list such as `10.0.0.2,10.0.0.2:5353,[fd00::2]:53`. */
 export function parseUpstreams(text: string): readonly Address[] {
   return text.split(',').map((server) => {
     const address = /^[\d.]+$|^[^[\]]*:[^[\]]*:[^[\]]*$/.test(server)
       ? { host: server, port: dnsPort }
       : parseAddress(server)
     if (!/^[\d.]+$|:/.test(address.host))
-      throw new InvalidArgumentError(`expected the IP address of a name server, found ${server}.`)
+      throw new InvalidArgumentError(`expected the IP address of a DNS server, found ${server}.`)
     return address
   })
 }

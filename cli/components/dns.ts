@@ -1,7 +1,4 @@
-/**
- * The name server of a node, where it runs: the proxy's process keeps it, the kubelet's stands by. Also
- * `skedia dns`: one name server by itself.
- */
+/** Starts a cluster DNS server: in the proxy, as a standby in the kubelet, or alone as `skedia dns`. */
 import { createInformers, type Informers } from '../../client/index.ts'
 import { type Dns, startDns } from '../../dns/index.ts'
 import type { Address } from '../../platform/network.ts'
@@ -13,7 +10,7 @@ import { addComponentFlags, type ComponentFlags, parseAddress } from './componen
 import { addDnsFlags, type DnsFlags } from './dns-flags.ts'
 import { runComponent } from './run-component.ts'
 
-/** Without informers it stands by. */
+/** Without informers, the server runs as a standby. */
 export function startDnsWith(
   platform: Platform,
   flags: DnsFlags,
@@ -34,11 +31,13 @@ interface DnsCommandFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
   readonly listenAddress: Address
 }
 
-/** The verb. */
 export const dns: Subcommand = {
   define: (command, choose) => {
     addApiAccessFlags(command)
-      .option('--listen-address <ip:port>', 'UDP and TCP', parseAddress, { host: '127.0.0.1', port: 5353 })
+      .option('--listen-address <ip:port>', 'address to listen on, over UDP and TCP', parseAddress, {
+        host: '127.0.0.1',
+        port: 5353,
+      })
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
     addComponentFlags(addDnsFlags(command)).action(() =>
       choose((shell) => {

@@ -1,7 +1,4 @@
-/**
- * kube-apiserver's `--feature-gates` and `--runtime-config`. A switch that would change nothing here is
- * refused.
- */
+/** kube-apiserver's `--feature-gates` and `--runtime-config`. Unsupported keys are rejected. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { parseBoolean, wrong } from './component-flags.ts'
 
@@ -19,15 +16,19 @@ export const parseFeatureGates = switchesOf([gate])
 
 export function addFeatureFlags(command: Command): Command {
   return command
-    .option('--feature-gates <name=bool,…>', `${gate}, which is off by default`, parseFeatureGates)
+    .option(
+      '--feature-gates <name=bool,…>',
+      `feature gates to set; only ${gate} is supported (default: off)`,
+      parseFeatureGates,
+    )
     .option(
       '--runtime-config <version=bool,…>',
-      `${version}, which follows its gate unless it is turned off here`,
+      `API versions to enable or disable; only ${version} is supported (default: follows its feature gate)`,
       switchesOf([version, 'api/alpha']),
     )
 }
 
-/** @throws CliError when the API is asked for without its gate: its objects would have no effect */
+/** @throws CliError if the API is enabled without its feature gate, since its objects would have no effect */
 export function hasMutatingPolicies({ featureGates = {}, runtimeConfig = {} }: FeatureFlags): boolean {
   const isOn = featureGates[gate] === true
   if (runtimeConfig[version] && !isOn)
@@ -42,7 +43,7 @@ function switchesOf(known: readonly string[]): (text: string, before?: Switches)
       const [name = '', value = 'true'] = pair.trim().split('=')
       if (!known.includes(name))
         throw new InvalidArgumentError(
-          `only ${known.join(' and ')} can be switched, found ${name}; the rest is as Kubernetes 1.33 has it by default.`,
+          `only ${known.join(' and ')} can be set, found ${name}; all others have their Kubernetes 1.33 defaults.`,
         )
       switches[name] = parseBoolean(value)
     }

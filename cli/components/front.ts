@@ -35,23 +35,26 @@ interface FrontFlags extends ComponentFlags {
   readonly dnsRelay?: string
 }
 
-/** The verb. */
 export const front: Subcommand = {
   define: (command, choose) => {
     command
-      .option('--listen-address <ip:port>', 'where clients connect', parseAddress)
+      .option('--listen-address <ip:port>', 'address to listen on', parseAddress)
       .option(
         '--listen-descriptor <n>',
-        'a socket that the parent process has opened there, and takes connections of, too',
+        'file descriptor of a listening socket shared with the parent process',
         (text: string) => Number(text),
       )
-      .option('--backends <ip:port,…>', 'the apiservers', (text: string) => text.split(',').map(parseAddress))
-      .option('--ca-file <file>', 'whom to trust when asking /readyz')
-      .option('--cert-file <file>', 'the client certificate for /readyz')
-      .option('--key-file <file>', 'its key')
-      .option('--dns-relay <ip>', 'pass questions on to name servers that only the loopback has')
-      .option('--kubeconfig <file>', 'who may follow Services, to serve their node ports on the loopback')
-      .option('--master <url,…>', 'the apiservers to follow them at', (text: string) => text.split(','))
+      .option('--backends <ip:port,…>', 'addresses of the apiservers', (text: string) =>
+        text.split(',').map(parseAddress),
+      )
+      .option('--ca-file <file>', 'CA that verifies the apiservers in /readyz checks')
+      .option('--cert-file <file>', 'client certificate for /readyz checks')
+      .option('--key-file <file>', 'private key for --cert-file')
+      .option('--dns-relay <ip>', "address on which to relay DNS queries to the host's loopback resolver")
+      .option('--kubeconfig <file>', 'kubeconfig for watching Services; enables NodePorts on loopback')
+      .option('--master <url,…>', 'apiservers to use for watching Services', (text: string) =>
+        text.split(','),
+      )
     addComponentFlags(command).action(() =>
       choose((shell) => {
         const flags = command.opts<FrontFlags>()
@@ -63,18 +66,18 @@ export const front: Subcommand = {
           start: async (platform) => {
             const running = config && (await startLoadBalancer(platform, config))
             const closing = new AbortController()
-            const errands = untilReady(platform, running, closing.signal)
-              .then(() => runErrands(platform, flags))
+            const hostServices = untilReady(platform, running, closing.signal)
+              .then(() => startHostServices(platform, flags))
               .catch((error: unknown) => {
                 if (!closing.signal.aborted)
-                  platform.log.error('the host does without node ports and name servers for pods', {
+                  platform.log.error('cannot start NodePort forwarding and the DNS relay', {
                     error: messageOf(error),
                   })
               })
             return {
               close: async () => {
-                closing.abort(new Error('the front closes'))
-                await (await errands)?.close()
+                closing.abort(new Error('the load balancer is shutting down'))
+                await (await hostServices)?.close()
                 await running?.close()
               },
               isReady: () => running?.isReady() ?? true,
@@ -116,12 +119,12 @@ async function untilReady(
   while (running?.isReady() === false) await sleep(platform.clock, readyPollMs, signal)
 }
 
-/** Loaded and started once an apiserver is ready: the front itself is what everybody else waits for. */
-async function runErrands(platform: Platform, flags: FrontFlags): Promise<Component> {
+/** Started only after an apiserver is ready, so that it does not delay the load balancer. */
+async function startHostServices(platform: Platform, flags: FrontFlags): Promise<Component> {
   const started = [await relayNames(platform, flags), await followNodePorts(platform, flags)]
   return {
     close: async () => {
-      for (const errand of started) await errand?.close()
+      for (const service of started) await service?.close()
     },
   }
 }
@@ -139,7 +142,7 @@ async function followNodePorts(platform: Platform, flags: FrontFlags): Promise<C
   const { createEventRecorder, createInformers } = await import('../../client/index.ts')
   const { startNodePorts } = await import('../../cluster/load-balancer/node-ports.ts')
   const client = await apiClientFrom(platform, { kubeconfig, ...(master ? { master } : {}) }, 'skedia-front')
-  const tasks = new TaskGroup((error) => platform.log.warn('node ports are no longer followed', { error }))
+  const tasks = new TaskGroup((error) => platform.log.warn('NodePort forwarding has stopped', { error }))
   const informers = createInformers(platform, client, tasks)
   const events = createEventRecorder(platform, client, { component: 'front' })
   const running = startNodePorts(platform, { informers, events, host: '127.0.0.1' })

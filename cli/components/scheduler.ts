@@ -17,7 +17,11 @@ import { defaultLeaderIdentity } from './replica-names.ts'
 import { runComponent } from './run-component.ts'
 import { addSecureServingFlags, openSecurePort, type SecureServingFlags } from './secure-serving.ts'
 
-interface SchedulerFlags extends ComponentFlags, Partial<ApiAccessFlags>, LeaderElectionFlags, SecureServingFlags {
+interface SchedulerFlags
+  extends ComponentFlags,
+    Partial<ApiAccessFlags>,
+    LeaderElectionFlags,
+    SecureServingFlags {
   readonly config?: string
   readonly schedulerName?: string
   readonly leaderElectResourceName: string
@@ -37,14 +41,16 @@ export const scheduler: Subcommand = {
         ).conflicts('config'),
       )
     addLeaderElectionFlags(command)
-      
+
       .option(
         '--leader-elect-resource-name <name>',
         'name of the Lease; an additional scheduler needs its own',
         'kube-scheduler',
       )
       .option('--leader-elect-resource-namespace <name>', "the Lease's namespace", 'kube-system')
-    addComponentFlags(addSecureServingFlags(command, securePort)).action(() => choose((shell) => runScheduler(shell, command)))
+    addComponentFlags(addSecureServingFlags(command, securePort)).action(() =>
+      choose((shell) => runScheduler(shell, command)),
+    )
   },
 }
 
@@ -79,7 +85,7 @@ async function runScheduler(shell: Shell, command: Command): Promise<number> {
         isLeading: () => running.isLeading(),
         close: async () => {
           await running.close()
- await server?.close()
+          await server?.close()
           client.close()
         },
       }

@@ -29,17 +29,28 @@ const healthPaths = new Set(['/healthz', '/livez', '/readyz'])
 export function addSecureServingFlags(command: Command, defaultPort: number): Command {
   return command
     .option('--bind-address <ip>', 'serve health checks and metrics over HTTPS on this address')
-    .option('--secure-port <port>', `HTTPS port; 0 disables it (default: ${defaultPort} if --bind-address is set)`, parsePort)
+    .option(
+      '--secure-port <port>',
+      `HTTPS port; 0 disables it (default: ${defaultPort} if --bind-address is set)`,
+      parsePort,
+    )
     .option('--tls-cert-file <file>', 'serving certificate (default: self-signed)')
     .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
     .option('--client-ca-file <file>', 'CA that verifies client certificates (default: accept only tokens)')
-    .option('--requestheader-client-ca-file <file>', 'accepted with a warning; front proxies are never trusted')
+    .option(
+      '--requestheader-client-ca-file <file>',
+      'accepted with a warning; front proxies are never trusted',
+    )
     .option('--authentication-kubeconfig <file>', 'kubeconfig for TokenReviews; required for /metrics')
     .option('--authorization-kubeconfig <file>', 'kubeconfig for SubjectAccessReviews; must be the same file')
 }
 
 /** Returns undefined if the port is disabled. @throws CliError, NetworkError */
-export async function openSecurePort(platform: Platform, flags: SecureServingFlags, defaultPort: number): Promise<Component | undefined> {
+export async function openSecurePort(
+  platform: Platform,
+  flags: SecureServingFlags,
+  defaultPort: number,
+): Promise<Component | undefined> {
   const port = flags.securePort ?? (flags.bindAddress === undefined ? 0 : defaultPort)
   if (port === 0) return undefined
   const kubeconfig = flags.authenticationKubeconfig
@@ -48,7 +59,9 @@ export async function openSecurePort(platform: Platform, flags: SecureServingFla
   if (flags.requestheaderClientCaFile !== undefined)
     platform.log.warn('--requestheader-client-ca-file is not supported: front proxies are not authenticated')
   const tls = await servingIdentity(platform, flags)
-  const client = kubeconfig ? await apiClientFrom(platform, { kubeconfig }, 'skedia-delegated-auth') : undefined
+  const client = kubeconfig
+    ? await apiClientFrom(platform, { kubeconfig }, 'skedia-delegated-auth')
+    : undefined
   const auth = client && new DelegatedAuth(platform, client)
   const request = async ({ url, headers, peer, signal }: HttpRequest): Promise<HttpResponse> => {
     const [path = ''] = url.split('?')
@@ -70,8 +83,16 @@ async function servingIdentity(platform: Platform, flags: SecureServingFlags): P
   if (certificate && key) return liveIdentity(platform, { certificate, key, authority: clientCaFile })
   if (certificate || key) throw usageError('--tls-cert-file and --tls-private-key-file must be set together')
   const { createSelfSigned } = await import('../../platform/node/certificates.ts')
-  const pair = await createSelfSigned({ commonName: 'localhost', dnsNames: ['localhost'], ipAddresses: ['127.0.0.1'], days: 365 })
-  const certificateAuthority = clientCaFile === undefined ? pair.certificate : readFlagFile(platform.files, '--client-ca-file', clientCaFile)
+  const pair = await createSelfSigned({
+    commonName: 'localhost',
+    dnsNames: ['localhost'],
+    ipAddresses: ['127.0.0.1'],
+    days: 365,
+  })
+  const certificateAuthority =
+    clientCaFile === undefined
+      ? pair.certificate
+      : readFlagFile(platform.files, '--client-ca-file', clientCaFile)
   return { ...pair, certificateAuthority }
 }
 

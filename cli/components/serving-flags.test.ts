@@ -4,7 +4,7 @@ import { CliError } from '../../cluster/cli-error.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
 
-void t.test('audit flags that would write nothing down are refused', async (t) => {
+void t.test('audit flags that would record nothing are rejected', async (t) => {
   const folder = t.testdir({
     'policy.yaml': 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Metadata}]\n',
     'broken.yaml': 'apiVersion: audit.k8s.io/v1\nkind: Policy\nrules: [{level: Much}]\n',

@@ -1,6 +1,4 @@
-/**
- * kube-apiserver's flags about how many requests it serves, for how long, and what it writes down of them.
- */
+/** kube-apiserver's flags for concurrency limits, timeouts and auditing. */
 import { type Command, InvalidArgumentError } from 'commander'
 import { type ApiserverConfig, type AuditOptions, parseAuditPolicy } from '../../apiserver/index.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
@@ -24,34 +22,43 @@ export interface ServingFlags {
   readonly auditWebhookInitialBackoff: number
 }
 
-/** Adds all of them. */
 export function addServingFlags(command: Command): Command {
   return command
     .option(
       '--max-requests-inflight <n>',
-      'requests under way at once; the priority levels share this and the next',
+      'added to --max-mutating-requests-inflight to give the concurrency limit that priority levels share',
       count,
       400,
     )
     .option('--max-mutating-requests-inflight <n>', 'see --max-requests-inflight', count, 200)
-    .option('--request-timeout <duration>', 'how long a request may take', parseDurationFlag, 60_000)
-    .option('--audit-policy-file <file>', 'which requests are written down, and how much of them')
-    .option('--audit-log-path <file>', 'where to, as lines of JSON; -: standard output')
-    .option('--audit-log-maxsize <MB>', 'of one file', count, 100)
-    .option('--audit-log-maxbackup <n>', 'older files that stay; 0: all', count, 0)
-    .option('--audit-log-maxage <days>', 'that they stay; 0: for ever', count, 0)
-    .option('--audit-webhook-config-file <file>', 'a kubeconfig that says who is sent the events')
-    .option('--audit-webhook-batch-buffer-size <n>', 'events that wait; further ones are lost', count, 10_000)
-    .option('--audit-webhook-batch-max-size <n>', 'events that are sent together', count, 400)
+    .option(
+      '--request-timeout <duration>',
+      'timeout for requests that are not long-running',
+      parseDurationFlag,
+      60_000,
+    )
+    .option('--audit-policy-file <file>', 'audit policy file')
+    .option('--audit-log-path <file>', 'file for audit events as JSON lines, or - for standard output')
+    .option('--audit-log-maxsize <MB>', 'size at which the audit log is rotated', count, 100)
+    .option('--audit-log-maxbackup <n>', 'number of rotated files to keep; 0 keeps all', count, 0)
+    .option('--audit-log-maxage <days>', 'days to keep rotated files; 0 keeps them forever', count, 0)
+    .option('--audit-webhook-config-file <file>', 'kubeconfig of the audit webhook')
+    .option(
+      '--audit-webhook-batch-buffer-size <n>',
+      'number of events to buffer before dropping new ones',
+      count,
+      10_000,
+    )
+    .option('--audit-webhook-batch-max-size <n>', 'maximum number of events in a batch', count, 400)
     .option(
       '--audit-webhook-batch-max-wait <duration>',
-      'for others to be sent with',
+      'how long to wait before sending a partial batch',
       parseDurationFlag,
       30_000,
     )
     .option(
       '--audit-webhook-initial-backoff <duration>',
-      'before events are sent again',
+      'delay before the first retry of a batch',
       parseDurationFlag,
       10_000,
     )
@@ -62,10 +69,7 @@ function count(text: string): number {
   return Number(text)
 }
 
-/**
- * The part of the API server's configuration that these flags say.
- * @throws CliError naming the flag that is wrong
- */
+/** @throws CliError naming the invalid flag */
 export async function readServing(
   files: Files,
   flags: ServingFlags,
@@ -81,11 +85,10 @@ async function readAudit(files: Files, flags: ServingFlags): Promise<AuditOption
   const { auditPolicyFile, auditLogPath: path, auditWebhookConfigFile } = flags
   const hasSink = path !== undefined || auditWebhookConfigFile !== undefined
   if (auditPolicyFile === undefined) {
-    if (hasSink) throw wrong('--audit-policy-file', 'is missing: without it no event would be written down')
+    if (hasSink) throw wrong('--audit-policy-file', 'is missing: without a policy, no event is recorded')
     return undefined
   }
-  if (!hasSink)
-    throw wrong('--audit-policy-file', 'needs --audit-log-path or --audit-webhook-config-file to write to')
+  if (!hasSink) throw wrong('--audit-policy-file', 'needs --audit-log-path or --audit-webhook-config-file')
   const text = readFlagFile(files, '--audit-policy-file', auditPolicyFile)
   const webhook =
     auditWebhookConfigFile === undefined

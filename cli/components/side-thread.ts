@@ -1,13 +1,11 @@
-/**
- * The apiserver's side server on a thread of its own (`side-worker.ts`), made for the first large request.
- */
+/** Runs the apiserver's side server in a worker thread, which the first large request starts. */
 import type { SideRequest, SideResponse, SideServer } from '../../apiserver/index.ts'
 import { WorkerError, WorkerThread } from '../../platform/node/worker-thread.ts'
 
-/** Without a large request for so long it gives its memory back. */
+/** The thread exits after this idle time to release its memory. */
 const idleMs = 10 * 60_000
 
-/** `flags`: those of the apiserver; the thread reads the same files. */
+/** The thread builds its own configuration from the apiserver's `flags`. */
 export function createSideThread(flags: object): SideServer {
   const module = new URL('./side-worker.js', import.meta.url)
   const thread = new WorkerThread<SideRequest, SideResponse | undefined>({ module, data: flags, idleMs })

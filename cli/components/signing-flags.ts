@@ -1,6 +1,4 @@
-/**
- * The flags by which a controller manager signs certificate requests, as kube-controller-manager has them.
- */
+/** kube-controller-manager's flags for signing CertificateSigningRequests. */
 import type { Command } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
@@ -19,17 +17,17 @@ const yearMs = 365 * 86_400_000
 /** Adds the three `--cluster-signing-…` flags. */
 export function addSigningFlags(command: Command): Command {
   return command
-    .option('--cluster-signing-cert-file <file>', 'the authority that signs certificate requests')
-    .option('--cluster-signing-key-file <file>', 'its key')
+    .option('--cluster-signing-cert-file <file>', 'CA certificate that signs CertificateSigningRequests')
+    .option('--cluster-signing-key-file <file>', 'private key for --cluster-signing-cert-file')
     .option(
       '--cluster-signing-duration <duration>',
-      'how long signed certificates are good at most',
+      'maximum lifetime of signed certificates',
       parseDurationFlag,
       yearMs,
     )
 }
 
-/** What the flags say, as configuration. Without an authority nothing is signed. @throws CliError */
+/** Without a CA, no requests are signed. @throws CliError */
 export function signingFrom(flags: SigningFlags): {
   readonly certificateSigner?: CertificateSigner
   readonly certificateDurationMs: number
@@ -51,7 +49,7 @@ export function signingFrom(flags: SigningFlags): {
   }
   const certificateSigner: CertificateSigner = {
     sign: async (options) => {
-      // A large library, which most managers never need.
+      // Loaded on demand, because the library is large and rarely needed.
       const { createCertificateSigner } = await import('../../platform/node/certificate-signer.ts')
       return await createCertificateSigner(authority).sign(options)
     },

@@ -9,7 +9,7 @@ function flagsOf(...args: readonly string[]): StoreFlags {
   return command.parse([...args], { from: 'user' }).opts<StoreFlags>()
 }
 
-void t.test('the scheme of --etcd-servers says which store it is', (t) => {
+void t.test('the scheme of --etcd-servers selects the protocol', (t) => {
   const protocolOf = (servers: string) => describeStore(flagsOf(`--etcd-servers=${servers}`)).protocol
   t.equal(protocolOf('skedia://127.0.0.1:6454,skedia://127.0.0.1:6455'), 'native')
   t.equal(protocolOf('http://127.0.0.1:2379'), 'etcd')
@@ -18,7 +18,7 @@ void t.test('the scheme of --etcd-servers says which store it is', (t) => {
   t.end()
 })
 
-void t.test('what is no server, or two kinds of them, is refused with what was expected', (t) => {
+void t.test('invalid URLs and mixed schemes are rejected', (t) => {
   t.throws(() => flagsOf('--etcd-servers=127.0.0.1:2379'), {
     message: /expected skedia:\/\/, http:\/\/ or https/,
   })
@@ -30,7 +30,7 @@ void t.test('what is no server, or two kinds of them, is refused with what was e
   t.end()
 })
 
-void t.test('the prefix is /registry, or a path with one slash before it', (t) => {
+void t.test('the prefix defaults to /registry and gets one leading slash', (t) => {
   t.equal(flagsOf('--etcd-servers=http://a:1').etcdPrefix, '/registry')
   for (const text of ['/one/two', 'one/two', '/one/two/'])
     t.equal(flagsOf('--etcd-servers=http://a:1', `--etcd-prefix=${text}`).etcdPrefix, '/one/two')

@@ -1,7 +1,6 @@
 /**
- * How an apiserver reaches its store: kube-apiserver's `--etcd-*` flags. The scheme of the URLs says which
- * store it is: `skedia://` Skedia's own by its own protocol, `http://` and `https://` an etcd, or Skedia's
- * own by etcd's API.
+ * kube-apiserver's `--etcd-*` flags. The URL scheme selects the protocol: `skedia://` for the native one,
+ * `http://` or `https://` for etcd's v3 API.
  */
 import { type Command, InvalidArgumentError } from 'commander'
 import {
@@ -18,21 +17,16 @@ export function addStoreFlags(command: Command): Command {
   return command
     .requiredOption(
       '--etcd-servers <url,…>',
-      "the store's members: skedia://<ip>:<port> for Skedia's own, http(s)://<ip>:<port> for an etcd",
+      "store members: skedia://<ip>:<port> for the native protocol, http(s)://<ip>:<port> for etcd's",
       parseServers,
     )
-    .option('--etcd-cafile <file>', "who issues the store's certificates; with skedia:// without it: no TLS")
-    .option('--etcd-certfile <file>', 'certificate towards the store')
-    .option('--etcd-keyfile <file>', 'its key')
-    .option(
-      '--etcd-prefix <path>',
-      'begins the keys of all objects in the store',
-      parsePrefix,
-      registryPrefix,
-    )
+    .option('--etcd-cafile <file>', 'CA that verifies the store; without it, skedia:// does not use TLS')
+    .option('--etcd-certfile <file>', 'client certificate for the store')
+    .option('--etcd-keyfile <file>', 'private key for --etcd-certfile')
+    .option('--etcd-prefix <path>', 'prefix of all keys in the store', parsePrefix, registryPrefix)
 }
 
-/** The store in words, for `/status`. */
+/** Describes the store for `/status`. */
 export function describeStore({ etcdServers: { scheme, addresses } }: Pick<StoreFlags, 'etcdServers'>) {
   return {
     protocol: scheme === 'skedia' ? 'native' : 'etcd',
@@ -55,14 +49,12 @@ export function parseServers(text: string): StoreServers {
   const schemes = new Set(found.map(({ scheme }) => scheme))
   const [scheme] = schemes
   if (scheme === undefined || schemes.size > 1)
-    throw new InvalidArgumentError(
-      `all members are reached by one protocol, found ${[...schemes].join(', ')}.`,
-    )
+    throw new InvalidArgumentError(`all members must use one protocol, found ${[...schemes].join(', ')}.`)
   return { scheme, addresses: found.map(({ address }) => address) }
 }
 
 function parsePrefix(text: string): string {
   const prefix = `/${text.replace(/^\/+|\/+$/g, '')}`
-  if (prefix === '/') throw new InvalidArgumentError('expected a path as /registry.')
+  if (prefix === '/') throw new InvalidArgumentError('expected a path such as /registry.')
   return prefix
 }

@@ -41,7 +41,8 @@ export class StartupGate {
     return {
       request: async (request) => {
         const response = await handler.request(request)
-        if (this.#isOpen || response.status !== 200 || !/^\/(health|readyz)$/.test(request.url)) return response
+        if (this.#isOpen || response.status !== 200 || !/^\/(health|readyz)$/.test(request.url))
+          return response
         const body = JSON.stringify({ health: 'false', reason: message })
         return { status: 503, headers: { 'content-type': 'application/json' }, body }
       },

@@ -36,7 +36,7 @@ const plainScalars = new Set(
   ISCSIVolumeSource.chapAuthDiscovery ISCSIVolumeSource.chapAuthSession
   ISCSIPersistentVolumeSource.chapAuthDiscovery ISCSIPersistentVolumeSource.chapAuthSession`.split(/\s+/),
 )
-/** Statuses whose zeros do mean something. */
+/** Status fields for which zero differs from absent. */
 const pointerScalars = new Set([
   'ContainerStatus.started',
   'DaemonSetStatus.collisionCount',
@@ -49,7 +49,7 @@ const pointerScalars = new Set([
   'JobStatus.terminating',
   'ReplicaSetStatus.terminatingReplicas',
 ])
-/** Texts where '' is a value of its own and not "absent". Go writes '' for every text that is no pointer. */
+/** String fields for which '' differs from absent. Go encodes '' for every unset non-pointer string. */
 const emptyTexts = new Set(
   `*.storageClassName *.volumeAttributesClassName *.holderIdentity TypedLocalObjectReference.apiGroup TypedObjectReference.apiGroup *.ingressClassName
   HostPathVolumeSource.type GRPCAction.service discovery.v1.EndpointPort.protocol EndpointPort.name
@@ -83,7 +83,7 @@ const renamed: Readonly<Record<string, string>> = {
 }
 
 const metaTypes = 'io.k8s.apimachinery.pkg.apis.meta.v1.'
-/** Served types that the source leaves out. */
+/** Served types that the OpenAPI documents omit. */
 const added: Readonly<Record<string, Schema>> = {
   [`${metaTypes}PartialObjectMetadata`]: {
     type: 'object',
@@ -157,7 +157,7 @@ function typeOf(schema: Schema, names: readonly string[]): string {
   return schema.type === 'boolean' ? 'b' : '*'
 }
 
-/** `type` is `core.v1.Pod`; a list names group and version only where two types have one name. */
+/** `type` has the form `core.v1.Pod`. Entries include group and version only if the name is ambiguous. */
 function listed(set: ReadonlySet<string>, type: string, field: string): boolean {
   return [type, type.split('.').at(-1), '*'].some((name) => set.has(`${name}.${field}`))
 }
@@ -185,7 +185,7 @@ function extrasOf(schema: Schema): Extras | undefined {
   return Object.keys(extras).length === 0 ? undefined : extras
 }
 
-/** Go's embedded structs: messages on the wire whose fields stand in the outer object in JSON. */
+/** Go's embedded structs are nested messages in protobuf, but inlined in JSON. */
 function inlinesOf(
   message: Message,
   properties: Readonly<Record<string, Schema>>,

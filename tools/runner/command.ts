@@ -1,8 +1,8 @@
 /**
- * One command of a test run, which ends by its deadline whatever it does.
+ * Runs one command with a hard deadline.
  *
- * Its output goes to a file, not to a pipe: a pipe stays open as long as any descendant holds it, and tests
- * of clusters have many descendants. It leads a process group of its own, which is killed when it has ended.
+ * Output goes to a file, because a pipe stays open while any descendant holds it. The command has its own
+ * process group, which is killed when the command exits.
  */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -59,6 +59,6 @@ function killGroup(leader: number | undefined): void {
   try {
     process.kill(-leader, 'SIGKILL')
   } catch {
-    // Nobody of the group is left.
+    // The group is already empty.
   }
 }

@@ -1,4 +1,4 @@
-/** What `npm test` and `npm run nightly` consist of. */
+/** The jobs of `npm test`, `npm run check` and `npm run nightly`. */
 import { spawnSync } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { dirname } from 'node:path'
@@ -8,24 +8,24 @@ import { readTap } from './tap-output.ts'
 import { noTests, type Verdict } from './verdict.ts'
 
 export interface Job extends PoolJob {
-  /** What `--only` calls it; a step has one job or many. */
+  /** The name that `--only` selects. A step can have many jobs. */
   readonly step: string
   readonly name: string
-  /** Of `node`. */
+  /** Arguments for `node`. */
   readonly args: readonly string[]
   readonly timeoutSeconds: number
-  /** Without it the exit code alone decides. */
+  /** Parses the output. Without it, only the exit code counts. */
   readonly read?: (output: string) => Verdict
   /** Set if this machine cannot run the job. */
   readonly skipReason?: string | undefined
 }
 
-/** Heavy clusters of real processes keep real timeouts: nothing else runs beside them. */
+/** Large clusters are sensitive to timeouts, so these jobs get all cores. */
 const alone = Number.POSITIVE_INFINITY
 
-/** `times` multiplies the seeds of the simulations and the runs of every property. */
+/** `times` multiplies the number of simulation seeds and property test runs. */
 export function testJobs(times: number): readonly Job[] {
-  // These share ports and addresses. They wait much of their time, so unit tests run beside them.
+  // These share ports and addresses. They mostly wait, so unit tests run in parallel with them.
   const onThisMachine = { cores: 1, lane: 'machine', timeoutSeconds: 400 }
   const missing = missingForKernelTests()
   const skipReason = missing.length === 0 ? undefined : `needs ${missing.join(', ')}`
@@ -82,7 +82,7 @@ function staticChecks(): readonly Job[] {
 
 function readModuleCount(output: string): Verdict {
   const modules = Number(/(\d+) modules/.exec(output)?.[1] ?? 0)
-  return { ...noTests, failure: modules < 50 ? `it saw only ${modules} modules` : undefined }
+  return { ...noTests, failure: modules < 50 ? `only ${modules} modules were checked` : undefined }
 }
 
 function unitTests(times: number): readonly Job[] {
@@ -98,14 +98,14 @@ function simulations(times: number): readonly Job[] {
     timeoutSeconds: 600 * times,
     read: (output) => {
       const held = Number(/(\d+) of \d+ seeds held/.exec(output)?.[1] ?? 0)
-      const failure = held === seeds ? undefined : `${held} of ${seeds} seeds held`
+      const failure = held === seeds ? undefined : `${held} of ${seeds} seeds passed`
       return { passed: held, failed: seeds - held, skipped: [], failure }
     },
   })
   return [simulation('sim-store', 32 * times, '--store'), simulation('sim-control-plane', 2 * times)]
 }
 
-/** One job for each test file of a kind. The kind stands in the file's name; without one it is `unit`. */
+/** One job per test file. The kind is part of the file name and defaults to `unit`. */
 function testFiles(
   kind: 'unit' | 'kernel' | 'e2e' | 'nightly',
   limits: Pick<Job, 'cores' | 'lane' | 'timeoutSeconds' | 'skipReason'>,
@@ -118,11 +118,13 @@ function testFiles(
   })
 }
 
-/** What this machine lacks for real containers; empty when it can run them. */
+/** The prerequisites for real containers that this machine lacks. */
 function missingForKernelTests(): readonly string[] {
-  const folders = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
+  const directories = ['/usr/bin', '/usr/sbin', '/sbin', '/bin', '/usr/local/bin', '/usr/local/sbin']
   const programs = ['runc', 'containerd', 'ip', 'nft', 'iptables', 'nsenter', 'busybox', 'conntrack', 'bash']
-  const missing = programs.filter((program) => !folders.some((folder) => existsSync(`${folder}/${program}`)))
+  const missing = programs.filter(
+    (program) => !directories.some((directory) => existsSync(`${directory}/${program}`)),
+  )
   if (process.getuid?.() !== 0) return ['root', ...missing]
   if (missing.length === 0 && spawnSync('unshare', ['--net', 'true']).status !== 0)
     return ['network namespaces']

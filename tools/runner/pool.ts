@@ -1,9 +1,9 @@
-/** Runs jobs side by side, in their order as far as cores and lanes allow. */
+/** Runs jobs in parallel, in order as far as cores and lanes allow. */
 
 export interface PoolJob {
-  /** How many cores it keeps busy or wants to itself. */
+  /** The number of cores to reserve. */
   readonly cores: number
-  /** Jobs of one lane share ports or addresses, and run one after the other. */
+  /** Jobs in the same lane share ports or addresses, and run sequentially. */
   readonly lane?: string
 }
 

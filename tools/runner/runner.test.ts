@@ -6,7 +6,7 @@ import { runPool } from './pool.ts'
 import { notesOf, readTap, withoutPasses } from './tap-output.ts'
 import { failUnexpectedSkips, formatCounts, isEmptyRun, noTests } from './verdict.ts'
 
-t.test('a command has ended although a descendant still holds its output', async (t) => {
+t.test('a command finishes even if a descendant keeps its output open', async (t) => {
   const args = ['-c', 'sleep 3600 & echo done']
   const outcome = await runCommand({
     program: 'sh',
@@ -17,7 +17,7 @@ t.test('a command has ended although a descendant still holds its output', async
   t.match(outcome, { failure: undefined, output: 'done\n' })
 })
 
-t.test('a command that ignores polite signals is killed at its deadline', async (t) => {
+t.test('a command that ignores SIGTERM is killed at its deadline', async (t) => {
   const args = ['-c', 'trap "" TERM ALRM; sleep 3600']
   const outcome = await runCommand({
     program: 'sh',
@@ -72,12 +72,12 @@ t.test('CI is strict, and strict mode fails unexpected skips', async (t) => {
   })
 })
 
-t.test('of a failed file the failures are shown', async (t) => {
+t.test('only the failures of a failed file are shown', async (t) => {
   const output = '# Subtest: a\n    ok 1\n    1..1\nok 1 - a\n\n# Subtest: b\n    not ok 1\nnot ok 2 - b'
   t.equal(withoutPasses(output), '# Subtest: b\n    not ok 1\nnot ok 2 - b')
 })
 
-t.test('jobs share the cores, never a lane, and a large one runs alone', async (t) => {
+t.test('jobs run in parallel unless they share a lane or need all cores', async (t) => {
   const jobs = [
     { name: 'a', cores: 1, lane: 'x' },
     { name: 'b', cores: 1, lane: 'x' },

@@ -1,7 +1,4 @@
-/**
- * Self-signed certificates that a member makes for itself (`--auto-tls`, `--peer-auto-tls`): encryption, no
- * proof.
- */
+/** Self-signed certificates for `--auto-tls` and `--peer-auto-tls`. They encrypt but do not authenticate. */
 import type { Files } from '../../../platform/files.ts'
 import type { IdentityFiles } from '../../../cluster/live-identity.ts'
 
@@ -9,7 +6,7 @@ const dayMs = 86_400_000
 const validDays = 365
 const renewBeforeMs = 30 * dayMs
 
-/** Makes `<directory>/<side>.crt` and `.key` where they are missing or run out, for these hosts. */
+/** Creates `<directory>/<side>.crt` and `.key` for these hosts if they are missing or about to expire. */
 export async function ensureSelfSigned(
   files: Files,
   options: {
@@ -25,18 +22,18 @@ export async function ensureSelfSigned(
     key: `${directory}/${side}.key`,
     authority: `${directory}/${side}.crt`,
   }
-  const maker = await import('../../../platform/node/certificates.ts')
-  const isThere = files.exists(paths.certificate) && files.exists(paths.key)
-  if (isThere && maker.expiryMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs) return paths
+  const certificates = await import('../../../platform/node/certificates.ts')
+  const exists = files.exists(paths.certificate) && files.exists(paths.key)
+  if (exists && certificates.expiryMs(files.readText(paths.certificate)) - nowMs > renewBeforeMs) return paths
   files.makeDirectory(directory, { mode: 0o700 })
   const isIp = (host: string) => host.includes(':') || /^[\d.]+$/.test(host)
-  const pair = await maker.createSelfSigned({
+  const pair = await certificates.createSelfSigned({
     commonName: `skedia store ${side}`,
     dnsNames: hosts.filter((host) => !isIp(host)),
     ipAddresses: hosts.filter(isIp),
     days: validDays,
   })
-  files.write(paths.key, pair.privateKey, { mode: 0o600 }) // first: a certificate without its key would count as made
+  files.write(paths.key, pair.privateKey, { mode: 0o600 }) // first, so that no certificate lacks its key
   files.write(paths.certificate, pair.certificate)
   return paths
 }

@@ -1,7 +1,4 @@
-/**
- * `skedia store`: one member of the replicated store, with etcd's flags. Alone it serves on localhost:2379,
- * as `etcd`.
- */
+/** `skedia store`: one store member, with etcd's flags. By default it serves on localhost:2379. */
 
 import { CliError } from '../../../cluster/cli-error.ts'
 import { FaultPort } from '../../../cluster/faults/fault-port.ts'
@@ -29,7 +26,6 @@ import { ensureSelfSigned } from './auto-tls.ts'
 import { defineStoreFlags, type StoreFlags, type StoreUrl } from './flags.ts'
 import { type StoreSettings, settingsOf, type TlsSource } from './settings.ts'
 
-/** The verb. */
 export const store: Subcommand = {
   define: (command, choose) => {
     defineStoreFlags(command).action(() => choose((shell) => runStore(shell, command.opts<StoreFlags>())))
@@ -68,7 +64,7 @@ async function runStore(shell: Shell, flags: StoreFlags): Promise<number> {
   })
 }
 
-/** Raft listens at one address; here it listens at all of them. */
+/** Extends Raft's single listener to every peer URL. */
 function everyPeerUrl(network: Network, urls: readonly StoreUrl[]): Network {
   if (urls.length < 2) return network
   return {
@@ -99,7 +95,9 @@ async function configOf(platform: Platform, settings: StoreSettings): Promise<St
   })
   const peer = await identityOf(platform, settings, settings.peerTls, { side: 'peer', urls: listenPeers })
   const tls =
-    client === undefined ? undefined : asServerTls(client, settings.mustClientsProve ? 'required' : 'ignored')
+    client === undefined
+      ? undefined
+      : asServerTls(client, settings.requiresClientCertificate ? 'required' : 'ignored')
   const endpoint = ({ isSecure, address }: StoreUrl) => ({ address, tls: isSecure ? tls : undefined })
   const [first, ...others] = listenClients.map(endpoint)
   if (first === undefined) throw new Error('no client URL')
@@ -114,7 +112,7 @@ async function configOf(platform: Platform, settings: StoreSettings): Promise<St
   }
 }
 
-/** The identity of one side. @throws FilesError */
+/** The client-facing or peer TLS identity. @throws FilesError */
 async function identityOf(
   platform: Platform,
   settings: StoreSettings,
@@ -127,7 +125,10 @@ async function identityOf(
   const hosts = [...new Set(['localhost', ...of.urls.map(({ address }) => address.host)])]
   const directory = `${settings.config.dataDir}/.auto-tls`
   const paths = await ensureSelfSigned(files, { directory, side: of.side, hosts, nowMs: clock.wallMs() })
-  platform.log.warn(`the ${of.side} certificate is self-signed: it encrypts and proves nothing`, { ...paths })
+  platform.log.warn(
+    `the ${of.side} certificate is self-signed: connections are encrypted but not authenticated`,
+    { ...paths },
+  )
   return {
     certificateAuthority: files.readText(paths.certificate),
     certificate: files.readText(paths.certificate),
@@ -141,7 +142,7 @@ function removedError(name: string, error: MemberRemoved): CliError {
   const { message: found } = error
   return new CliError({
     code: 'E_MEMBER_REMOVED',
-    message: `${name} has ended`,
+    message: `${name} has stopped`,
     found,
     fixes: [],
     cause: error,

@@ -1,12 +1,10 @@
-/**
- * The flags of `skedia store`: etcd's own, with etcd's defaults, plus those that every component of ours has.
- */
+/** The flags of `skedia store`: etcd's, plus those shared by all components. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import type { Address } from '../../../platform/network.ts'
 import { addComponentFlags, type ComponentFlags, parseAddress, parseBoolean } from '../component-flags.ts'
-import { addIdleFlags } from './ignored-flags.ts'
+import { addIgnoredFlags } from './ignored-flags.ts'
 
-/** An URL of a listener or of a member: nothing but scheme, host and port. */
+/** A listener or member URL, which has only a scheme, host and port. */
 export interface StoreUrl {
   readonly isSecure: boolean
   readonly address: Address
@@ -43,7 +41,7 @@ export interface StoreFlags extends ComponentFlags {
   readonly peerCertAllowedCn?: readonly string[]
   readonly peerCertAllowedHostname?: readonly string[]
   readonly peerCrlFile?: string
-  /** By the names that Go has for them. */
+  /** Go's names for the suites. */
   readonly cipherSuites?: readonly string[]
   readonly tlsMinVersion?: string
   readonly tlsMaxVersion?: string
@@ -51,7 +49,7 @@ export interface StoreFlags extends ComponentFlags {
   readonly authTokenTtl?: number
   readonly bcryptCost?: number
   readonly maxLearners?: number
-  /** The same, as etcd called it before 3.6. */
+  /** The flag's name before etcd 3.6. */
   readonly experimentalMaxLearners?: number
   readonly strictReconfigCheck?: boolean
   readonly forceNewCluster?: boolean
@@ -60,7 +58,7 @@ export interface StoreFlags extends ComponentFlags {
   readonly heartbeatInterval?: number
   readonly electionTimeout?: number
   readonly watchProgressNotifyInterval?: string
-  /** The same, as etcd called it before 3.6. */
+  /** The flag's name before etcd 3.6. */
   readonly experimentalWatchProgressNotifyInterval?: string
   readonly faultTokenFile?: string
 }
@@ -68,44 +66,71 @@ export interface StoreFlags extends ComponentFlags {
 export function defineStoreFlags(command: Command): Command {
   command
     .option('--name <name>', "this member's name", 'default')
-    .option('--data-dir <path>', 'where its log and its data lie (default: ./<name>.skedia)')
+    .option('--data-dir <path>', 'directory for the WAL and the database (default: ./<name>.skedia)')
   addUrlFlags(command)
   addTlsFlags(command)
   command
-    .option('--heartbeat-interval <ms>', 'between heartbeats of the leader (default: 50)', positive)
-    .option('--election-timeout <ms>', 'silence after which a member asks for votes (default: 260)', positive)
-    .option('--snapshot-count <entries>', 'log entries between two snapshots (default: 10000)', positive)
-    .option('--quota-backend-bytes <bytes>', 'size at which writes are refused; 0: 8 GiB, -1: none', whole)
+    .option('--heartbeat-interval <ms>', "interval between the leader's heartbeats (default: 50)", positive)
+    .option(
+      '--election-timeout <ms>',
+      'time without a heartbeat before a member starts an election (default: 260)',
+      positive,
+    )
+    .option(
+      '--snapshot-count <entries>',
+      'number of log entries between snapshots (default: 10000)',
+      positive,
+    )
+    .option(
+      '--quota-backend-bytes <bytes>',
+      'database size at which writes are rejected; 0 means 8 GiB, -1 unlimited',
+      whole,
+    )
     .addOption(
-      new Option('--auto-compaction-mode <mode>', 'what the retention means')
+      new Option('--auto-compaction-mode <mode>', 'how to interpret --auto-compaction-retention')
         .choices(['periodic', 'revision'])
         .default('periodic'),
     )
     .option(
       '--auto-compaction-retention <length>',
-      'history to keep: a time (hours, or 5m), or a number of revisions; 0: all',
+      'history to keep: hours, a duration such as 5m, or a number of revisions; 0 keeps all',
       '0',
     )
-    .option('--max-txn-ops <count>', 'operations in a transaction (default: 128)', positive)
-    .option('--max-request-bytes <bytes>', 'size of a request (default: 1572864)', positive)
-    .option('--auth-token <options>', 'simple, or jwt,pub-key=…,priv-key=…,sign-method=RS256', 'simple')
+    .option('--max-txn-ops <count>', 'maximum number of operations in a transaction (default: 128)', positive)
+    .option('--max-request-bytes <bytes>', 'maximum request size (default: 1572864)', positive)
+    .option(
+      '--auth-token <options>',
+      'token type: simple, or jwt,pub-key=…,priv-key=…,sign-method=RS256',
+      'simple',
+    )
     .option(
       '--auth-token-ttl <seconds>',
-      'life of a simple token after its last use (default: 300)',
+      'lifetime of a simple token after its last use (default: 300)',
       positive,
     )
-    .option('--bcrypt-cost <cost>', 'of hashing a password, 4 to 31 (default: 10)', bcryptCost)
-    .option('--max-learners <count>', 'members that learn, at most (default: 1)', positive)
+    .option('--bcrypt-cost <cost>', 'bcrypt cost for password hashes, 4 to 31 (default: 10)', bcryptCost)
+    .option('--max-learners <count>', 'maximum number of learners (default: 1)', positive)
     .addOption(new Option('--experimental-max-learners <count>', 'the same').argParser(positive).hideHelp())
-    .option('--strict-reconfig-check [bool]', 'refuse member changes that cost the quorum', parseBoolean)
-    .option('--force-new-cluster [bool]', 'start over with the data of this member alone', parseBoolean)
-    .option('--watch-progress-notify-interval <time>', 'between progress events (default: 5s)')
+    .option(
+      '--strict-reconfig-check [bool]',
+      'reject membership changes that would lose quorum',
+      parseBoolean,
+    )
+    .option(
+      '--force-new-cluster [bool]',
+      "start a new single-member cluster from this member's data",
+      parseBoolean,
+    )
+    .option(
+      '--watch-progress-notify-interval <time>',
+      'interval between watch progress notifications (default: 5s)',
+    )
     .addOption(new Option('--experimental-watch-progress-notify-interval <time>', 'the same').hideHelp())
     .option(
       '--fault-token-file <file>',
-      'lets whoever knows the token impair its links, disk and clock (health endpoint)',
+      'enable network, disk and clock fault injection on the health address for this bearer token',
     )
-  addIdleFlags(command)
+  addIgnoredFlags(command)
   return addComponentFlags(command)
 }
 
@@ -113,62 +138,66 @@ function addUrlFlags(command: Command): void {
   command
     .option(
       '--listen-client-urls <urls>',
-      'where clients connect (default: http://localhost:2379)',
+      'URLs to listen on for clients (default: http://localhost:2379)',
       parseUrls,
     )
-    .option('--advertise-client-urls <urls>', 'where clients are told to connect', parseUrls)
-    .option('--listen-client-http-urls <urls>', 'where clients connect besides', parseUrls)
-    .option('--listen-peer-urls <urls>', 'where members connect (default: http://localhost:2380)', parseUrls)
-    .option('--initial-advertise-peer-urls <urls>', 'where the other members find this one', parseUrls)
-    .option('--listen-metrics-urls <urls>', 'where /metrics and /health are served besides', parseUrls)
-    .option('--initial-cluster <name=url,…>', 'every member, this one too (default: it alone)', parseMembers)
+    .option('--advertise-client-urls <urls>', 'client URLs to advertise', parseUrls)
+    .option('--listen-client-http-urls <urls>', 'additional URLs to listen on for clients', parseUrls)
+    .option(
+      '--listen-peer-urls <urls>',
+      'URLs to listen on for peers (default: http://localhost:2380)',
+      parseUrls,
+    )
+    .option('--initial-advertise-peer-urls <urls>', 'peer URLs to advertise', parseUrls)
+    .option('--listen-metrics-urls <urls>', 'additional URLs for /metrics and /health', parseUrls)
+    .option(
+      '--initial-cluster <name=url,…>',
+      'all initial members, including this one (default: only this one)',
+      parseMembers,
+    )
     .addOption(
-      new Option('--initial-cluster-state <state>', 'existing: joins a cluster that runs')
+      new Option('--initial-cluster-state <state>', 'start a new cluster or join an existing one')
         .choices(['new', 'existing'])
         .default('new'),
     )
-    .option('--initial-cluster-token <token>', 'tells one cluster from another', 'etcd-cluster')
+    .option(
+      '--initial-cluster-token <token>',
+      'token that distinguishes this cluster during bootstrap',
+      'etcd-cluster',
+    )
 }
 
 function addTlsFlags(command: Command): void {
   command
-    .option('--cert-file <file>', 'certificate for clients')
-    .option('--key-file <file>', 'its key')
-    .option('--trusted-ca-file <file>', 'who issues the certificates of clients, which must show one')
-    .option('--client-cert-auth [bool]', 'clients must show a certificate', parseBoolean)
-    .option('--auto-tls [bool]', 'a self-signed certificate for clients', parseBoolean)
-    .option('--peer-cert-file <file>', 'certificate among members')
-    .option('--peer-key-file <file>', 'its key')
-    .option('--peer-trusted-ca-file <file>', 'who issues the certificates of members')
-    .option('--peer-client-cert-auth [bool]', 'members must show a certificate (always so)', parseBoolean)
+    .option('--cert-file <file>', 'serving certificate for client connections')
+    .option('--key-file <file>', 'private key for --cert-file')
+    .option('--trusted-ca-file <file>', 'CA that verifies client certificates, which are then required')
+    .option('--client-cert-auth [bool]', 'require client certificates', parseBoolean)
+    .option('--auto-tls [bool]', 'use a self-signed certificate for client connections', parseBoolean)
+    .option('--peer-cert-file <file>', 'certificate for peer connections')
+    .option('--peer-key-file <file>', 'private key for --peer-cert-file')
+    .option('--peer-trusted-ca-file <file>', 'CA that verifies peer certificates')
+    .option('--peer-client-cert-auth [bool]', 'require peer certificates (always enabled)', parseBoolean)
     .option(
       '--peer-auto-tls [bool]',
-      'self-signed certificates among members: encryption alone',
+      'use self-signed peer certificates, which encrypt but do not authenticate',
       parseBoolean,
     )
-    .option(
-      '--client-cert-allowed-hostname <names>',
-      'one of them must be in the certificate of a client',
-      texts,
-    )
-    .option('--client-crl-file <file>', 'certificates of clients that were taken back')
-    .option('--peer-cert-allowed-cn <names>', 'one of them must be the common name of a member', texts)
-    .option(
-      '--peer-cert-allowed-hostname <names>',
-      'one of them must be in the certificate of a member',
-      texts,
-    )
-    .option('--peer-crl-file <file>', 'certificates of members that were taken back')
-    .option('--cipher-suites <names>', 'those of TLS 1.2 that are spoken, by the names of IANA', texts)
-    .addOption(versionOption('--tls-min-version <version>', 'the oldest that is spoken (default: TLS1.2)'))
-    .addOption(versionOption('--tls-max-version <version>', 'the newest that is spoken (default: TLS1.3)'))
+    .option('--client-cert-allowed-hostname <names>', 'hostnames allowed in client certificates', texts)
+    .option('--client-crl-file <file>', 'revocation list for client certificates')
+    .option('--peer-cert-allowed-cn <names>', 'common names allowed in peer certificates', texts)
+    .option('--peer-cert-allowed-hostname <names>', 'hostnames allowed in peer certificates', texts)
+    .option('--peer-crl-file <file>', 'revocation list for peer certificates')
+    .option('--cipher-suites <names>', 'allowed TLS 1.2 cipher suites, by IANA name', texts)
+    .addOption(versionOption('--tls-min-version <version>', 'minimum TLS version (default: TLS1.2)'))
+    .addOption(versionOption('--tls-max-version <version>', 'maximum TLS version (default: TLS1.3)'))
 }
 
 function versionOption(flag: string, description: string): Option {
   return new Option(flag, description).choices(['', 'TLS1.2', 'TLS1.3'])
 }
 
-/** Between commas. */
+/** Parses a comma-separated list. */
 function texts(value: string): readonly string[] {
   return value.split(',').filter((part) => part !== '')
 }
@@ -192,12 +221,12 @@ function whole(text: string): number {
   throw new InvalidArgumentError('expected a whole number.')
 }
 
-/** `http://127.0.0.1:2379`. What is wrong is said as etcd says it. */
+/** Parses a URL such as `http://127.0.0.1:2379`, with etcd's error messages. */
 export function parseStoreUrl(text: string): StoreUrl {
   const match = /^([a-z]+):\/\/([^/]*)(\/.*)?$/.exec(text.trim())
   const [, scheme, address = '', path = '/'] = match ?? []
   if (scheme === 'unix' || scheme === 'unixs')
-    throw new InvalidArgumentError(`unix sockets are not served; give http:// or https://: ${text}.`)
+    throw new InvalidArgumentError(`unix sockets are not supported; use http:// or https://: ${text}.`)
   if (scheme !== 'http' && scheme !== 'https')
     throw new InvalidArgumentError(`URL scheme must be http or https: ${text}.`)
   if (path !== '/') throw new InvalidArgumentError(`URL must not contain a path: ${text}.`)
@@ -208,7 +237,7 @@ export function parseStoreUrl(text: string): StoreUrl {
   }
 }
 
-/** URLs, between commas. */
+/** Parses comma-separated URLs. */
 export function parseUrls(text: string): readonly StoreUrl[] {
   return text
     .split(',')

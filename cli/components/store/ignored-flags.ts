@@ -1,28 +1,30 @@
 /**
- * Flags of etcd 3.4 to 3.6 that change nothing here: taken, because what they tune does not exist or is
- * always so; or refused with the reason, because who sets them counts on something that would not happen.
- * `docs/decisions/etcd-flags.md` says the same. A flag that stands nowhere is unknown to etcd, too.
+ * Flags of etcd 3.4 to 3.6 that Skedia does not implement. A flag is ignored if that is harmless, and
+ * rejected with a reason if the user would rely on its effect. See `docs/decisions/etcd-flags.md`.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 
-type Why = readonly [flags: readonly string[], why: string]
+type FlagGroup = readonly [flags: readonly string[], why: string]
 
-/** With a value or without. */
-const idle: readonly Why[] = [
-  [['metrics'], 'everything is always exported'],
+/** Accepted with or without a value. */
+const ignored: readonly FlagGroup[] = [
+  [['metrics'], 'all metrics are always exported'],
   [
     ['logger', 'log-outputs', 'log-format', 'log-package-levels', 'debug'],
-    'the log is JSON on standard output; --log-level sets what is worth a line',
+    'logs are JSON on standard output; use --log-level',
   ],
-  [['enable-log-rotation', 'log-rotation-config-json', 'disable-log-sampling'], 'the log is in no file'],
+  [
+    ['enable-log-rotation', 'log-rotation-config-json', 'disable-log-sampling'],
+    'logs are not written to files',
+  ],
   [['max-snapshots'], 'one snapshot is kept'],
   [
     ['max-wals', 'snapshot-catchup-entries', 'experimental-snapshot-catchup-entries'],
-    'the log keeps what it needs',
+    'WAL segments are deleted when no longer needed',
   ],
   [['pre-vote'], 'always on'],
-  [['unsafe-no-fsync'], 'what was acknowledged is on the disk, always: safer than asked for'],
-  [['initial-election-tick-advance'], 'a first election waits for nothing'],
+  [['unsafe-no-fsync'], 'acknowledged writes are always synced to disk'],
+  [['initial-election-tick-advance'], 'the first election always starts immediately'],
   [
     [
       'backend-batch-interval',
@@ -30,11 +32,11 @@ const idle: readonly Why[] = [
       'backend-bbolt-freelist-type',
       'experimental-backend-bbolt-freelist-type',
     ],
-    'the backend is written once per apply, and is no bbolt',
+    'the backend writes one batch per apply',
   ],
   [
     ['experimental-txn-mode-write-with-shared-buffer', 'memory-mlock', 'experimental-memory-mlock'],
-    'there is no bbolt to tune',
+    'the backend is not bbolt',
   ],
   [
     [
@@ -43,7 +45,7 @@ const idle: readonly Why[] = [
       'experimental-compaction-batch-limit',
       'experimental-compaction-sleep-interval',
     ],
-    'compaction goes in small steps that give way to requests',
+    'compaction runs in small steps and yields to requests',
   ],
   [
     [
@@ -51,10 +53,10 @@ const idle: readonly Why[] = [
       'experimental-bootstrap-defrag-threshold-megabytes',
       'experimental-stop-grpc-service-on-defrag',
     ],
-    'the backend gives space back by itself, while it serves',
+    'the backend reclaims space automatically',
   ],
   [['enable-grpc-gateway'], 'always on'],
-  [['feature-gates'], 'what they switch is always on, or not needed'],
+  [['feature-gates'], 'these features are always enabled or not needed'],
   [
     [
       'experimental-initial-corrupt-check',
@@ -64,14 +66,14 @@ const idle: readonly Why[] = [
       'corrupt-check-time',
       'compact-hash-check-time',
     ],
-    'members compare hashes by themselves',
+    'members compare hashes automatically',
   ],
   [
     ['experimental-enable-lease-checkpoint', 'experimental-enable-lease-checkpoint-persist'],
-    'the time that leases have left is always in the log',
+    'remaining lease TTLs are always checkpointed',
   ],
-  [['grpc-keepalive-min-time'], 'clients may ask for a sign of life as often as they like'],
-  [['grpc-keepalive-interval', 'grpc-keepalive-timeout'], 'TCP finds out which clients are gone, after 30 s'],
+  [['grpc-keepalive-min-time'], 'client keepalive pings are not rate-limited'],
+  [['grpc-keepalive-interval', 'grpc-keepalive-timeout'], 'TCP keepalive detects dead clients after 30 s'],
   [['max-concurrent-streams'], 'always 16384 a connection'],
   [
     [
@@ -80,19 +82,16 @@ const idle: readonly Why[] = [
       'experimental-warning-apply-duration',
       'experimental-warning-unary-request-duration',
     ],
-    'one slow request is no line in the log',
+    'individual slow requests are not logged',
   ],
-  [['socket-reuse-port', 'socket-reuse-address'], 'an address in TIME_WAIT is always taken'],
-  [['raft-read-timeout', 'raft-write-timeout'], 'heartbeats tell which links are dead'],
+  [['socket-reuse-port', 'socket-reuse-address'], 'SO_REUSEADDR is always set'],
+  [['raft-read-timeout', 'raft-write-timeout'], 'heartbeats detect dead connections'],
   [
     ['peer-skip-client-san-verification', 'experimental-peer-skip-client-san-verification'],
-    'addresses of members are never compared with their certificates',
+    'peer addresses are not checked against their certificates',
   ],
-  [['self-signed-cert-validity'], 'certificates of --auto-tls are made anew before they run out'],
-  [
-    ['client-cert-file', 'client-key-file'],
-    'the gateway is part of the process and shows itself no certificate',
-  ],
+  [['self-signed-cert-validity'], '--auto-tls certificates are renewed before they expire'],
+  [['client-cert-file', 'client-key-file'], 'the gateway runs in-process and needs no client certificate'],
   [
     [
       'downgrade-check-time',
@@ -100,9 +99,9 @@ const idle: readonly Why[] = [
       'wait-cluster-ready-timeout',
       'experimental-wait-cluster-ready-timeout',
     ],
-    'nothing waits for such a time',
+    'this timeout does not exist',
   ],
-  [['v2-deprecation'], 'there is nothing of version 2'],
+  [['v2-deprecation'], "etcd's v2 API is not supported"],
   [
     [
       'distributed-tracing-address',
@@ -114,7 +113,7 @@ const idle: readonly Why[] = [
       'experimental-distributed-tracing-instance-id',
       'experimental-distributed-tracing-sampling-rate',
     ],
-    'nothing is traced',
+    'tracing is not supported',
   ],
   [
     [
@@ -124,7 +123,7 @@ const idle: readonly Why[] = [
       'proxy-write-timeout',
       'proxy-read-timeout',
     ],
-    'there is no proxy',
+    'proxy mode is not supported',
   ],
   [
     [
@@ -144,40 +143,40 @@ const idle: readonly Why[] = [
       'discovery-user',
       'discovery-password',
     ],
-    'nothing is discovered',
+    'discovery is not supported',
   ],
 ]
 
-/** With the one value, besides none, that asks for nothing. */
+/** Rejected unless the value is empty or the listed one, which disables the feature. */
 const refused: readonly (readonly [flags: readonly string[], harmless: string, why: string])[] = [
   [['enable-v2'], 'false', "etcd's version 2 API is not served"],
   [['experimental-enable-v2v3'], '', "etcd's version 2 API is not served"],
-  [['discovery', 'discovery-srv', 'discovery-endpoints'], '', 'give the members in --initial-cluster'],
-  [['proxy'], 'off', 'there is no proxy; clients are given the URLs of all members'],
-  [['wal-dir'], '', 'the log lies in --data-dir; put that on the faster disk'],
-  [['cors', 'host-whitelist'], '*', 'HTTP requests are not told apart by origin or host'],
-  [['enable-pprof'], 'false', 'there is no profile of Go; use node --cpu-prof'],
+  [['discovery', 'discovery-srv', 'discovery-endpoints'], '', 'list the members in --initial-cluster'],
+  [['proxy'], 'off', 'proxy mode is not supported; give clients the URLs of all members'],
+  [['wal-dir'], '', 'the WAL is stored in --data-dir; put that on the faster disk'],
+  [['cors', 'host-whitelist'], '*', 'HTTP requests cannot be filtered by origin or host'],
+  [['enable-pprof'], 'false', 'pprof is not available; see docs/profiling.md'],
   [
     ['enable-distributed-tracing', 'experimental-enable-distributed-tracing'],
     'false',
-    'nothing is traced; see --listen-metrics-urls',
+    'tracing is not supported; see --listen-metrics-urls',
   ],
   [
     ['peer-client-cert-file', 'peer-client-key-file'],
     '',
-    'a member shows --peer-cert-file both where it is asked and where it asks',
+    '--peer-cert-file is used for both incoming and outgoing connections',
   ],
   [
     ['experimental-set-member-localaddr'],
     'false',
-    'the system chooses the address that members connect from',
+    'the operating system chooses the source address of peer connections',
   ],
   [['config-file'], '', 'give flags'],
 ]
 
-/** Takes them all, unseen in `--help`. */
-export function addIdleFlags(command: Command): void {
-  for (const [flags, why] of idle)
+/** Adds the flags, hidden from `--help`. */
+export function addIgnoredFlags(command: Command): void {
+  for (const [flags, why] of ignored)
     for (const flag of flags)
       command.addOption(new Option(`--${flag} [value]`, `accepted without effect: ${why}`).hideHelp())
   for (const [flags, harmless, why] of refused) {

@@ -1,7 +1,7 @@
-/** Why `skedia store` does not start. */
+/** The usage error of `skedia store`. */
 import { CliError } from '../../../cluster/cli-error.ts'
 
-/** Flags that cannot work, or not together: exit code 64. */
+/** Reports invalid or conflicting flags, with exit code 64. */
 export function refuse(message: string, fix?: string): CliError {
   return new CliError({
     code: 'E_USAGE',

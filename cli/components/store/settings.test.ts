@@ -11,7 +11,7 @@ function settings(...args: string[]): StoreSettings {
   return settingsOf(command.opts<StoreFlags>(), '/work')
 }
 
-/** What is said against a command line. */
+/** The error message for a command line. */
 function refusal(...args: string[]): string {
   try {
     settings(...args)
@@ -27,14 +27,14 @@ const listen = (port: number) => ({ isSecure: false, address: { host: '127.0.0.1
 const tls = ['--cert-file=/c.crt', '--key-file=/c.key']
 const peerTls = ['--peer-cert-file=/p.crt', '--peer-key-file=/p.key', '--peer-trusted-ca-file=/ca.crt']
 
-void t.test('no flag at all: one member on localhost, without TLS, as etcd', (t) => {
+void t.test('the default is one member on localhost without TLS, as in etcd', (t) => {
   const { config, ...rest } = settings()
   t.same(rest, {
     listenClients: [listen(2379)],
     listenPeers: [listen(2380)],
     listenMetrics: [],
     clientTls: { kind: 'none' },
-    mustClientsProve: false,
+    requiresClientCertificate: false,
     peerTls: { kind: 'none' },
     warnings: [],
   })
@@ -49,7 +49,7 @@ void t.test('no flag at all: one member on localhost, without TLS, as etcd', (t)
   t.end()
 })
 
-void t.test("kubeadm's flags of a three-member cluster are taken as they are", (t) => {
+void t.test("kubeadm's flags for a three-member cluster are accepted", (t) => {
   const { config, ...rest } = settings(
     '--name=m1',
     '--data-dir=/var/lib/etcd',
@@ -78,7 +78,7 @@ void t.test("kubeadm's flags of a three-member cluster are taken as they are", (
     revocations: undefined,
     rules: {},
   })
-  t.equal(rest.mustClientsProve, true)
+  t.equal(rest.requiresClientCertificate, true)
   t.equal(rest.peerTls.kind, 'files')
   t.equal(config.initialCluster.length, 3)
   t.same(config.advertiseClient, { host: '10.0.0.1', port: 2379 })
@@ -86,7 +86,7 @@ void t.test("kubeadm's flags of a three-member cluster are taken as they are", (
   t.end()
 })
 
-void t.test('kubeadm says two things in other words to etcd 3.6: they are taken, too', (t) => {
+void t.test('the two flags that kubeadm renames for etcd 3.6 are accepted', (t) => {
   const { config } = settings(
     '--feature-gates=InitialCorruptCheck=true',
     '--watch-progress-notify-interval=7s',
@@ -95,13 +95,13 @@ void t.test('kubeadm says two things in other words to etcd 3.6: they are taken,
   t.end()
 })
 
-void t.test('a quota of 0 is the default, one below 0 is none', (t) => {
+void t.test('a quota of 0 selects the default, and a negative one is unlimited', (t) => {
   const of = (bytes: string) => settings(`--quota-backend-bytes=${bytes}`).config.quotaBackendBytes
   t.same([of('0'), of('-1'), of('5000')], [0, -1, 5000])
   t.end()
 })
 
-void t.test('a combination that cannot work is refused, in the words of etcd where it has some', (t) => {
+void t.test("invalid combinations are rejected, with etcd's message if it has one", (t) => {
   const cluster = '--initial-cluster=m1=http://10.0.0.1:2380,m2=http://10.0.0.2:2380'
   const cases: readonly (readonly [args: readonly string[], said: string | RegExp])[] = [
     [['--name=m9', cluster], `couldn't find local name "m9" in the initial cluster configuration`],
@@ -126,7 +126,7 @@ void t.test('a combination that cannot work is refused, in the words of etcd whe
       '--advertise-client-urls is required when --listen-client-urls is set explicitly',
     ],
     [['--listen-client-urls=http://example.org:1'], 'expected IP in URL for binding (http://example.org:1)'],
-    [['--listen-client-urls=unix://localhost:1'], /unix sockets are not served/],
+    [['--listen-client-urls=unix://localhost:1'], /unix sockets are not supported/],
     [['--listen-client-urls=ftp://127.0.0.1:1'], /URL scheme must be http or https/],
     [['--listen-client-urls=http://127.0.0.1'], /does not have the form "host:port"/],
     [['--listen-client-urls=http://127.0.0.1:1/x'], /URL must not contain a path/],
@@ -139,16 +139,16 @@ void t.test('a combination that cannot work is refused, in the words of etcd whe
       /names http:\/\/10\.0\.0\.1:2380 twice/,
     ],
     [['--enable-v2=true'], /version 2 API is not served/],
-    [['--max-request-bytes=15728641'], '--max-request-bytes 15728641: at most 15728640 are taken'],
+    [['--max-request-bytes=15728641'], '--max-request-bytes 15728641: must be at most 15728640'],
     [['--initial-cluster-state=old'], /Allowed choices are new, existing/],
-    [['--auto-compaction-retention=soon'], /expected a time such as 1h30m/],
+    [['--auto-compaction-retention=soon'], /expected a duration such as 1h30m/],
     [['--quorum=2'], /unknown option/],
   ]
   for (const [args, said] of cases) t.match(refusal(...args), said, args.join(' '))
   t.end()
 })
 
-void t.test('a retention is hours, a time, or a number of revisions; 0 keeps all', (t) => {
+void t.test('retention is hours, a duration or a number of revisions; 0 keeps all', (t) => {
   const of = (...args: string[]) => settings(...args).config.autoCompaction
   t.same(of('--auto-compaction-retention=1'), { mode: 'periodic', retentionMs: 3_600_000 })
   t.same(of('--auto-compaction-retention=1h30m'), { mode: 'periodic', retentionMs: 5_400_000 })
@@ -160,14 +160,14 @@ void t.test('a retention is hours, a time, or a number of revisions; 0 keeps all
   t.end()
 })
 
-void t.test('one of the two times alone brings the other along', (t) => {
+void t.test('setting only the heartbeat interval or the election timeout adjusts the other', (t) => {
   const of = (...args: string[]) => settings(...args).config.raftTuning
   t.same(of('--heartbeat-interval=100'), { heartbeatMs: 100, electionTimeoutMs: 500 })
   t.same(of('--election-timeout=100'), { heartbeatMs: 20, electionTimeoutMs: 100 })
   t.end()
 })
 
-void t.test('certificates that nothing uses are a warning, self-signed ones need no file', (t) => {
+void t.test('unused certificates cause a warning, and auto TLS needs no files', (t) => {
   t.match(settings(...tls).warnings, [/the client URLs are http/])
   const auto = settings('--listen-client-urls=https://127.0.0.1:1', '--auto-tls')
   t.same(auto.clientTls, { kind: 'auto', rules: {} })
@@ -177,7 +177,7 @@ void t.test('certificates that nothing uses are a warning, self-signed ones need
 const secure = ['--listen-client-urls=https://127.0.0.1:1', '--trusted-ca-file=/ca.crt', ...tls]
 const securePeers = ['--listen-peer-urls=https://127.0.0.1:2', ...peerTls]
 
-void t.test('versions and cipher suites hold for clients and members, by the names of Go', (t) => {
+void t.test('TLS versions and cipher suites apply to clients and peers', (t) => {
   const rulesOf = (...args: string[]) => {
     const { clientTls, peerTls } = settings(...secure, ...securePeers, ...args)
     t.same('rules' in clientTls && clientTls.rules, 'rules' in peerTls && peerTls.rules)
@@ -198,7 +198,7 @@ void t.test('versions and cipher suites hold for clients and members, by the nam
   t.end()
 })
 
-void t.test('who may connect is said by names and by lists of what was taken back', (t) => {
+void t.test('allowed names and CRLs restrict who may connect', (t) => {
   const { clientTls } = settings(
     ...secure,
     '--client-cert-allowed-hostname=a.b,c.d',
@@ -213,18 +213,15 @@ void t.test('who may connect is said by names and by lists of what was taken bac
   t.end()
 })
 
-void t.test('a flag about TLS that could not hold is refused, or is a warning where there is no TLS', (t) => {
+void t.test('a TLS flag that cannot be enforced is rejected, or causes a warning without TLS', (t) => {
   const cases: readonly (readonly [args: readonly string[], said: RegExp])[] = [
-    [[...secure, '--cipher-suites=TLS_RSA_WITH_RC4_128_SHA'], /is broken and not served/],
+    [[...secure, '--cipher-suites=TLS_RSA_WITH_RC4_128_SHA'], /is insecure/],
     [[...secure, '--cipher-suites=AES'], /unexpected TLS cipher suite "AES"/],
     [
       [...secure, '--tls-min-version=TLS1.3', '--cipher-suites=TLS_AES_128_GCM_SHA256'],
       /cipher suites cannot be configured when only TLS1\.3 is enabled/,
     ],
-    [
-      [...secure, '--tls-max-version=TLS1.2', '--cipher-suites=TLS_AES_128_GCM_SHA256'],
-      /none of them is of TLS1\.2/,
-    ],
+    [[...secure, '--tls-max-version=TLS1.2', '--cipher-suites=TLS_AES_128_GCM_SHA256'], /no TLS 1\.2 suite/],
     [
       [...secure, '--tls-min-version=TLS1.3', '--tls-max-version=TLS1.2'],
       /min version \(TLS1\.3\) is greater than max version/,
@@ -244,7 +241,7 @@ void t.test('a flag about TLS that could not hold is refused, or is a warning wh
     ],
     [
       ['--listen-peer-urls=https://127.0.0.1:2', '--peer-auto-tls', '--peer-cert-allowed-cn=a'],
-      /members prove nothing to each other/,
+      /peers are not authenticated/,
     ],
   ]
   for (const [args, said] of cases) t.match(refusal(...args), said, args.join(' '))
@@ -261,7 +258,7 @@ void t.test('a flag about TLS that could not hold is refused, or is a warning wh
   t.end()
 })
 
-void t.test('limits are those that were given', (t) => {
+void t.test('limit flags are passed on', (t) => {
   const { config, listenClients } = settings(
     '--max-learners=2',
     '--bcrypt-cost=12',
@@ -275,10 +272,7 @@ void t.test('limits are those that were given', (t) => {
   t.end()
 })
 
-/**
- * What etcd 3.4.23 says of itself (`etcd --help`), and what 3.5 and 3.6 have besides (their
- * `embed.Config.AddFlags`).
- */
+/** The flags in `etcd --help` of 3.4.23, plus those in `embed.Config.AddFlags` of 3.5 and 3.6. */
 const flagsOfEtcd = `
   name data-dir wal-dir snapshot-count heartbeat-interval election-timeout initial-election-tick-advance listen-peer-urls
   listen-client-urls max-snapshots max-wals quota-backend-bytes backend-batch-interval backend-batch-limit max-txn-ops
@@ -316,7 +310,7 @@ const flagsOfEtcd = `
   warning-unary-request-duration memory-mlock bootstrap-defrag-threshold-megabytes max-learners snapshot-catchup-entries
   wait-cluster-ready-timeout peer-skip-client-san-verification`
 
-void t.test('every flag of etcd 3.4 to 3.6 is known, if only to say why it is refused', (t) => {
+void t.test('every flag of etcd 3.4 to 3.6 is accepted or rejected with a reason', (t) => {
   const known = defineStoreFlags(new Command()).options.map(({ long }) => long)
   const unknown = flagsOfEtcd
     .trim()
@@ -326,7 +320,7 @@ void t.test('every flag of etcd 3.4 to 3.6 is known, if only to say why it is re
   t.end()
 })
 
-void t.test('a flag that asks for what does not happen here is refused, unless it asks for nothing', (t) => {
+void t.test('a flag for an unsupported feature is rejected unless it disables the feature', (t) => {
   settings(
     '--proxy=off',
     '--enable-pprof=false',
@@ -336,7 +330,7 @@ void t.test('a flag that asks for what does not happen here is refused, unless i
     '--debug',
   )
   const cases = [
-    ['--proxy=on', /there is no proxy/],
+    ['--proxy=on', /proxy mode is not supported/],
     ['--enable-pprof', /no profile of Go/],
     ['--wal-dir=/wal', /the log lies in --data-dir/],
     ['--discovery-srv=example.com', /--initial-cluster/],

@@ -1,15 +1,15 @@
 /**
- * What `skedia store` is to do, from its flags: defaults, and the combinations that cannot work. Pure. What
- * etcd refuses is refused in etcd's words; where etcd would make a guess that nobody can reach, too.
+ * Validates the flags of `skedia store` and applies defaults, without I/O. It rejects what etcd rejects, with
+ * the same messages, and also cases in which etcd would advertise an unreachable address.
  */
 import { type Address, formatAddress, type TlsRules } from '../../../platform/network.ts'
 import { requestBytesLargest, type StoreMemberConfig } from '../../../store/index.ts'
 import type { StoreFlags, StoreUrl } from './flags.ts'
 import { refuse } from './refusal.ts'
-import { clientProofOf, peerProofOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
+import { clientChecksOf, peerChecksOf, protocolFlagsOf, protocolRulesOf } from './tls-rules.ts'
 import { parseDuration } from '../../../platform/duration.ts'
 
-/** Where the certificates of one side (clients, or members) come from. */
+/** The source of the client-facing or peer certificates. */
 export type TlsSource =
   | { readonly kind: 'none' }
   | { readonly kind: 'auto'; readonly rules: TlsRules }
@@ -17,9 +17,9 @@ export type TlsSource =
       readonly kind: 'files'
       readonly certificate: string
       readonly key: string
-      /** Undefined: the system's. */
+      /** Defaults to the system's CAs. */
       readonly authority: string | undefined
-      /** The file of certificates that were taken back. */
+      /** Path of the CRL. */
       readonly revocations: string | undefined
       readonly rules: TlsRules
     }
@@ -32,9 +32,9 @@ export interface StoreSettings {
   /** At least one; the first is `config.listenPeer`. */
   readonly listenPeers: readonly StoreUrl[]
   readonly clientTls: TlsSource
-  readonly mustClientsProve: boolean
+  readonly requiresClientCertificate: boolean
   readonly peerTls: TlsSource
-  /** What was ignored, and may not have been meant so. */
+  /** Warnings about ignored flags. */
   readonly warnings: readonly string[]
 }
 
@@ -53,7 +53,7 @@ function formatUrl({ isSecure, address }: StoreUrl): string {
 const isIp = (host: string): boolean => host.includes(':') || /^\d+(\.\d+){3}$/.test(host)
 const isUnspecified = ({ address }: StoreUrl): boolean => ['0.0.0.0', '::', ''].includes(address.host)
 
-/** `localhost` is 127.0.0.1; other names are not listened on (etcd `checkBindURLs`). */
+/** Maps `localhost` to 127.0.0.1 and rejects other hostnames (etcd `checkBindURLs`). */
 function bound(url: StoreUrl): StoreUrl {
   const { host, port } = url.address
   if (host === 'localhost') return { ...url, address: { host: '127.0.0.1', port } }
@@ -61,7 +61,7 @@ function bound(url: StoreUrl): StoreUrl {
   return url
 }
 
-/** `cwd`: what a relative `--data-dir` is relative to. @throws CliError E_USAGE */
+/** A relative `--data-dir` is resolved against `cwd`. @throws CliError E_USAGE */
 export function settingsOf(flags: StoreFlags, cwd: string): StoreSettings {
   const listenClients = [
     ...(flags.listenClientUrls ?? [localUrl(2379)]),
@@ -111,7 +111,7 @@ function limitsOf(flags: StoreFlags): Partial<StoreMemberConfig> {
   const autoCompaction = autoCompactionOf(flags)
   const progress = flags.watchProgressNotifyInterval ?? flags.experimentalWatchProgressNotifyInterval
   if (maxRequestBytes !== undefined && maxRequestBytes > requestBytesLargest)
-    throw refuse(`--max-request-bytes ${maxRequestBytes}: at most ${requestBytesLargest} are taken`)
+    throw refuse(`--max-request-bytes ${maxRequestBytes}: must be at most ${requestBytesLargest}`)
   return {
     authToken: flags.authToken,
     ...(authTokenTtl === undefined ? {} : { authTokenTtlMs: authTokenTtl * 1000 }),
@@ -129,7 +129,6 @@ function limitsOf(flags: StoreFlags): Partial<StoreMemberConfig> {
   }
 }
 
-/** Where the other members find this one. */
 function advertisedPeers(flags: StoreFlags): readonly StoreUrl[] {
   if (flags.initialAdvertisePeerUrls !== undefined) return flags.initialAdvertisePeerUrls
   const own = flags.initialCluster?.filter(({ name }) => name === flags.name) ?? []
@@ -137,7 +136,7 @@ function advertisedPeers(flags: StoreFlags): readonly StoreUrl[] {
   const listened = flags.listenPeerUrls ?? [localUrl(2380)]
   const reachable = listened.filter((url) => !isUnspecified(url))
   if (reachable.length > 0) return reachable
-  throw refuse('--initial-advertise-peer-urls is required when --listen-peer-urls names every address')
+  throw refuse('--initial-advertise-peer-urls is required when --listen-peer-urls is a wildcard address')
 }
 
 function advertisedClients(flags: StoreFlags): readonly StoreUrl[] {
@@ -171,11 +170,11 @@ function clusterOf(flags: StoreFlags, peerUrls: readonly StoreUrl[]): Cluster {
   const twice = urls.find((url, index) => urls.indexOf(url) !== index)
   if (twice !== undefined) throw refuse(`--initial-cluster names ${twice} twice`)
   if (new Set(cluster.map(({ url }) => url.isSecure)).size > 1)
-    throw refuse('--initial-cluster mixes http and https: members speak one of the two to each other')
+    throw refuse('--initial-cluster mixes http and https: all peers must use the same scheme')
   return cluster
 }
 
-/** A member that has several peer URLs is dialled at its first. */
+/** Only the first peer URL of a member is dialled. */
 function firstOfEach(cluster: Cluster): readonly { readonly name: string; readonly address: Address }[] {
   const members = new Map<string, Address>()
   for (const { name, url } of cluster) if (!members.has(name)) members.set(name, url.address)
@@ -186,22 +185,23 @@ function clientTlsOf(
   flags: StoreFlags,
   urls: readonly StoreUrl[],
   warnings: string[],
-): Pick<StoreSettings, 'clientTls' | 'mustClientsProve'> {
+): Pick<StoreSettings, 'clientTls' | 'requiresClientCertificate'> {
   const { certFile, keyFile, trustedCaFile } = flags
   const secure = urls.find(({ isSecure }) => isSecure)
-  const mustClientsProve = trustedCaFile !== undefined || flags.clientCertAuth === true
-  const proof = clientProofOf(flags)
+  const requiresClientCertificate = trustedCaFile !== undefined || flags.clientCertAuth === true
+  const checks = clientChecksOf(flags)
   if (secure === undefined) {
     if (certFile !== undefined || keyFile !== undefined)
       warnings.push('the client URLs are http: --cert-file and --key-file are ignored')
-    if (mustClientsProve) warnings.push('the client URLs are http: clients are not asked for certificates')
-    if (proof.given.length > 0) warnings.push(`the client URLs are http: ${proof.given.join()} ignored`)
-    return { clientTls: { kind: 'none' }, mustClientsProve: false }
+    if (requiresClientCertificate)
+      warnings.push('the client URLs are http: clients are not asked for certificates')
+    if (checks.given.length > 0) warnings.push(`the client URLs are http: ${checks.given.join()} ignored`)
+    return { clientTls: { kind: 'none' }, requiresClientCertificate: false }
   }
   const hasFiles = certFile !== undefined && keyFile !== undefined
-  if (proof.given.length > 0 && !(hasFiles && mustClientsProve))
+  if (checks.given.length > 0 && !(hasFiles && requiresClientCertificate))
     throw refuse(
-      `${proof.given.join()}: clients are asked for certificates only with --cert-file, --key-file and --trusted-ca-file`,
+      `${checks.given.join()}: clients are asked for certificates only with --cert-file, --key-file and --trusted-ca-file`,
     )
   const protocol = protocolRulesOf(flags)
   if (hasFiles) {
@@ -210,12 +210,13 @@ function clientTlsOf(
       certificate: certFile,
       key: keyFile,
       authority: trustedCaFile,
-      revocations: proof.revocations,
-      rules: { ...protocol, ...proof.names },
+      revocations: checks.revocations,
+      rules: { ...protocol, ...checks.names },
     }
-    return { clientTls, mustClientsProve }
+    return { clientTls, requiresClientCertificate }
   }
-  if (flags.autoTls === true) return { clientTls: { kind: 'auto', rules: protocol }, mustClientsProve: false }
+  if (flags.autoTls === true)
+    return { clientTls: { kind: 'auto', rules: protocol }, requiresClientCertificate: false }
   throw refuse(
     `TLS key/cert (--cert-file, --key-file) must be provided for client url ${formatUrl(secure)} with HTTPS scheme`,
   )
@@ -224,9 +225,9 @@ function clientTlsOf(
 function peerTlsOf(flags: StoreFlags, urls: readonly StoreUrl[], warnings: string[]): TlsSource {
   const { peerCertFile, peerKeyFile, peerTrustedCaFile } = flags
   const secure = urls.find(({ isSecure }) => isSecure)
-  const proof = peerProofOf(flags)
+  const checks = peerChecksOf(flags)
   if (secure === undefined) {
-    if (proof.given.length > 0) warnings.push(`the peer URLs are http: ${proof.given.join()} ignored`)
+    if (checks.given.length > 0) warnings.push(`the peer URLs are http: ${checks.given.join()} ignored`)
     if (peerCertFile !== undefined || peerKeyFile !== undefined)
       warnings.push('the peer URLs are http: --peer-cert-file and --peer-key-file are ignored')
     return { kind: 'none' }
@@ -237,20 +238,20 @@ function peerTlsOf(flags: StoreFlags, urls: readonly StoreUrl[], warnings: strin
   if (peerCertFile !== undefined && peerKeyFile !== undefined) {
     if (peerTrustedCaFile === undefined)
       throw refuse(
-        '--peer-trusted-ca-file is required with --peer-cert-file: members prove to each other who they are',
+        '--peer-trusted-ca-file is required with --peer-cert-file: peers always authenticate each other',
       )
     return {
       kind: 'files',
       certificate: peerCertFile,
       key: peerKeyFile,
       authority: peerTrustedCaFile,
-      revocations: proof.revocations,
-      rules: { ...protocolRulesOf(flags), ...proof.names },
+      revocations: checks.revocations,
+      rules: { ...protocolRulesOf(flags), ...checks.names },
     }
   }
   if (flags.peerAutoTls === true) {
-    if (proof.given.length === 0) return { kind: 'auto', rules: protocolRulesOf(flags) }
-    throw refuse(`${proof.given.join()}: with --peer-auto-tls members prove nothing to each other`)
+    if (checks.given.length === 0) return { kind: 'auto', rules: protocolRulesOf(flags) }
+    throw refuse(`${checks.given.join()}: with --peer-auto-tls peers are not authenticated`)
   }
   throw refuse(
     `TLS key/cert (--peer-cert-file, --peer-key-file) must be provided for peer url ${formatUrl(secure)} with HTTPS scheme`,
@@ -279,7 +280,9 @@ function autoCompactionOf(flags: StoreFlags): StoreMemberConfig['autoCompaction'
   const isNumber = /^\d+$/.test(text)
   if (flags.autoCompactionMode === 'revision') {
     if (!isNumber)
-      throw refuse(`--auto-compaction-retention ${text}: with --auto-compaction-mode revision it is a number`)
+      throw refuse(
+        `--auto-compaction-retention ${text}: with --auto-compaction-mode revision it must be a number`,
+      )
     return Number(text) === 0 ? undefined : { mode: 'revision', retention: Number(text) }
   }
   const retentionMs = isNumber ? Number(text) * 3_600_000 : durationMs('--auto-compaction-retention', text)
@@ -288,6 +291,6 @@ function autoCompactionOf(flags: StoreFlags): StoreMemberConfig['autoCompaction'
 
 function durationMs(flag: string, text: string): number {
   const ms = parseDuration(text)
-  if (ms === undefined || ms < 0) throw refuse(`${flag} ${text}: expected a time such as 1h30m or 5s`)
+  if (ms === undefined || ms < 0) throw refuse(`${flag} ${text}: expected a duration such as 1h30m or 5s`)
   return ms
 }

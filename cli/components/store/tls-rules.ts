@@ -1,14 +1,13 @@
 /**
- * What etcd's flags ask of TLS connections beside certificates: versions, cipher suites, names, lists of what
- * was taken back. None is ever ignored without a word: what cannot hold is refused. Source: etcd
- * server/embed/config.go (Validate), client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go
- * (baseConfig).
+ * etcd's flags for TLS versions, cipher suites, allowed names and CRLs. A flag that cannot be enforced is
+ * never silently ignored. Source: etcd server/embed/config.go (Validate),
+ * client/pkg/tlsutil/cipher_suites.go, client/pkg/transport/listener.go (baseConfig).
  */
 import type { TlsRules, TlsVersion } from '../../../platform/network.ts'
 import type { StoreFlags } from './flags.ts'
 import { refuse } from './refusal.ts'
 
-/** The suites of TLS 1.2, by the names of IANA that Go takes, with those of OpenSSL. */
+/** Maps the IANA names of TLS 1.2 suites to OpenSSL's. */
 const suites: Readonly<Record<string, string>> = {
   TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256: 'ECDHE-ECDSA-AES128-GCM-SHA256',
   TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384: 'ECDHE-ECDSA-AES256-GCM-SHA384',
@@ -30,14 +29,14 @@ const suites: Readonly<Record<string, string>> = {
   TLS_RSA_WITH_AES_128_CBC_SHA: 'AES128-SHA',
   TLS_RSA_WITH_AES_256_CBC_SHA: 'AES256-SHA',
 }
-/** Those of TLS 1.3 have one name. */
+/** TLS 1.3 suites have the same name in both. */
 const newSuites = ['TLS_AES_256_GCM_SHA384', 'TLS_CHACHA20_POLY1305_SHA256', 'TLS_AES_128_GCM_SHA256']
-/** Go still has them; OpenSSL is not built with them. */
+/** Supported by Go, but not by Node's OpenSSL. */
 const brokenSuite = /_(RC4|3DES)_/
 
 const versions: Readonly<Record<string, TlsVersion>> = { 'TLS1.2': 'TLSv1.2', 'TLS1.3': 'TLSv1.3' }
 
-/** What holds for clients and members alike. @throws CliError E_USAGE */
+/** The rules for both client and peer connections. @throws CliError E_USAGE */
 export function protocolRulesOf(flags: StoreFlags): TlsRules {
   const minVersion = versions[flags.tlsMinVersion ?? '']
   const maxVersion = versions[flags.tlsMaxVersion ?? '']
@@ -49,11 +48,13 @@ export function protocolRulesOf(flags: StoreFlags): TlsRules {
   const older = names.filter((name) => !newSuites.includes(name)).map(opensslName)
   const newer = names.filter((name) => newSuites.includes(name))
   if (names.length > 0 && older.length === 0 && maxVersion === 'TLSv1.2')
-    throw refuse(`--cipher-suites ${names.join()}: none of them is of TLS1.2, which is --tls-max-version`)
+    throw refuse(
+      `--cipher-suites ${names.join()}: --tls-max-version is TLS1.2, but no TLS 1.2 suite is listed`,
+    )
   return {
     ...(minVersion === undefined ? {} : { minVersion }),
     ...(maxVersion === undefined ? {} : { maxVersion }),
-    // As in Go, suites of TLS 1.2 alone say nothing about TLS 1.3.
+    // As in Go, a list of TLS 1.2 suites does not restrict TLS 1.3.
     ...(names.length === 0
       ? {}
       : { ciphers: [...older, ...(newer.length > 0 ? newer : newSuites)].join(':') }),
@@ -63,18 +64,18 @@ export function protocolRulesOf(flags: StoreFlags): TlsRules {
 function opensslName(name: string): string {
   const known = suites[name]
   if (known !== undefined) return known
-  if (brokenSuite.test(name)) throw refuse(`--cipher-suites: ${name} is broken and not served`)
+  if (brokenSuite.test(name)) throw refuse(`--cipher-suites: ${name} is insecure and not supported`)
   throw refuse(`unexpected TLS cipher suite "${name}"`)
 }
 
 type Texts = string | readonly string[] | undefined
 
-/** The names of those flags that say something: an empty one counts as not given, as in Go. */
+/** The names of the flags that are set. As in Go, an empty value counts as unset. */
 function givenOf(flags: Readonly<Record<string, Texts>>): readonly string[] {
   return Object.entries(flags).flatMap(([name, value]) => (value?.length ? [name] : []))
 }
 
-/** What was given of the flags that hold for every TLS connection. */
+/** The version and cipher suite flags that are set. */
 export function protocolFlagsOf({
   cipherSuites,
   tlsMinVersion,
@@ -87,15 +88,18 @@ export function protocolFlagsOf({
   })
 }
 
-/** What one side's flags ask of the certificates of others. Where none is asked for it would mean nothing. */
-export interface Proof {
+/** Checks on the remote certificate. They have an effect only if a certificate is required. */
+export interface CertificateChecks {
   /** The flags that were given. */
   readonly given: readonly string[]
   readonly revocations: string | undefined
   readonly names: TlsRules
 }
 
-export function clientProofOf({ clientCertAllowedHostname: hostnames, clientCrlFile }: StoreFlags): Proof {
+export function clientChecksOf({
+  clientCertAllowedHostname: hostnames,
+  clientCrlFile,
+}: StoreFlags): CertificateChecks {
   return {
     given: givenOf({ '--client-cert-allowed-hostname': hostnames, '--client-crl-file': clientCrlFile }),
     revocations: clientCrlFile || undefined,
@@ -103,8 +107,8 @@ export function clientProofOf({ clientCertAllowedHostname: hostnames, clientCrlF
   }
 }
 
-/** Members look at names both where they are asked and where they ask. @throws CliError E_USAGE */
-export function peerProofOf(flags: StoreFlags): Proof {
+/** Peer names are checked on incoming and outgoing connections. @throws CliError E_USAGE */
+export function peerChecksOf(flags: StoreFlags): CertificateChecks {
   const { peerCertAllowedCn: commonNames, peerCertAllowedHostname: hostnames, peerCrlFile } = flags
   if (commonNames?.length && hostnames?.length)
     throw refuse(

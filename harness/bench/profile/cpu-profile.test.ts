@@ -5,7 +5,7 @@ import { flamePage } from './flame-page.ts'
 const frame = (functionName: string, url = '') => ({ functionName, url, lineNumber: 6 })
 
 void t.test(
-  'a profile is summed by function, with idle time apart and garbage collection as a share',
+  'a profile is summed by function, with idle time and garbage collection reported separately',
   async (t) => {
     const summary = summarize(
       {

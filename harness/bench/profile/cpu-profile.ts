@@ -1,4 +1,4 @@
-/** Reads what `node --cpu-prof` leaves behind: where a process spent its time, by function. */
+/** Summarizes the output of `node --cpu-prof` by function. */
 import { readdirSync, readFileSync } from 'node:fs'
 
 /** The parts of the format that are used (DevTools protocol, Profiler.Profile). Times are microseconds. */
@@ -34,7 +34,7 @@ export function readNewestProfile(directory: string): CpuProfile | undefined {
   return parsed as CpuProfile // unsafe: written by node itself
 }
 
-/** Time by function, its callees not counted. */
+/** Self time by function. */
 export function summarize(profile: CpuProfile, topCount: number): ProfileSummary {
   const names = new Map(profile.nodes.map(({ id, callFrame }) => [id, nameOf(callFrame)]))
   const selfUs = new Map<string, number>()

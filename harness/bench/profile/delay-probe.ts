@@ -1,7 +1,6 @@
 /**
- * Loaded into a member by `npm run profile` and the store's soak (`node --import`): notes how late its event
- * loop was, and what a stall was made of, and writes that to `SKEDIA_PROBE_DIR` when the process ends (see
- * `delays`).
+ * Records event-loop delay and the causes of each stall, and writes them to `SKEDIA_PROBE_DIR` at exit. `npm
+ * run profile` and the soak test load it into members with `node --import`.
  */
 import { readFileSync, writeFileSync } from 'node:fs'
 import { monitorEventLoopDelay, PerformanceObserver } from 'node:perf_hooks'
@@ -10,7 +9,7 @@ import type { Delays, Stall } from './delays.ts'
 
 const tickMs = 10
 const stallMsMin = 5
-/** Collections that are shorter explain no stall. */
+/** Shorter GC pauses cannot explain a stall. */
 const gcMsMin = 5
 const stallsMax = 100_000
 
@@ -26,12 +25,11 @@ new PerformanceObserver((list) => {
 const mainThread = `/proc/self/task/${process.pid}`
 
 /**
- * How long the main thread has run, and has been ready to run without a processor (kernel: sched-stats.rst);
- * how often it needed a page of memory that had to be read from the disk (proc(5): majflt, the tenth field
- * after the name).
+ * The main thread's CPU time and run-queue wait (sched-stats.rst), and its major page faults (majflt in
+ * proc(5), the tenth field after the name).
  */
 function scheduled(): Pick<Stall, 'ranMs' | 'waitedMs' | 'pagesRead'> {
-  if (process.platform !== 'linux') return { ranMs: 0, waitedMs: 0, pagesRead: 0 } // no other kernel tells
+  if (process.platform !== 'linux') return { ranMs: 0, waitedMs: 0, pagesRead: 0 } // needs procfs
   const [ranNs, waitedNs] = readFileSync(`${mainThread}/schedstat`, 'utf8').split(' ')
   const stat = readFileSync(`${mainThread}/stat`, 'utf8')
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -55,7 +53,7 @@ setInterval(() => {
   before = now
 }, tickMs).unref()
 
-/** Milliseconds of the stall in which the collector had stopped the program. */
+/** The part of the stall spent in GC pauses. */
 function gcMsOf({ atMs, ms }: Omit<Stall, 'gcMs'>): number {
   const endMs = atMs + ms + tickMs
   const shares = collections.map((each) => Math.min(each.endMs, endMs) - Math.max(each.startMs, atMs))

@@ -1,18 +1,18 @@
-/** What `delay-probe` has found in a process that has ended. */
+/** Reads the results of `delay-probe.ts` after the process has exited. */
 import { existsSync, readFileSync } from 'node:fs'
 
-/** The event loop did not turn. */
+/** A period in which the event loop was blocked. */
 export interface Stall {
-  /** Unix time of its beginning. */
+  /** Start, in Unix time. */
   readonly atMs: number
   readonly ms: number
-  /** Of it the main thread computed so long, … */
+  /** CPU time of the main thread. */
   readonly ranMs: number
-  /** … and was ready to, but others had the processors. What is left it slept in a system call. */
+  /** Time in the run queue. The rest of the stall was spent blocked in system calls. */
   readonly waitedMs: number
-  /** Garbage was collected. */
+  /** Time in GC pauses. */
   readonly gcMs: number
-  /** Pages of memory that the main thread needed and that had to be read from the disk first. */
+  /** Major page faults of the main thread. */
   readonly pagesRead: number
 }
 
@@ -20,26 +20,26 @@ export interface Delays {
   readonly p50Ms: number
   readonly p99Ms: number
   readonly maxMs: number
-  /** Those over 5 ms. */
+  /** Stalls longer than 5 ms. */
   readonly stalls: readonly Stall[]
 }
 
-/** @throws Error when the process left none: it was killed, or had no probe */
+/** @throws Error if the process was killed or ran without the probe */
 export function readDelays(
   directory: string,
   { name, pid }: { readonly name: string; readonly pid: number },
 ): Delays {
   const path = `${directory}/delay-${pid}.json`
-  if (!existsSync(path)) throw new Error(`${name} has left no word of its event loop in ${path}`)
+  if (!existsSync(path)) throw new Error(`${name} wrote no event-loop delays to ${path}`)
   return JSON.parse(readFileSync(path, 'utf8')) as Delays // unsafe: the probe's own file
 }
 
-/** Whether it lasted for more than 50 ms, which no stall of a member should. */
+/** True above 50 ms, the limit for a store member. */
 export function isLong({ ms }: Stall): boolean {
   return ms > 50
 }
 
-/** For how many milliseconds of `stall` one of `others` went on as well. */
+/** How long `stall` overlaps with one of `others`. */
 export function sharedMs({ atMs, ms }: Stall, others: readonly Stall[]): number {
   const shares = others.map(
     (other) => Math.min(atMs + ms, other.atMs + other.ms) - Math.max(atMs, other.atMs),
@@ -47,20 +47,20 @@ export function sharedMs({ atMs, ms }: Stall, others: readonly Stall[]): number 
   return shares.reduce((sum, share) => sum + Math.max(0, share), 0)
 }
 
-/** How long it would have been with processors to spare: computing and system calls. */
+/** The length of the stall without its run-queue wait. */
 export function ownMs({ ms, waitedMs }: Stall): number {
   return Math.max(0, ms - waitedMs)
 }
 
-/** The `count` that were longest by their own doing. */
+/** The `count` longest stalls, ignoring run-queue wait. */
 export function describeLongest(stalls: readonly Stall[], count: number): readonly string[] {
   const sorted = [...stalls].sort((one, other) => ownMs(other) - ownMs(one))
   return sorted.slice(0, count).map(describeStall)
 }
 
-/** As `212 ms at 12:00:03.120: computed 15, …`. */
+/** For example `212 ms at 12:00:03.120: CPU 15, …`. */
 export function describeStall({ atMs, ms, ranMs, waitedMs, gcMs, pagesRead }: Stall): string {
   const [all, ran, waited, gc] = [ms, ranMs, waitedMs, gcMs].map(Math.round)
   const at = new Date(atMs).toISOString().slice(11, 23)
-  return `${all} ms at ${at}: computed ${ran}, waited for a processor ${waited}, garbage collector ${gc}, pages read ${pagesRead}`
+  return `${all} ms at ${at}: CPU ${ran}, run queue ${waited}, GC ${gc}, major faults ${pagesRead}`
 }

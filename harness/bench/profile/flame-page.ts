@@ -1,17 +1,14 @@
-/**
- * The page of `npm run profile`: its figures, and a flame graph for each process. One file, without any
- * script.
- */
+/** The report of `npm run profile`: one script-free HTML file with a flame graph for each process. */
 import { type CpuProfile, nameOf } from './cpu-profile.ts'
 
 interface Call {
   readonly name: string
-  /** With its callees. */
+  /** Includes callees. */
   readonly totalUs: number
   readonly callees: readonly Call[]
 }
 
-/** Calls with less of the busy time are left out. */
+/** Calls below this share of the busy time are omitted. */
 const shareMin = 0.001
 
 /** A focused call takes the whole width and hides its siblings, which is all that zooming needs. */

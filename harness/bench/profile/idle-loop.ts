@@ -1,6 +1,3 @@
-/**
- * An event loop with nothing to do. When it is late, so is the
- * machine. Runs until it gets SIGTERM or its parent is gone.
- */
+/** An idle event loop, whose delay measures the machine's. Runs until SIGTERM or until its parent exits. */
 process.stdin.resume()
-process.once('SIGTERM', () => process.exit()) // by itself the signal would leave the probe no time to write
+process.once('SIGTERM', () => process.exit()) // lets the probe write its file

@@ -46,7 +46,7 @@ export interface ProfileOptions {
   readonly directory: string
 }
 
-/** Runs the workload and prints what was found. */
+/** Runs the workload and prints the results. */
 export async function profile(options: ProfileOptions): Promise<void> {
   const { directory, tool, scenario, clients, seconds } = options
   if (tool !== 'cpu-prof') await installClinic(tool, console.error)
@@ -71,7 +71,7 @@ export async function profile(options: ProfileOptions): Promise<void> {
       tool === 'cpu-prof' ? undefined : cluster.profile(leader, tool, seconds * 1000),
     ])
     const fsyncCount = (await fsyncs(cluster, leader)) - fsyncsBefore
-    // Members write their profiles as they end.
+    // Members write their profiles at exit.
     await cluster.stop()
     print(options, { result, client, fsyncCount, leader, members: cluster.members })
     const page = recording

@@ -32,8 +32,11 @@ async function eventually(t: Test, script: string, expected: RegExp): Promise<vo
 }
 
 async function containerPids(): Promise<readonly number[]> {
-  const all: { status: string; bundle: string; pid: number }[] = JSON.parse(await run('runc list -f json')) ?? []
-  return all.filter((one) => one.status === 'running' && one.bundle.startsWith(terminal.directory)).map(({ pid }) => pid)
+  const all: { status: string; bundle: string; pid: number }[] =
+    JSON.parse(await run('runc list -f json')) ?? []
+  return all
+    .filter((one) => one.status === 'running' && one.bundle.startsWith(terminal.directory))
+    .map(({ pid }) => pid)
 }
 
 await step('the installed package starts a cluster', async (t) => {
@@ -50,7 +53,10 @@ await step('the installed package starts a cluster', async (t) => {
 
 await step('an image is pulled by name and a claim is provisioned', async (t) => {
   const manifest = readFileSync('harness/e2e/acceptance/application.yaml', 'utf8')
-  writeFileSync(`${terminal.directory}/app.yaml`, manifest.replace('CA_BUNDLE', btoa(terminal.read('ca.crt'))))
+  writeFileSync(
+    `${terminal.directory}/app.yaml`,
+    manifest.replace('CA_BUNDLE', btoa(terminal.read('ca.crt'))),
+  )
   await run('kubectl create secret tls webhook --cert tls.crt --key tls.key; kubectl apply -f app.yaml')
   await eventually(t, 'kubectl get deployments', /web +1\/1.*\nwebhook +1\/1/)
   t.match(await run('kubectl get pvc data'), /Bound/)
@@ -88,7 +94,9 @@ await step('a webhook in a pod and an admission policy validate a custom resourc
 
 await step('quotas and Pod Security are enforced', async (t) => {
   await t.rejects(run('kubectl create secret generic second'), { stderr: /exceeded quota/ })
-  await t.rejects(run('kubectl run root -n restricted --image skedia.local/web:1'), { stderr: /violates PodSecurity/ })
+  await t.rejects(run('kubectl run root -n restricted --image skedia.local/web:1'), {
+    stderr: /violates PodSecurity/,
+  })
 })
 
 await step('kubectl top, skedia top and the dashboard show the cluster', async (t) => {
@@ -101,7 +109,11 @@ await step('killing the leader loses no write, and the cluster keeps working', a
   const killed = JSON.parse(await skedia('kill leader --json'))
   t.match(killed, { lost: 0, duplicated: 0 })
   await run('kubectl scale deploy/web --replicas 2')
-  await eventually(t, `kubectl exec deploy/webhook -- sh -c 'for i in $(seq 12); do timeout 3 wget -qO- web; done' | sort -u | wc -l`, /^2$/)
+  await eventually(
+    t,
+    `kubectl exec deploy/webhook -- sh -c 'for i in $(seq 12); do timeout 3 wget -qO- web; done' | sort -u | wc -l`,
+    /^2$/,
+  )
   t.match(await status(), { quorum: true, toleratesLosing: 0 })
   await t.rejects(skedia('check'), { code: 2, stderr: `${killed.name} is down` })
   await skedia('start leader')
@@ -109,7 +121,10 @@ await step('killing the leader loses no write, and the cluster keeps working', a
 })
 
 await step('the store is linearizable under a partition and a kill', async (t) => {
-  t.match(await skedia('check --faults partition,kill --time 6s --clients 6 --report'), /partition m\d.*kill m\d.*✓/s)
+  t.match(
+    await skedia('check --faults partition,kill --time 6s --clients 6 --report'),
+    /partition m\d.*kill m\d.*✓/s,
+  )
   t.same((await status()).impairments, [])
   t.match(await run('skedia replay runs/latest'), /leader in term/)
   await eventually(t, 'skedia status --dir state -o json', /"toleratesLosing": ?1/)
@@ -124,7 +139,9 @@ await step('a clinic flame graph of the leader names its functions', async (t) =
 await step('containers survive SIGKILL of every Skedia process', async (t) => {
   const before = await containerPids()
   t.equal(before.length, 3)
-  const processes = ['supervisor', 'processes'].flatMap((name) => JSON.parse(terminal.read(`state/run/${name}.json`)))
+  const processes = ['supervisor', 'processes'].flatMap((name) =>
+    JSON.parse(terminal.read(`state/run/${name}.json`)),
+  )
   // A child may already have exited with its supervisor.
   await run(`kill -KILL ${processes.map(({ pid }) => pid).join(' ')} || true`)
   await skedia('up --detach')
@@ -150,5 +167,8 @@ await step('down --purge leaves nothing behind', async (t) => {
   t.notOk(existsSync(`${terminal.directory}/state`))
   t.notMatch(await run('ip link; ip netns; nft list ruleset; iptables-save'), id)
   t.equal(await run(`ls -d /sys/fs/cgroup/skedia/${id} /sys/fs/cgroup/*/skedia/${id} || true`), '')
-  t.notMatch(await run('cat /proc/self/mountinfo /proc/[0-9]*/cmdline || true'), `${terminal.directory.slice(-6)}/state`)
+  t.notMatch(
+    await run('cat /proc/self/mountinfo /proc/[0-9]*/cmdline || true'),
+    `${terminal.directory.slice(-6)}/state`,
+  )
 })

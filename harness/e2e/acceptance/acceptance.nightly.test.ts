@@ -15,20 +15,39 @@ const matrix = [
 function installNode(major: number, directory: string): string {
   if (process.versions.node.startsWith(`${major}.`)) return process.execPath
   if (spawnSync('micromamba', ['--version']).status === 0) {
-    execFileSync('micromamba', ['create', '-qy', '-p', `${directory}/node`, '-c', 'conda-forge', `nodejs=${major}`])
+    execFileSync('micromamba', [
+      'create',
+      '-qy',
+      '-p',
+      `${directory}/node`,
+      '-c',
+      'conda-forge',
+      `nodejs=${major}`,
+    ])
     return `${directory}/node/bin/node`
   }
   const name = `node-linux-${process.arch}`
-  execFileSync('npm', ['install', '--prefix', directory, '--ignore-scripts', '--no-audit', `${name}@${major}`])
+  execFileSync('npm', [
+    'install',
+    '--prefix',
+    directory,
+    '--ignore-scripts',
+    '--no-audit',
+    `${name}@${major}`,
+  ])
   return `${directory}/node_modules/${name}/bin/node`
 }
 
 for (const [major, packageManager] of matrix) {
   t.test(`Node ${major} with ${packageManager}`, { timeout: 900_000 }, async (t) => {
     if (process.getuid?.() !== 0 || !hasKubectl()) return skip(t, 'needs root and kubectl')
-    await t.spawn(installNode(major, t.testdir()), ['dist/harness/e2e/acceptance/acceptance.kernel.test.js'], {
-      env: { ...process.env, TAP_GREP: undefined, SKEDIA_TEST_PACKAGE_MANAGER: packageManager },
-      timeout: 800_000,
-    })
+    await t.spawn(
+      installNode(major, t.testdir()),
+      ['dist/harness/e2e/acceptance/acceptance.kernel.test.js'],
+      {
+        env: { ...process.env, TAP_GREP: undefined, SKEDIA_TEST_PACKAGE_MANAGER: packageManager },
+        timeout: 800_000,
+      },
+    )
   })
 }

@@ -40,12 +40,18 @@ await once(resolver.bind(53, '127.0.0.53'), 'listening')
 
 const ca = await createCa({ commonName: 'acceptance' })
 const dnsNames = [registry.name, 'webhook.default.svc']
-const { certificate, privateKey } = await issueCertificate(ca, { commonName: registry.name, dnsNames, usages: ['server'] })
+const { certificate, privateKey } = await issueCertificate(ca, {
+  commonName: registry.name,
+  dnsNames,
+  usages: ['server'],
+})
 writeFileSync('ca.crt', ca.certificate)
 writeFileSync('tls.crt', certificate)
 writeFileSync('tls.key', privateKey)
 
-await writeLayout(createNodePlatform({ component: 'registry', logLevel: 'silent' }), 'layout', [debianImage('node')])
+await writeLayout(createNodePlatform({ component: 'registry', logLevel: 'silent' }), 'layout', [
+  debianImage('node'),
+])
 const [manifest] = JSON.parse(readFileSync('layout/index.json', 'utf8')).manifests
 const server = createServer({ cert: certificate, key: privateKey }, ({ url = '' }, response) => {
   const digest = url === '/v2/node/manifests/1' ? manifest.digest : /sha256:\w+$/.exec(url)?.[0]

@@ -45,8 +45,12 @@ export class Terminal {
   /** Returns the trimmed output. @throws with `code`, `stdout` and `stderr` if the script fails */
   async run(script: string): Promise<string> {
     const { directory } = this
-    const enter = this.#machine ? ['nsenter', `--target=${this.#machine.pid}`, '--net', '--mount', '--wd'] : []
-    const inherited = Object.entries(process.env).filter(([name]) => !this.#machine || !/^SUDO_|_proxy$/i.test(name))
+    const enter = this.#machine
+      ? ['nsenter', `--target=${this.#machine.pid}`, '--net', '--mount', '--wd']
+      : []
+    const inherited = Object.entries(process.env).filter(
+      ([name]) => !this.#machine || !/^SUDO_|_proxy$/i.test(name),
+    )
     const env = {
       ...Object.fromEntries(inherited),
       PATH: `${directory}/node_modules/.bin:${dirname(process.execPath)}:${process.env['PATH']}`,

@@ -27,7 +27,10 @@ function identityOf(socket: TLSSocket, certificate: PeerCertificate): PeerIdenti
     organizations: textsOf(certificate.subject.O),
   }
   const isIssuedBy = (authorities: string) => isIssued(socket.getPeerCertificate(true), authorities)
-  return Object.defineProperties(identity, { isIssuedBy: { value: isIssuedBy }, expiresAtMs: { value: Date.parse(certificate.valid_to) } })
+  return Object.defineProperties(identity, {
+    isIssuedBy: { value: isIssuedBy },
+    expiresAtMs: { value: Date.parse(certificate.valid_to) },
+  })
 }
 
 /**

@@ -8,6 +8,7 @@ import {
   existsSync,
   mkdirSync,
   mkdtempSync,
+  readFileSync,
   renameSync,
   rmSync,
   writeFileSync,
@@ -28,6 +29,8 @@ const packages = {
   heapprofiler: { name: '@clinic/heap-profiler', version: '5.0.0' },
 } as const
 
+/** Removed from reports, so that opening one contacts no server. */
+const webFontsUrl = 'https://clinicjs.org/assets/css/fonts.css'
 const installTimeoutMs = 600_000
 
 function installDirectoryOf(tool: ClinicTool): string {
@@ -103,8 +106,10 @@ export async function writeClinicReport(recording: Recording, stem: string): Pro
       await pipeline(recording.profile.samples, encoder, createWriteStream(part('processstat')))
     }
   }
-  await promisify(visualizer.visualize).call(visualizer, dataPath, `${dataPath}.html`)
-  return `${dataPath}.html`
+  const reportPath = `${dataPath}.html`
+  await promisify(visualizer.visualize).call(visualizer, dataPath, reportPath)
+  writeFileSync(reportPath, readFileSync(reportPath, 'utf8').replaceAll(webFontsUrl, 'data:text/css,'))
+  return reportPath
 }
 
 interface Frame {
