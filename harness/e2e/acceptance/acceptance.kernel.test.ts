@@ -88,15 +88,13 @@ await step('a webhook in a pod and an admission policy validate a custom resourc
     return `echo '${JSON.stringify(widget)}' | kubectl create -f -`
   }
   t.match(await run(create(1)), /w1 created/)
-  await t.rejects(run(create(10)), { stderr: /denied the request: too large/ })
-  await t.rejects(run(create(0)), { stderr: /too small/ })
+  await t.rejects(run(create(10)), /denied the request: too large/)
+  await t.rejects(run(create(0)), /too small/)
 })
 
 await step('quotas and Pod Security are enforced', async (t) => {
-  await t.rejects(run('kubectl create secret generic second'), { stderr: /exceeded quota/ })
-  await t.rejects(run('kubectl run root -n restricted --image skedia.local/web:1'), {
-    stderr: /violates PodSecurity/,
-  })
+  await t.rejects(run('kubectl create secret generic second'), /exceeded quota/)
+  await t.rejects(run('kubectl run root -n restricted --image skedia.local/web:1'), /violates PodSecurity/)
 })
 
 await step('kubectl top, skedia top and the dashboard show the cluster', async (t) => {
