@@ -38,14 +38,14 @@ function show(conf: ConfState): string {
   return `(${conf.voters.join(' ')})${outgoing}${learners}${next}${conf.autoLeave ? ' auto' : ''}`
 }
 
-interface Story {
+interface TestCase {
   readonly claim: string
   readonly voters: string
   /** Each change, with the resulting configuration or the reason for rejection. */
   readonly steps: readonly (readonly [change: string, after: string])[]
 }
 
-const stories: readonly Story[] = [
+const cases: readonly TestCase[] = [
   {
     claim: 'joint_autoleave: auto and implicit leave automatically, explicit does not',
     voters: '1',
@@ -158,7 +158,7 @@ const stories: readonly Story[] = [
   },
 ]
 
-for (const { claim, voters, steps } of stories) {
+for (const { claim, voters, steps } of cases) {
   void t.test(claim, async (t) => {
     let conf = initialConfState(voters.split(' ').map(toMemberId))
     for (const [change, after] of steps) {

@@ -57,7 +57,7 @@ export function becomeFollower(
   state.role = {
     kind: 'follower',
     leaderId,
-    heardLeaderMs: state.nowMs,
+    leaderContactMs: state.nowMs,
     deadlineMs: state.nowMs + drawElectionTimeout(state),
     verifiedIndex: state.log.commitIndex,
   }
@@ -113,7 +113,7 @@ function requestVotes(state: RaftState, role: CandidateRole): void {
       lastTerm: log.lastTerm,
     }
     if (isPre) outbox.messages.push(request)
-    else outbox.promises.push(request)
+    else outbox.messagesAfterSync.push(request)
   }
 }
 
@@ -176,7 +176,7 @@ export function hasRecentLeader(state: RaftState): boolean {
   const { role } = state
   if (role.kind === 'leader') return true
   if (role.kind !== 'follower' || !role.leaderId) return false
-  return state.nowMs - role.heardLeaderMs < state.options.electionTimeoutMs
+  return state.nowMs - role.leaderContactMs < state.options.electionTimeoutMs
 }
 
 /** Whether this member may start an election now. */
@@ -211,8 +211,8 @@ export function stepVoteRequest(state: RaftState, message: VoteRequest): void {
     ...commitOf(state),
   }
   if (!isGranted || message.isPre) state.outbox.messages.push(response)
-  else state.outbox.promises.push(response)
-  if (isGranted) standBack(state, message)
+  else state.outbox.messagesAfterSync.push(response)
+  if (isGranted) postponeCampaign(state, message)
 }
 
 /** Returns the commit position to include in a vote response. */
@@ -250,7 +250,7 @@ function isAheadInTie(state: RaftState, message: VoteRequest): boolean {
 }
 
 /** Gives a candidate time to win after granting it a vote. Concurrent campaigns would split the vote. */
-function standBack(state: RaftState, message: VoteRequest): void {
+function postponeCampaign(state: RaftState, message: VoteRequest): void {
   const { term, nowMs, options, random } = state
   if (!message.isPre) {
     state.vote = message.from

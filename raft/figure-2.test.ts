@@ -6,7 +6,7 @@
 import t from 'tap'
 import { seededRandom } from '../platform/random.ts'
 import { initialConfState } from './conf-change.ts'
-import { freshlyRestored, RawNode } from './raw-node.ts'
+import { initialState, RawNode } from './raw-node.ts'
 import {
   core,
   accepted,
@@ -22,15 +22,15 @@ import {
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
 
 void t.test('state: term, vote and log are on stable storage before an RPC is answered', async (t) => {
-  const voter = new Subject().hear(vote(1, [0, 0]))
+  const voter = new Subject().receive(vote(1, [0, 0]))
   t.same(voter.take('vote-response'), [], 'the vote waits')
   t.match(voter.sync().take('vote-response'), [{ isGranted: true }])
-  const follower = new Subject().hear(append(1, [0, 0], { entries: entries(1, 1) }))
+  const follower = new Subject().receive(append(1, [0, 0], { entries: entries(1, 1) }))
   t.same(follower.take('append-accepted'), [], 'the ack waits')
   t.match(follower.sync().take('append-accepted'), [{ matchIndex: 1 }])
   const candidate = new Subject()
   candidate.node.campaign(0)
-  candidate.settle().hear({
+  candidate.settle().receive({
     type: 'vote-response',
     from: other,
     to: me,
@@ -49,19 +49,21 @@ void t.test('state: term, vote and log are on stable storage before an RPC is an
 void t.test(
   'AppendEntries 1: an append of an older term is not accepted, and its sender learns the newer one',
   async (t) => {
-    const s = new Subject({ term: 3, terms: [1] }).hear(append(2, [1, 1], { entries: entries(2, 2) })).sync()
+    const s = new Subject({ term: 3, terms: [1] })
+      .receive(append(2, [1, 1], { entries: entries(2, 2) }))
+      .sync()
     t.same(s.log, ['1/1'])
-    t.match(s.said, [{ type: 'stale-term', term: 3 }])
+    t.match(s.sentMessages, [{ type: 'stale-term', term: 3 }])
   },
 )
 
 void t.test('AppendEntries 2: rejected when there is no entry prevLogIndex with prevLogTerm', async (t) => {
   const s = new Subject({ term: 2, terms: [1, 1] })
-  t.match(s.hear(append(2, [3, 2])).take('append-rejected'), [{ prevIndex: 3, hintIndex: 2, hintTerm: 1 }])
-  t.match(s.hear(append(2, [2, 2])).take('append-rejected'), [{ prevIndex: 2, hintIndex: 2, hintTerm: 1 }])
+  t.match(s.receive(append(2, [3, 2])).take('append-rejected'), [{ prevIndex: 3, hintIndex: 2, hintTerm: 1 }])
+  t.match(s.receive(append(2, [2, 2])).take('append-rejected'), [{ prevIndex: 2, hintIndex: 2, hintTerm: 1 }])
   t.match(
     s
-      .hear(append(2, [2, 1]))
+      .receive(append(2, [2, 1]))
       .sync()
       .take('append-accepted'),
     [{ matchIndex: 2 }],
@@ -69,13 +71,13 @@ void t.test('AppendEntries 2: rejected when there is no entry prevLogIndex with 
 })
 
 void t.test('AppendEntries 3: a conflicting entry is deleted with all that follow it', async (t) => {
-  const s = new Subject({ term: 2, terms: [1, 1, 1] }).hear(append(3, [1, 1], { entries: entries(2, 3) }))
+  const s = new Subject({ term: 2, terms: [1, 1, 1] }).receive(append(3, [1, 1], { entries: entries(2, 3) }))
   t.same(s.log, ['1/1', '2/3'])
 })
 
 void t.test('AppendEntries 4: a stale append does not truncate existing entries', async (t) => {
   const s = new Subject({ term: 1, terms: [1, 1, 1] })
-    .hear(append(1, [0, 0], { entries: entries(1, 1) }))
+    .receive(append(1, [0, 0], { entries: entries(1, 1) }))
     .sync()
   t.same(s.log, ['1/1', '2/1', '3/1'])
   t.match(s.take('append-accepted'), [{ matchIndex: 1 }], 'the ack covers only the compared entries')
@@ -85,17 +87,24 @@ void t.test(
   'AppendEntries 5: the commit index follows the leader up to the last new entry, no further',
   async (t) => {
     const s = new Subject({ term: 1, terms: [1, 1, 1] })
-    s.hear(append(2, [0, 0], { entries: entries(1, 1), commitIndex: toLogIndex(3) }))
+    s.receive(append(2, [0, 0], { entries: entries(1, 1), commitIndex: toLogIndex(3) }))
     t.equal(s.commitIndex, 1, 'entries 2 and 3 are not known to be the leader’s')
-    s.hear({ type: 'heartbeat', from: other, to: me, term: toTerm(2), commitIndex: toLogIndex(3), readId: 0 })
+    s.receive({
+      type: 'heartbeat',
+      from: other,
+      to: me,
+      term: toTerm(2),
+      commitIndex: toLogIndex(3),
+      readId: 0,
+    })
     t.equal(s.commitIndex, 1, 'a heartbeat does not commit them either')
-    s.hear(append(2, [1, 1], { entries: entries(2, 1), commitIndex: toLogIndex(3) }))
+    s.receive(append(2, [1, 1], { entries: entries(2, 1), commitIndex: toLogIndex(3) }))
     t.equal(s.commitIndex, 2)
   },
 )
 
 void t.test('RequestVote 1: no vote for a candidate of an older term', async (t) => {
-  const s = new Subject({ term: 3 }).hear(vote(2, [9, 2])).sync()
+  const s = new Subject({ term: 3 }).receive(vote(2, [9, 2])).sync()
   t.notOk(s.take('vote-response').some(({ isGranted }) => isGranted))
 })
 
@@ -105,27 +114,27 @@ void t.test(
     const s = new Subject()
     t.match(
       s
-        .hear(vote(1, [0, 0]))
+        .receive(vote(1, [0, 0]))
         .sync()
         .take('vote-response'),
       [{ to: '2', isGranted: true }],
     )
     t.match(
       s
-        .hear(vote(1, [0, 0], { from: third } as object))
+        .receive(vote(1, [0, 0], { from: third } as object))
         .sync()
         .take('vote-response'),
       [{ to: '3', isGranted: false }],
     )
     t.match(
       s
-        .hear(vote(1, [0, 0]))
+        .receive(vote(1, [0, 0]))
         .sync()
         .take('vote-response'),
       [{ to: '2', isGranted: true }],
     )
     const restarted = new Subject({ term: 1, vote: '2' })
-      .hear(vote(1, [0, 0], { from: third } as object))
+      .receive(vote(1, [0, 0], { from: third } as object))
       .sync()
     t.match(restarted.take('vote-response'), [{ isGranted: false }], 'after a restart too')
   },
@@ -133,7 +142,7 @@ void t.test(
 
 void t.test('RequestVote 2: the log of the candidate must be at least as up to date', async (t) => {
   const grants = (last: readonly [number, number]) => {
-    const s = new Subject({ term: 3, terms: [1, 2, 2] }).hear(vote(4, last)).sync()
+    const s = new Subject({ term: 3, terms: [1, 2, 2] }).receive(vote(4, last)).sync()
     return s.take('vote-response').some(({ isGranted }) => isGranted)
   }
   t.notOk(grants([2, 2]), 'shorter')
@@ -145,29 +154,36 @@ void t.test('RequestVote 2: the log of the candidate must be at least as up to d
 
 void t.test('all servers: committed entries are applied once, in order', async (t) => {
   const s = new Subject()
-    .hear(append(1, [0, 0], { entries: entries(1, 1, 1), commitIndex: toLogIndex(1) }))
+    .receive(append(1, [0, 0], { entries: entries(1, 1, 1), commitIndex: toLogIndex(1) }))
     .sync()
   t.same(s.applied, [1])
-  s.hear(append(1, [2, 1], { entries: entries(3, 1), commitIndex: toLogIndex(3) })).sync()
+  s.receive(append(1, [2, 1], { entries: entries(3, 1), commitIndex: toLogIndex(3) })).sync()
   t.same(s.applied, [1, 2, 3])
 })
 
 void t.test('all servers: a higher term converts any role to follower', async (t) => {
   const leader = new Subject().lead()
   t.equal(leader.role, 'leader')
-  leader.hear({ type: 'stale-term', from: third, to: me, term: toTerm(7) })
+  leader.receive({ type: 'stale-term', from: third, to: me, term: toTerm(7) })
   t.same([leader.role, leader.term], ['follower', 7])
-  const follower = new Subject().hear(append(5, [0, 0]))
+  const follower = new Subject().receive(append(5, [0, 0]))
   t.same([follower.role, follower.term], ['follower', 5])
 })
 
 void t.test(
   'followers: campaign after an election timeout with no leader contact and no vote granted',
   async (t) => {
-    const s = new Subject().hear(append(1, [0, 0])).sync()
+    const s = new Subject().receive(append(1, [0, 0])).sync()
     s.pass(175)
     t.equal(s.role, 'follower')
-    s.hear({ type: 'heartbeat', from: other, to: me, term: toTerm(1), commitIndex: toLogIndex(0), readId: 0 })
+    s.receive({
+      type: 'heartbeat',
+      from: other,
+      to: me,
+      term: toTerm(1),
+      commitIndex: toLogIndex(0),
+      readId: 0,
+    })
     s.pass(175)
     t.equal(s.role, 'follower', 'a heartbeat resets the timeout')
     s.pass(150)
@@ -179,7 +195,7 @@ void t.test(
 void t.test('followers: election timeouts are randomized', async (t) => {
   const timeouts = new Set<number>()
   for (let seed = 0n; seed < 50n; seed += 1n) {
-    const restored = freshlyRestored(initialConfState([me, other, third]))
+    const restored = initialState(initialConfState([me, other, third]))
     const node = new RawNode({
       id: me,
       core,
@@ -198,7 +214,7 @@ void t.test('candidates: increment the term, vote for self and request votes fro
   const s = new Subject({ term: 4, terms: [4] })
   s.node.campaign(0)
   s.settle().take('vote')
-  s.hear({
+  s.receive({
     type: 'vote-response',
     from: third,
     to: me,
@@ -216,9 +232,9 @@ void t.test('candidates: increment the term, vote for self and request votes fro
 
 void t.test('candidates: become leader with a majority, counting each voter once', async (t) => {
   const five = ['1', '2', '3', '4', '5'].map(toMemberId)
-  const restored = freshlyRestored(initialConfState(five))
+  const restored = initialState(initialConfState(five))
   const node = new RawNode({ id: me, core, random: seededRandom(1n), restored, nowMs: 0 })
-  const answer = (from: string, isPre: boolean) =>
+  const respond = (from: string, isPre: boolean) =>
     node.step(
       {
         type: 'vote-response',
@@ -232,14 +248,14 @@ void t.test('candidates: become leader with a majority, counting each voter once
       0,
     )
   node.campaign(0)
-  answer('2', true)
-  answer('3', true)
+  respond('2', true)
+  respond('3', true)
   const write = node.ready()?.write
   node.durable(write?.sequence ?? 0, 0)
-  answer('2', false)
-  answer('2', false)
+  respond('2', false)
+  respond('2', false)
   t.equal(node.status().role.kind, 'candidate')
-  answer('3', false)
+  respond('3', false)
   t.equal(node.status().role.kind, 'leader')
 })
 
@@ -247,7 +263,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
   const s = new Subject({ term: 5 })
   s.node.campaign(0)
   s.settle()
-    .hear({
+    .receive({
       type: 'vote-response',
       from: other,
       to: me,
@@ -257,7 +273,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
       ...noCommit,
     })
     .sync()
-  s.hear({
+  s.receive({
     type: 'vote-response',
     from: other,
     to: me,
@@ -266,7 +282,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
     isGranted: true,
     ...noCommit,
   })
-  s.hear({
+  s.receive({
     type: 'vote-response',
     from: other,
     to: me,
@@ -276,7 +292,7 @@ void t.test('candidates: a vote of an older election does not count', async (t) 
     ...noCommit,
   })
   t.equal(s.role, 'candidate', 'neither an old vote nor a pre-vote')
-  s.hear({
+  s.receive({
     type: 'vote-response',
     from: other,
     to: me,
@@ -292,7 +308,7 @@ void t.test('candidates: convert to follower on an append from a new leader', as
   const s = new Subject()
   s.node.campaign(0)
   s.settle()
-    .hear({
+    .receive({
       type: 'vote-response',
       from: third,
       to: me,
@@ -303,7 +319,7 @@ void t.test('candidates: convert to follower on an append from a new leader', as
     })
     .sync()
   t.equal(s.role, 'candidate')
-  s.hear(append(1, [0, 0]))
+  s.receive(append(1, [0, 0]))
   t.same([s.role, s.node.status().leaderId], ['follower', '2'])
 })
 
@@ -311,7 +327,7 @@ void t.test('candidates: campaign again when the election times out', async (t) 
   const s = new Subject()
   s.node.campaign(0)
   s.settle()
-    .hear({
+    .receive({
       type: 'vote-response',
       from: third,
       to: me,
@@ -343,7 +359,7 @@ void t.test('leaders: append a command and respond once it is applied', async (t
   t.match(result, { accepted: true, term: 1, index: 2 })
   s.sync()
   t.same(s.applied, [], 'not before a quorum has it')
-  s.hear(accepted(other, 1, 2))
+  s.receive(accepted(other, 1, 2))
   t.same(s.applied, [1, 2])
 })
 
@@ -351,14 +367,14 @@ void t.test(
   'leaders: send entries from nextIndex, and update nextIndex and matchIndex on success',
   async (t) => {
     const s = new Subject().lead().sync()
-    s.hear(accepted(other, 1, 1)).take('append')
+    s.receive(accepted(other, 1, 1)).take('append')
     s.node.propose(new TextEncoder().encode('x'))
     s.settle()
     t.match(
       s.take('append').filter(({ to }) => to === other),
       [{ prevIndex: 1, entries: [{ index: 2 }] }],
     )
-    s.hear(accepted(other, 1, 2))
+    s.receive(accepted(other, 1, 2))
     const { role } = s.node.status()
     t.match(role.kind === 'leader' && role.progress.get(other), {
       matchIndex: 2,
@@ -372,7 +388,7 @@ void t.test('leaders: decrease nextIndex and retry on rejection', async (t) => {
   const s = new Subject({ term: 2, terms: [1, 1, 2, 2] }).lead().sync()
   s.take('append')
   const term = s.term
-  s.hear({
+  s.receive({
     type: 'append-rejected',
     from: other,
     to: me,
@@ -390,14 +406,14 @@ void t.test('leaders: decrease nextIndex and retry on rejection', async (t) => {
 
 void t.test('leaders: an entry of an earlier term is not committed by counting', async (t) => {
   const s = new Subject({ term: 2, terms: [1, 2] }).lead().sync()
-  s.hear(accepted(other, s.term, 2))
+  s.receive(accepted(other, s.term, 2))
   t.equal(s.commitIndex, 0)
-  s.hear(accepted(other, s.term, 3))
+  s.receive(accepted(other, s.term, 3))
   t.equal(s.commitIndex, 3)
 })
 
 void t.test('leaders: an ack from an earlier term is ignored', async (t) => {
   const s = new Subject({ term: 2 }).lead().sync()
-  s.hear(accepted(other, 2, 1))
+  s.receive(accepted(other, 2, 1))
   t.equal(s.commitIndex, 0)
 })

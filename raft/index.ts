@@ -16,7 +16,7 @@ export type {
 } from './raft-node.ts'
 export type {
   AppliedEntry,
-  PeerBook,
+  PeerDirectory,
   SnapshotMeta,
   SnapshotReader,
   SnapshotWriter,
@@ -27,5 +27,5 @@ export { toLogIndex, toMemberId, toTerm } from './types.ts'
 export type { ConfChange, SingleChange } from './conf-change.ts'
 export type { NewClusterOptions, NewClusterPlan } from './driver/new-cluster.ts'
 export { entryBytesMax } from './raw-node.ts'
-export { askIntroduction } from './transport/introduction.ts'
+export { discoverMembers } from './transport/discovery.ts'
 export { WalError } from './wal/recovery.ts'

@@ -42,11 +42,11 @@ void t.test('a conflict below the commit index is a bug, not a truncation', asyn
 void t.test('a disk ack covers only entries that no later write has replaced', async (t) => {
   const subject = log([1])
   subject.append(entries(2, 1, 1))
-  const first = subject.handOver(0)
+  const first = subject.nextWrite(0)
   subject.appendAfter(at(1, 1), entries(2, 2))
-  const second = subject.handOver(0)
+  const second = subject.nextWrite(0)
   subject.appendAfter(at(1, 1), entries(2, 3, 3))
-  const third = subject.handOver(0)
+  const third = subject.nextWrite(0)
   t.same([subject.stableTo(first.sequence), subject.stableIndex], [false, 1])
   t.same([subject.stableTo(second.sequence), subject.stableIndex], [false, 1])
   t.same([subject.stableTo(third.sequence), subject.stableIndex], [true, 3])
@@ -66,7 +66,7 @@ void t.test('only committed and stable entries are applied', async (t) => {
     subject.takeApplicable(1e9).map(({ index }) => index),
     [1],
   )
-  subject.stableTo(subject.handOver(0).sequence)
+  subject.stableTo(subject.nextWrite(0).sequence)
   t.same(
     subject.takeApplicable(100).map(({ index }) => index),
     [2],
@@ -89,12 +89,12 @@ void t.test('compaction keeps the last position for the consistency check', asyn
 void t.test('a restored log starts after the snapshot and ignores acks of older writes', async (t) => {
   const subject = log([1, 1])
   subject.append(entries(3, 1))
-  const { sequence } = subject.handOver(0)
+  const { sequence } = subject.nextWrite(0)
   subject.restore(at(10, 4))
   t.same([subject.firstIndex, subject.lastIndex, subject.commitIndex, subject.stableIndex], [11, 10, 10, 10])
   t.equal(subject.stableTo(sequence), false)
   subject.append(entries(11, 4))
-  t.equal(subject.handOver(0).prevTerm, 4)
+  t.equal(subject.nextWrite(0).prevTerm, 4)
 })
 
 void t.test('hints skip whole terms', async (t) => {
@@ -153,9 +153,9 @@ function logWithStorage(heldBytesMax: number): { readonly subject: RaftLog; read
       return found
     },
   })
-  const handOver = subject.handOver.bind(subject)
-  subject.handOver = (nowMs) => {
-    const written = handOver(nowMs)
+  const nextWrite = subject.nextWrite.bind(subject)
+  subject.nextWrite = (nowMs) => {
+    const written = nextWrite(nowMs)
     for (const entry of written.entries) disk.set(entry.index, entry)
     return written
   }
@@ -165,7 +165,16 @@ function logWithStorage(heldBytesMax: number): { readonly subject: RaftLog; read
 void t.test('a log that evicts applied entries behaves like one that keeps them in memory', async (t) => {
   let reads = 0
   const step = fc.record({
-    verb: fc.constantFrom('append', 'append', 'replace', 'commit', 'commit', 'apply', 'apply', 'compact'),
+    operation: fc.constantFrom(
+      'append',
+      'append',
+      'replace',
+      'commit',
+      'commit',
+      'apply',
+      'apply',
+      'compact',
+    ),
     by: fc.nat({ max: 5 }),
   })
   fc.assert(
@@ -173,17 +182,19 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
       const small = logWithStorage(80)
       const [whole, subject] = [log([]), small.subject]
       let term = 1
-      for (const { verb, by } of steps) {
-        if (verb === 'replace') term += 1
+      for (const { operation, by } of steps) {
+        if (operation === 'replace') term += 1
         for (const each of [whole, subject]) {
-          const keep = verb === 'replace' ? Math.max(each.commitIndex, each.lastIndex - by) : each.lastIndex
+          const keep =
+            operation === 'replace' ? Math.max(each.commitIndex, each.lastIndex - by) : each.lastIndex
           const prev = at(keep, each.termAt(toLogIndex(keep)) ?? 0)
-          if (verb === 'append' || verb === 'replace')
+          if (operation === 'append' || operation === 'replace')
             each.appendAfter(prev, entries(keep + 1, ...Array.from({ length: by + 1 }, () => term)))
-          each.stableTo(each.handOver(0).sequence)
-          if (verb === 'commit') each.commitTo(toLogIndex(Math.min(each.lastIndex, each.commitIndex + by)), 0)
-          if (verb === 'apply') each.takeApplicable(by * 200)
-          if (verb === 'compact')
+          each.stableTo(each.nextWrite(0).sequence)
+          if (operation === 'commit')
+            each.commitTo(toLogIndex(Math.min(each.lastIndex, each.commitIndex + by)), 0)
+          if (operation === 'apply') each.takeApplicable(by * 200)
+          if (operation === 'compact')
             each.compactTo(toLogIndex(Math.min(each.appliedIndex, each.firstIndex + by)))
         }
         for (let index = 0; index <= whole.lastIndex + 1; index += 1) {
@@ -196,10 +207,10 @@ void t.test('a log that evicts applied entries behaves like one that keeps them 
         while (subject.firstIndex + found.length <= subject.lastIndex) {
           found.push(...subject.slice(toLogIndex(subject.firstIndex + found.length), 25))
         }
-        const [said, expected] = [found, whole.slice(whole.firstIndex, 1e9)].map((all) =>
+        const [actual, expected] = [found, whole.slice(whole.firstIndex, 1e9)].map((all) =>
           all.map(({ index, term }) => `${index}/${term}`).join(),
         )
-        assert(said === expected, () => `entries ${said}, not ${expected}`)
+        assert(actual === expected, () => `entries ${actual}, not ${expected}`)
       }
       reads += small.reads()
     }),

@@ -26,7 +26,7 @@ import type { Entry, LogIndex, LogPosition, Term } from './types.ts'
 import { toLogIndex, toTerm } from './types.ts'
 
 /** Entries to write to the WAL. They replace any existing entries from `entries[0].index` on. */
-export interface HandOver {
+export interface LogWrite {
   /** Pass this to `stableTo` once the write is durable. */
   readonly sequence: number
   /** The term of the preceding entry, which lets recovery check continuity. */
@@ -67,7 +67,7 @@ export class RaftLog {
   #commitIndex: LogIndex
   #appliedIndex: LogIndex
   #stableIndex: LogIndex
-  #handedIndex: LogIndex
+  #submittedIndex: LogIndex
   #pending: PendingAppend[] = []
   #sequence = 0
   /** The size of `#entries`. */
@@ -89,7 +89,7 @@ export class RaftLog {
     this.#entries = [...restored.entries]
     this.#bytes = bytesOf(this.#entries)
     this.#stableIndex = this.lastIndex
-    this.#handedIndex = this.lastIndex
+    this.#submittedIndex = this.lastIndex
     const { appliedIndex } = restored
     assert(
       appliedIndex >= this.#offset.index && appliedIndex <= this.lastIndex,
@@ -136,8 +136,8 @@ export class RaftLog {
     return this.#pending[0]?.overtakenMs
   }
 
-  get hasUnhanded(): boolean {
-    return this.#handedIndex < this.lastIndex
+  get hasUnsubmitted(): boolean {
+    return this.#submittedIndex < this.lastIndex
   }
 
   get hasApplicable(): boolean {
@@ -232,13 +232,13 @@ export class RaftLog {
   }
 
   /** Returns the next write for the WAL. Sequence numbers are consecutive. */
-  handOver(nowMs: number): HandOver {
+  nextWrite(nowMs: number): LogWrite {
     this.#sequence += 1
-    const first = toLogIndex(this.#handedIndex + 1)
-    const entries = this.#entries.slice(this.#handedIndex - this.#evictedIndex)
-    const prevTerm = defined(this.termAt(this.#handedIndex), 'term of entry', this.#handedIndex)
+    const first = toLogIndex(this.#submittedIndex + 1)
+    const entries = this.#entries.slice(this.#submittedIndex - this.#evictedIndex)
+    const prevTerm = defined(this.termAt(this.#submittedIndex), 'term of entry', this.#submittedIndex)
     assert(entries[0] === undefined || entries[0].index === first, () => `write does not begin at ${first}`)
-    this.#handedIndex = this.lastIndex
+    this.#submittedIndex = this.lastIndex
     const lastIndex = entries.length > 0 ? this.lastIndex : toLogIndex(0)
     const overtakenMs = lastIndex <= this.#commitIndex ? nowMs : undefined
     this.#pending.push({ sequence: this.#sequence, sinceMs: nowMs, lastIndex, overtakenMs })
@@ -253,8 +253,8 @@ export class RaftLog {
       if (done && done.lastIndex > this.#stableIndex) this.#stableIndex = done.lastIndex
     }
     assert(
-      this.#stableIndex <= this.#handedIndex,
-      () => `stable ${this.#stableIndex} > handed ${this.#handedIndex}`,
+      this.#stableIndex <= this.#submittedIndex,
+      () => `stable ${this.#stableIndex} > handed ${this.#submittedIndex}`,
     )
     return this.#stableIndex > before
   }
@@ -323,7 +323,7 @@ export class RaftLog {
     this.#commitIndex = position.index
     this.#appliedIndex = position.index
     this.#stableIndex = position.index
-    this.#handedIndex = position.index
+    this.#submittedIndex = position.index
     for (const pending of this.#pending) pending.lastIndex = toLogIndex(0)
   }
 
@@ -336,7 +336,7 @@ export class RaftLog {
     this.#entries.length = keep - this.#evictedIndex
     this.#bytes = bytesOf(this.#entries)
     this.#stableIndex = toLogIndex(Math.min(this.#stableIndex, keep))
-    this.#handedIndex = toLogIndex(Math.min(this.#handedIndex, keep))
+    this.#submittedIndex = toLogIndex(Math.min(this.#submittedIndex, keep))
     for (const pending of this.#pending) pending.lastIndex = toLogIndex(Math.min(pending.lastIndex, keep))
   }
 

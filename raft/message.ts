@@ -134,19 +134,19 @@ export interface Forwarded extends Envelope {
 }
 
 /** An opaque request from one member's store to another's. A sender never reuses a `requestId`. */
-export interface Question extends Envelope {
+export interface PeerRequest extends Envelope {
   readonly type: 'question'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
-export interface Answer extends Envelope {
+export interface PeerResponse extends Envelope {
   readonly type: 'answer'
   readonly requestId: number
   readonly data: Uint8Array
 }
 
 /** Messages between drivers that bypass the core. Sent only to peers at protocol level 2 or above. */
-export type DriverMessage = Forward | Forwarded | Question | Answer
+export type DriverMessage = Forward | Forwarded | PeerRequest | PeerResponse
 
 export type WireMessage = Message | DriverMessage

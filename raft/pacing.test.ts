@@ -37,7 +37,7 @@ function write(s: Subject, { everyMs, forMs, bytes = 1, silent, clientAt }: Writ
         const last = prevIndex + entries.length
         const span = entries.length > 1 ? `${prevIndex + 1}-${last}` : entries.length > 0 ? `${last}` : ''
         sent.push(`${to}:${span}`)
-        if (to !== silent) s.hear(accepted(to, 1, last))
+        if (to !== silent) s.receive(accepted(to, 1, last))
       }
     }
   }
@@ -97,7 +97,7 @@ t.test('large entries held back by the inflight limit are sent as soon as it all
     sent.filter((each) => each.startsWith('3:2')),
     ['3:22', '3:23'],
   )
-  s.hear(accepted(third, 1, 23))
+  s.receive(accepted(third, 1, 23))
   t.match(s.take('append'), [{ to: third, entries: [{ index: 24 }, { index: 25 }, { index: 26 }] }])
 })
 
@@ -105,10 +105,10 @@ t.test('a peer that requested a read index immediately receives all entries up t
   const s = steady()
   write(s, { everyMs: 2, forMs: 1 })
   const { term } = s
-  s.hear({ type: 'read-index', from: third, to: me, term, requestId: 7 })
+  s.receive({ type: 'read-index', from: third, to: me, term, requestId: 7 })
   const round = s.take('heartbeat')[0]?.readId ?? 0
   const commitIndex = toLogIndex(0)
-  s.hear({ type: 'heartbeat-response', from: other, to: me, term, readId: round, commitIndex })
+  s.receive({ type: 'heartbeat-response', from: other, to: me, term, readId: round, commitIndex })
   t.match(
     s.take('append').filter(({ to }) => to === third),
     [{ commitIndex: 22 }],

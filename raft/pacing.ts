@@ -83,7 +83,7 @@ export class Pacing {
   }
 
   defersEntries(id: MemberId, progress: Progress, nowMs: number): boolean {
-    if (this.#fastestQuorum.has(id) || progress.state !== 'replicate' || progress.isNudged) return false
+    if (this.#fastestQuorum.has(id) || progress.state !== 'replicate' || progress.isAppendForced) return false
     const peer = this.#peer(id)
     const isSmall = this.#appendedBytes - peer.sentBytes <= deferredBytesMax
     return isSmall && peer.urgentIndex < progress.nextIndex && nowMs < this.#dueMsOf(peer, nowMs)

@@ -9,7 +9,9 @@ import { accepted, append, entries, me, noCommit, other, Subject, third, vote } 
 import { toLogIndex, toTerm } from './types.ts'
 
 const sixCommitted = () =>
-  new Subject({ term: 2, terms: [1, 1, 2, 2, 2, 2] }).hear(append(2, [6, 2], { commitIndex: toLogIndex(3) }))
+  new Subject({ term: 2, terms: [1, 1, 2, 2, 2, 2] }).receive(
+    append(2, [6, 2], { commitIndex: toLogIndex(3) }),
+  )
 
 /** A complete snapshot from `other`, leader of `term`. */
 function snapshot(term: number, [index, indexTerm]: readonly [number, number]): Message {
@@ -41,9 +43,9 @@ void t.test(
 void t.test('Figure 2, state: the commit index never decreases', async (t) => {
   const follower = sixCommitted()
   t.equal(follower.commitIndex, 3)
-  follower.hear(append(2, [6, 2], { commitIndex: toLogIndex(1) }))
+  follower.receive(append(2, [6, 2], { commitIndex: toLogIndex(1) }))
   t.equal(follower.commitIndex, 3)
-  follower.hear({
+  follower.receive({
     type: 'heartbeat',
     from: other,
     to: me,
@@ -58,10 +60,10 @@ void t.test('5.1: leaders and followers reject requests from an older term', asy
   const old = vote(1, [9, 9], { isPre: true })
   for (const subject of [new Subject({ term: 3 }), new Subject({ term: 3 }).lead()]) {
     const { term } = subject
-    subject.said.splice(0)
-    subject.hear(old)
+    subject.sentMessages.splice(0)
+    subject.receive(old)
     t.match(subject.take('vote-response'), [{ isGranted: false, term }])
-    subject.hear(append(1, [0, 0]))
+    subject.receive(append(1, [0, 0]))
     t.match(subject.take('stale-term'), [{ term }])
     t.equal(subject.term, term)
   }
@@ -72,7 +74,7 @@ void t.test('5.2: a candidate yields to a leader of the same term, but not of an
   candidate.node.campaign(0)
   candidate.settle()
   candidate
-    .hear({
+    .receive({
       type: 'vote-response',
       from: other,
       to: me,
@@ -83,17 +85,17 @@ void t.test('5.2: a candidate yields to a leader of the same term, but not of an
     })
     .sync()
   t.same([candidate.role, candidate.term], ['candidate', 2])
-  candidate.hear(append(1, [0, 0]))
+  candidate.receive(append(1, [0, 0]))
   t.same([candidate.role, candidate.term], ['candidate', 2])
-  candidate.hear(append(2, [0, 0]))
+  candidate.receive(append(2, [0, 0]))
   t.same([candidate.role, candidate.term], ['follower', 2])
 })
 
 void t.test('5.3: one rejection takes the leader past all entries of a conflicting term', async (t) => {
   const leader = new Subject({ term: 6, terms: [1, 1, 1, 4, 4, 5, 5, 6, 6, 6] }).lead()
-  leader.said.splice(0)
+  leader.sentMessages.splice(0)
   // The follower's log has the terms 1 1 1 4, so its hint is its last entry.
-  leader.hear({
+  leader.receive({
     type: 'append-rejected',
     from: other,
     to: me,
@@ -108,7 +110,7 @@ void t.test('5.3: one rejection takes the leader past all entries of a conflicti
 void t.test('5.4.1: logs are compared by last term, then by length', async (t) => {
   const voter = () => new Subject({ term: 3, terms: [1, 1, 3] })
   const answerTo = (last: readonly [number, number]) => {
-    const [answer] = voter().hear(vote(4, last)).sync().take('vote-response')
+    const [answer] = voter().receive(vote(4, last)).sync().take('vote-response')
     return answer?.isGranted
   }
   t.same([answerTo([9, 2]), answerTo([2, 3]), answerTo([3, 3]), answerTo([1, 4])], [false, false, true, true])
@@ -118,24 +120,24 @@ void t.test(
   '5.4.2: an entry from an earlier term commits only with an entry from the current term',
   async (t) => {
     const leader = new Subject({ term: 2, terms: [1, 2] }).lead().sync()
-    leader.hear(accepted(other, 3, 2))
+    leader.receive(accepted(other, 3, 2))
     t.equal(leader.commitIndex, 0, 'two of three have entry 2, which is of term 2')
-    leader.hear(accepted(other, 3, 3))
+    leader.receive(accepted(other, 3, 3))
     t.equal(leader.commitIndex, 3)
   },
 )
 
 void t.test('5.5: duplicate vote requests and appends get a response but take effect once', async (t) => {
   const voter = new Subject()
-    .hear(vote(1, [0, 0]))
-    .hear(vote(1, [0, 0]))
+    .receive(vote(1, [0, 0]))
+    .receive(vote(1, [0, 0]))
     .sync()
   t.same(
     voter.take('vote-response').map(({ isGranted }) => isGranted),
     [true, true],
   )
   const twice = append(1, [0, 0], { entries: entries(1, 1, 1) })
-  voter.hear(twice).sync().hear(twice).sync()
+  voter.receive(twice).sync().receive(twice).sync()
   t.same(voter.log, ['1/1', '2/1'])
   t.same(
     voter.take('append-accepted').map(({ matchIndex }) => matchIndex),
@@ -146,14 +148,14 @@ void t.test('5.5: duplicate vote requests and appends get a response but take ef
 void t.test(
   '7, InstallSnapshot 1: a stale sender learns the new term, but unlike in the paper its snapshot is installed',
   async (t) => {
-    const follower = new Subject({ term: 5, terms: [1] }).hear(snapshot(4, [9, 4]))
+    const follower = new Subject({ term: 5, terms: [1] }).receive(snapshot(4, [9, 4]))
     t.match(follower.take('stale-term'), [{ to: other, term: 5 }])
     t.match(follower.installing, { index: 9, term: 4 }, 'a snapshot contains only committed entries')
   },
 )
 
 void t.test('7, InstallSnapshot 6: a log that contains the last entry of the snapshot is kept', async (t) => {
-  const follower = sixCommitted().hear(snapshot(2, [5, 2]))
+  const follower = sixCommitted().receive(snapshot(2, [5, 2]))
   t.equal(follower.installing, undefined, 'nothing has to be installed')
   t.same(follower.log, ['1/1', '2/1', '3/2', '4/2', '5/2', '6/2'])
   t.equal(follower.commitIndex, 5, 'entries covered by the snapshot are committed')
@@ -165,7 +167,7 @@ void t.test('7, InstallSnapshot 7: a log without the last entry of the snapshot 
     [5, 3],
     [9, 3],
   ] as const) {
-    const follower = sixCommitted().hear(snapshot(3, at))
+    const follower = sixCommitted().receive(snapshot(3, at))
     t.match(follower.installing, { index: at[0], term: 3 })
     follower.node.snapshotInstalled()
     follower.sync()
@@ -175,7 +177,7 @@ void t.test('7, InstallSnapshot 7: a log without the last entry of the snapshot 
 })
 
 void t.test('7, InstallSnapshot 8: the configuration is loaded from the snapshot', async (t) => {
-  const follower = new Subject().hear(snapshot(1, [9, 1]))
+  const follower = new Subject().receive(snapshot(1, [9, 1]))
   follower.node.snapshotInstalled()
   follower.settle()
   t.same(follower.node.status().confState, initialConfState([me, other]))
@@ -183,15 +185,15 @@ void t.test('7, InstallSnapshot 8: the configuration is loaded from the snapshot
 
 void t.test('7: a snapshot older than the commit index is acknowledged and ignored', async (t) => {
   const follower = sixCommitted()
-  follower.sync().said.splice(0)
-  follower.hear(snapshot(2, [2, 1])).sync()
+  follower.sync().sentMessages.splice(0)
+  follower.receive(snapshot(2, [2, 1])).sync()
   t.equal(follower.installing, undefined)
   t.equal(follower.commitIndex, 3)
   t.match(follower.take('append-accepted'), [{ matchIndex: 3 }])
 })
 
 void t.test('8: a follower rejects commands and names the leader', async (t) => {
-  const follower = new Subject().hear(append(1, [0, 0]))
+  const follower = new Subject().receive(append(1, [0, 0]))
   t.same(follower.node.propose(new Uint8Array(1)), {
     accepted: false,
     reason: 'not-leader',
@@ -205,7 +207,7 @@ void t.test('8: a new leader commits an empty entry before serving reads', async
   leader.lead().sync()
   t.same(leader.log, ['1/1', '2/1', '3/2'])
   leader.pass(50)
-  leader.hear({
+  leader.receive({
     type: 'heartbeat-response',
     from: other,
     to: me,
@@ -214,10 +216,10 @@ void t.test('8: a new leader commits an empty entry before serving reads', async
     readId: 1,
   })
   t.same(leader.reads, [], 'leadership may be confirmed, but the commit index is not known yet')
-  leader.hear(accepted(other, 2, 3))
+  leader.receive(accepted(other, 2, 3))
   leader.pass(50)
   const [round] = leader.take('heartbeat').filter(({ readId }) => readId > 0)
-  leader.hear({
+  leader.receive({
     type: 'heartbeat-response',
     from: other,
     to: me,
@@ -230,10 +232,10 @@ void t.test('8: a new leader commits an empty entry before serving reads', async
 
 void t.test('8: a read waits for a majority to acknowledge a heartbeat sent after it arrived', async (t) => {
   const leader = new Subject().lead().sync()
-  leader.hear(accepted(other, 1, 1)).hear(accepted(third, 1, 1))
-  leader.pass(50).said.splice(0)
-  const answer = (readId: number) =>
-    leader.hear({
+  leader.receive(accepted(other, 1, 1)).receive(accepted(third, 1, 1))
+  leader.pass(50).sentMessages.splice(0)
+  const respond = (readId: number) =>
+    leader.receive({
       type: 'heartbeat-response',
       from: other,
       to: me,
@@ -241,12 +243,12 @@ void t.test('8: a read waits for a majority to acknowledge a heartbeat sent afte
       commitIndex: toLogIndex(1),
       readId,
     })
-  answer(0)
+  respond(0)
   leader.node.readIndex(1)
   leader.settle()
-  answer(0)
+  respond(0)
   t.same(leader.reads, [], 'a response to an earlier heartbeat does not confirm it')
   const [round] = leader.take('heartbeat')
-  answer(round?.readId ?? 0)
+  respond(round?.readId ?? 0)
   t.same(leader.reads, [{ contexts: [1], index: 1 }])
 })

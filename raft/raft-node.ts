@@ -99,7 +99,7 @@ export type ReadIndexResult =
 /** Callbacks from a running node to its owner. */
 export interface RaftHandlers {
   /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
-  readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
+  readonly onQuestion: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
   /**
    * Called on the leader before it appends a command that was forwarded, or queued before its election.
    * Returns the data to append, so that the owner can stamp it with the leader's time.
@@ -146,9 +146,9 @@ export interface RaftNode {
    * Sends a request to another member's `onPeerRequest` and calls `done` asynchronously. The response is
    * `undefined` on timeout or for an unknown member; the request may or may not have arrived.
    */
-  ask(
-    question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
-    done: (answer: Uint8Array | undefined) => void,
+  requestPeer(
+    request: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
+    done: (response: Uint8Array | undefined) => void,
   ): void
   /**
    * Calls `work` once, asynchronously, just before the driver's next turn. Its proposals and reads are sent

@@ -30,14 +30,14 @@ export class RawMember {
   disk: DiskState
   /** Unsynced writes. Any prefix may survive a crash. */
   pendingWrites: DiskWrite[] = []
-  heldPromises: { readonly after: number; readonly messages: readonly Message[] }[] = []
+  heldMessages: { readonly after: number; readonly messages: readonly Message[] }[] = []
   durableSequence = 0
   /** The state machine's last applied entry. `durableApplied` is the one that survives a crash. */
   applied: { index: LogIndex; confState: ConfState }
   durableApplied: { index: LogIndex; confState: ConfState }
   readonly confirmedReads: { readonly context: number; readonly index: LogIndex }[] = []
   readonly changes: LeadershipChange[] = []
-  lives = 0
+  startCount = 0
 
   constructor(id: MemberId, initial: Restored) {
     const { hardState, offset, entries, appliedIndex, confState } = initial
@@ -124,13 +124,13 @@ export class RawCluster {
   start(member: RawMember): void {
     assert(!member.node, () => `member ${member.id} is already running`)
     const { disk, durableApplied, id } = member
-    member.lives += 1
+    member.startCount += 1
     member.applied = durableApplied
     member.durableSequence = 0
     member.node = new RawNode({
       id,
       core: this.options.core,
-      random: seededRandom(this.options.seed).fork(`${id} life ${member.lives}`),
+      random: seededRandom(this.options.seed).fork(`${id} life ${member.startCount}`),
       nowMs: this.nowMs,
       restored: {
         hardState: disk.hardState,
@@ -146,7 +146,7 @@ export class RawCluster {
   crash(member: RawMember, kept: number): void {
     for (const write of member.pendingWrites.slice(0, kept)) applyWrite(member.disk, write)
     member.pendingWrites = []
-    member.heldPromises = []
+    member.heldMessages = []
     member.node = undefined
   }
 
@@ -175,8 +175,8 @@ export class RawCluster {
     member.durableSequence = last.sequence
     this.#trace(`${member.id}  disk has ${describeDisk(member.disk)}`)
     member.core.durable(last.sequence, this.nowMs)
-    const free = member.heldPromises.filter(({ after }) => after <= last.sequence)
-    member.heldPromises = member.heldPromises.filter(({ after }) => after > last.sequence)
+    const free = member.heldMessages.filter(({ after }) => after <= last.sequence)
+    member.heldMessages = member.heldMessages.filter(({ after }) => after > last.sequence)
     for (const { messages } of free) this.#post(messages)
     this.check()
     return true
@@ -345,12 +345,12 @@ export class RawCluster {
   }
 
   #post(messages: readonly Message[]): void {
-    for (const message of messages) this.#checkPromise(message)
+    for (const message of messages) this.#checkDurableBeforeSend(message)
     this.network.push(...messages)
   }
 
   /** Asserts that a vote or ack is durable, or superseded by a durable later term, when it is sent. */
-  #checkPromise(message: Message): void {
+  #checkDurableBeforeSend(message: Message): void {
     const { from, to, term } = message
     const { disk, lastDurableIndex } = this.member(from)
     const assertDurable = (holds: boolean) =>
@@ -394,9 +394,9 @@ export class RawCluster {
   }
 
   #hold(member: RawMember, ready: Ready): void {
-    if (ready.promisedAfter <= member.durableSequence) this.#post(ready.promises)
-    else if (ready.promises.length > 0)
-      member.heldPromises.push({ after: ready.promisedAfter, messages: ready.promises })
+    if (ready.syncSequence <= member.durableSequence) this.#post(ready.messagesAfterSync)
+    else if (ready.messagesAfterSync.length > 0)
+      member.heldMessages.push({ after: ready.syncSequence, messages: ready.messagesAfterSync })
   }
 
   #confirm(member: RawMember, contexts: readonly number[], index: LogIndex): void {

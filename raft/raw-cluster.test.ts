@@ -28,7 +28,7 @@ const core: CoreOptions = {
 }
 
 /** The rate of each fault, chosen at random per run. A rate may be zero. */
-interface Weather {
+interface FaultRates {
   readonly seed: bigint
   readonly voters: number
   readonly dropPercent: number
@@ -42,7 +42,7 @@ interface Weather {
   readonly cutPermille: number
 }
 
-const weather: fc.Arbitrary<Weather> = fc.record({
+const rates: fc.Arbitrary<FaultRates> = fc.record({
   seed: fc.bigInt({ min: 0n, max: (1n << 32n) - 1n }),
   voters: fc.constantFrom(1, 2, 3, 4, 5),
   dropPercent: fc.constantFrom(0, 0, 2, 20),
@@ -56,15 +56,15 @@ const weather: fc.Arbitrary<Weather> = fc.record({
   cutPermille: fc.constantFrom(0, 0, 5),
 })
 
-class Storm {
+class RandomRun {
   readonly cluster: RawCluster
   readonly #random: Random
-  readonly #weather: Weather
+  readonly #rates: FaultRates
   #commands = 0
   accepted = 0
 
-  constructor(given: Weather) {
-    this.#weather = given
+  constructor(given: FaultRates) {
+    this.#rates = given
     this.#random = seededRandom(given.seed)
     const voters = Array.from({ length: given.voters }, (_, i) => toMemberId(String(i + 1)))
     this.cluster = new RawCluster({ seed: given.seed, core, voters })
@@ -80,7 +80,7 @@ class Storm {
 
   #step(): void {
     const { cluster } = this
-    const w = this.#weather
+    const w = this.#rates
     this.#deliverSome()
     for (const member of cluster.members.values()) {
       while (cluster.process(member)) {
@@ -102,7 +102,7 @@ class Storm {
 
   #deliverSome(): void {
     const { network } = this.cluster
-    const w = this.#weather
+    const w = this.#rates
     const count = this.#random.int(network.length + 1)
     for (let i = 0; i < count; i += 1) {
       const at = this.#random.int(100) < w.reorderPercent ? this.#random.int(network.length) : 0
@@ -170,7 +170,7 @@ class Storm {
     const draw = (): SingleChange => {
       return { type: pick(this.#random, ['add-voter', 'add-learner', 'remove'] as const), id }
     }
-    const other = toMemberId(String(1 + this.#random.int(this.#weather.voters)))
+    const other = toMemberId(String(1 + this.#random.int(this.#rates.voters)))
     const changes = this.#random.int(2) === 0 ? [draw()] : [draw(), { ...draw(), id: other }]
     const transition = pick(this.#random, ['auto', 'implicit'] as const)
     leader.core.proposeConfChange({ transition, changes })
@@ -182,7 +182,7 @@ class Storm {
   }
 
   /** Stops all faults and asserts that the members converge on every committed entry within a few seconds. */
-  calmDown(): void {
+  healAndConverge(): void {
     const { cluster } = this
     cluster.cuts.clear()
     this.#restartAll()
@@ -220,11 +220,11 @@ void t.test(
   (t) => {
     let commands = 0
     fc.assert(
-      fc.property(weather, (given) => {
-        const storm = new Storm(given)
-        storm.run(400)
-        storm.calmDown()
-        commands += storm.accepted
+      fc.property(rates, (given) => {
+        const randomRun = new RandomRun(given)
+        randomRun.run(400)
+        randomRun.healAndConverge()
+        commands += randomRun.accepted
       }),
       { numRuns: runs(100) },
     )

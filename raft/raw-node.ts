@@ -38,7 +38,7 @@ import {
   membershipChanged,
   stepLeader,
   tickLeader,
-  whyNotChange,
+  checkConfChange,
 } from './roles/leader.ts'
 import { snapshotInstalled, snapshotRefused, stepSnapshot } from './snapshot.ts'
 import type { AppliedEntry, SnapshotMeta } from './state-machine.ts'
@@ -84,8 +84,8 @@ export interface Ready {
    * Votes and acks. Send them once every write up to and including `syncSequence` is durable, preserving
    * their order per peer.
    */
-  readonly promises: readonly Message[]
-  readonly promisedAfter: number
+  readonly messagesAfterSync: readonly Message[]
+  readonly syncSequence: number
   /** Reads that may be served as soon as `index` is applied; `contexts` are those given to `readIndex`. */
   readonly readStates: readonly { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   /**
@@ -119,7 +119,7 @@ export class RawNode {
   readonly #state: RaftState
   /** The hard state most recently submitted for writing. */
   #written: HardState
-  #handedSequence = 0
+  #submittedSequence = 0
 
   constructor(options: {
     readonly id: MemberId
@@ -147,7 +147,7 @@ export class RawNode {
       role: {
         kind: 'follower',
         leaderId: undefined,
-        heardLeaderMs: nowMs,
+        leaderContactMs: nowMs,
         deadlineMs: nowMs,
         verifiedIndex: log.commitIndex,
       },
@@ -234,7 +234,7 @@ export class RawNode {
     const notNow = (reason: string) => ({ accepted: false as const, reason, isFinal: false })
     if (role.kind !== 'leader') return notNow('this member is not the leader')
     if (role.transfer) return notNow('leadership is being transferred')
-    const refusal = whyNotChange(state, role, change)
+    const refusal = checkConfChange(state, role, change)
     if (refusal) return { accepted: false, reason: refusal.reason, isFinal: refusal.isFinal }
     return { accepted: true, term: state.term, index: appendConfChange(state, role, change) }
   }
@@ -351,7 +351,7 @@ export class RawNode {
       !write &&
       committed.length === 0 &&
       outbox.messages.length === 0 &&
-      outbox.promises.length === 0 &&
+      outbox.messagesAfterSync.length === 0 &&
       outbox.changes.length === 0 &&
       outbox.readStates.length === 0 &&
       outbox.snapshotsToSend.length === 0 &&
@@ -363,8 +363,8 @@ export class RawNode {
       changes: outbox.changes,
       messages: outbox.messages,
       write,
-      promises: outbox.promises,
-      promisedAfter: this.#handedSequence,
+      messagesAfterSync: outbox.messagesAfterSync,
+      syncSequence: this.#submittedSequence,
       committed,
       readStates: outbox.readStates,
       snapshotsToSend: outbox.snapshotsToSend,
@@ -464,12 +464,12 @@ export class RawNode {
     // Persist the commit index after a membership change. Otherwise a restarted member could wait for votes
     // from removed members.
     const hasNewMembers = state.confIndex > this.#written.commitIndex
-    if (!isChanged && !log.hasUnhanded && !hasNewMembers) return undefined
+    if (!isChanged && !log.hasUnsubmitted && !hasNewMembers) return undefined
     const hardState: HardState = { term, vote, commitIndex: log.commitIndex }
     const hasNewHardState = isChanged || log.commitIndex !== this.#written.commitIndex
     this.#written = hardState
-    const { sequence, prevTerm, entries } = log.handOver(state.nowMs)
-    this.#handedSequence = sequence
+    const { sequence, prevTerm, entries } = log.nextWrite(state.nowMs)
+    this.#submittedSequence = sequence
     if (state.role.kind === 'candidate' && isChanged) state.role.ownVoteSequence = sequence
     return { sequence, hardState: hasNewHardState ? hardState : undefined, prevTerm, entries }
   }
@@ -506,7 +506,7 @@ export class RawNode {
 }
 
 /** Returns the initial state of a new member. */
-export function freshlyRestored(confState: ConfState): Restored {
+export function initialState(confState: ConfState): Restored {
   return {
     hardState: { term: toTerm(0), vote: undefined, commitIndex: toLogIndex(0) },
     offset: { index: toLogIndex(0), term: toTerm(0) },

@@ -33,7 +33,7 @@ function startRound(state: RaftState, leader: LeaderRole): void {
   leader.readQueue = []
   const index = state.log.commitIndex
   if (isSoleVoter(state)) {
-    answer(state, requests, index)
+    respond(state, requests, index)
     return
   }
   leader.lastReadId += 1
@@ -47,10 +47,10 @@ function forward(state: RaftState, leaderId: MemberId): void {
   reads.lastRequestId += 1
   const contexts = reads.waiting
   reads.waiting = []
-  ask(state, leaderId, { requestId: reads.lastRequestId, contexts })
+  sendRequest(state, leaderId, { requestId: reads.lastRequestId, contexts })
 }
 
-function ask(
+function sendRequest(
   state: RaftState,
   to: MemberId,
   { requestId, contexts }: { readonly requestId: number; readonly contexts: readonly number[] },
@@ -73,10 +73,10 @@ export function concludeRound(state: RaftState, leader: LeaderRole): void {
   if (!round) return
   if (!joint.hasQuorum(state.confState, (id) => id === state.id || round.acks.has(id))) return
   leader.readRound = undefined
-  answer(state, round.requests, round.index)
+  respond(state, round.requests, round.index)
 }
 
-function answer(state: RaftState, requests: readonly ReadRequest[], index: LogIndex): void {
+function respond(state: RaftState, requests: readonly ReadRequest[], index: LogIndex): void {
   const contexts: number[] = []
   for (const request of requests) {
     if (request.kind === 'own') contexts.push(request.context)
@@ -109,7 +109,7 @@ export function receiveReadIndex(state: RaftState, response: { requestId: number
 export function retryForwarded(state: RaftState, leaderId: MemberId): void {
   const { forwarded } = state.reads
   if (forwarded && state.nowMs - forwarded.sentMs >= 2 * state.options.heartbeatMs)
-    ask(state, leaderId, forwarded)
+    sendRequest(state, leaderId, forwarded)
 }
 
 /** Requeues forwarded reads after a possible leader change. */

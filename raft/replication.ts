@@ -33,7 +33,7 @@ function sendAppendsTo(state: RaftState, to: MemberId, progress: Progress): void
   while (!progress.isPaused && progress.nextIndex <= log.lastIndex) {
     if (!sendAppend(state, { to, progress, isEmpty: false })) return
   }
-  if (progress.isNudged) sendAppend(state, { to, progress, isEmpty: true })
+  if (progress.isAppendForced) sendAppend(state, { to, progress, isEmpty: true })
 }
 
 /** Sends one append; false when the peer needs a snapshot instead. */
@@ -108,7 +108,7 @@ export function stepHeartbeatResponse(
   const { log } = state
   progress.knownCommitIndex = toLogIndex(Math.max(progress.knownCommitIndex, message.commitIndex))
   const lacksCommit = message.commitIndex < Math.min(log.commitIndex, progress.matchIndex)
-  if (progress.state === 'probe' || progress.matchIndex < log.lastIndex || lacksCommit) progress.nudge()
+  if (progress.state === 'probe' || progress.matchIndex < log.lastIndex || lacksCommit) progress.forceAppend()
 }
 
 /** Returns to probing after a transport failure, because in-flight appends may be lost. */

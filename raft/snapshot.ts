@@ -54,5 +54,11 @@ export function snapshotRefused(state: RaftState): void {
 }
 
 function acknowledge(state: RaftState, to: MemberId, matchIndex: LogIndex): void {
-  state.outbox.promises.push({ type: 'append-accepted', from: state.id, to, term: state.term, matchIndex })
+  state.outbox.messagesAfterSync.push({
+    type: 'append-accepted',
+    from: state.id,
+    to,
+    term: state.term,
+    matchIndex,
+  })
 }

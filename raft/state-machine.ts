@@ -41,7 +41,7 @@ export interface AppliedEntry {
 }
 
 /** The replicated members and their addresses. Immutable: each change creates a new object. */
-export interface PeerBook {
+export interface PeerDirectory {
   readonly members: readonly RaftMember[]
   /** Ids of removed members, which are never reused. */
   readonly removed: ReadonlySet<MemberId>
@@ -67,7 +67,7 @@ export interface StateMachine {
    * Returns the peers as of the applied index, as the same object until they change. If it is undefined or
    * lacks a member, Raft uses the addresses given at startup.
    */
-  peers(): PeerBook | undefined
+  peers(): PeerDirectory | undefined
   openSnapshot(): SnapshotReader
   beginInstall(meta: SnapshotMeta): SnapshotWriter
 }

@@ -37,7 +37,7 @@ export interface FollowerRole {
   readonly kind: 'follower'
   leaderId: MemberId | undefined
   /** When the last message from the leader arrived, for the recent-leader rule. */
-  heardLeaderMs: number
+  leaderContactMs: number
   /** When to campaign if no message from a leader arrives. */
   deadlineMs: number
   /** The last index known to match the leader's log. Caps the commit index accepted from the leader. */
@@ -96,7 +96,7 @@ export interface Outbox {
   /** May be sent immediately. */
   messages: Message[]
   /** May be sent only once the hard state and entries from this and all earlier steps are durable. */
-  promises: Message[]
+  messagesAfterSync: Message[]
   readStates: { readonly contexts: readonly number[]; readonly index: LogIndex }[]
   snapshotsToSend: MemberId[]
   install: SnapshotMeta | undefined
@@ -131,7 +131,14 @@ export interface RaftState {
 }
 
 export function emptyOutbox(): Outbox {
-  return { messages: [], promises: [], readStates: [], snapshotsToSend: [], install: undefined, changes: [] }
+  return {
+    messages: [],
+    messagesAfterSync: [],
+    readStates: [],
+    snapshotsToSend: [],
+    install: undefined,
+    changes: [],
+  }
 }
 
 /** Returns the current leader, if known. */

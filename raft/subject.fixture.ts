@@ -3,7 +3,7 @@ import { seededRandom } from '../platform/random.ts'
 import { initialConfState } from './conf-change.ts'
 import type { Message } from './message.ts'
 import type { Ready } from './raw-node.ts'
-import { freshlyRestored, RawNode } from './raw-node.ts'
+import { initialState, RawNode } from './raw-node.ts'
 import type { CoreOptions } from './state.ts'
 import type { Entry, LogIndex, Term } from './types.ts'
 import { toLogIndex, toMemberId, toTerm } from './types.ts'
@@ -35,7 +35,7 @@ export type Draft<M extends Message['type']> = Omit<Extract<Message, { type: M }
 export class Subject {
   readonly node: RawNode
   nowMs = 0
-  readonly said: Message[] = []
+  readonly sentMessages: Message[] = []
   readonly applied: number[] = []
   readonly reads: Ready['readStates'][number][] = []
   /** The snapshot that the core has asked to install. */
@@ -48,7 +48,7 @@ export class Subject {
     options: Partial<CoreOptions> = {},
   ) {
     const { term = 0, vote, terms = [] } = disk
-    const fresh = freshlyRestored(initialConfState([me, other, third]))
+    const fresh = initialState(initialConfState([me, other, third]))
     const hardState = {
       term: toTerm(term),
       vote: vote === undefined ? undefined : toMemberId(vote),
@@ -72,7 +72,8 @@ export class Subject {
       this.#writes = []
       this.node.durable(last, this.nowMs)
       const done = last
-      for (const { messages } of this.#held.filter(({ after }) => after <= done)) this.said.push(...messages)
+      for (const { messages } of this.#held.filter(({ after }) => after <= done))
+        this.sentMessages.push(...messages)
       this.#held = this.#held.filter(({ after }) => after > done)
       this.settle()
     }
@@ -80,16 +81,16 @@ export class Subject {
   }
 
   #handle(ready: Ready): void {
-    this.said.push(...ready.messages)
+    this.sentMessages.push(...ready.messages)
     if (ready.write) this.#writes.push(ready.write.sequence)
     this.applied.push(...ready.committed.map(({ entry }) => entry.index))
     this.reads.push(...ready.readStates)
     this.installing = ready.install ?? this.installing
-    if (this.#writes.length === 0) this.said.push(...ready.promises)
-    else this.#held.push({ after: ready.promisedAfter, messages: ready.promises })
+    if (this.#writes.length === 0) this.sentMessages.push(...ready.messagesAfterSync)
+    else this.#held.push({ after: ready.syncSequence, messages: ready.messagesAfterSync })
   }
 
-  hear(message: Message): this {
+  receive(message: Message): this {
     this.node.step(message, this.nowMs)
     return this.settle()
   }
@@ -106,9 +107,9 @@ export class Subject {
 
   /** Removes and returns the sent messages of one type. */
   take<M extends Message['type']>(type: M): readonly Extract<Message, { type: M }>[] {
-    const isMeant = (m: Message): m is Extract<Message, { type: M }> => m.type === type
-    const taken = this.said.filter(isMeant)
-    this.said.splice(0)
+    const isSelected = (m: Message): m is Extract<Message, { type: M }> => m.type === type
+    const taken = this.sentMessages.filter(isSelected)
+    this.sentMessages.splice(0)
     return taken
   }
 
@@ -134,7 +135,7 @@ export class Subject {
     this.node.campaign(this.nowMs)
     this.settle()
     const term = toTerm(this.term + 1)
-    this.hear({
+    this.receive({
       type: 'vote-response',
       from: other,
       to: me,
@@ -143,7 +144,7 @@ export class Subject {
       isGranted: true,
       ...noCommit,
     }).sync()
-    this.hear({
+    this.receive({
       type: 'vote-response',
       from: other,
       to: me,

@@ -139,13 +139,13 @@ export class ClusterFixture {
   }
 
   /** Runs the simulation until the promise settles. Fails early if `shouldAbort` returns true. */
-  async settle<T>(promise: Promise<T>, timeoutMs = 60_000, isHopeless = (): boolean => false): Promise<T> {
+  async settle<T>(promise: Promise<T>, timeoutMs = 60_000, shouldAbort = (): boolean => false): Promise<T> {
     let isSettled = false
     const watched = promise.finally(() => {
       isSettled = true
     })
     watched.catch(() => {}) // the caller handles the rejection by awaiting `promise`
-    await this.world.runUntil(() => isSettled || isHopeless(), timeoutMs, 1)
+    await this.world.runUntil(() => isSettled || shouldAbort(), timeoutMs, 1)
     if (!isSettled) throw new Error(`never settled; violations: ${JSON.stringify(this.world.violations)}`)
     return promise
   }

@@ -13,7 +13,7 @@ import { toKeyValue } from './mvcc/record.ts'
 // Dozens of cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
-class Return {
+class InstallRun {
   readonly points: CrashPoints
   readonly cluster: ClusterFixture
   #points: CrashPoints | undefined
@@ -75,7 +75,7 @@ class Return {
     return first !== undefined && first === third
   }
 
-  pictureOf(at: FixtureMember): string {
+  dumpOf(at: FixtureMember): string {
     const { mvcc } = defined(at.member, at.name).inspect.machine.state
     const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
     const { records } = mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
@@ -86,8 +86,8 @@ class Return {
   async problem(): Promise<string | undefined> {
     if (this.cluster.world.violations.length > 0) return JSON.stringify(this.cluster.world.violations)
     const [first, , third] = this.cluster.members
-    const wanted = this.pictureOf(defined(first, 'm1'))
-    const found = this.pictureOf(defined(third, 'm3'))
+    const wanted = this.dumpOf(defined(first, 'm1'))
+    const found = this.dumpOf(defined(third, 'm3'))
     if (found !== wanted) return `${found} instead of ${wanted}`
     const databases = await this.away.host.list()
     return databases.length === 1 ? undefined : `it keeps ${databases.join(', ')}`
@@ -97,14 +97,14 @@ class Return {
 void t.test(
   'etcd 14685, 20271: a member recovers from power loss at every step of a snapshot install',
   async (t) => {
-    const counting = new Return(undefined)
+    const counting = new InstallRun(undefined)
     await counting.prepare()
     await counting.begin()
     t.equal(await counting.problem(), undefined)
     const { effects } = counting.points
     t.comment(`${effects.length} effects: ${effects.join(', ')}`)
     for (const [i, effect] of effects.entries()) {
-      const run = new Return(i + 1)
+      const run = new InstallRun(i + 1)
       await run.prepare()
       await run.begin()
       if (!run.points.isDown) t.fail(`effect ${i + 1}, ${effect}, was not reached`)
@@ -129,7 +129,7 @@ void t.test(
 )
 
 void t.test('a member with a full disk installs its snapshot once space is available', async (t) => {
-  const run = new Return(undefined)
+  const run = new InstallRun(undefined)
   await run.prepare()
   run.away.host.setFull(true)
   await run.again()

@@ -16,9 +16,9 @@ import { toKeyValue } from './mvcc/record.ts'
 t.setTimeout(240_000)
 
 /** Long enough for background checkpoints and garbage collection to finish. */
-const choresMs = 400
+const backgroundWorkMs = 400
 /** Maximum number of concurrent commands. */
-const togetherMax = 3
+const concurrencyMax = 3
 
 type Step = (client: StoreClient) => Promise<unknown>
 
@@ -26,7 +26,7 @@ const puts = (count: number, from: number): readonly Step[] =>
   Array.from({ length: count }, (_, i) => (client) => client.txn(putOf(`k${(from + i) % 3}`, `${from + i}`)))
 
 /** Fills segments, triggers checkpoints, ends a key's history with a delete, and compacts. */
-const story: readonly Step[] = [
+const workload: readonly Step[] = [
   ...puts(9, 0),
   (client) => client.txn(deleteOf('k1')),
   (client) => client.compact(8),
@@ -37,7 +37,7 @@ const story: readonly Step[] = [
 ]
 
 /** A single simulated member that can lose power at a chosen crash point. */
-class Life {
+class CrashRun {
   readonly points: CrashPoints
   readonly cluster: ClusterFixture
   client: StoreClient
@@ -84,17 +84,17 @@ class Life {
     await world.runUntil(() => hasLeader() || this.#points.isDown, 20_000, 1)
     let done = from
     let revision = 0
-    const heard = () => {
+    const onAcknowledged = () => {
       if (this.#points.isDown) return
       done += 1
       revision = this.#member.member?.status().revision ?? revision
     }
-    for (let sent = from; sent < story.length; sent += 1) {
-      defined(story[sent], 'step')(this.client).then(heard, () => {}) // failures show up in the state dump
-      await world.runUntil(() => sent - done < togetherMax - 1 || this.#points.isDown, 20_000, 1)
+    for (let sent = from; sent < workload.length; sent += 1) {
+      defined(workload[sent], 'step')(this.client).then(onAcknowledged, () => {}) // failures show up in the state dump
+      await world.runUntil(() => sent - done < concurrencyMax - 1 || this.#points.isDown, 20_000, 1)
       await world.run(2)
     }
-    await world.run(choresMs)
+    await world.run(backgroundWorkMs)
     return { done, revision }
   }
 
@@ -110,7 +110,7 @@ class Life {
   }
 
   /** Returns all observable state as text. */
-  picture(): string {
+  dumpState(): string {
     const { state } = defined(this.#member.member, 'member').inspect.machine
     const { mvcc } = state
     const lines = [`${mvcc.revision}`]
@@ -131,51 +131,53 @@ class Life {
 }
 
 /** Returns the state dump after each step of a run without crashes. */
-async function picturesOf(): Promise<readonly string[]> {
-  const life = new Life(undefined)
-  await life.start()
-  await life.cluster.waitForLeader()
-  const pictures = [life.picture()]
-  for (const step of story) {
-    await life.cluster.settle(step(life.client))
-    pictures.push(life.picture())
+async function expectedDumps(): Promise<readonly string[]> {
+  const crashRun = new CrashRun(undefined)
+  await crashRun.start()
+  await crashRun.cluster.waitForLeader()
+  const dumps = [crashRun.dumpState()]
+  for (const step of workload) {
+    await crashRun.cluster.settle(step(crashRun.client))
+    dumps.push(crashRun.dumpState())
   }
-  return pictures
+  return dumps
 }
 
 async function effectsOf(): Promise<readonly string[]> {
-  const life = new Life(undefined)
-  life.points.arm()
-  await life.start()
-  await life.live(0)
-  return life.points.effects
+  const crashRun = new CrashRun(undefined)
+  crashRun.points.arm()
+  await crashRun.start()
+  await crashRun.live(0)
+  return crashRun.points.effects
 }
 
-async function crashAt(step: number, pictures: readonly string[]): Promise<string | undefined> {
-  const life = new Life(step)
-  life.points.arm()
-  await life.start()
-  const { done, revision } = life.points.isDown ? { done: 0, revision: 0 } : await life.live(0)
-  if (!life.points.isDown) return undefined
-  await life.recover()
-  const found = life.picture()
-  const at = pictures.indexOf(found)
-  if (at < done) return `after ${done} acknowledged steps:\n${found}\ninstead of\n${pictures[done]}`
+async function crashAt(step: number, dumps: readonly string[]): Promise<string | undefined> {
+  const crashRun = new CrashRun(step)
+  crashRun.points.arm()
+  await crashRun.start()
+  const { done, revision } = crashRun.points.isDown ? { done: 0, revision: 0 } : await crashRun.live(0)
+  if (!crashRun.points.isDown) return undefined
+  await crashRun.recover()
+  const found = crashRun.dumpState()
+  const at = dumps.indexOf(found)
+  if (at < done) return `after ${done} acknowledged steps:\n${found}\ninstead of\n${dumps[done]}`
   if (Number(found.split('\n')[0]) < revision) return `the revision shrank from ${revision}`
-  await life.live(at)
-  const last = life.picture()
-  if (last !== pictures.at(-1)) return `in the end:\n${last}\ninstead of\n${pictures.at(-1)}`
-  return life.cluster.world.violations.length > 0 ? JSON.stringify(life.cluster.world.violations) : undefined
+  await crashRun.live(at)
+  const last = crashRun.dumpState()
+  if (last !== dumps.at(-1)) return `in the end:\n${last}\ninstead of\n${dumps.at(-1)}`
+  return crashRun.cluster.world.violations.length > 0
+    ? JSON.stringify(crashRun.cluster.world.violations)
+    : undefined
 }
 
 void t.test(
   'etcd 13766, 14685, 17780: power loss at any step loses no acknowledged write and never lowers the revision',
   async (t) => {
-    const pictures = await picturesOf()
+    const dumps = await expectedDumps()
     const effects = await effectsOf()
     t.comment(`${effects.length} effects`)
     for (const [i, effect] of effects.entries()) {
-      const problem = await crashAt(i + 1, pictures)
+      const problem = await crashAt(i + 1, dumps)
       if (problem !== undefined) t.fail(`before effect ${i + 1}, ${effect}: ${problem}`)
     }
     for (const [what, pattern] of [

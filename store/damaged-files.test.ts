@@ -68,7 +68,7 @@ const smallFiles: readonly SmallFile[] = [
 ]
 
 /** Yields every truncation and every single-bit flip. */
-function* harms(content: Uint8Array): Generator<readonly [what: string, bytes: Uint8Array]> {
+function* corruptions(content: Uint8Array): Generator<readonly [what: string, bytes: Uint8Array]> {
   for (let at = 0; at < content.length; at += 1) yield [`cut at byte ${at}`, content.slice(0, at)]
   for (let bit = 0; bit < content.length * 8; bit += 1) {
     const flipped = content.slice()
@@ -89,7 +89,7 @@ for (const { path, write, read } of smallFiles) {
       const content = platform.disk.readFile(path)
       const name = path.split('/').at(-1) ?? ''
       let refused = 0
-      for (const [what, bytes] of harms(content)) {
+      for (const [what, bytes] of corruptions(content)) {
         platform.disk.replaceFile(path, bytes)
         try {
           const found = read(platform)
@@ -113,7 +113,7 @@ function openMachine(directory: string): Promise<StoreMachine> {
   return openStoreMachine(platform, { directory, host: createLevelHost({ directory, clock }) })
 }
 
-function picture({ state }: StoreMachine): string {
+function dumpState({ state }: StoreMachine): string {
   const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
   const { records } = state.mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
   return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
@@ -132,7 +132,7 @@ void t.test('bit flips in LevelDB’s own files yield the checkpointed state or 
   apply(1, { kind: 'tick' })
   for (let i = 2; i <= 21; i += 1)
     apply(i, { kind: 'txn', request: encodeTxn(putOf(`k${i % 7}`, `value ${i}`)) })
-  const wanted = picture(machine)
+  const wanted = dumpState(machine)
   await machine.close()
   let refused = 0
   let damaged = 0
@@ -147,7 +147,7 @@ void t.test('bit flips in LevelDB’s own files yield the checkpointed state or 
       writeFileSync(`${copy}/db-1/${name}`, flipped)
       try {
         const opened = await openMachine(copy)
-        if (picture(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${picture(opened)}`)
+        if (dumpState(opened) !== wanted) t.fail(`${name} flipped at ${at}: ${dumpState(opened)}`)
         await opened.close()
       } catch (error) {
         refused += 1

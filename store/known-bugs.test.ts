@@ -113,18 +113,18 @@ const confState: ConfState = {
 }
 
 /** A state machine on a simulated machine, driven directly by the test. */
-class Bench {
+class Fixture {
   readonly world = new SimWorld(1n)
   readonly host = new MemoryBackendHost({
     clock: this.world.startProcess({ name: 'disk', machine: this.world.machine('disk') }).platform.clock,
   })
-  #lives = 0
+  #startCount = 0
 
   open(): Promise<StoreMachine> {
-    this.#lives += 1
+    this.#startCount += 1
     this.host.kill()
     const { platform } = this.world.startProcess({
-      name: `life ${this.#lives}`,
+      name: `life ${this.#startCount}`,
       machine: this.world.machine('m'),
     })
     return openStoreMachine(platform, { directory: '/data', host: this.host })
@@ -153,7 +153,7 @@ class Bench {
   }
 }
 
-function picture({ state }: StoreMachine): string {
+function dumpState({ state }: StoreMachine): string {
   const all = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
   const { records } = state.mvcc.range({ ...all, isKeysOnly: false, isCountOnly: false, skipsCount: false })
   return `${state.index} ${state.mvcc.revision}: ${records.map((record) => showKeyValue(toKeyValue(record))).join('; ')}`
@@ -162,44 +162,44 @@ function picture({ state }: StoreMachine): string {
 void t.test(
   'etcd 18055: a second snapshot right after the first replaces it and survives a crash',
   async (t) => {
-    const source = new Bench()
+    const source = new Fixture()
     const from = await source.open()
     source.fill(from, 20, 'first')
-    const bench = new Bench()
-    const machine = await bench.open()
-    bench.fill(machine, 3, 'own')
-    const first = bench.install(machine, from)
-    await bench.world.runUntil(() => first.ended !== undefined, 1000, 1)
+    const fixture = new Fixture()
+    const machine = await fixture.open()
+    fixture.fill(machine, 3, 'own')
+    const first = fixture.install(machine, from)
+    await fixture.world.runUntil(() => first.ended !== undefined, 1000, 1)
     source.fill(from, 40, 'second')
-    const second = bench.install(machine, from)
-    await bench.world.runUntil(() => second.ended !== undefined, 1000, 1)
+    const second = fixture.install(machine, from)
+    await fixture.world.runUntil(() => second.ended !== undefined, 1000, 1)
     t.same([first.ended, second.ended], ['well', 'well'])
-    t.equal(picture(machine), picture(from))
-    t.equal(picture(await bench.open()), picture(from))
-    t.same(await bench.host.list(), ['db-3'])
-    t.same(bench.world.violations, [])
+    t.equal(dumpState(machine), dumpState(from))
+    t.equal(dumpState(await fixture.open()), dumpState(from))
+    t.same(await fixture.host.list(), ['db-3'])
+    t.same(fixture.world.violations, [])
   },
 )
 
 void t.test('etcd 20271: a checkpoint concurrent with a snapshot install corrupts neither', async (t) => {
-  const source = new Bench()
+  const source = new Fixture()
   const from = await source.open()
   source.fill(from, 30, 'theirs')
   // A checkpoint takes 5 ms here, so these start before, during and after the install's checkpoint.
   for (const startMs of [0, 1, 2, 4, 6, 9]) {
-    const bench = new Bench()
-    const machine = await bench.open()
-    bench.fill(machine, 5, 'own')
+    const fixture = new Fixture()
+    const machine = await fixture.open()
+    fixture.fill(machine, 5, 'own')
     const checkpoints: (Error | undefined)[] = []
     if (startMs === 0) machine.checkpoint((error) => checkpoints.push(error))
-    const install = bench.install(machine, from)
-    await bench.world.run(startMs)
+    const install = fixture.install(machine, from)
+    await fixture.world.run(startMs)
     if (startMs > 0) machine.checkpoint((error) => checkpoints.push(error))
-    await bench.world.runUntil(() => install.ended !== undefined && checkpoints.length > 0, 1000, 1)
+    await fixture.world.runUntil(() => install.ended !== undefined && checkpoints.length > 0, 1000, 1)
     t.same([install.ended, checkpoints], ['well', [undefined]], `${startMs} ms after the install began`)
     t.ok(machine.durableIndex() >= 30, `durable up to ${machine.durableIndex()}`)
-    t.equal(picture(await bench.open()), picture(from))
-    t.same(await bench.host.list(), ['db-2'])
-    t.same(bench.world.violations, [])
+    t.equal(dumpState(await fixture.open()), dumpState(from))
+    t.same(await fixture.host.list(), ['db-2'])
+    t.same(fixture.world.violations, [])
   }
 })

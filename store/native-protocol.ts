@@ -36,7 +36,7 @@ export const protocolVersion = 1
 /** Maximum size of a frame sent to a member. A single request is at most 1.5 MiB by default. */
 export const requestFrameBytesMax = 4 * 1024 * 1024
 /** Maximum size of a frame from a member. Ranges are paginated, but a transaction's reads may be large. */
-export const answerFrameBytesMax = 512 * 1024 * 1024
+export const responseFrameBytesMax = 512 * 1024 * 1024
 
 export type Message = readonly unknown[]
 
@@ -106,28 +106,28 @@ export function helloMessage(hello: MemberHello): Message {
 }
 
 /** Wraps a request so that any member forwards it to the leader. */
-export function passedOn([verb, id, ...cells]: Message): Message {
-  return ['pass-on', id, verb, ...cells]
+export function wrapForwarded([requestType, id, ...cells]: Message): Message {
+  return ['pass-on', id, requestType, ...cells]
 }
 
-/** The inverse of `passedOn`. */
-export function requestWithin([, id, verb, ...cells]: Message): Message {
-  return [verb, id, ...cells]
+/** The inverse of `wrapForwarded`. */
+export function unwrapForwarded([, id, requestType, ...cells]: Message): Message {
+  return [requestType, id, ...cells]
 }
 
-export interface HeardHello extends MemberHello {
+export interface ReceivedHello extends MemberHello {
   /** Whether the member can forward writes to the leader. */
-  readonly passesOn: boolean
+  readonly canForward: boolean
 }
 
 /** @throws Refusal on a protocol version mismatch */
-export function parseHello(message: Message): HeardHello {
+export function parseHello(message: Message): ReceivedHello {
   checkVersion(message)
   return {
     clusterId: parseText(message[2], 'cluster id'),
     memberId: parseText(message[3], 'member id'),
     name: parseText(message[4], 'member name'),
-    passesOn: parseFlag(message[5]),
+    canForward: parseFlag(message[5]),
   }
 }
 

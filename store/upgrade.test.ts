@@ -21,7 +21,7 @@ import { openStoreMachine } from './machine/boot.ts'
 import { levelOfRelease, levelToRaise } from './machine/cluster-level.ts'
 import { decodeFrame, encodeFrame } from './machine/command.ts'
 import type { StoreMachine } from './machine/state-machine.ts'
-import { apply, Bench, confState, entryOf } from './machine/state-machine.fixture.ts'
+import { apply, Fixture, confState, entryOf } from './machine/state-machine.fixture.ts'
 import { allRecordKeys, toKeyValue } from './mvcc/record.ts'
 import { isBlock } from './records/block.ts'
 import { readRange } from './txn/read-range.ts'
@@ -153,24 +153,24 @@ void t.test('power loss at any step of the conversion loses no data', async (t) 
   const { database, entries } = await backendOf('clean', 'm1')
   const checkpoint = defined(filesOf('clean', 'm1').get('checkpoint'), 'checkpoint file')
   const convert = async (crashAt: number | undefined, seed: number) => {
-    const bench = new Bench(BigInt(seed))
-    const { platform } = bench.process
+    const fixture = new Fixture(BigInt(seed))
+    const { platform } = fixture.process
     platform.disk.makeDirectory('/data')
     platform.disk.syncDirectory('/')
     platform.disk.replaceFile('/data/checkpoint', checkpoint)
-    const backend = await bench.host.open(database, { onFailure: () => {} })
+    const backend = await fixture.host.open(database, { onFailure: () => {} })
     backend.write(entries.map(([key, value]) => ({ key, value })))
     backend.checkpoint(() => {})
-    await bench.world.run(100)
-    bench.host.kill()
+    await fixture.world.run(100)
+    fixture.host.kill()
     const points = new CrashPoints(crashAt, () => {})
     points.arm()
-    const options = { directory: '/data', host: crashingHost(bench.host, points) }
+    const options = { directory: '/data', host: crashingHost(fixture.host, points) }
     openStoreMachine({ ...platform, disk: points.disk(platform.disk) }, options).catch((error: unknown) => {
       if (!points.isDown) t.error(error)
     })
-    await bench.world.run(100)
-    const machine = await bench.crash(seed)
+    await fixture.world.run(100)
+    const machine = await fixture.crash(seed)
     t.same(linesIn(machine), wanted, `before effect ${crashAt}`)
     return { machine, effects: points.effects }
   }
@@ -202,11 +202,11 @@ void t.test(
 )
 
 void t.test('a member halts on an unsupported level in the log or on disk', async (t) => {
-  const bench = new Bench(1n)
-  const machine = await bench.open()
+  const fixture = new Fixture(1n)
+  const machine = await fixture.open()
   const level = levelOfRelease + 1
   t.throws(() => apply(machine, [entryOf(1, [{ kind: 'raise-level', level }])]), { message: /newer release/ })
   machine.state.level = level
-  await bench.checkpoint(machine)
-  await t.rejects(bench.kill(), { message: /newer release/ })
+  await fixture.checkpoint(machine)
+  await t.rejects(fixture.kill(), { message: /newer release/ })
 })

@@ -47,19 +47,19 @@ export const raftBugs: readonly Patch[] = [
   {
     name: 'a-vote-leaves-before-the-sync',
     file: 'raft/election.ts',
-    find: 'else state.outbox.promises.push(response)',
+    find: 'else state.outbox.messagesAfterSync.push(response)',
     replace: 'else state.outbox.messages.push(response)',
   },
   {
     name: 'a-vote-request-leaves-before-the-sync',
     file: 'raft/election.ts',
-    find: 'else outbox.promises.push(request)',
+    find: 'else outbox.messagesAfterSync.push(request)',
     replace: 'else outbox.messages.push(request)',
   },
   {
     name: 'an-acknowledgement-leaves-before-the-sync',
     file: 'raft/roles/follower.ts',
-    find: 'outbox.promises.push(',
+    find: 'outbox.messagesAfterSync.push(',
     replace: 'outbox.messages.push(',
   },
   {
@@ -156,7 +156,7 @@ export const raftBugs: readonly Patch[] = [
   {
     name: 'a-leader-without-a-quorum-stays',
     file: 'raft/roles/leader.ts',
-    find: "if (!joint.hasQuorum(state.confState, isHeard)) return 'no-quorum'",
+    find: "if (!joint.hasQuorum(state.confState, isActive)) return 'no-quorum'",
     replace: '',
   },
   {

@@ -109,8 +109,8 @@ export const storeBugs: readonly Patch[] = [
   {
     name: 'progress-overtakes-events',
     file: 'store/watch/watch-hub.ts',
-    find: 'if (watcher.isSynced) this.#tellProgress(watcher)',
-    replace: 'if (true) this.#tellProgress(watcher)',
+    find: 'if (watcher.isSynced) this.#sendProgress(watcher)',
+    replace: 'if (true) this.#sendProgress(watcher)',
   },
   {
     name: 'a-future-watch-gets-older-events',

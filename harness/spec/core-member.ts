@@ -6,7 +6,7 @@
 import type { Random } from '../../platform/random.ts'
 import { initialConfState } from '../../raft/conf-change.ts'
 import type { Message } from '../../raft/message.ts'
-import { type DiskWrite, freshlyRestored, RawNode, type Restored } from '../../raft/raw-node.ts'
+import { type DiskWrite, initialState, RawNode, type Restored } from '../../raft/raw-node.ts'
 import type { CoreOptions } from '../../raft/state.ts'
 import { type MemberId, toLogIndex, toTerm } from '../../raft/types.ts'
 import type { Observation } from './trace.ts'
@@ -38,7 +38,7 @@ export class CoreMember {
   #disk: Restored
   #node: RawNode
   /** Each write that is not durable, with the promises that wait for it. */
-  #pending: { readonly write: DiskWrite; readonly promises: Message[] }[] = []
+  #pending: { readonly write: DiskWrite; readonly messagesAfterSync: Message[] }[] = []
   #sent: Message[] = []
   #synced: DiskWrite[] = []
 
@@ -48,7 +48,7 @@ export class CoreMember {
   ) {
     this.#id = id
     this.#syncsAtOnce = options.syncsAtOnce
-    this.#disk = freshlyRestored(initialConfState(options.voters))
+    this.#disk = initialState(initialConfState(options.voters))
     this.#node = this.#boot()
   }
 
@@ -81,10 +81,10 @@ export class CoreMember {
    */
   fingerprint(): string {
     const { term, vote, log } = this.#node.status()
-    const pending = this.#pending.map(({ write, promises }) => [
+    const pending = this.#pending.map(({ write, messagesAfterSync }) => [
       write.hardState,
       write.entries,
-      [...new Set(promises.map((each) => JSON.stringify(each)))].sort(),
+      [...new Set(messagesAfterSync.map((each) => JSON.stringify(each)))].sort(),
     ])
     return JSON.stringify([
       this.#id,
@@ -108,7 +108,7 @@ export class CoreMember {
       peer.matchIndex,
       peer.nextIndex,
       peer.isPaused,
-      peer.isNudged,
+      peer.isAppendForced,
     ])
   }
 
@@ -119,11 +119,11 @@ export class CoreMember {
 
   #drain(): void {
     for (let ready = this.#node.ready(); ready; ready = this.#node.ready()) {
-      const { write, promises, promisedAfter, messages } = ready
-      if (write) this.#pending.push({ write, promises: [] })
-      const awaited = this.#pending.findLast((each) => each.write.sequence <= promisedAfter)
-      const queue = awaited?.promises ?? this.#sent
-      queue.push(...promises)
+      const { write, messagesAfterSync, syncSequence, messages } = ready
+      if (write) this.#pending.push({ write, messagesAfterSync: [] })
+      const awaited = this.#pending.findLast((each) => each.write.sequence <= syncSequence)
+      const queue = awaited?.messagesAfterSync ?? this.#sent
+      queue.push(...messagesAfterSync)
       for (const message of messages) this.#send(message)
       if (this.#syncsAtOnce) this.#sync()
     }
@@ -159,7 +159,7 @@ export class CoreMember {
     )
     this.#disk = { ...this.#disk, hardState, entries: [...kept, ...entries] }
     this.#synced.push(oldest.write)
-    this.#sent.push(...oldest.promises)
+    this.#sent.push(...oldest.messagesAfterSync)
     this.#node.durable(sequence, 0)
   }
 }

@@ -4,7 +4,7 @@ import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import type { RecoveredWal } from '../wal/recovery.ts'
 import { reconcile } from './boot.ts'
 import { Checkpoints } from './checkpoints.ts'
-import { HeldPromises } from './held-promises.ts'
+import { HeldMessages } from './held-messages.ts'
 import { completeTuning } from './tuning.ts'
 
 const at = (index: number, term: number): LogPosition => ({ index: toLogIndex(index), term: toTerm(term) })
@@ -98,7 +98,7 @@ void t.test('an applied index outside the log is rejected', async (t) => {
 })
 
 void t.test('held messages are released in order as their writes become durable', async (t) => {
-  const held = new HeldPromises()
+  const held = new HeldMessages()
   const promise = (name: string) => [
     { type: 'stale-term' as const, from: toMemberId(name), to: toMemberId('2'), term: toTerm(1) },
   ]

@@ -13,7 +13,7 @@
 import type { StateMachine } from '../state-machine.ts'
 import { initialConfState } from '../conf-change.ts'
 import type { Restored } from '../raw-node.ts'
-import { freshlyRestored } from '../raw-node.ts'
+import { initialState } from '../raw-node.ts'
 import type { LogPosition, MemberId } from '../types.ts'
 import type { RecoveredWal } from '../wal/recovery.ts'
 import { hasPosition, WalError } from '../wal/recovery.ts'
@@ -29,7 +29,7 @@ export function reconcile(options: {
   const confState = applied.confState ?? initialConfState(voters)
   if (!recovered) {
     if (applied.index > 0) throw behind(directory, `has applied entry ${applied.index}, but there is no WAL`)
-    return freshlyRestored(confState)
+    return initialState(confState)
   }
   const { hardState, offset, entries, markers } = recovered
   const restored = { hardState, appliedIndex: applied.index, confState }

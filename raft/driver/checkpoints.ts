@@ -24,25 +24,26 @@ export interface CheckpointOptions {
 export class Checkpoints {
   readonly #options: CheckpointOptions
   #isRunning = false
-  #askedAt: number
+  #requestedIndex: number
   /** The WAL's `writtenBytes` at the last checkpoint request. */
-  #askedBytes = 0
+  #requestedBytes = 0
   #releasedTo = 0
 
   constructor(options: CheckpointOptions) {
     this.#options = options
-    this.#askedAt = options.durableIndex()
+    this.#requestedIndex = options.durableIndex()
   }
 
   /** Starts a checkpoint if one is due. */
   applied(appliedIndex: LogIndex): void {
     const { snapshotEntries, snapshotBytes, log, checkpoint, onError } = this.#options
     const isDue =
-      appliedIndex - this.#askedAt >= snapshotEntries || log.writtenBytes - this.#askedBytes >= snapshotBytes
+      appliedIndex - this.#requestedIndex >= snapshotEntries ||
+      log.writtenBytes - this.#requestedBytes >= snapshotBytes
     if (this.#isRunning || !isDue) return
     this.#isRunning = true
-    this.#askedAt = appliedIndex
-    this.#askedBytes = log.writtenBytes
+    this.#requestedIndex = appliedIndex
+    this.#requestedBytes = log.writtenBytes
     checkpoint((error) => {
       this.#isRunning = false
       if (error) onError(error)

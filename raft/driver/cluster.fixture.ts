@@ -78,7 +78,7 @@ export class SimMember {
             this.forwardedCount += 1
             return data
           },
-          onQuestion: (_from, _data, answer) => answer(new Uint8Array(0)),
+          onQuestion: (_from, _data, respond) => respond(new Uint8Array(0)),
           onRemoved: () => {},
         })
         if (process === this.process) this.node = node
@@ -261,7 +261,7 @@ export class SimCluster {
   }
 
   /** Injects one random fault. */
-  async misfortune(random: Random): Promise<void> {
+  async injectFault(random: Random): Promise<void> {
     const member = pick(random, this.members)
     const kind = random.int(6)
     if (!member.isUp) member.start()

@@ -38,9 +38,9 @@ import type { MemberId } from '../types.ts'
 import type { Wal } from '../wal/wal.ts'
 import { ActivityRecorder } from './activity.ts'
 import { Checkpoints } from './checkpoints.ts'
-import { Correspondence, isDriverMessage } from './correspondence.ts'
+import { PeerRpc, isDriverMessage } from './peer-rpc.ts'
 import type { ForwardRoute } from './forwarding.ts'
-import { HeldPromises } from './held-promises.ts'
+import { HeldMessages } from './held-messages.ts'
 import { LeadershipReport } from './leadership-report.ts'
 import { MembershipWatch } from './membership-watch.ts'
 import { createRoundTripMetric, type RaftMetrics } from './metrics.ts'
@@ -77,10 +77,10 @@ export class Driver implements RaftNode {
   readonly #parts: DriverParts
   readonly #core: RawNode
   readonly #transport: Transport
-  readonly #promises = new HeldPromises()
+  readonly #messagesAfterSync = new HeldMessages()
   readonly #activity = new ActivityRecorder()
   readonly #reads: Reads
-  readonly #correspondence: Correspondence
+  readonly #rpc: PeerRpc
   readonly #membership: MembershipWatch
   readonly #checkpoints: Checkpoints
   readonly #snapshots: Snapshots
@@ -98,7 +98,7 @@ export class Driver implements RaftNode {
    * True if this member follows a leader or has transferred leadership. Otherwise, a removed member may be
    * the only one that knows of its removal, so it keeps responding to vote requests until a peer rejects it.
    */
-  #isRelieved = false
+  #hasSuccessor = false
   #isPumpScheduled = false
   #removal: Timer | undefined
   /** Callbacks to run just before the next turn. */
@@ -115,7 +115,7 @@ export class Driver implements RaftNode {
     this.#tasks = new TaskGroup((error) => this.#fatal(error))
     this.#transfers = new Transfers(clock)
     this.#reads = new Reads(clock, tuning.readTimeoutMs)
-    this.#correspondence = new Correspondence({
+    this.#rpc = new PeerRpc({
       self: this.id,
       clock,
       random: platform.random.fork('correspondence'),
@@ -124,13 +124,13 @@ export class Driver implements RaftNode {
       route: () => this.#forwardRoute(),
       propose: (data) => this.#append(this.#owner.onForwarded(data)),
       onAppendedFor: (id, index) => core.expedite(id, index),
-      onQuestion: (from, data, answer) => this.#owner.onQuestion(from, data, answer),
+      onQuestion: (from, data, response) => this.#owner.onQuestion(from, data, response),
       onDirty: () => this.#schedulePump(),
     })
     this.#membership = new MembershipWatch({
       self: this.id,
       initial: parts.members,
-      book: () => stateMachine.peers(),
+      peerDirectory: () => stateMachine.peers(),
       update: (peers) => this.#transport.update(peers),
     })
     this.#checkpoints = new Checkpoints({
@@ -206,7 +206,7 @@ export class Driver implements RaftNode {
   proposeOrForward(data: Uint8Array, done: (result: ForwardResult) => void): void {
     const result = this.#append(data)
     if (!result.accepted && (result.reason === 'not-leader' || result.reason === 'transferring')) {
-      this.#correspondence.forward(data, done)
+      this.#rpc.forward(data, done)
       return
     }
     if (!result.accepted) this.#parts.metrics.proposals.add(1, { outcome: result.reason })
@@ -221,12 +221,12 @@ export class Driver implements RaftNode {
     return result
   }
 
-  ask(
-    question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
-    done: (answer: Uint8Array | undefined) => void,
+  requestPeer(
+    request: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
+    done: (response: Uint8Array | undefined) => void,
   ): void {
-    const isKnown = this.#levels.has(question.to)
-    if (this.#state === 'running' && isKnown) this.#correspondence.ask(question, done)
+    const isKnown = this.#levels.has(request.to)
+    if (this.#state === 'running' && isKnown) this.#rpc.requestPeer(request, done)
     else this.#parts.platform.clock.setTimer(0, () => done(undefined))
   }
 
@@ -317,7 +317,7 @@ export class Driver implements RaftNode {
     const nowMs = this.#nowMs()
     this.#run(() => {
       for (const message of messages) {
-        if (isDriverMessage(message)) this.#correspondence.receive(message)
+        if (isDriverMessage(message)) this.#rpc.receive(message)
         else this.#core.step(message, nowMs)
       }
     })
@@ -342,7 +342,7 @@ export class Driver implements RaftNode {
     this.#parts.metrics.fsyncSeconds.observe(this.#parts.wal.latencies.last / 1000)
     this.#run(() => {
       this.#core.durable(sequence, this.#nowMs())
-      this.#send(this.#promises.release(sequence))
+      this.#send(this.#messagesAfterSync.release(sequence))
     })
   }
 
@@ -391,7 +391,7 @@ export class Driver implements RaftNode {
     try {
       const context = this.#reads.take()
       if (context !== undefined) this.#core.readIndex(context)
-      if (this.#correspondence.isDirty) this.#send(this.#correspondence.flush())
+      if (this.#rpc.isDirty) this.#send(this.#rpc.flush())
       for (let ready = this.#core.ready(); ready && this.#state !== 'ended'; ready = this.#core.ready()) {
         this.#handle(ready)
         if (ready.committed.length > 0 && this.#core.hasMoreCommitted) {
@@ -410,7 +410,7 @@ export class Driver implements RaftNode {
     this.#send(ready.messages)
     if (ready.write) this.#write(ready.write)
     this.#apply(ready)
-    this.#send(this.#promises.hold(ready.promisedAfter, ready.promises))
+    this.#send(this.#messagesAfterSync.hold(ready.syncSequence, ready.messagesAfterSync))
     for (const { contexts, index } of ready.readStates) this.#reads.confirm(contexts, index)
     for (const to of ready.snapshotsToSend) this.#snapshots.send(to)
     if (ready.install) this.#snapshots.install(ready.install)
@@ -444,15 +444,15 @@ export class Driver implements RaftNode {
     for (const [to, group] of byPeer) {
       this.#activity.countSent(to, group)
       if (this.#transport.send(to, group)) continue
-      for (const message of group) this.#correspondence.notSent(message)
+      for (const message of group) this.#rpc.notSent(message)
     }
   }
 
   #noteChange(change: LeadershipChange): void {
     this.#report.add(change)
-    this.#isRelieved =
+    this.#hasSuccessor =
       change.role === 'follower' && (change.leaderId !== undefined || change.reason === 'removed')
-    this.#correspondence.leaderChanged(change.leaderId)
+    this.#rpc.leaderChanged(change.leaderId)
     if (change.role !== 'leader' && change.leaderId !== undefined) this.#transfers.moved()
     this.#owner.onLeadershipChange(change)
   }
@@ -483,10 +483,11 @@ export class Driver implements RaftNode {
     this.#tickMs = Number.POSITIVE_INFINITY
     this.#core.tick(this.#nowMs())
     const expired = this.#reads.expire(this.#core.status().leaderId !== undefined)
-    this.#correspondence.expire()
+    this.#rpc.expire()
     if (expired.length > 0) this.#core.dropReads(new Set(expired))
     this.#transport.tick()
-    if (this.#membership.isRemoved && this.#isRelieved) this.#removed('the removal was applied from the log')
+    if (this.#membership.isRemoved && this.#hasSuccessor)
+      this.#removed('the removal was applied from the log')
   }
 
   async #close(): Promise<void> {
@@ -504,7 +505,7 @@ export class Driver implements RaftNode {
     this.#timer?.cancel()
     this.#removal?.cancel()
     this.#reads.close()
-    this.#correspondence.close()
+    this.#rpc.close()
     this.#snapshots.close()
     this.#transfers.close()
     await Promise.all([this.#parts.wal.close(), this.#transport.close(), this.#tasks.close()])
@@ -522,7 +523,7 @@ export class Driver implements RaftNode {
 }
 
 function progressOf(leader: LeaderRole, nowMs: number): RaftStatus['progress'] {
-  return [...leader.progress].map(([id, { matchIndex, state, heardMs }]) => {
-    return { id, matchIndex, state, silentMs: Math.round(nowMs - heardMs) }
+  return [...leader.progress].map(([id, { matchIndex, state, lastContactMs }]) => {
+    return { id, matchIndex, state, silentMs: Math.round(nowMs - lastContactMs) }
   })
 }

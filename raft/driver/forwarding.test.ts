@@ -114,7 +114,7 @@ void t.test(
           })
           await cluster.world.run(5)
         }
-        await cluster.misfortune(random)
+        await cluster.injectFault(random)
       }
       await cluster.settle()
       cluster.check()
@@ -148,15 +148,15 @@ void t.test('commands beyond the queue limit are rejected as busy', async (t) =>
   // An unsent command is retried under a new id, and a response to the old id is ignored.
   forwarding.notSent(8)
   t.equal(forwarding.flush()[0]?.requestId, 12)
-  const answer = { from: toMemberId('2'), to: toMemberId('1'), term: toTerm(1), type: 'forwarded' as const }
-  forwarding.answered({
-    ...answer,
+  const response = { from: toMemberId('2'), to: toMemberId('1'), term: toTerm(1), type: 'forwarded' as const }
+  forwarding.handleResponse({
+    ...response,
     requestId: 8,
     result: { accepted: false, reason: 'busy', leaderId: undefined },
   })
   t.same(outcomes, ['busy'])
-  forwarding.answered({
-    ...answer,
+  forwarding.handleResponse({
+    ...response,
     requestId: second?.requestId ?? 0,
     result: { accepted: false, reason: 'not-leader', leaderId: undefined },
   })

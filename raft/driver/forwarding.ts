@@ -97,7 +97,7 @@ export class Forwarding {
 
   #proposeHere(waiting: Waiting): void {
     const result = this.#options.propose(waiting.data)
-    if (!result.accepted && isPassing(result.reason)) this.#queue.push(waiting)
+    if (!result.accepted && isRetryable(result.reason)) this.#queue.push(waiting)
     else this.#finish(waiting, result)
   }
 
@@ -109,10 +109,10 @@ export class Forwarding {
   }
 
   /** Handles the leader's response. Ignores it if the request is no longer pending. */
-  answered({ requestId, result }: Forwarded): void {
+  handleResponse({ requestId, result }: Forwarded): void {
     const sent = this.#sent.get(requestId)
     if (!sent || !this.#sent.delete(requestId)) return
-    if (!result.accepted && isPassing(result.reason)) {
+    if (!result.accepted && isRetryable(result.reason)) {
       this.#queue.push(sent)
       this.#refusedUntilMs = this.#options.clock.monotonicMs() + refusedMs
     } else this.#finish(sent, result)
@@ -159,6 +159,6 @@ export class Forwarding {
 }
 
 /** Whether the rejection is temporary. Nothing was appended, so a retry is safe. */
-function isPassing(reason: string): boolean {
+function isRetryable(reason: string): boolean {
   return reason === 'not-leader' || reason === 'transferring' || reason === 'closing'
 }

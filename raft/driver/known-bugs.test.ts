@@ -12,17 +12,17 @@ function cutBetween(cluster: SimCluster, a: number, b: number): void {
 }
 
 /** Counts the elections won by these members. */
-function leadsBegun(members: readonly SimMember[]): number {
+function electionsWon(members: readonly SimMember[]): number {
   return members.flatMap(({ changes }) => changes.filter(({ role }) => role === 'leader')).length
 }
 
 /** Lets the partitioned cluster settle, then checks for five seconds of writes with no leader change. */
-async function isCalm(cluster: SimCluster): Promise<string | undefined> {
+async function checkStable(cluster: SimCluster): Promise<string | undefined> {
   await cluster.load(3000, 10)
-  const leads = leadsBegun(cluster.members)
+  const leads = electionsWon(cluster.members)
   const written = cluster.acknowledged.length
   await cluster.load(5000, 10)
-  const more = leadsBegun(cluster.members) - leads
+  const more = electionsWon(cluster.members) - leads
   const acknowledged = cluster.acknowledged.length - written
   if (more > 0) return `the leader changed ${more} times: ${cluster.describe()}`
   return acknowledged > 450 ? undefined : `${acknowledged} writes in 5 s: ${cluster.describe()}`
@@ -39,7 +39,7 @@ void t.test(
       const cluster = new SimCluster({ seed: BigInt(a * 10 + b), size: 3 })
       await cluster.awaitLeader()
       cutBetween(cluster, a, b)
-      t.equal(await isCalm(cluster), undefined, `m${a} and m${b}`)
+      t.equal(await checkStable(cluster), undefined, `m${a} and m${b}`)
       await cluster.settle()
       cluster.check()
     }
@@ -55,7 +55,7 @@ void t.test(
         const cluster = new SimCluster({ seed: BigInt(from * 10 + to), size: 3 })
         await cluster.awaitLeader()
         cluster.world.network.links.cut(`m${from}`, `m${to}`)
-        t.equal(await isCalm(cluster), undefined, `m${from} cannot reach m${to}`)
+        t.equal(await checkStable(cluster), undefined, `m${from} cannot reach m${to}`)
         await cluster.settle()
         cluster.check()
       }
@@ -72,7 +72,7 @@ void t.test(
       for (let a = 1; a <= size; a += 1) {
         for (let b = a + 2; b <= size; b += 1) cutBetween(cluster, a, b)
       }
-      t.equal(await isCalm(cluster), undefined, `${size} in a chain`)
+      t.equal(await checkStable(cluster), undefined, `${size} in a chain`)
       const leader = cluster.leader()?.member.name
       // In a chain of five, an end member reaches only one peer, which is not a majority.
       if (size === 5) t.ok(leader !== 'm1' && leader !== 'm5', `${leader} leads`)
@@ -87,7 +87,7 @@ void t.test('Cloudflare 2020: a leader that reaches only one of four followers s
   const leader = await cluster.awaitLeader()
   const others = cluster.members.filter((member) => member !== leader)
   for (const { member } of others.slice(1)) cluster.world.network.links.cut(leader.member.name, member.name)
-  t.equal(await isCalm(cluster), undefined)
+  t.equal(await checkStable(cluster), undefined)
   t.not(cluster.leader(), leader)
   await cluster.settle()
   cluster.check()

@@ -23,9 +23,9 @@ void t.test('a leader is elected when each fdatasync takes 150 ms', async (t) =>
 })
 
 void t.test('members that pause repeatedly still elect a leader', async (t) => {
-  for (const { runsMs, standsMs } of [
-    { runsMs: 90, standsMs: 110 },
-    { runsMs: 10, standsMs: 95 },
+  for (const { runsMs, pausedMs } of [
+    { runsMs: 90, pausedMs: 110 },
+    { runsMs: 10, pausedMs: 95 },
   ]) {
     const cluster = new SimCluster({ seed: 5n, size: 3 })
     const first = await cluster.awaitLeader()
@@ -34,7 +34,7 @@ void t.test('members that pause repeatedly still elect a leader', async (t) => {
     const left = others(cluster, first)
     for (let i = 0; i < 30 && !left.some((member) => member.isLeader); i += 1) {
       for (const { process } of left) cluster.world.pause(defined(process, 'process'))
-      await cluster.world.run(standsMs)
+      await cluster.world.run(pausedMs)
       for (const { process } of left) cluster.world.resume(defined(process, 'process'))
       await cluster.world.run(runsMs)
     }
@@ -84,7 +84,7 @@ void t.test('forwarded commands back off during a leadership transfer', async (t
   const cluster = new SimCluster({ seed: 5n, size: 3 })
   const leader = await cluster.awaitLeader()
   await cluster.world.run(1000)
-  const [target, asker] = others(cluster, leader)
+  const [target, requester] = others(cluster, leader)
   const node = defined(leader.node, 'leader')
   // The target lacks an entry and is paused, so the transfer stalls.
   cluster.world.pause(defined(target?.process, 'target'))
@@ -93,7 +93,7 @@ void t.test('forwarded commands back off during a leadership transfer', async (t
   await cluster.world.run(1)
   let placed = 0
   for (let i = 0; i < 100; i += 1)
-    asker?.node?.proposeOrForward(new Uint8Array(1000), ({ accepted }) => {
+    requester?.node?.proposeOrForward(new Uint8Array(1000), ({ accepted }) => {
       if (accepted) placed += 1
     })
   await cluster.world.run(1000)

@@ -5,19 +5,19 @@
  */
 import * as joint from '../quorum/joint.ts'
 import type { RaftMember } from '../raft-node.ts'
-import type { PeerBook } from '../state-machine.ts'
+import type { PeerDirectory } from '../state-machine.ts'
 import type { ConfState, MemberId } from '../types.ts'
 
 export interface MembershipWatchOptions {
   readonly self: MemberId
   readonly initial: readonly RaftMember[]
-  readonly book: () => PeerBook | undefined
+  readonly peerDirectory: () => PeerDirectory | undefined
   readonly update: (peers: readonly RaftMember[]) => void
 }
 
 export class MembershipWatch {
   readonly #options: MembershipWatchOptions
-  #book: PeerBook | undefined
+  #peerDirectory: PeerDirectory | undefined
   #confState: ConfState | undefined
   /** False for a joining member until its addition is applied. */
   #wasMember = false
@@ -44,28 +44,28 @@ export class MembershipWatch {
 
   /** Call after applying entries. */
   refresh(confState: ConfState): void {
-    const book = this.#options.book()
-    if (book === this.#book && confState === this.#confState) return
-    this.#book = book
+    const peerDirectory = this.#options.peerDirectory()
+    if (peerDirectory === this.#peerDirectory && confState === this.#confState) return
+    this.#peerDirectory = peerDirectory
     this.#confState = confState
     const members = joint.allMembers(confState)
     this.#isMember = members.includes(this.#options.self)
     this.#wasMember ||= this.#isMember
-    this.#removed = new Set([...(book?.removed ?? [])].filter((id) => !members.includes(id)))
+    this.#removed = new Set([...(peerDirectory?.removed ?? [])].filter((id) => !members.includes(id)))
     this.#peers = members.flatMap((id) => this.#find(id))
     this.#options.update(this.#peers)
   }
 
   #find(id: MemberId): readonly RaftMember[] {
-    const isMeant = (member: RaftMember) => member.id === id
-    const told = this.#book?.members.find(isMeant) ?? this.#peers.find(isMeant)
-    const given = this.#options.initial.find(isMeant)
-    if (!told || !given) return [told ?? given].filter((member) => member !== undefined)
-    const known = [told.peerAddress, ...(told.otherAddresses ?? [])]
+    const isSelected = (member: RaftMember) => member.id === id
+    const replicated = this.#peerDirectory?.members.find(isSelected) ?? this.#peers.find(isSelected)
+    const given = this.#options.initial.find(isSelected)
+    if (!replicated || !given) return [replicated ?? given].filter((member) => member !== undefined)
+    const known = [replicated.peerAddress, ...(replicated.otherAddresses ?? [])]
     const isNew = !known.some(
       ({ host, port }) => host === given.peerAddress.host && port === given.peerAddress.port,
     )
     const others = [...known.slice(1), ...(isNew ? [given.peerAddress] : [])]
-    return [{ ...told, otherAddresses: others }]
+    return [{ ...replicated, otherAddresses: others }]
   }
 }

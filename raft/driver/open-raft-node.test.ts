@@ -38,7 +38,7 @@ void t.test(
       const random = seededRandom(seed).fork('misfortune')
       for (let i = 0; i < 25 && cluster.world.violations.length === 0; i += 1) {
         await cluster.load(random.int(400), 5)
-        await cluster.misfortune(random)
+        await cluster.injectFault(random)
       }
       await cluster.settle()
       cluster.check()
@@ -175,10 +175,10 @@ void t.test(
     const leader = await cluster.awaitLeader()
     await cluster.load(100, 5)
     const results: ReadIndexResult[] = []
-    const ask = () => {
+    const requestPeer = () => {
       for (const { node } of cluster.members) node?.readIndex((result) => results.push(result))
     }
-    ask()
+    requestPeer()
     t.equal(results.length, 0, 'the callback is asynchronous')
     await cluster.world.run(20)
     t.same(
@@ -188,7 +188,7 @@ void t.test(
     // A read issued while the leader is dead is confirmed by the next leader.
     leader.kill()
     results.length = 0
-    ask()
+    requestPeer()
     await cluster.world.run(1000)
     t.same(
       results.map(({ ok }) => ok),
@@ -197,7 +197,7 @@ void t.test(
     // Without a quorum, the read fails at its deadline.
     cluster.leader()?.kill()
     results.length = 0
-    ask()
+    requestPeer()
     await cluster.world.run(6000)
     t.match(results, [{ ok: false }])
   },

@@ -142,7 +142,7 @@ function createDriver(
       read: (from, to, bytesMax) => wal.read(from, to, bytesMax),
     },
   })
-  wal.takenOver()
+  wal.dropRecovered()
   const metrics = createRaftMetrics(platform.metrics)
   const handshake = {
     clusterId: options.clusterId,

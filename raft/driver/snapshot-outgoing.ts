@@ -47,7 +47,7 @@ class Refused extends Error {
 
 interface Link {
   readonly connection: FrameConnection
-  readonly answers: BoundedQueue<Uint8Array>
+  readonly responses: BoundedQueue<Uint8Array>
   readonly signal: AbortSignal
 }
 
@@ -84,10 +84,10 @@ export class OutgoingSnapshot {
 
   async #overOneConnection(signal: AbortSignal): Promise<void> {
     const connection = await this.#options.dial(signal)
-    const answers = new BoundedQueue<Uint8Array>(4 * windowChunks)
-    connection.onFrame = (frame) => void answers.push(frame)
-    connection.onClose = () => answers.close()
-    const link: Link = { connection, answers, signal }
+    const responses = new BoundedQueue<Uint8Array>(4 * windowChunks)
+    connection.onFrame = (frame) => void responses.push(frame)
+    connection.onClose = () => responses.close()
+    const link: Link = { connection, responses, signal }
     try {
       const isDone = this.#hasBegun && (await this.#resume(link))
       if (!this.#hasBegun) send(connection, this.#options.begin)
@@ -102,9 +102,9 @@ export class OutgoingSnapshot {
   async #resume(link: Link): Promise<boolean> {
     const { id, senderTerm } = this.#options.begin
     send(link.connection, { type: 'resume', id, senderTerm })
-    const answer = await this.#expect(['resumed', 'installed'], link)
-    if (answer.type === 'installed') return true
-    const next = answer.type === 'resumed' ? answer.number : 0
+    const response = await this.#expect(['resumed', 'installed'], link)
+    if (response.type === 'installed') return true
+    const next = response.type === 'resumed' ? response.number : 0
     const first = this.#window[0]?.number ?? this.#chunks
     if (next < first || next > this.#chunks)
       throw new Refused(
@@ -142,17 +142,20 @@ export class OutgoingSnapshot {
   }
 
   /** @throws Refused, or another error on an unexpected frame or a timeout */
-  async #expect(types: readonly SnapshotFrame['type'][], { answers, signal }: Link): Promise<SnapshotFrame> {
+  async #expect(
+    types: readonly SnapshotFrame['type'][],
+    { responses, signal }: Link,
+  ): Promise<SnapshotFrame> {
     const attempted = `snapshot stream, waiting for ${types.join(' or ')}`
     const options = { clock: this.#options.clock, timeoutMs: stallMs, attempted, parent: signal }
     for (;;) {
-      const frame = await withDeadline(options, (deadline) => abortable(answers.next(), deadline))
+      const frame = await withDeadline(options, (deadline) => abortable(responses.next(), deadline))
       if (!frame) throw new Error('the receiver closed the connection')
-      const answer = decodeSnapshotFrame(frame)
-      if (types.includes(answer.type)) return answer
-      if (answer.type === 'refused') throw new Refused(answer.reason)
-      if (answer.type !== 'installing')
-        throw new Refused(`expected ${types.join(' or ')}, received ${answer.type}`)
+      const response = decodeSnapshotFrame(frame)
+      if (types.includes(response.type)) return response
+      if (response.type === 'refused') throw new Refused(response.reason)
+      if (response.type !== 'installing')
+        throw new Refused(`expected ${types.join(' or ')}, received ${response.type}`)
     }
   }
 }

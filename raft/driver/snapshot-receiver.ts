@@ -67,7 +67,7 @@ export class SnapshotReceiver {
     const reception = this.#reception
     if (!reception || reception.meta !== meta) return undefined
     reception.isInstalling = true
-    this.#sayInstalling(reception)
+    this.#sendInstalling(reception)
     return reception.writer
   }
 
@@ -92,7 +92,7 @@ export class SnapshotReceiver {
     } catch (error) {
       this.#options.log.warn('failed to receive snapshot', { peer: from, error: messageOf(error) })
       if (this.#reception?.connection === connection) this.#giveUp(this.#reception, messageOf(error))
-      else this.#answer(connection, { type: 'refused', reason: messageOf(error) })
+      else this.#respond(connection, { type: 'refused', reason: messageOf(error) })
     }
   }
 
@@ -101,11 +101,11 @@ export class SnapshotReceiver {
     const { wants, beginInstall, log } = this.#options
     const reception = this.#reception
     if (reception?.connection || reception?.isInstalling) {
-      this.#answer(connection, { type: 'refused', reason: 'another snapshot is being received' })
+      this.#respond(connection, { type: 'refused', reason: 'another snapshot is being received' })
       return
     }
     if (!wants({ ...meta, senderTerm })) {
-      this.#answer(connection, { type: 'refused', reason: 'not needed, or from a former leader' })
+      this.#respond(connection, { type: 'refused', reason: 'not needed, or from a former leader' })
       return
     }
     if (reception) this.#giveUp(reception, 'superseded by another snapshot')
@@ -132,12 +132,12 @@ export class SnapshotReceiver {
   ): void {
     const reception = this.#reception
     if (this.#last?.id === id && id !== '') {
-      this.#answer(connection, this.#last.verdict)
+      this.#respond(connection, this.#last.verdict)
       return
     }
-    const isMeant = reception?.from === from && reception.id === id && reception.senderTerm === senderTerm
-    if (!reception || !isMeant || id === '') {
-      this.#answer(connection, { type: 'refused', reason: 'unknown snapshot stream' })
+    const isSelected = reception?.from === from && reception.id === id && reception.senderTerm === senderTerm
+    if (!reception || !isSelected || id === '') {
+      this.#respond(connection, { type: 'refused', reason: 'unknown snapshot stream' })
       return
     }
     this.#options.log.info('snapshot stream resumed', { peer: from, chunks: reception.chunks })
@@ -145,7 +145,7 @@ export class SnapshotReceiver {
     const old = reception.connection
     reception.connection = connection
     if (old !== connection) old?.close()
-    this.#answer(connection, { type: 'resumed', number: reception.chunks })
+    this.#respond(connection, { type: 'resumed', number: reception.chunks })
     if (reception.isInstalling) return
     reception.timer.cancel()
     reception.timer = this.#watch()
@@ -159,7 +159,7 @@ export class SnapshotReceiver {
       reception.chunks += 1
       reception.timer.cancel()
       reception.timer = this.#watch()
-      this.#answer(connection, { type: 'ack', number: frame.number })
+      this.#respond(connection, { type: 'ack', number: frame.number })
     } else if (frame.type === 'end' && frame.chunks === reception.chunks) {
       this.#complete(reception)
     } else {
@@ -183,12 +183,12 @@ export class SnapshotReceiver {
   #conclude({ id, timer, connection }: Reception, verdict: SnapshotFrame): void {
     timer.cancel()
     this.#last = { id, verdict }
-    this.#answer(connection, verdict)
+    this.#respond(connection, verdict)
   }
 
-  #sayInstalling(reception: Reception): void {
-    this.#answer(reception.connection, { type: 'installing' })
-    reception.timer = this.#options.clock.setTimer(installingMs, () => this.#sayInstalling(reception))
+  #sendInstalling(reception: Reception): void {
+    this.#respond(reception.connection, { type: 'installing' })
+    reception.timer = this.#options.clock.setTimer(installingMs, () => this.#sendInstalling(reception))
   }
 
   #watch(): Timer {
@@ -222,10 +222,10 @@ export class SnapshotReceiver {
     reception.timer.cancel()
     this.#reception = undefined
     if (!reception.isInstalling) reception.writer.abort()
-    this.#answer(reception.connection, { type: 'refused', reason })
+    this.#respond(reception.connection, { type: 'refused', reason })
   }
 
-  #answer(connection: FrameConnection | undefined, frame: SnapshotFrame): void {
+  #respond(connection: FrameConnection | undefined, frame: SnapshotFrame): void {
     connection?.send(encodeSnapshotFrame(frame))
   }
 }

@@ -58,7 +58,7 @@ class Wire {
   }
 }
 
-class Bench {
+class Fixture {
   readonly world = new SimWorld(1n)
   readonly received: number[] = []
   readonly outcomes: boolean[] = []
@@ -137,135 +137,139 @@ function readerOf(sizeBytes: number): SnapshotReader {
 void t.test(
   'a snapshot arrives complete and in order, and the sender is notified of the install',
   async (t) => {
-    const bench = new Bench()
-    await bench.stream(101)
+    const fixture = new Fixture()
+    await fixture.stream(101)
     t.same(
-      bench.received,
+      fixture.received,
       Array.from({ length: 101 }, (_, i) => i),
     )
-    t.match(bench.completed, [meta])
-    t.same(bench.outcomes, [true])
+    t.match(fixture.completed, [meta])
+    t.same(fixture.outcomes, [true])
   },
 )
 
 void t.test('an empty snapshot is transferred', async (t) => {
-  const bench = new Bench()
-  await bench.stream(0)
-  t.same([bench.outcomes, bench.received], [[true], []])
+  const fixture = new Fixture()
+  await fixture.stream(0)
+  t.same([fixture.outcomes, fixture.received], [[true], []])
 })
 
 void t.test('a flipped bit in any frame ends the stream, and nothing corrupt is installed', async (t) => {
   for (let target = 0; target < 6; target += 1) {
     let count = 0
-    const bench = new Bench((frame) => {
+    const fixture = new Fixture((frame) => {
       // The first frame ends with the stream id, where any value is valid, so corrupt an earlier byte.
       const at = target === 0 ? 3 : frame.length - 2
       if (count++ === target) frame[at] = (frame[at] ?? 0) ^ 4
       return frame
     })
-    await bench.stream(16)
-    t.same(bench.outcomes, [false], `frame ${target}`)
-    t.equal(bench.completed.length, 0)
+    await fixture.stream(16)
+    t.same(fixture.outcomes, [false], `frame ${target}`)
+    t.equal(fixture.completed.length, 0)
   }
 })
 
 void t.test('a lost chunk is detected when the next one arrives', async (t) => {
   let count = 0
-  const bench = new Bench((frame) => (count++ === 2 ? undefined : frame))
-  await bench.stream(16)
-  t.same([bench.outcomes, bench.aborted], [[false], 1])
+  const fixture = new Fixture((frame) => (count++ === 2 ? undefined : frame))
+  await fixture.stream(16)
+  t.same([fixture.outcomes, fixture.aborted], [[false], 1])
 })
 
 void t.test('the sender keeps waiting during a long install', async (t) => {
-  const bench = new Bench()
-  bench.installMs = 20_000
-  await bench.stream(16, 19_000)
-  t.same(bench.outcomes, [])
-  await bench.world.run(2000)
-  t.same(bench.outcomes, [true])
+  const fixture = new Fixture()
+  fixture.installMs = 20_000
+  await fixture.stream(16, 19_000)
+  t.same(fixture.outcomes, [])
+  await fixture.world.run(2000)
+  t.same(fixture.outcomes, [true])
 })
 
 void t.test('sender and receiver both give up on an unresponsive peer', async (t) => {
   let count = 0
-  const bench = new Bench((frame) => (count++ < 3 ? frame : undefined))
-  await bench.stream(100, 2500)
-  t.same([bench.outcomes, bench.dials], [[], 1])
-  await bench.world.run(1500)
-  t.same([bench.outcomes, bench.dials, bench.aborted], [[], 2, 0], 'received chunks are kept for a while')
-  await bench.world.run(20_000)
-  t.same([bench.outcomes, bench.dials, bench.aborted], [[false], 6, 1])
+  const fixture = new Fixture((frame) => (count++ < 3 ? frame : undefined))
+  await fixture.stream(100, 2500)
+  t.same([fixture.outcomes, fixture.dials], [[], 1])
+  await fixture.world.run(1500)
+  t.same(
+    [fixture.outcomes, fixture.dials, fixture.aborted],
+    [[], 2, 0],
+    'received chunks are kept for a while',
+  )
+  await fixture.world.run(20_000)
+  t.same([fixture.outcomes, fixture.dials, fixture.aborted], [[false], 6, 1])
 })
 
 void t.test('a stream resumes on a new connection from the first missing chunk', async (t) => {
   for (let breakAt = 0; breakAt < 30; breakAt += 1) {
     let count = 0
-    const bench: Bench = new Bench((frame) => {
+    const fixture: Fixture = new Fixture((frame) => {
       count += 1
       // Break the connection at this frame, losing it and all later frames.
-      if (count === breakAt) bench.wire?.sender.close()
-      if (count === breakAt + 7) bench.wire?.receiver.close()
+      if (count === breakAt) fixture.wire?.sender.close()
+      if (count === breakAt + 7) fixture.wire?.receiver.close()
       return frame
     })
-    await bench.stream(101, 20_000)
+    await fixture.stream(101, 20_000)
     t.same(
-      bench.received,
+      fixture.received,
       Array.from({ length: 101 }, (_, i) => i),
       `break at frame ${breakAt}`,
     )
-    t.same([bench.outcomes, bench.completed.length, bench.aborted], [[true], 1, 0])
+    t.same([fixture.outcomes, fixture.completed.length, fixture.aborted], [[true], 1, 0])
   }
 })
 
 void t.test('resuming an unknown stream is refused, and the transfer restarts', async (t) => {
   let count = 0
-  const bench: Bench = new Bench((frame) => {
+  const fixture: Fixture = new Fixture((frame) => {
     count += 1
     if (count === 15) {
-      bench.wire?.sender.close()
-      bench.receiver.close()
+      fixture.wire?.sender.close()
+      fixture.receiver.close()
     }
     return frame
   })
-  await bench.stream(101, 20_000)
-  t.same([bench.outcomes, bench.completed.length], [[false], 0])
-  bench.received.length = 0
-  await bench.stream(101, 3000)
-  t.same([bench.outcomes, bench.received.length], [[false, true], 101])
+  await fixture.stream(101, 20_000)
+  t.same([fixture.outcomes, fixture.completed.length], [[false], 0])
+  fixture.received.length = 0
+  await fixture.stream(101, 3000)
+  t.same([fixture.outcomes, fixture.received.length], [[false, true], 101])
 })
 
 void t.test('concurrent streams share the rate limit', async (t) => {
-  const bench = new Bench((frame) => frame, 1000)
-  const startMs = bench.world.nowMs
-  await bench.stream(4000, 3900)
-  t.same(bench.outcomes, [])
-  await bench.world.runUntil(() => bench.outcomes.length > 0, 1000)
+  const fixture = new Fixture((frame) => frame, 1000)
+  const startMs = fixture.world.nowMs
+  await fixture.stream(4000, 3900)
+  t.same(fixture.outcomes, [])
+  await fixture.world.runUntil(() => fixture.outcomes.length > 0, 1000)
   t.ok(
-    bench.world.nowMs - startMs < 4200,
-    `${bench.world.nowMs - startMs} ms for 4000 bytes at 1000 a second`,
+    fixture.world.nowMs - startMs < 4200,
+    `${fixture.world.nowMs - startMs} ms for 4000 bytes at 1000 a second`,
   )
-  t.same([bench.outcomes, bench.received.length], [[true], 4000])
+  t.same([fixture.outcomes, fixture.received.length], [[true], 4000])
 })
 
 void t.test('an unwanted snapshot and a second concurrent stream are refused', async (t) => {
-  const bench = new Bench()
-  bench.isWanted = false
-  await bench.stream(16)
-  t.same(bench.outcomes, [false])
-  bench.isWanted = true
-  bench.installMs = 1000
-  await bench.stream(16)
-  t.equal(bench.sender.mayBegin(follower), false)
-  t.equal(bench.sender.oldestIndex(), 9)
-  const wire = new Wire(bench.world, (frame) => frame)
-  bench.receiver.accept(leader, wire.receiver)
-  await bench.world.run(2000)
-  t.same(bench.outcomes, [false, true])
-  t.equal(bench.sender.mayBegin(follower), true)
+  const fixture = new Fixture()
+  fixture.isWanted = false
+  await fixture.stream(16)
+  t.same(fixture.outcomes, [false])
+  fixture.isWanted = true
+  fixture.installMs = 1000
+  await fixture.stream(16)
+  t.equal(fixture.sender.mayBegin(follower), false)
+  t.equal(fixture.sender.oldestIndex(), 9)
+  const wire = new Wire(fixture.world, (frame) => frame)
+  fixture.receiver.accept(leader, wire.receiver)
+  await fixture.world.run(2000)
+  t.same(fixture.outcomes, [false, true])
+  t.equal(fixture.sender.mayBegin(follower), true)
 })
 
 void t.test('a snapshot that the core no longer needs is discarded and counts as delivered', async (t) => {
-  const bench = new Bench()
-  bench.isInstalled = false
-  await bench.stream(16)
-  t.same([bench.outcomes, bench.aborted], [[true], 1])
+  const fixture = new Fixture()
+  fixture.isInstalled = false
+  await fixture.stream(16)
+  t.same([fixture.outcomes, fixture.aborted], [[true], 1])
 })

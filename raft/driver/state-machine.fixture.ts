@@ -6,7 +6,7 @@ import { assert } from '../../platform/assert.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type {
   AppliedEntry,
-  PeerBook,
+  PeerDirectory,
   SnapshotMeta,
   SnapshotReader,
   SnapshotWriter,
@@ -74,7 +74,7 @@ export class FakeStateMachine implements StateMachine {
     this.onApply(entries)
   }
 
-  peers(): PeerBook | undefined {
+  peers(): PeerDirectory | undefined {
     return undefined
   }
 

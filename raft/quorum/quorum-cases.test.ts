@@ -28,7 +28,7 @@ function wordOf(text: string, id: MemberId): string {
 }
 
 const reachedBy = (text: string) => (id: MemberId) => toLogIndex(Number(wordOf(text, id).replace('_', '0')))
-const saidBy = (text: string) => (id: MemberId) =>
+const votesBy = (text: string) => (id: MemberId) =>
   wordOf(text, id) === '_' ? undefined : wordOf(text, id) === 'y'
 
 /** All sets of more than half of `voters`. */
@@ -46,14 +46,14 @@ function committedBySets(voters: readonly MemberId[], reached: (id: MemberId) =>
 }
 
 /** Won if some majority voted yes; lost if every majority contains a no vote. */
-function voteBySets(voters: readonly MemberId[], said: (id: MemberId) => boolean | undefined): string {
+function voteBySets(voters: readonly MemberId[], votes: (id: MemberId) => boolean | undefined): string {
   const sets = majorities(voters)
-  if (voters.length === 0 || sets.some((set) => set.every((id) => said(id) === true))) return 'won'
-  return sets.every((set) => set.some((id) => said(id) === false)) ? 'lost' : 'pending'
+  if (voters.length === 0 || sets.some((set) => set.every((id) => votes(id) === true))) return 'won'
+  return sets.every((set) => set.some((id) => votes(id) === false)) ? 'lost' : 'pending'
 }
 
-function jointVoteBySets(conf: ConfState, said: (id: MemberId) => boolean | undefined): string {
-  const halves = [voteBySets(conf.voters, said), voteBySets(conf.votersOutgoing, said)]
+function jointVoteBySets(conf: ConfState, votes: (id: MemberId) => boolean | undefined): string {
+  const halves = [voteBySets(conf.voters, votes), voteBySets(conf.votersOutgoing, votes)]
   if (halves.includes('lost')) return 'lost'
   return halves.every((half) => half === 'won') ? 'won' : 'pending'
 }
@@ -116,7 +116,7 @@ for (const [name, cases] of [
   })
 }
 
-type VoteCase = readonly [voters: string, outgoing: string, said: string, result: 'won' | 'lost' | 'pending']
+type VoteCase = readonly [voters: string, outgoing: string, votes: string, result: 'won' | 'lost' | 'pending']
 
 const majorityVote: readonly VoteCase[] = [
   ['', '', '', 'won'],
@@ -158,11 +158,11 @@ for (const [name, cases] of [
   ['joint configuration', jointVote],
 ] as const) {
   void t.test(`vote result: ${name}`, async (t) => {
-    for (const [voters, outgoing, said, result] of cases) {
+    for (const [voters, outgoing, votes, result] of cases) {
       const conf = confOf(voters, outgoing)
-      const what = `voters ${voters}${outgoing && `, outgoing ${outgoing}`}, said ${said}`
-      t.equal(joint.voteResult(conf, saidBy(said)), result, what)
-      t.equal(jointVoteBySets(conf, saidBy(said)), result, `${what}, by sets`)
+      const what = `voters ${voters}${outgoing && `, outgoing ${outgoing}`}, said ${votes}`
+      t.equal(joint.voteResult(conf, votesBy(votes)), result, what)
+      t.equal(jointVoteBySets(conf, votesBy(votes)), result, `${what}, by sets`)
     }
   })
 }
@@ -174,17 +174,17 @@ void t.test('both methods agree for any joint configuration, indexes and votes',
   const cells = fc.array(fc.constantFrom('_', 'y', 'n'), { minLength: 7, maxLength: 7 })
   const indexes = fc.array(fc.nat({ max: 5 }), { minLength: 7, maxLength: 7 })
   fc.assert(
-    fc.property(halves, cells, indexes, ([voters, votersOutgoing], said, reached) => {
+    fc.property(halves, cells, indexes, ([voters, votersOutgoing], votes, reached) => {
       const conf = { ...initialConfState(voters), votersOutgoing }
       const reachedOf = reachedBy(reached.join(' '))
-      const saidOf = saidBy(said.join(' '))
+      const votesOf = votesBy(votes.join(' '))
       const committed = Math.min(
         committedBySets(voters, reachedOf),
         committedBySets(votersOutgoing, reachedOf),
       )
       if (joint.committedIndex(conf, reachedOf) !== committed) throw new Error(`committed ${committed}`)
-      const vote = jointVoteBySets(conf, saidOf)
-      if (joint.voteResult(conf, saidOf) !== vote) throw new Error(`vote ${vote}`)
+      const vote = jointVoteBySets(conf, votesOf)
+      if (joint.voteResult(conf, votesOf) !== vote) throw new Error(`vote ${vote}`)
     }),
     { numRuns: runs(500) },
   )

@@ -18,15 +18,15 @@ import { toLogIndex } from '../types.ts'
 export function stepFollower(state: RaftState, role: FollowerRole, message: Message): void {
   switch (message.type) {
     case 'append':
-      hear(state, role)
+      recordLeaderContact(state, role)
       stepAppend(state, role, message)
       return
     case 'heartbeat':
-      hear(state, role)
+      recordLeaderContact(state, role)
       stepHeartbeat(state, role, message)
       return
     case 'snapshot':
-      hear(state, role)
+      recordLeaderContact(state, role)
       stepSnapshot(state, role, message)
       return
     case 'timeout-now':
@@ -51,8 +51,8 @@ export function tickFollower(state: RaftState, role: FollowerRole): void {
   }
 }
 
-function hear(state: RaftState, role: FollowerRole): void {
-  role.heardLeaderMs = state.nowMs
+function recordLeaderContact(state: RaftState, role: FollowerRole): void {
+  role.leaderContactMs = state.nowMs
   role.deadlineMs = state.nowMs + drawElectionTimeout(state)
 }
 
@@ -76,7 +76,7 @@ function stepAppend(state: RaftState, role: FollowerRole, message: AppendRequest
   }
   if (matchIndex > role.verifiedIndex) role.verifiedIndex = matchIndex
   log.commitTo(toLogIndex(Math.min(message.commitIndex, role.verifiedIndex)), state.nowMs)
-  outbox.promises.push({
+  outbox.messagesAfterSync.push({
     type: 'append-accepted',
     from: state.id,
     to: message.from,

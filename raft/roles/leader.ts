@@ -27,7 +27,7 @@ import { toLogIndex } from '../types.ts'
 /** Handles a message from the current term. */
 export function stepLeader(state: RaftState, leader: LeaderRole, message: Message): void {
   const progress = leader.progress.get(message.from)
-  if (progress) progress.heardMs = state.nowMs
+  if (progress) progress.lastContactMs = state.nowMs
   switch (message.type) {
     case 'append-accepted':
       stepAppendAccepted(state, leader, message)
@@ -63,7 +63,7 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   const { nowMs } = state
   if (leader.transfer && nowMs >= leader.transfer.deadlineMs) leader.transfer = undefined
   if (nowMs >= state.graceUntilMs) {
-    const reason = whyToStepDown(state, leader)
+    const reason = stepDownReason(state, leader)
     if (reason) {
       becomeFollower(state, { term: state.term, leaderId: undefined, reason })
       return
@@ -72,12 +72,13 @@ export function tickLeader(state: RaftState, leader: LeaderRole): void {
   if (nowMs >= leader.heartbeatDueMs) broadcastHeartbeat(state, leader)
 }
 
-function whyToStepDown(state: RaftState, leader: LeaderRole): string | undefined {
+function stepDownReason(state: RaftState, leader: LeaderRole): string | undefined {
   // A sole voter has no successor. `resignIfRemoved` decides when a removed leader steps down.
   if (isSoleVoter(state) || !joint.isVoter(state.confState, state.id)) return undefined
   const since = state.nowMs - longestElectionTimeoutMs(state.options)
-  const isHeard = (id: MemberId) => id === state.id || (leader.progress.get(id)?.heardMs ?? since) > since
-  if (!joint.hasQuorum(state.confState, isHeard)) return 'no-quorum'
+  const isActive = (id: MemberId) =>
+    id === state.id || (leader.progress.get(id)?.lastContactMs ?? since) > since
+  if (!joint.hasQuorum(state.confState, isActive)) return 'no-quorum'
   // Step down only if other disks are making progress. If all stall together, a new leader would not help.
   const { overtakenSinceMs } = state.log
   return overtakenSinceMs !== undefined && overtakenSinceMs < since ? 'disk-stalled' : undefined
@@ -98,7 +99,7 @@ export function appendOwn(
 }
 
 /** Returns the reason that a membership change cannot be proposed now, if any. */
-export function whyNotChange(
+export function checkConfChange(
   state: RaftState,
   leader: LeaderRole,
   change: ConfChange,
@@ -124,7 +125,7 @@ export function membershipChanged(state: RaftState, leader: LeaderRole): void {
   for (const id of otherMembers(state)) {
     const known = leader.progress.get(id)
     const next = known ?? newProgress(state)
-    if (!known) next.nudge()
+    if (!known) next.forceAppend()
     progress.set(id, next)
   }
   leader.progress = progress

@@ -36,18 +36,18 @@ export class Progress {
   #matchIndex = toLogIndex(0)
   #nextIndex: LogIndex
   #isProbeSent = false
-  #isNudged = false
+  #isAppendForced = false
   #snapshotIndex = toLogIndex(0)
   /** The highest commit index sent so far, used to avoid redundant appends. */
   sentCommitIndex = toLogIndex(0)
   /** The commit index last reported by the peer. */
   knownCommitIndex = toLogIndex(0)
   /** When the last message of this term arrived from the peer (monotonic milliseconds). */
-  heardMs: number
+  lastContactMs: number
 
   constructor(options: { nextIndex: LogIndex; nowMs: number; limits: InflightLimits }) {
     this.#nextIndex = options.nextIndex
-    this.heardMs = options.nowMs
+    this.lastContactMs = options.nowMs
     this.inflights = new Inflights(options.limits)
   }
 
@@ -75,8 +75,8 @@ export class Progress {
   }
 
   /** Whether to send an append even without new entries, because the peer may have missed one. */
-  get isNudged(): boolean {
-    return this.#isNudged && this.#state !== 'snapshot'
+  get isAppendForced(): boolean {
+    return this.#isAppendForced && this.#state !== 'snapshot'
   }
 
   /** Whether the peer has been sent entries but not yet the commit index that covers them. */
@@ -88,15 +88,15 @@ export class Progress {
    * Forces one append, possibly empty, to a responsive but lagging peer. If its log has a gap, the rejection
    * triggers a repair.
    */
-  nudge(): void {
+  forceAppend(): void {
     this.#isProbeSent = false
-    this.#isNudged = true
+    this.#isAppendForced = true
   }
 
   /** Records a sent append that ends at `lastIndex` (nextIndex - 1 for an empty append). */
   sent(options: { lastIndex: LogIndex; sizeBytes: number; commitIndex: LogIndex }): void {
     const { lastIndex, sizeBytes, commitIndex } = options
-    this.#isNudged = false
+    this.#isAppendForced = false
     this.sentCommitIndex = toLogIndex(Math.max(this.sentCommitIndex, commitIndex))
     if (this.#state === 'probe') {
       this.#isProbeSent = true
@@ -175,7 +175,7 @@ export class Progress {
   #reset(state: ProgressState): void {
     this.#state = state
     this.#isProbeSent = false
-    this.#isNudged = false
+    this.#isAppendForced = false
     if (state !== 'probe') this.#snapshotIndex = toLogIndex(0)
     this.inflights.reset()
   }

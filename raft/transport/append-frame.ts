@@ -43,7 +43,8 @@ const appendsMax = 15
 
 /** Encodes the messages as one frame. Returns undefined unless all are appends of single-term commands. */
 export function encodeAppends(messages: readonly WireMessage[]): Uint8Array | undefined {
-  if (messages.length === 0 || messages.length > appendsMax || !messages.every(isOfCommands)) return undefined
+  if (messages.length === 0 || messages.length > appendsMax || !messages.every(hasOnlyCommands))
+    return undefined
   const sizeBytesMax = messages.reduce((sum, { entries }) => sum + sizeOf(entries), 1)
   const into: Cursor = { bytes: Buffer.allocUnsafe(sizeBytesMax), at: 0 }
   putByte(into, 0x90 | messages.length)
@@ -51,7 +52,7 @@ export function encodeAppends(messages: readonly WireMessage[]): Uint8Array | un
   return into.bytes.subarray(0, into.at)
 }
 
-function isOfCommands(message: WireMessage): message is AppendRequest {
+function hasOnlyCommands(message: WireMessage): message is AppendRequest {
   if (message.type !== 'append' || message.entries.length === 0) return false
   const term = message.entries[0]?.term
   return message.entries.every((entry) => entry.term === term && entry.kind === 'normal')

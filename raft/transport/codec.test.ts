@@ -7,12 +7,12 @@ import type { Entry } from '../types.ts'
 import { toLogIndex, toMemberId, toTerm } from '../types.ts'
 import { decodeMessages, encodeMessages, FrameError, pack } from './codec.ts'
 import {
-  decodeAnswer,
+  decodeHelloResponse,
   decodeHello,
   encodeHello,
   encodeRefusal,
   HandshakeRefused,
-  whyRefuse,
+  checkHello,
 } from './handshake.ts'
 
 const ends = { from: toMemberId('1'), to: toMemberId('2') }
@@ -188,18 +188,18 @@ void t.test(
       address: { host: 'h', port: 1 },
     }
     t.same(decodeHello(encodeHello(hello)), hello)
-    t.equal(whyRefuse(rules, hello), undefined)
+    t.equal(checkHello(rules, hello), undefined)
     t.equal(levels.get(ends.from), 3)
     const old = pack(['skedia-raft', 1, 'c1', ends.from, ends.to, 'store-1', 'raft'])
     t.match(decodeHello(old), { level: 1, address: undefined }, 'a missing level defaults to 1')
-    const why = (changed: object) => whyRefuse(rules, { ...hello, ...changed })?.reason
+    const why = (changed: object) => checkHello(rules, { ...hello, ...changed })?.reason
     t.match(why({ clusterId: 'c2' }), /belongs to cluster c2/)
     t.match(why({ to: toMemberId('9') }), /expected to reach 9, but this is 2/)
     t.match(why({ storeUuid: 'store-x' }), /has lost its votes and log/)
-    t.throws(() => decodeAnswer(encodeRefusal({ reason: 'no', isRemoved: false })), HandshakeRefused)
-    const removed = whyRefuse(rules, { ...hello, from: toMemberId('7') })
+    t.throws(() => decodeHelloResponse(encodeRefusal({ reason: 'no', isRemoved: false })), HandshakeRefused)
+    const removed = checkHello(rules, { ...hello, from: toMemberId('7') })
     t.match(removed, { reason: /was removed from the cluster/, isRemoved: true })
-    if (removed) t.throws(() => decodeAnswer(encodeRefusal(removed)), /was removed from the cluster/)
+    if (removed) t.throws(() => decodeHelloResponse(encodeRefusal(removed)), /was removed from the cluster/)
     t.throws(
       () => decodeHello(pack(['skedia-raft', 2, '', '', '', '', 'raft'])),
       /uses raft protocol 2, but this member uses 1/,

@@ -83,7 +83,7 @@ export function encodeRefusal({ reason, isRemoved }: Refusal): Uint8Array {
 }
 
 /** Decodes the peer's response to a hello. @throws HandshakeRefused, FrameError */
-export function decodeAnswer(frame: Uint8Array): Hello {
+export function decodeHelloResponse(frame: Uint8Array): Hello {
   const f = list(unpack(frame))
   if (f[0] === 'refused') throw new HandshakeRefused(text(f[1]), { isRemoved: f[2] === true })
   return decodeHello(frame)
@@ -106,7 +106,7 @@ export interface HandshakeRules {
 }
 
 /** Returns the reason to refuse `hello`, if any. */
-export function whyRefuse(rules: HandshakeRules, hello: Hello): Refusal | undefined {
+export function checkHello(rules: HandshakeRules, hello: Hello): Refusal | undefined {
   const { clusterId, from, to, storeUuid } = hello
   const refuse = (reason: string) => ({ reason, isRemoved: false })
   if (clusterId !== rules.clusterId) {

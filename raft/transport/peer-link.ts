@@ -14,7 +14,7 @@ import { jitter } from '../../platform/random.ts'
 import type { MemberId } from '../types.ts'
 import { frameBytesMax, nextFrame } from './frames.ts'
 import type { Channel, HandshakeRules } from './handshake.ts'
-import { decodeAnswer, encodeHello, HandshakeRefused, whyRefuse } from './handshake.ts'
+import { decodeHelloResponse, encodeHello, HandshakeRefused, checkHello } from './handshake.ts'
 
 /** Frames are dropped while the send buffer exceeds this size. */
 const bufferedBytesMax = 16 * 1024 * 1024
@@ -59,7 +59,7 @@ export class PeerLink {
   #connection: FrameConnection | undefined
   /** When the oldest unanswered frame was sent; undefined if there is none. */
   #unansweredSinceMs: number | undefined
-  #roundTripToldMs = 0
+  #roundTripReportedMs = 0
   /** Selects the address to dial. Advances after each failure. */
   #turn = 0
   /** The last dial error for each address. Empty while connected. */
@@ -93,10 +93,10 @@ export class PeerLink {
     this.#peer = peer
     if (formatAddress(peer.address) === before) return
     this.#turn = 0
-    this.#hangUp()
+    this.#disconnect()
   }
 
-  #hangUp(): void {
+  #disconnect(): void {
     this.#connection?.close()
     this.#closed?.()
   }
@@ -111,13 +111,13 @@ export class PeerLink {
   }
 
   /** Records that a frame arrived from the peer. */
-  heard(): void {
+  recordContact(): void {
     const since = this.#unansweredSinceMs
     if (since === undefined) return
     this.#unansweredSinceMs = undefined
     const nowMs = this.#options.clock.monotonicMs()
-    if (nowMs - this.#roundTripToldMs < roundTripEveryMs) return
-    this.#roundTripToldMs = nowMs
+    if (nowMs - this.#roundTripReportedMs < roundTripEveryMs) return
+    this.#roundTripReportedMs = nowMs
     this.#options.onRoundTrip(this.#peer.id, nowMs - since)
   }
 
@@ -129,7 +129,7 @@ export class PeerLink {
     const since = this.#unansweredSinceMs
     if (!this.#connection || since === undefined) return
     if (this.#options.clock.monotonicMs() - since < silenceMs) return
-    this.#hangUp()
+    this.#disconnect()
   }
 
   /** Keeps the link up until the signal aborts. */
@@ -138,7 +138,7 @@ export class PeerLink {
     const { id } = this.#peer
     let pauseMs = pauseMinMs
     while (!signal.aborted) {
-      const stoodBefore = this.#problems.size === 0
+      const wasConnected = this.#problems.size === 0
       try {
         const connection = await dialPeer({ ...this.#options, peer: this.peer }, { channel: 'raft', signal })
         this.#noteConnected()
@@ -151,7 +151,7 @@ export class PeerLink {
           pauseMs = pauseMaxMs
           if (error.isRemoved) onRemoved(error.message)
         }
-        if (stoodBefore && error instanceof NetworkError && error.code === 'ECONNREFUSED') onGone(id)
+        if (wasConnected && error instanceof NetworkError && error.code === 'ECONNREFUSED') onGone(id)
         this.#noteProblem(error instanceof Error ? error.message : String(error))
         this.#turn += 1
       }
@@ -218,7 +218,7 @@ export async function dialPeer(
   })
   try {
     const attempted = `raft handshake with ${peer.name} at ${formatAddress(address)}`
-    const answer = await withDeadline(
+    const response = await withDeadline(
       { clock, timeoutMs: connectTimeoutMs, attempted, parent: signal },
       (deadline) => {
         const frame = nextFrame(connection, deadline)
@@ -228,10 +228,10 @@ export async function dialPeer(
         return frame
       },
     )
-    const hello = decodeAnswer(answer)
+    const hello = decodeHelloResponse(response)
     if (hello.from !== peer.id)
       throw new HandshakeRefused(`${peer.name} identifies as ${hello.from}, expected ${peer.id}`)
-    const refusal = whyRefuse(rules, hello)
+    const refusal = checkHello(rules, hello)
     if (refusal) throw new HandshakeRefused(refusal.reason)
     return connection
   } catch (error) {

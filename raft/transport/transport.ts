@@ -13,15 +13,15 @@ import { areSameFrame } from './append-frame.ts'
 import { decodeMessages, encodeMessages, FrameError } from './codec.ts'
 import { frameBytesMax } from './frames.ts'
 import type { Hello } from './handshake.ts'
-import { decodeHello, encodeHello, encodeRefusal, HandshakeRefused, whyRefuse } from './handshake.ts'
-import { answerIntroduction, isIntroduction } from './introduction.ts'
+import { decodeHello, encodeHello, encodeRefusal, HandshakeRefused, checkHello } from './handshake.ts'
+import { sendDiscoveryResponse, isDiscoveryRequest } from './discovery.ts'
 import type { LinkOptions, LinkPeer } from './peer-link.ts'
 import { dialPeer, PeerLink } from './peer-link.ts'
 
 /** An incoming connection is closed if it sends no hello within this time. */
 const helloTimeoutMs = 2000
 /** Maximum number of links to peers that are not yet in the applied configuration. */
-const strangersMax = 8
+const unknownPeersMax = 8
 
 export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
   readonly listenPeer: RaftMember['peerAddress']
@@ -43,7 +43,7 @@ export class Transport {
   readonly #options: TransportOptions
   readonly #links = new Map<MemberId, { readonly link: PeerLink; readonly end: AbortController }>()
   /** Peers that connected before appearing in the applied configuration. */
-  readonly #strangers = new Set<MemberId>()
+  readonly #unknownPeers = new Set<MemberId>()
   #leaving = new Map<MemberId, Timer>()
   readonly #incoming = new Map<MemberId, FrameConnection>()
   readonly #connections = new Set<FrameConnection>()
@@ -82,14 +82,14 @@ export class Transport {
     const wanted = new Set(peers.map(({ id }) => id))
     for (const { id, name, peerAddress: address, otherAddresses: others = [] } of peers) {
       if (id === rules.id) continue
-      this.#strangers.delete(id)
+      this.#unknownPeers.delete(id)
       this.#leaving.get(id)?.cancel()
       this.#leaving.delete(id)
       this.#link({ id, name, address, others })
     }
     for (const id of this.#links.keys()) {
-      if (rules.isRemoved(id)) this.#strangers.delete(id)
-      if (wanted.has(id) || this.#strangers.has(id) || this.#leaving.has(id)) continue
+      if (rules.isRemoved(id)) this.#unknownPeers.delete(id)
+      if (wanted.has(id) || this.#unknownPeers.has(id) || this.#leaving.has(id)) continue
       this.#leaving.set(
         id,
         clock.setTimer(lingerMs, () => this.#forget(id)),
@@ -120,7 +120,7 @@ export class Transport {
 
   #forget(id: MemberId): void {
     this.#leaving.delete(id)
-    this.#strangers.delete(id)
+    this.#unknownPeers.delete(id)
     this.#links.get(id)?.end.abort(new Error('no longer a member'))
     this.#links.delete(id)
     const incoming = this.#incoming.get(id)
@@ -190,20 +190,20 @@ export class Transport {
     }
     connection.onFrame = (frame) => {
       timer.cancel()
-      this.#welcome(connection, frame)
+      this.#handleHello(connection, frame)
     }
   }
 
-  #welcome(connection: FrameConnection, frame: Uint8Array): void {
+  #handleHello(connection: FrameConnection, frame: Uint8Array): void {
     const { rules, introduction } = this.#options
-    if (isIntroduction(frame)) {
-      connection.send(answerIntroduction(introduction()))
+    if (isDiscoveryRequest(frame)) {
+      connection.send(sendDiscoveryResponse(introduction()))
       connection.onFrame = () => {}
       return
     }
     const hello = this.#readHello(connection, frame)
     if (!hello) return
-    const refusal = whyRefuse(rules, hello)
+    const refusal = checkHello(rules, hello)
     if (refusal) {
       this.#noteRefusal(hello.from, refusal.reason)
       connection.send(encodeRefusal(refusal))
@@ -214,7 +214,7 @@ export class Transport {
     const { from: to, channel } = hello
     connection.send(encodeHello({ clusterId, from: id, to, storeUuid, channel, level, address }))
     this.#refusals.delete(hello.from)
-    this.#meet(hello)
+    this.#dialBack(hello)
     if (hello.channel === 'snapshot') {
       this.#options.onSnapshotConnection(hello.from, connection)
       return
@@ -229,9 +229,9 @@ export class Transport {
    * Dials back an unknown peer. A new member may send requests, notably for votes, before this member has
    * applied its addition, and it must get responses (dissertation 4.1).
    */
-  #meet({ from: id, address }: Hello): void {
-    if (this.#links.has(id) || !address || this.#strangers.size >= strangersMax) return
-    this.#strangers.add(id)
+  #dialBack({ from: id, address }: Hello): void {
+    if (this.#links.has(id) || !address || this.#unknownPeers.size >= unknownPeersMax) return
+    this.#unknownPeers.add(id)
     this.#link({ id, name: id, address })
   }
 
@@ -256,7 +256,7 @@ export class Transport {
 
   #receive(connection: FrameConnection, from: MemberId, frame: Uint8Array): void {
     const { rules, log, onMessages } = this.#options
-    this.#links.get(from)?.link.heard()
+    this.#links.get(from)?.link.recordContact()
     let messages: readonly WireMessage[]
     try {
       messages = decodeMessages(frame, { from, to: rules.id })

@@ -38,7 +38,7 @@ interface Preparation {
   segment: Segment | undefined
 }
 
-export interface SegmentMakerOptions {
+export interface SegmentAllocatorOptions {
   readonly disk: Disk
   readonly random: Random
   readonly directory: string
@@ -47,8 +47,8 @@ export interface SegmentMakerOptions {
   readonly onError: (error: unknown) => void
 }
 
-export class SegmentMaker {
-  readonly #options: SegmentMakerOptions
+export class SegmentAllocator {
+  readonly #options: SegmentAllocatorOptions
   #next: Preparation | undefined
   #waiting:
     | {
@@ -69,7 +69,7 @@ export class SegmentMaker {
   #isClosed = false
 
   /** @throws DiskError */
-  constructor(options: SegmentMakerOptions) {
+  constructor(options: SegmentAllocatorOptions) {
     this.#options = options
     const { disk, directory } = options
     // Delete old spares, because a crash may have left them partly written.
@@ -96,7 +96,7 @@ export class SegmentMaker {
   take(sequence: number, sizeBytesMin: number, use: (segment: Segment) => void): void {
     this.#waiting = { sequence, sizeBytesMin, use }
     this.prepare(sequence, sizeBytesMin)
-    this.#handOver()
+    this.#nextWrite()
   }
 
   /** Recycles or deletes a closed segment. Segments must be retired oldest first. */
@@ -132,7 +132,7 @@ export class SegmentMaker {
     const piece = zeros.subarray(0, Math.min(zeros.length, next.header.sizeBytes - next.filledBytes))
     next.spare.write(piece, next.filledBytes)
     next.filledBytes += piece.length
-    this.#afterwards(
+    this.#runAsync(
       (done) => next.spare.sync(done),
       () => {
         if (next.filledBytes < next.header.sizeBytes) this.#fill(next)
@@ -145,18 +145,18 @@ export class SegmentMaker {
     const { spare, header } = next
     const { disk, directory } = this.#options
     const path = segmentPath(directory, header.sequence)
-    this.#afterwards(
+    this.#runAsync(
       (done) => disk.renameSoon(spare.path, path, done),
       () => {
         // Reopen the file so that errors report its new name.
         next.segment = { path, header, file: disk.open(path), sizeBytes: header.sizeBytes }
         spare.close()
-        this.#handOver()
+        this.#nextWrite()
       },
     )
   }
 
-  #handOver(): void {
+  #nextWrite(): void {
     const [segment, waiting] = [this.#next?.segment, this.#waiting]
     if (!segment || !waiting) return
     this.#next = undefined
@@ -178,7 +178,7 @@ export class SegmentMaker {
     const { disk, sizeBytes } = this.#options
     const isKept = segment.sizeBytes === sizeBytes && this.#spares.length < sparesMax
     const sparePath = this.#newSparePath()
-    this.#afterwards(
+    this.#runAsync(
       (done) => {
         // The rename must be durable before the segment's contents are overwritten.
         if (isKept) disk.renameSoon(segment.path, sparePath, done)
@@ -193,7 +193,7 @@ export class SegmentMaker {
   }
 
   /** Starts an asynchronous disk operation and calls `then` on completion, unless closed in the meantime. */
-  #afterwards(effect: (done: (error: DiskError | undefined) => void) => void, then: () => void): void {
+  #runAsync(effect: (done: (error: DiskError | undefined) => void) => void, then: () => void): void {
     this.#inFlight += 1
     effect((error) => {
       this.#inFlight -= 1

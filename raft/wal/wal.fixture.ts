@@ -28,7 +28,7 @@ export function hard(term: number, vote?: string): HardState {
 }
 
 /** A simulated WAL and the caller's view of it. */
-export class Bench {
+export class Fixture {
   readonly world: SimWorld
   readonly machine: SimMachine
   readonly segmentBytes: number

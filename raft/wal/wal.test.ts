@@ -7,7 +7,7 @@ import { toLogIndex, toTerm } from '../types.ts'
 import { frameAt, segmentHeaderBytes } from './frame.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { recoverWal, segmentPath, WalError } from './recovery.ts'
-import { directory, owner, entry, hard, Bench, indexesOf } from './wal.fixture.ts'
+import { directory, owner, entry, hard, Fixture, indexesOf } from './wal.fixture.ts'
 
 /** Runs recovery on the given segment contents. */
 function recoverFrom(segments: ReadonlyMap<string, Uint8Array>): RecoveredWal | undefined {
@@ -19,25 +19,25 @@ function recoverFrom(segments: ReadonlyMap<string, Uint8Array>): RecoveredWal | 
 
 /** The bytes of a WAL with one frame per entry, and where each frame ends. */
 async function sample(count: number): Promise<{ path: string; bytes: Uint8Array; ends: number[] }> {
-  const bench = new Bench(1n)
+  const fixture = new Fixture(1n)
   const ends: number[] = []
   const path = segmentPath(directory, 1)
   for (let i = 1; i <= count; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1, hard(1, '0000000000000001'))
-    await bench.settle()
-    ends.push(recoverFrom(new Map([[path, bench.disk.readFile(path)]]))?.tail.position ?? 0)
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1, hard(1, '0000000000000001'))
+    await fixture.settle()
+    ends.push(recoverFrom(new Map([[path, fixture.disk.readFile(path)]]))?.tail.position ?? 0)
   }
-  return { path, bytes: bench.disk.readFile(path), ends }
+  return { path, bytes: fixture.disk.readFile(path), ends }
 }
 
 void t.test('synced entries survive power loss', async (t) => {
-  const bench = new Bench(3n)
-  bench.append([entry(1, 1), entry(2, 1)], 0, hard(1, '0000000000000001'))
-  await bench.settle()
-  bench.append([{ ...entry(3, 2), kind: 'empty', data: new Uint8Array(0) }], 1, hard(2))
-  await bench.settle()
-  bench.powerCycle()
-  const { recovered } = bench.wal
+  const fixture = new Fixture(3n)
+  fixture.append([entry(1, 1), entry(2, 1)], 0, hard(1, '0000000000000001'))
+  await fixture.settle()
+  fixture.append([{ ...entry(3, 2), kind: 'empty', data: new Uint8Array(0) }], 1, hard(2))
+  await fixture.settle()
+  fixture.powerCycle()
+  const { recovered } = fixture.wal
   t.same(recovered?.hardState, hard(2))
   t.same(
     recovered?.entries.map(({ index, term, kind }) => [index, term, kind]),
@@ -51,14 +51,14 @@ void t.test('synced entries survive power loss', async (t) => {
 })
 
 void t.test('new entries overwrite the log from their first index on', async (t) => {
-  const bench = new Bench(4n)
-  bench.append([entry(1, 1), entry(2, 1), entry(3, 1)])
-  await bench.settle()
-  bench.append([entry(2, 2)], 1)
-  await bench.settle()
-  bench.restart()
+  const fixture = new Fixture(4n)
+  fixture.append([entry(1, 1), entry(2, 1), entry(3, 1)])
+  await fixture.settle()
+  fixture.append([entry(2, 2)], 1)
+  await fixture.settle()
+  fixture.restart()
   t.same(
-    bench.wal.recovered?.entries.map(({ index, term }) => [index, term]),
+    fixture.wal.recovered?.entries.map(({ index, term }) => [index, term]),
     [
       [1, 1],
       [2, 2],
@@ -67,20 +67,20 @@ void t.test('new entries overwrite the log from their first index on', async (t)
 })
 
 void t.test('appends that arrive during a sync share the next one', async (t) => {
-  const bench = new Bench(5n)
-  bench.append([entry(1, 1)])
-  await bench.settle()
-  const before = bench.wal.latencies.count
-  bench.append([entry(2, 1)], 1)
-  bench.wal.flush()
+  const fixture = new Fixture(5n)
+  fixture.append([entry(1, 1)])
+  await fixture.settle()
+  const before = fixture.wal.latencies.count
+  fixture.append([entry(2, 1)], 1)
+  fixture.wal.flush()
   for (let i = 3; i <= 50; i += 1) {
-    bench.append([entry(i, 1)], 1)
-    bench.wal.flush()
+    fixture.append([entry(i, 1)], 1)
+    fixture.wal.flush()
   }
-  await bench.settle()
-  t.equal(bench.wal.latencies.count - before, 2, '49 appends, two syncs')
-  bench.restart()
-  t.equal(bench.wal.recovered?.entries.length, 50)
+  await fixture.settle()
+  t.equal(fixture.wal.latencies.count - before, 2, '49 appends, two syncs')
+  fixture.restart()
+  t.equal(fixture.wal.recovered?.entries.length, 50)
 })
 
 void t.test(
@@ -169,14 +169,14 @@ function outcomeOf(work: () => RecoveredWal | undefined): RecoveredWal | undefin
 }
 
 void t.test('a corrupt last frame in an earlier segment is rejected', async (t) => {
-  const bench = new Bench(6n, 512)
+  const fixture = new Fixture(6n, 512)
   for (let i = 1; i <= 30; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1)
-    await bench.settle()
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
+    await fixture.settle()
   }
-  await bench.wal.close()
-  const [first = ''] = bench.wal.segmentPaths()
-  const segments = new Map(bench.wal.segmentPaths().map((path) => [path, bench.disk.readFile(path)]))
+  await fixture.wal.close()
+  const [first = ''] = fixture.wal.segmentPaths()
+  const segments = new Map(fixture.wal.segmentPaths().map((path) => [path, fixture.disk.readFile(path)]))
   t.ok(segments.size > 2)
   const end = recoverFrom(new Map([[first, segments.get(first) ?? new Uint8Array()]]))?.tail.position ?? 0
   const damaged = segments.get(first)?.slice() ?? new Uint8Array()
@@ -185,13 +185,13 @@ void t.test('a corrupt last frame in an earlier segment is rejected', async (t) 
 })
 
 void t.test('the CRC chain detects a frame missing from the end of an earlier segment', async (t) => {
-  const bench = new Bench(13n, 512)
+  const fixture = new Fixture(13n, 512)
   for (let i = 1; i <= 30; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1)
-    await bench.settle()
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
+    await fixture.settle()
   }
-  const paths = bench.wal.segmentPaths()
-  const segments = new Map(paths.map((path) => [path, bench.disk.readFile(path)]))
+  const paths = fixture.wal.segmentPaths()
+  const segments = new Map(paths.map((path) => [path, fixture.disk.readFile(path)]))
   const shortened = segments.get(paths[0] ?? '')?.slice() ?? new Uint8Array()
   // The last frame of the first segment becomes zeros, as if it had never been written.
   const frames = [segmentHeaderBytes]
@@ -211,17 +211,17 @@ void t.test('the CRC chain detects a frame missing from the end of an earlier se
 })
 
 void t.test('missing, foreign and newer-version segments give distinct errors', async (t) => {
-  const bench = new Bench(7n, 512)
+  const fixture = new Fixture(7n, 512)
   for (let i = 1; i <= 30; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1)
-    await bench.settle()
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
+    await fixture.settle()
   }
-  const paths = bench.wal.segmentPaths()
-  const segments = new Map(paths.map((path) => [path, bench.disk.readFile(path)]))
+  const paths = fixture.wal.segmentPaths()
+  const segments = new Map(paths.map((path) => [path, fixture.disk.readFile(path)]))
   const without = new Map(segments)
   without.delete(paths[1] ?? '')
   t.throws(() => recoverFrom(without), { code: 'E_WAL_CORRUPT', message: /segment 2 before .* is missing/ })
-  t.throws(() => recoverWal(bench.disk, directory, owner + 1), { code: 'E_WAL_FOREIGN' })
+  t.throws(() => recoverWal(fixture.disk, directory, owner + 1), { code: 'E_WAL_FOREIGN' })
   const newer = segments.get(paths[0] ?? '')?.slice() ?? new Uint8Array()
   newer[8] = 9
   new DataView(newer.buffer).setUint32(28, crc32c(newer.subarray(0, 28)), true)
@@ -231,20 +231,20 @@ void t.test('missing, foreign and newer-version segments give distinct errors', 
 void t.test('the WAL stays recoverable when power is lost while segments are released', async (t) => {
   const offsets = new Set<number>()
   for (let seed = 0n; seed < 20n; seed += 1n) {
-    const bench = new Bench(seed, 512)
+    const fixture = new Fixture(seed, 512)
     for (let i = 1; i <= 60; i += 1) {
-      bench.append([entry(i, 1)], i === 1 ? 0 : 1, i === 1 ? hard(1, '0000000000000003') : undefined)
-      await bench.settle()
+      fixture.append([entry(i, 1)], i === 1 ? 0 : 1, i === 1 ? hard(1, '0000000000000003') : undefined)
+      await fixture.settle()
     }
-    const before = bench.wal.segmentPaths()
-    bench.wal.release(toLogIndex(40))
-    const left = bench.wal.segmentPaths()
+    const before = fixture.wal.segmentPaths()
+    fixture.wal.release(toLogIndex(40))
+    const left = fixture.wal.segmentPaths()
     t.ok(before.length - left.length > 2, `${before.length - left.length} segments are released`)
     t.same(left, before.slice(-left.length))
     // Lose power during or after the renames.
-    await bench.world.run(Number(seed) / 5)
-    bench.powerCycle()
-    const { recovered } = bench.wal
+    await fixture.world.run(Number(seed) / 5)
+    fixture.powerCycle()
+    const { recovered } = fixture.wal
     const offset = recovered?.offset.index ?? 0
     t.ok(offset <= 40)
     t.equal(recovered?.offset.term, offset === 0 ? 0 : 1)
@@ -267,102 +267,102 @@ void t.test('a segment is kept until the next one has a durable frame', async (t
   const vote = '0000000000000003'
   let cutInTime = 0
   for (let seed = 0n; seed < 300n; seed += 1n) {
-    const bench = new Bench(seed, 512)
-    bench.append([], 0, hard(1, vote))
-    await bench.settle()
-    bench.append([entry(1, 1, 'does not fit'.repeat(50))])
-    bench.wal.flush()
-    await bench.world.runUntil(() => bench.wal.segmentPaths().length === 2, 1000, 0.01)
-    bench.wal.release(toLogIndex(0))
-    await bench.world.run(Number(seed % 10n) / 20)
-    if (bench.durable === 1) cutInTime += 1
-    bench.powerCycle()
-    t.equal(bench.wal.recovered?.hardState.vote, vote)
+    const fixture = new Fixture(seed, 512)
+    fixture.append([], 0, hard(1, vote))
+    await fixture.settle()
+    fixture.append([entry(1, 1, 'does not fit'.repeat(50))])
+    fixture.wal.flush()
+    await fixture.world.runUntil(() => fixture.wal.segmentPaths().length === 2, 1000, 0.01)
+    fixture.wal.release(toLogIndex(0))
+    await fixture.world.run(Number(seed % 10n) / 20)
+    if (fixture.durable === 1) cutInTime += 1
+    fixture.powerCycle()
+    t.equal(fixture.wal.recovered?.hardState.vote, vote)
   }
   t.ok(cutInTime > 100, `in ${cutInTime} of 300 runs the power failed before the next segment held anything`)
 })
 
 void t.test('a segment started during a snapshot install repeats the marker', async (t) => {
-  const bench = new Bench(12n)
+  const fixture = new Fixture(12n)
   for (let i = 1; i <= 5; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1)
-    await bench.settle()
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
+    await fixture.settle()
   }
   const snapshot = { index: toLogIndex(100), term: toTerm(3) }
   let isMarked = false
-  bench.wal.mark(snapshot, () => {
+  fixture.wal.mark(snapshot, () => {
     isMarked = true
   })
-  await bench.world.runUntil(() => isMarked, 1000, 1)
+  await fixture.world.runUntil(() => isMarked, 1000, 1)
   // Fill the marker's segment with hard state updates.
-  const before = bench.wal.segmentPaths()
-  for (let term = 4; bench.wal.segmentPaths().length === before.length; term += 1) {
-    bench.append([], 0, hard(term))
-    await bench.settle()
+  const before = fixture.wal.segmentPaths()
+  for (let term = 4; fixture.wal.segmentPaths().length === before.length; term += 1) {
+    fixture.append([], 0, hard(term))
+    await fixture.settle()
   }
-  bench.wal.resetTo(snapshot)
-  bench.append([entry(101, 60)], 3)
-  await bench.settle()
-  bench.wal.release(snapshot.index)
-  t.notOk(before.includes(bench.wal.segmentPaths()[0] ?? ''))
-  await bench.world.run(50)
-  bench.powerCycle()
-  t.same(bench.wal.recovered?.offset, snapshot)
-  t.same(indexesOf(bench.wal.recovered), [101])
+  fixture.wal.resetTo(snapshot)
+  fixture.append([entry(101, 60)], 3)
+  await fixture.settle()
+  fixture.wal.release(snapshot.index)
+  t.notOk(before.includes(fixture.wal.segmentPaths()[0] ?? ''))
+  await fixture.world.run(50)
+  fixture.powerCycle()
+  t.same(fixture.wal.recovered?.offset, snapshot)
+  t.same(indexesOf(fixture.wal.recovered), [101])
 })
 
 void t.test('a frame larger than a segment gets a segment of its own size', async (t) => {
-  const bench = new Bench(10n, 512)
-  bench.append([entry(1, 1, 'x'.repeat(10_000))])
-  await bench.settle()
-  bench.append([entry(2, 1, 'y'.repeat(3000))], 1)
-  await bench.settle()
-  bench.restart()
+  const fixture = new Fixture(10n, 512)
+  fixture.append([entry(1, 1, 'x'.repeat(10_000))])
+  await fixture.settle()
+  fixture.append([entry(2, 1, 'y'.repeat(3000))], 1)
+  await fixture.settle()
+  fixture.restart()
   t.same(
-    bench.wal.recovered?.entries.map(({ data }) => data.length),
+    fixture.wal.recovered?.entries.map(({ data }) => data.length),
     [10_000, 3000],
   )
 })
 
 void t.test('a full disk is fatal, and the error gives the remedy', async (t) => {
-  const bench = new Bench(11n, 512)
-  bench.append([entry(1, 1)])
-  await bench.settle()
-  bench.machine.disk.faults.freeBytes = 0
-  bench.append([entry(2, 1, 'z'.repeat(2000))], 1)
-  await bench.settle()
-  t.match(bench.error, { code: 'E_WAL_FAILED', message: /ENOSPC.*free space/ })
+  const fixture = new Fixture(11n, 512)
+  fixture.append([entry(1, 1)])
+  await fixture.settle()
+  fixture.machine.disk.faults.freeBytes = 0
+  fixture.append([entry(2, 1, 'z'.repeat(2000))], 1)
+  await fixture.settle()
+  t.match(fixture.error, { code: 'E_WAL_FAILED', message: /ENOSPC.*free space/ })
 })
 
 void t.test('recovered data is made durable before it is used, even after a failed sync', async (t) => {
-  const bench = new Bench(13n)
-  bench.append([entry(1, 1)])
-  await bench.settle()
-  bench.machine.disk.faults.failsSyncs = true
-  bench.append([entry(2, 1)], 1)
-  await bench.settle()
-  t.match(bench.error, { code: 'E_WAL_FAILED', message: /EIO/ })
-  bench.machine.disk.faults.failsSyncs = false
-  await bench.kill()
-  t.same(indexesOf(bench.wal.recovered), [1, 2], 'the frame is in the page cache')
-  bench.powerCycle()
-  t.same(indexesOf(bench.wal.recovered), [1, 2])
+  const fixture = new Fixture(13n)
+  fixture.append([entry(1, 1)])
+  await fixture.settle()
+  fixture.machine.disk.faults.failsSyncs = true
+  fixture.append([entry(2, 1)], 1)
+  await fixture.settle()
+  t.match(fixture.error, { code: 'E_WAL_FAILED', message: /EIO/ })
+  fixture.machine.disk.faults.failsSyncs = false
+  await fixture.kill()
+  t.same(indexesOf(fixture.wal.recovered), [1, 2], 'the frame is in the page cache')
+  fixture.powerCycle()
+  t.same(indexesOf(fixture.wal.recovered), [1, 2])
 })
 
 void t.test('released segments are recycled, and their old frames are ignored', async (t) => {
-  const bench = new Bench(21n, 512)
-  const names = () => bench.machine.disk.paths().filter((path) => path.startsWith(directory))
+  const fixture = new Fixture(21n, 512)
+  const names = () => fixture.machine.disk.paths().filter((path) => path.startsWith(directory))
   const spares = new Set<string>()
   for (let i = 1; i <= 400; i += 1) {
-    bench.append([entry(i, 1)], i === 1 ? 0 : 1)
-    await bench.settle()
-    bench.wal.release(toLogIndex(i - 5))
+    fixture.append([entry(i, 1)], i === 1 ? 0 : 1)
+    await fixture.settle()
+    fixture.wal.release(toLogIndex(i - 5))
     for (const name of names()) if (name.endsWith('.spare')) spares.add(name)
   }
   t.ok(names().length < 10, `${names().length} files after 400 entries of which the last few are kept`)
   t.ok(spares.size > 20, `${spares.size} spare files were seen`)
-  bench.powerCycle()
-  t.equal(indexesOf(bench.wal.recovered).at(-1), 400)
+  fixture.powerCycle()
+  t.equal(indexesOf(fixture.wal.recovered).at(-1), 400)
   t.notOk(
     names().some((name) => name.endsWith('.spare')),
     'spare files are removed at startup',
@@ -370,14 +370,14 @@ void t.test('released segments are recycled, and their old frames are ignored', 
 })
 
 void t.test('an unreadable entry is reported with file and offset', async (t) => {
-  const bench = new Bench(22n)
-  bench.append([entry(1, 1), entry(2, 1)])
-  await bench.settle()
-  const [path = ''] = bench.wal.segmentPaths()
-  bench.machine.disk.flipBit(path, segmentHeaderBytes + 40)
-  t.throws(() => bench.wal.read(toLogIndex(2), toLogIndex(2), 100), {
+  const fixture = new Fixture(22n)
+  fixture.append([entry(1, 1), entry(2, 1)])
+  await fixture.settle()
+  const [path = ''] = fixture.wal.segmentPaths()
+  fixture.machine.disk.flipBit(path, segmentHeaderBytes + 40)
+  t.throws(() => fixture.wal.read(toLogIndex(2), toLogIndex(2), 100), {
     code: 'E_WAL_CORRUPT',
     message: new RegExp(`cannot read entry 2 back from ${path} at byte ${segmentHeaderBytes}`),
   })
-  t.throws(() => bench.wal.read(toLogIndex(3), toLogIndex(3), 100), { code: 'E_WAL_CORRUPT' })
+  t.throws(() => fixture.wal.read(toLogIndex(3), toLogIndex(3), 100), { code: 'E_WAL_CORRUPT' })
 })

@@ -26,13 +26,13 @@ import { entriesOf, RecordWriter } from './records.ts'
 import type { RecoveredWal } from './recovery.ts'
 import { recoverWal, remedy, WalError } from './recovery.ts'
 import type { Segment } from './segments.ts'
-import { SegmentMaker } from './segments.ts'
+import { SegmentAllocator } from './segments.ts'
 
 /** Frames up to this size indicate light load and may be synced inline; see `#shouldSyncInline`. */
-const briefFrameBytesMax = 8 * 1024
+const inlineFrameBytesMax = 8 * 1024
 /** Inline syncs require this many consecutive syncs faster than `inlineSyncMs`. */
-const briefSyncCount = 16
-const briefSyncMs = 1
+const inlineSyncCount = 16
+const inlineSyncMs = 1
 
 /** A batch that exceeds this size is closed, and later appends start a new frame. */
 const frameBytesSoft = 4 * 1024 * 1024
@@ -80,13 +80,13 @@ interface ReleasableSegment {
   readonly sizeBytes: number
   lastIndex: number
   /** True once the segment's preamble is durable, so that earlier segments can be released. */
-  standsAlone: boolean
+  hasDurablePreamble: boolean
 }
 
 export class Wal {
   readonly latencies = new Latencies()
   readonly #options: WalOptions
-  readonly #maker: SegmentMaker
+  readonly #allocator: SegmentAllocator
   readonly #segments: ReleasableSegment[] = []
   readonly #frames = new FrameIndex()
   #recovered: RecoveredWal | undefined
@@ -101,7 +101,7 @@ export class Wal {
   #gathering: Batch
   readonly #full: Batch[] = []
   #spare: RecordWriter | undefined
-  #underway: Batch | undefined
+  #inFlight: Batch | undefined
   #state: 'open' | 'failed' | 'closed' = 'open'
 
   /** Opens or creates the WAL in `directory`. @throws WalError, DiskError */
@@ -111,7 +111,7 @@ export class Wal {
     const owner = crc32c(new TextEncoder().encode(`${options.clusterId}/${options.memberId}`))
     disk.makeDirectory(directory)
     this.#recovered = recoverWal(disk, directory, owner)
-    this.#maker = new SegmentMaker({
+    this.#allocator = new SegmentAllocator({
       disk,
       random: options.random,
       directory,
@@ -143,14 +143,14 @@ export class Wal {
     file.sync((error) => {
       if (error) this.#fail(error)
       else {
-        if (this.#currentRef) this.#currentRef.standsAlone = true
+        if (this.#currentRef) this.#currentRef.hasDurablePreamble = true
         done()
       }
     })
   }
 
   /** Frees the recovered contents, possibly tens of megabytes, once the core has loaded them. */
-  takenOver(): void {
+  dropRecovered(): void {
     this.#recovered = undefined
   }
 
@@ -158,10 +158,7 @@ export class Wal {
   append(write: DiskWrite): void {
     const { sequence } = write
     this.#gather(write)
-    assert(
-      sequence > this.#gathering.sequence,
-      () => `hand-over ${sequence} after ${this.#gathering.sequence}`,
-    )
+    assert(sequence > this.#gathering.sequence, () => `write ${sequence} after ${this.#gathering.sequence}`)
     this.#gathering.sequence = sequence
     if (this.#gathering.writer.sizeBytes >= frameBytesSoft) this.#closeBatch()
   }
@@ -209,14 +206,14 @@ export class Wal {
 
   /** Writes and syncs the current batch. If a sync is in flight, the batch follows it automatically. */
   flush(): void {
-    if (this.#underway || this.#state !== 'open') return
+    if (this.#inFlight || this.#state !== 'open') return
     if (this.#full.length === 0) {
       if (this.#gathering.writer.isEmpty) return
       this.#closeBatch()
     }
     const batch = this.#full.shift()
     if (!batch) return
-    this.#underway = batch
+    this.#inFlight = batch
     this.#guard(() => this.#writeBatch(batch))
   }
 
@@ -229,10 +226,10 @@ export class Wal {
     if (this.#state !== 'open') return
     for (;;) {
       const [oldest, next] = this.#segments
-      if (!oldest || !next?.standsAlone || oldest.lastIndex > index) return
+      if (!oldest || !next?.hasDurablePreamble || oldest.lastIndex > index) return
       this.#segments.shift()
       this.#frames.forget(oldest)
-      this.#maker.retire(oldest)
+      this.#allocator.retire(oldest)
     }
   }
 
@@ -301,8 +298,8 @@ export class Wal {
     if (this.#state === 'closed') return
     this.#state = 'closed'
     // If a sync is in flight, its callback closes the file.
-    if (!this.#underway) this.#current?.file.close()
-    await this.#maker.close()
+    if (!this.#inFlight) this.#current?.file.close()
+    await this.#allocator.close()
   }
 
   #continue(recovered: RecoveredWal): void {
@@ -312,7 +309,13 @@ export class Wal {
     for (const segment of segments) {
       const { path, header, lastIndex, sizeBytes } = segment
       // The last segment may be unsynced; see `confirm`.
-      this.#segments.push({ path, salt: header.salt, lastIndex, sizeBytes, standsAlone: segment !== last })
+      this.#segments.push({
+        path,
+        salt: header.salt,
+        lastIndex,
+        sizeBytes,
+        hasDurablePreamble: segment !== last,
+      })
     }
     for (const frame of frames) this.#frames.add(frame)
     const file = this.#options.disk.open(last.path)
@@ -341,7 +344,7 @@ export class Wal {
     }
     const sequence = this.#segmentSequence + 1
     const sizeBytesMin = segmentHeaderBytes + size + preambleBytesMax
-    this.#maker.take(sequence, sizeBytesMin, (segment) => this.#guard(() => this.#begin(segment, batch)))
+    this.#allocator.take(sequence, sizeBytesMin, (segment) => this.#guard(() => this.#begin(segment, batch)))
   }
 
   /** Switches to a new segment, whose first frame starts with the preamble. */
@@ -352,7 +355,7 @@ export class Wal {
     this.#position = segmentHeaderBytes
     this.#ordinal = 0
     const { path, header, sizeBytes } = segment
-    this.#currentRef = { path, salt: header.salt, sizeBytes, lastIndex: 0, standsAlone: false }
+    this.#currentRef = { path, salt: header.salt, sizeBytes, lastIndex: 0, hasDurablePreamble: false }
     this.#segments.push(this.#currentRef)
     const writer = new RecordWriter()
     writer.position(batch.before.logEnd)
@@ -381,29 +384,29 @@ export class Wal {
     this.#ordinal += 1
     segment.file.sync(
       (error) => {
-        this.#underway = undefined
+        this.#inFlight = undefined
         if (this.#state !== 'open') segment.file.close()
         else if (error) this.#fail(error)
         else this.#guard(() => this.#synced(batch, clock.monotonicMs() - startMs))
       },
-      { isBrief: this.#isBrief(frame.length) },
+      { isBrief: this.#shouldSyncInline(frame.length) },
     )
-    if (this.#position > segment.sizeBytes / 2) this.#maker.prepare(this.#segmentSequence + 1)
+    if (this.#position > segment.sizeBytes / 2) this.#allocator.prepare(this.#segmentSequence + 1)
   }
 
   /**
    * Whether to sync on this thread. For a small frame on a fast disk, there are few other writers to block,
    * and a trip to the thread pool would cost as much as the sync.
    */
-  #isBrief(frameBytes: number): boolean {
-    return frameBytes <= briefFrameBytesMax && this.latencies.areBelow(briefSyncMs, briefSyncCount)
+  #shouldSyncInline(frameBytes: number): boolean {
+    return frameBytes <= inlineFrameBytesMax && this.latencies.areBelow(inlineSyncMs, inlineSyncCount)
   }
 
   #synced(batch: Batch, tookMs: number): void {
     this.latencies.add(tookMs)
     if (this.#currentRef) {
       this.#currentRef.lastIndex = Math.max(this.#currentRef.lastIndex, batch.lastIndex)
-      this.#currentRef.standsAlone = true
+      this.#currentRef.hasDurablePreamble = true
     }
     batch.writer.clear()
     this.#spare = batch.writer

@@ -5,7 +5,7 @@
  */
 import type { Crypto, PasswordError } from '../../platform/crypto.ts'
 
-const rememberedMax = 1_000
+const capacity = 1_000
 
 export class PasswordCheck {
   readonly #crypto: Crypto
@@ -41,7 +41,7 @@ export class PasswordCheck {
 
   #remember(digest: string): void {
     const oldest = this.#right.keys().next()
-    if (this.#right.size >= rememberedMax && !oldest.done) this.#right.delete(oldest.value)
+    if (this.#right.size >= capacity && !oldest.done) this.#right.delete(oldest.value)
     this.#right.add(digest)
   }
 }

@@ -25,7 +25,7 @@ type MakeHost = () => Promise<BackendHost>
 /** `makeHost` must return a host with empty storage each time. */
 export function backendConformance(name: string, makeHost: MakeHost): void {
   readConformance(name, makeHost)
-  lifeConformance(name, makeHost)
+  lifecycleConformance(name, makeHost)
 }
 
 function eventsOf(failures: Error[]) {
@@ -96,7 +96,7 @@ function readConformance(name: string, makeHost: MakeHost): void {
   })
 }
 
-function lifeConformance(name: string, makeHost: MakeHost): void {
+function lifecycleConformance(name: string, makeHost: MakeHost): void {
   const failures: Error[] = []
   const events = eventsOf(failures)
   const open = async () => (await makeHost()).open('db-1', events)

@@ -6,7 +6,7 @@
 import { assert } from '../../platform/assert.ts'
 import type { Clock, Timer } from '../../platform/clock.ts'
 import { RecentMap } from '../../platform/recent-map.ts'
-import { type Message, parseError, passedOn } from '../native-protocol.ts'
+import { type Message, parseError, wrapForwarded } from '../native-protocol.ts'
 import type { Endpoint } from './endpoint.ts'
 import { StoreError } from './store-client.ts'
 
@@ -56,7 +56,7 @@ export interface Routes {
   /** The leader's endpoint, if it is known and connected. */
   readonly leader: () => Endpoint | undefined
   /** An endpoint that can forward writes when this client cannot reach the leader. */
-  readonly detour: () => Endpoint | undefined
+  readonly forwarder: () => Endpoint | undefined
   /** Any connected endpoint. Returns `avoid` only if there is no other. */
   readonly any: (avoid: Endpoint | undefined) => Endpoint | undefined
   readonly term: () => number
@@ -113,8 +113,8 @@ export class Calls {
     const { only, kind, message } = call.request
     const to = only ?? (kind === 'write' ? leader : this.#routeRead(call, leader))
     if (!to?.isUp) {
-      const detour = kind === 'write' && !only ? this.#routes.detour() : undefined
-      if (detour) this.#send(call, detour, passedOn(message(call.id)))
+      const forwarder = kind === 'write' && !only ? this.#routes.forwarder() : undefined
+      if (forwarder) this.#send(call, forwarder, wrapForwarded(message(call.id)))
       else this.#waiting.add(call)
       return
     }
@@ -138,7 +138,7 @@ export class Calls {
   }
 
   /** Handles a response. Ignores unknown ids, such as those of watches and pings. */
-  answered(from: Endpoint, message: Message): void {
+  handleResponse(from: Endpoint, message: Message): void {
     const id = message[1]
     const call = typeof id === 'number' ? this.#calls.get(id) : undefined
     if (!call || call.at !== from) return
@@ -208,7 +208,7 @@ export class Calls {
       this.#sweep = undefined
       const nowMs = this.#clock.monotonicMs()
       for (const call of this.#calls.values()) if (call.deadlineMs <= nowMs) this.#expire(call)
-      if (this.#waiting.size > 0 && this.#routes.detour()) this.dispatchWaiting()
+      if (this.#waiting.size > 0 && this.#routes.forwarder()) this.dispatchWaiting()
       if (this.#calls.size > 0) this.#sweepLater()
     })
   }

@@ -13,11 +13,11 @@ import {
   type TlsIdentity,
 } from '../../platform/network.ts'
 import {
-  answerFrameBytesMax,
+  responseFrameBytesMax,
   decodeMessages,
   encodeMessages,
   type LeaderHint,
-  type HeardHello,
+  type ReceivedHello,
   type MemberEndpoint,
   type Message,
   parseHello,
@@ -60,10 +60,10 @@ export class Endpoint {
   readonly #events: EndpointEvents
   readonly #abort = new AbortController()
   #connection: FrameConnection | undefined
-  #hello: HeardHello | undefined
+  #hello: ReceivedHello | undefined
   #lastError = 'not connected yet'
   #redialMs = redialMinMs
-  #heardMs = 0
+  #lastContactMs = 0
   #timer: Timer | undefined
   #isTurnOpen = false
   #waiting: Message[] = []
@@ -89,8 +89,8 @@ export class Endpoint {
   }
 
   /** Whether the member is connected and can forward writes to the leader. */
-  get passesOn(): boolean {
-    return this.#hello?.passesOn === true
+  get canForward(): boolean {
+    return this.#hello?.canForward === true
   }
 
   /** The reason the connection is down. */
@@ -131,7 +131,7 @@ export class Endpoint {
     network
       .dialFrames({
         ...this.#options,
-        frameBytesMax: answerFrameBytesMax,
+        frameBytesMax: responseFrameBytesMax,
         timeoutMs: dialTimeoutMs,
         signal: this.#abort.signal,
       })
@@ -147,7 +147,7 @@ export class Endpoint {
       return
     }
     this.#connection = connection
-    this.#heardMs = this.#platform.clock.monotonicMs()
+    this.#lastContactMs = this.#platform.clock.monotonicMs()
     connection.onFrame = (frame) => this.#frame(connection, frame)
     connection.onClose = (reason) => {
       if (this.#connection === connection) this.#down(`connection closed: ${reason}`)
@@ -163,8 +163,8 @@ export class Endpoint {
       if (this.#connection !== connection) return
       const nowMs = clock.monotonicMs()
       // This process was paused, so messages may be waiting unread. Ping again before giving up.
-      if (nowMs - setMs > 1.5 * pingEveryMs) this.#heardMs = nowMs - pingEveryMs
-      const silentMs = nowMs - this.#heardMs
+      if (nowMs - setMs > 1.5 * pingEveryMs) this.#lastContactMs = nowMs - pingEveryMs
+      const silentMs = nowMs - this.#lastContactMs
       if (silentMs >= silenceMaxMs) {
         this.#down(`no response for ${Math.round(silentMs)} ms`)
         return
@@ -176,7 +176,7 @@ export class Endpoint {
 
   #frame(connection: FrameConnection, frame: Uint8Array): void {
     if (this.#connection !== connection) return
-    this.#heardMs = this.#platform.clock.monotonicMs()
+    this.#lastContactMs = this.#platform.clock.monotonicMs()
     try {
       for (const message of decodeMessages(frame)) this.#message(message)
     } catch (error) {

@@ -42,11 +42,11 @@ const statusTimeoutMs = 2_000
 const learnedMax = 16
 const attachRetryMs = 20
 /** If a live leader is unreachable for this long, writes are forwarded through another member. */
-const detourAfterMs = 500
+const forwardAfterMs = 500
 /** Maximum number of watches per client. */
 const watchesMax = 10_000
 
-const nobody: LeaderHint = { leaderId: undefined, term: 0, host: undefined, port: 0 }
+const noLeader: LeaderHint = { leaderId: undefined, term: 0, host: undefined, port: 0 }
 
 type ClientPlatform = { readonly clock: Clock; readonly network: Network }
 
@@ -66,7 +66,7 @@ class NativeClient implements StoreClient {
   readonly #streams = new Set<WatchStream>()
   /** Streams by the id under which they are attached now. */
   readonly #attached = new Map<number, WatchStream>()
-  #leader: LeaderHint = nobody
+  #leader: LeaderHint = noLeader
   #clusterId: string | undefined
   /** When a request first found the known leader disconnected. */
   #missedSinceMs: number | undefined
@@ -78,7 +78,7 @@ class NativeClient implements StoreClient {
     this.#clock = platform.clock
     this.#calls = new Calls(platform.clock, {
       leader: () => this.#leaderEndpoint(),
-      detour: () => this.#detour(),
+      forwarder: () => this.#forwarder(),
       any: (avoid) => this.#anyEndpoint(avoid),
       term: () => this.#leader.term,
     })
@@ -86,8 +86,8 @@ class NativeClient implements StoreClient {
       onUp: (endpoint: Endpoint) => this.#up(endpoint),
       onDown: (endpoint: Endpoint, reason: string) => this.#down(endpoint, reason),
       onLeader: (endpoint: Endpoint, hint: LeaderHint, memberEndpoints: readonly MemberEndpoint[]) => {
-        this.#heardOfLeader(endpoint, hint)
-        this.#heardOfMembers(hint.term, memberEndpoints)
+        this.#updateLeader(endpoint, hint)
+        this.#updateMembers(hint.term, memberEndpoints)
       },
       onMessage: (endpoint: Endpoint, message: Message) => this.#message(endpoint, message),
     }
@@ -101,12 +101,12 @@ class NativeClient implements StoreClient {
     return leaderId === undefined ? undefined : this.#endpoints.find(({ memberId }) => memberId === leaderId)
   }
 
-  #detour(): Endpoint | undefined {
+  #forwarder(): Endpoint | undefined {
     if (this.#leader.leaderId === undefined || this.#leaderEndpoint()) return undefined
     const nowMs = this.#clock.monotonicMs()
     this.#missedSinceMs ??= nowMs
-    if (nowMs - this.#missedSinceMs < detourAfterMs) return undefined
-    return this.#endpoints.find((endpoint) => endpoint.passesOn)
+    if (nowMs - this.#missedSinceMs < forwardAfterMs) return undefined
+    return this.#endpoints.find((endpoint) => endpoint.canForward)
   }
 
   #anyEndpoint(avoid: Endpoint | undefined): Endpoint | undefined {
@@ -121,7 +121,7 @@ class NativeClient implements StoreClient {
     // A cluster restored from a snapshot has taken over these addresses, and its terms start over.
     if (clusterId !== this.#clusterId) {
       this.#clusterId = clusterId
-      this.#leader = nobody
+      this.#leader = noLeader
       for (const endpoint of this.#learned.keys()) if (endpoint.clusterId !== clusterId) this.#drop(endpoint)
     }
     if (this.#leaderEndpoint()) this.#missedSinceMs = undefined
@@ -135,7 +135,7 @@ class NativeClient implements StoreClient {
   }
 
   /** Members learn of a new leader at different times, so trust the hint with the highest term. */
-  #heardOfLeader(from: Endpoint, hint: LeaderHint): void {
+  #updateLeader(from: Endpoint, hint: LeaderHint): void {
     if (hint.term < this.#leader.term) return
     if (hint.leaderId === undefined) {
       // One member may have lost contact with a healthy leader. Trust a "no leader" hint only if it comes
@@ -152,7 +152,7 @@ class NativeClient implements StoreClient {
   }
 
   /** Follows membership changes, so that the client survives the replacement of all configured members. */
-  #heardOfMembers(term: number, memberEndpoints: readonly MemberEndpoint[]): void {
+  #updateMembers(term: number, memberEndpoints: readonly MemberEndpoint[]): void {
     // The list is empty if the member runs an older release or the cluster has just started.
     if (memberEndpoints.length === 0 || term < this.#leader.term || this.#isClosed) return
     for (const [endpoint, id] of this.#learned) {
@@ -182,7 +182,7 @@ class NativeClient implements StoreClient {
   #message(endpoint: Endpoint, message: Message): void {
     const id = message[1]
     const stream = typeof id === 'number' ? this.#attached.get(id) : undefined
-    if (stream === undefined) this.#calls.answered(endpoint, message)
+    if (stream === undefined) this.#calls.handleResponse(endpoint, message)
     else if (stream.at === endpoint && stream.id === id) stream.take(message)
   }
 
@@ -228,18 +228,18 @@ class NativeClient implements StoreClient {
 
   async #page(request: RangeRequest & { readonly skipsCount?: boolean }, options: CallOptions | undefined) {
     const cells = rangeCells(request)
-    const verb = isSortedOrFiltered(request) ? 'arranged-range' : 'range'
-    const answer = await this.#call(
+    const requestType = isSortedOrFiltered(request) ? 'arranged-range' : 'range'
+    const response = await this.#call(
       'read',
       () => `range from ${describe(request.key)}`,
       options,
-      (id) => [verb, id, request.serializable ?? false, ...cells],
+      (id) => [requestType, id, request.serializable ?? false, ...cells],
     )
     return {
-      revision: parseCount(answer[2], 'revision'),
-      records: parseList(answer[3], 'records').map((record) => parseBytes(record, 'record')),
-      more: parseFlag(answer[4]),
-      count: parseCount(answer[5], 'count'),
+      revision: parseCount(response[2], 'revision'),
+      records: parseList(response[3], 'records').map((record) => parseBytes(record, 'record')),
+      more: parseFlag(response[4]),
+      count: parseCount(response[5], 'count'),
     }
   }
 
@@ -249,11 +249,11 @@ class NativeClient implements StoreClient {
     checkRequestSize(bytes.length)
     const kind = isReadOnly(request) ? 'read' : 'write'
     const attempted = () => `transaction on ${describeTxn(request)}`
-    const answer = await this.#call(kind, attempted, options, (id) => ['txn', id, bytes])
+    const response = await this.#call(kind, attempted, options, (id) => ['txn', id, bytes])
     return {
-      revision: parseCount(answer[2], 'revision'),
-      succeeded: parseFlag(answer[3]),
-      results: parseList(answer[4], 'results').map(parseResult),
+      revision: parseCount(response[2], 'revision'),
+      succeeded: parseFlag(response[3]),
+      results: parseList(response[4], 'results').map(parseResult),
     }
   }
 
@@ -299,13 +299,13 @@ class NativeClient implements StoreClient {
 
   async leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string> {
     const ttlMs = Math.ceil(ttlSeconds * 1000)
-    const answer = await this.#call(
+    const response = await this.#call(
       'write',
       () => 'lease grant',
       options,
       (id) => ['lease-grant', id, ttlMs],
     )
-    return parseText(answer[2], 'lease id')
+    return parseText(response[2], 'lease id')
   }
 
   async leaseRevoke(lease: string, options?: CallOptions): Promise<void> {
@@ -331,14 +331,14 @@ class NativeClient implements StoreClient {
   ): Promise<
     readonly { readonly endpoint: string; readonly status?: MemberStatus; readonly error?: string }[]
   > {
-    const told = this.#endpoints.filter((endpoint) => !this.#learned.has(endpoint) || endpoint.isUp)
-    return Promise.all(told.map((endpoint) => this.#statusOf(endpoint, options)))
+    const announced = this.#endpoints.filter((endpoint) => !this.#learned.has(endpoint) || endpoint.isUp)
+    return Promise.all(announced.map((endpoint) => this.#statusOf(endpoint, options)))
   }
 
   async #statusOf(endpoint: Endpoint, options: CallOptions | undefined) {
     if (!endpoint.isUp) return { endpoint: endpoint.name, error: endpoint.lastError }
     try {
-      const answer = await this.#calls.call({
+      const response = await this.#calls.call({
         kind: 'read',
         attempted: () => `status of ${endpoint.name}`,
         timeoutMs: options?.timeoutMs ?? statusTimeoutMs,
@@ -346,7 +346,7 @@ class NativeClient implements StoreClient {
         only: endpoint,
         message: (id) => ['status', id],
       })
-      return { endpoint: endpoint.name, status: parseStatus(answer) }
+      return { endpoint: endpoint.name, status: parseStatus(response) }
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       return { endpoint: endpoint.name, error: error.message }

@@ -15,15 +15,15 @@ interface Unread {
 
 export class WatchQueue {
   /** Called whenever a read frees space, even if the queue was not full. */
-  readonly #onRoom: () => void
+  readonly #onSpace: () => void
   #unread: Unread[] = []
   #unreadBytes = 0
   #reader: { resolve: (batch: WatchBatch | undefined) => void; reject: (error: Error) => void } | undefined
   #failure: StoreError | undefined
   #isEnded = false
 
-  constructor(onRoom: () => void) {
-    this.#onRoom = onRoom
+  constructor(onSpace: () => void) {
+    this.#onSpace = onSpace
   }
 
   get isFull(): boolean {
@@ -52,7 +52,7 @@ export class WatchQueue {
     const first = this.#unread.shift()
     if (first) {
       this.#unreadBytes -= first.sizeBytes
-      if (!this.#isEnded) this.#onRoom()
+      if (!this.#isEnded) this.#onSpace()
       return Promise.resolve(first.batch)
     }
     if (this.#failure) return Promise.reject(this.#failure)

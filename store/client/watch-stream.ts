@@ -116,7 +116,7 @@ export class WatchStream implements Watch {
 
   #refused(message: Message): void {
     const { code, text, revision } = parseError(message)
-    if (isOfOneMember(code)) {
+    if (isMemberSpecific(code)) {
       this.detach()
       return
     }
@@ -155,6 +155,6 @@ export class WatchStream implements Watch {
 }
 
 /** Whether the error is specific to one member, so that another may be able to serve the watch. */
-function isOfOneMember(code: string): boolean {
+function isMemberSpecific(code: string): boolean {
   return ['no-leader', 'closed', 'timeout', 'too-many-requests', 'corrupt'].includes(code)
 }

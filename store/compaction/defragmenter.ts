@@ -49,14 +49,14 @@ export class Defragmenter {
   }
 
   /** Rewrites all records and responds when done, which may take minutes. */
-  defragment(answer: Done): void {
-    this.#waiting.push(answer)
+  defragment(respond: Done): void {
+    this.#waiting.push(respond)
     if (!this.#isRunning) this.#all()
   }
 
   #all(): void {
     const { machine } = this.#options
-    const answers = this.#waiting
+    const responders = this.#waiting
     this.#waiting = []
     const sizeBytesBefore = machine.backend.status().sizeBytes
     this.#run({ low: 1, high: machine.state.mvcc.revision }, sizeBytesBefore, (error) => {
@@ -64,7 +64,7 @@ export class Defragmenter {
       const result = error
         ? new StoreError('unavailable', `cannot defragment: ${error.message}`, { cause: error })
         : { sizeBytesBefore, sizeBytesAfter }
-      for (const answer of answers) answer(result)
+      for (const respond of responders) respond(result)
     })
   }
 

@@ -132,7 +132,7 @@ const members: readonly EtcdMethod[] = [
   }),
 ]
 
-const upkeep: readonly EtcdMethod[] = [
+const maintenanceMethods: readonly EtcdMethod[] = [
   maintenanceOf('Alarm', {
     http: ['maintenance/alarm'],
     in: maintenance.AlarmRequest,
@@ -236,8 +236,7 @@ const healths: readonly EtcdMethod[] = [
 
 /** All methods, keyed by `:path`. */
 export const etcdMethods: ReadonlyMap<string, EtcdMethod> = new Map(
-  [...keyValue, ...leases, ...members, ...upkeep, ...access, ...locks, ...healths].map((method) => [
-    method.path,
-    method,
-  ]),
+  [...keyValue, ...leases, ...members, ...maintenanceMethods, ...access, ...locks, ...healths].map(
+    (method) => [method.path, method],
+  ),
 )

@@ -116,19 +116,19 @@ class RecordLoader {
   /** @throws BackendError */
   take(stored: RecordWithId): void {
     const { main, record } = stored
-    const harm = checkRecord(record, stored)
-    if (harm !== undefined) throw corruptRecord(stored, this.#path, harm)
-    this.#missNone(main - 1)
+    const corruption = checkRecord(record, stored)
+    if (corruption !== undefined) throw corruptRecord(stored, this.#path, corruption)
+    this.#checkNoGap(main - 1)
     this.#into.state.mvcc.load(stored, record)
     if (main > this.#compactRevision) this.#previous = { main, sub: stored.sub }
   }
 
   end(): void {
-    this.#missNone(this.#revision)
+    this.#checkNoGap(this.#revision)
   }
 
   /** Every revision after the compact revision must have a first record. */
-  #missNone(upTo: number): void {
+  #checkNoGap(upTo: number): void {
     const next = this.#previous.main + 1
     if (next <= upTo && upTo >= this.#compactRevision) {
       throw corruptRecord({ main: next, sub: 0 }, this.#path, 'it is missing')

@@ -1,5 +1,5 @@
 import t from 'tap'
-import { type Command, decodeFrame, encodeFrame, withLeaseClock, whyUnreadable } from './command.ts'
+import { type Command, decodeFrame, encodeFrame, withLeaseClock, checkDecodable } from './command.ts'
 
 /** Encodes and decodes commands, as replication or a restart would. */
 function readBack(commands: readonly Command[]): readonly Command[] {
@@ -17,11 +17,11 @@ void t.test('a log that renews or revokes lease 0 can be decoded', async (t) => 
 void t.test('an undecodable command is detected before it is proposed', async (t) => {
   const unreadable: Command = { kind: 'compact', revision: -1 }
   t.throws(() => readBack([unreadable]), { code: 'invalid-argument' })
-  t.match(whyUnreadable(unreadable), { code: 'invalid-argument' })
-  t.match(whyUnreadable({ kind: 'as', caller: { user: 'u', authRevision: 1 }, command: unreadable }), {
+  t.match(checkDecodable(unreadable), { code: 'invalid-argument' })
+  t.match(checkDecodable({ kind: 'as', caller: { user: 'u', authRevision: 1 }, command: unreadable }), {
     code: 'invalid-argument',
   })
-  t.equal(whyUnreadable({ kind: 'compact', revision: 1 }), undefined)
+  t.equal(checkDecodable({ kind: 'compact', revision: 1 }), undefined)
 })
 
 void t.test('the lease clock of any frame can be replaced', async (t) => {

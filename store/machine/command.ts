@@ -135,7 +135,7 @@ export function decodeFrame(bytes: Uint8Array): CommandFrame {
  * Returns the error that decoding this command would produce, if any. Call it before proposing: a committed
  * entry that cannot be decoded halts every member, again after each restart.
  */
-export function whyUnreadable(command: Command): Refusal | undefined {
+export function checkDecodable(command: Command): Refusal | undefined {
   try {
     parseCommand(commandCells(command))
     return undefined

@@ -4,7 +4,7 @@ import { type Disk, DiskError } from '../../platform/disk.ts'
 import type { SnapshotMeta } from '../../raft/index.ts'
 import { openStoreMachine } from './boot.ts'
 import type { StoreMachine } from './state-machine.ts'
-import { confState, Bench, entryOf, apply, picture, filled } from './state-machine.fixture.ts'
+import { confState, Fixture, entryOf, apply, dumpState, filled } from './state-machine.fixture.ts'
 
 function snapshotBytes(machine: StoreMachine): Uint8Array {
   const reader = machine.openSnapshot()
@@ -20,7 +20,7 @@ function metaOf(machine: StoreMachine): SnapshotMeta {
 }
 
 async function install(
-  bench: Bench,
+  fixture: Fixture,
   machine: StoreMachine,
   meta: SnapshotMeta,
   stream: Uint8Array,
@@ -32,7 +32,7 @@ async function install(
   writer.finish((error) => {
     result = { error }
   })
-  await bench.world.runUntil(() => result !== undefined, 1000, 1)
+  await fixture.world.runUntil(() => result !== undefined, 1000, 1)
   return result
 }
 
@@ -40,14 +40,14 @@ void t.test('a snapshot with any chunk size reproduces the state and survives a 
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   for (const chunk of [1, 7, 300, 100_000]) {
-    const bench = new Bench(2n)
-    const machine = await bench.open()
+    const fixture = new Fixture(2n)
+    const machine = await fixture.open()
     apply(machine, [entryOf(1, [])])
-    t.same(await install(bench, machine, metaOf(from), stream, chunk), { error: undefined })
-    t.equal(picture(machine), picture(from))
-    const again = await bench.crash(chunk)
-    t.equal(picture(again), picture(from))
-    t.same(await bench.host.list(), ['db-2'])
+    t.same(await install(fixture, machine, metaOf(from), stream, chunk), { error: undefined })
+    t.equal(dumpState(machine), dumpState(from))
+    const again = await fixture.crash(chunk)
+    t.equal(dumpState(again), dumpState(from))
+    t.same(await fixture.host.list(), ['db-2'])
   }
 })
 
@@ -55,25 +55,25 @@ void t.test('a checkpoint in progress does not restore the state that an install
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
   for (let leadMs = 0; leadMs < 20; leadMs += 1) {
-    const bench = new Bench(2n)
-    const machine = await bench.open()
+    const fixture = new Fixture(2n)
+    const machine = await fixture.open()
     apply(machine, [entryOf(1, [])])
     const ends: string[] = []
     const writer = machine.beginInstall(metaOf(from))
     writer.write(stream)
-    await bench.world.run(leadMs)
+    await fixture.world.run(leadMs)
     machine.checkpoint((error) => ends.push(error?.message ?? 'checkpoint'))
     writer.finish((error) => ends.push(error?.message ?? 'install'))
-    await bench.world.runUntil(() => ends.length === 2, 1000, 1)
+    await fixture.world.runUntil(() => ends.length === 2, 1000, 1)
     t.same(ends.sort(), ['checkpoint', 'install'])
-    const again = await bench.crash(leadMs)
-    t.equal(picture(again), picture(from), `${leadMs} ms after the install began`)
+    const again = await fixture.crash(leadMs)
+    t.equal(dumpState(again), dumpState(from), `${leadMs} ms after the install began`)
   }
 })
 
 void t.test('a snapshot is unaffected by concurrent writes and compaction', async (t) => {
   const { machine, wal } = await filled(1n)
-  const wanted = picture(machine)
+  const wanted = dumpState(machine)
   const reader = machine.openSnapshot()
   const { meta } = reader
   const chunks: number[] = [...(reader.read(100) ?? [])]
@@ -81,11 +81,11 @@ void t.test('a snapshot is unaffected by concurrent writes and compaction', asyn
   apply(machine, more)
   wal.push(...more)
   for (let chunk = reader.read(100); chunk; chunk = reader.read(100)) chunks.push(...chunk)
-  const bench = new Bench(3n)
-  const other = await bench.open()
-  const result = await install(bench, other, meta, Uint8Array.from(chunks), 64)
+  const fixture = new Fixture(3n)
+  const other = await fixture.open()
+  const result = await install(fixture, other, meta, Uint8Array.from(chunks), 64)
   t.same(result, { error: undefined })
-  t.equal(picture(other), wanted)
+  t.equal(dumpState(other), wanted)
 })
 
 void t.test(
@@ -93,27 +93,27 @@ void t.test(
   async (t) => {
     const { machine: from } = await filled(1n)
     const stream = snapshotBytes(from)
-    const spoilt = [0, 1, 5, 9, 40, 300, stream.length - 1].map((at) => {
+    const corrupted = [0, 1, 5, 9, 40, 300, stream.length - 1].map((at) => {
       const copy = stream.slice()
       copy[at] = (copy[at] ?? 0) ^ 0x10
       return copy
     })
-    spoilt.push(
+    corrupted.push(
       stream.slice(0, -1),
       stream.slice(0, 700),
       new Uint8Array(0),
       Uint8Array.from([...stream, ...stream]),
     )
-    for (const each of spoilt) {
-      const bench = new Bench(2n)
-      const machine = await bench.open()
+    for (const each of corrupted) {
+      const fixture = new Fixture(2n)
+      const machine = await fixture.open()
       apply(machine, [entryOf(1, [])])
-      const before = picture(machine)
-      const result = await install(bench, machine, metaOf(from), each, 256)
+      const before = dumpState(machine)
+      const result = await install(fixture, machine, metaOf(from), each, 256)
       t.match(result?.error, { code: 'corrupt' })
-      t.equal(picture(machine), before)
-      const again = await bench.crash(1)
-      t.same(await bench.host.list(), ['db-1'])
+      t.equal(dumpState(machine), before)
+      const again = await fixture.crash(1)
+      t.same(await fixture.host.list(), ['db-1'])
       t.equal(again.applied().index, 0)
     }
   },
@@ -122,57 +122,57 @@ void t.test(
 void t.test('a crash in the middle of an install leaves the old state', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
-  const bench = new Bench(2n)
-  const machine = await bench.open()
+  const fixture = new Fixture(2n)
+  const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
-  await bench.checkpoint(machine)
-  const before = picture(machine)
+  await fixture.checkpoint(machine)
+  const before = dumpState(machine)
   const { index, term } = from.state
   const writer = machine.beginInstall({ index, term, confState })
   writer.write(stream)
-  await bench.world.run(1)
+  await fixture.world.run(1)
   writer.finish(() => {})
-  const again = await bench.crash(5)
-  t.equal(picture(again), before)
-  t.same(await bench.host.list(), ['db-1'])
+  const again = await fixture.crash(5)
+  t.equal(dumpState(again), before)
+  t.same(await fixture.host.list(), ['db-1'])
 })
 
 void t.test('a snapshot that starts while another is being aborted gets its own database', async (t) => {
   const { machine: from } = await filled(1n)
   const stream = snapshotBytes(from)
-  const bench = new Bench(2n, 20)
-  const machine = await bench.open()
+  const fixture = new Fixture(2n, 20)
+  const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
   const first = machine.beginInstall(metaOf(from))
   first.write(stream.slice(0, 300))
-  await bench.world.run(5)
+  await fixture.world.run(5)
   first.abort()
-  t.same(await install(bench, machine, metaOf(from), stream, 300), { error: undefined })
-  await bench.world.run(50)
-  t.equal(picture(await bench.crash(1)), picture(from))
-  t.equal((await bench.host.list()).length, 1)
+  t.same(await install(fixture, machine, metaOf(from), stream, 300), { error: undefined })
+  await fixture.world.run(50)
+  t.equal(dumpState(await fixture.crash(1)), dumpState(from))
+  t.equal((await fixture.host.list()).length, 1)
 })
 
 void t.test('an install on a full disk fails exactly once', async (t) => {
   const { machine: from } = await filled(1n)
-  const bench = new Bench(2n)
-  const machine = await bench.open()
+  const fixture = new Fixture(2n)
+  const machine = await fixture.open()
   apply(machine, [entryOf(1, [])])
-  bench.host.setFull(true)
+  fixture.host.setFull(true)
   const writer = machine.beginInstall(metaOf(from))
   writer.write(snapshotBytes(from))
   const ends: (Error | undefined)[] = []
   writer.finish((error) => ends.push(error))
-  await bench.world.run(100)
+  await fixture.world.run(100)
   t.match(ends, [{ code: 'no-space' }])
   t.equal(ends.length, 1)
-  t.same(await bench.host.list(), ['db-1'])
+  t.same(await fixture.host.list(), ['db-1'])
 })
 
 void t.test('a switch with unknown durability halts the member without losing data', async (t) => {
   const { machine: from } = await filled(1n)
-  const bench = new Bench(2n)
-  const { platform } = bench.process
+  const fixture = new Fixture(2n)
+  const { platform } = fixture.process
   const fatal: Error[] = []
   let isBroken = false
   const disk: Disk = {
@@ -184,12 +184,12 @@ void t.test('a switch with unknown durability halts the member without losing da
   }
   const machine = await openStoreMachine(
     { ...platform, disk, fatal: (error) => fatal.push(error) },
-    { directory: '/data', host: bench.host },
+    { directory: '/data', host: fixture.host },
   )
   apply(machine, [entryOf(1, [])])
   isBroken = true
-  await install(bench, machine, metaOf(from), snapshotBytes(from), 300)
-  await bench.world.run(100)
+  await install(fixture, machine, metaOf(from), snapshotBytes(from), 300)
+  await fixture.world.run(100)
   t.match(fatal, [{ code: 'EIO' }])
-  t.equal(picture(await bench.crash(1)), picture(from))
+  t.equal(dumpState(await fixture.crash(1)), dumpState(from))
 })

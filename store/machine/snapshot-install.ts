@@ -97,8 +97,9 @@ export class SnapshotInstall implements SnapshotWriter {
       case 'records': {
         const batch = part.records.map(({ sub, record }) => {
           const recordId = { main: recordFields(record).modRevision, sub }
-          const harm = checkRecord(record, recordId)
-          if (harm) throw new BackendError('corrupt', `a record in a snapshot is damaged: ${harm}`)
+          const corruption = checkRecord(record, recordId)
+          if (corruption)
+            throw new BackendError('corrupt', `a record in a snapshot is damaged: ${corruption}`)
           fresh.state.mvcc.load(recordId, record)
           return { ...recordId, record }
         })

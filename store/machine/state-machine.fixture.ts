@@ -23,13 +23,13 @@ export const confState: ConfState = {
 }
 
 /** One member's state machine on a simulated machine. */
-export class Bench {
+export class Fixture {
   readonly world: SimWorld
   readonly host: MemoryBackendHost
   process: SimProcess
   machine: StoreMachine | undefined
   #collector: GarbageCollector | undefined
-  #lives = 0
+  #startCount = 0
 
   constructor(seed: bigint, closeMs = 0) {
     this.world = new SimWorld(seed)
@@ -66,8 +66,11 @@ export class Bench {
   }
 
   async #live(): Promise<StoreMachine> {
-    this.#lives += 1
-    this.process = this.world.startProcess({ name: `life ${this.#lives}`, machine: this.world.machine('m') })
+    this.#startCount += 1
+    this.process = this.world.startProcess({
+      name: `life ${this.#startCount}`,
+      machine: this.world.machine('m'),
+    })
     return this.open()
   }
 
@@ -103,7 +106,7 @@ const everything = { start: '', end: undefined }
 const plain = { limit: 0, isKeysOnly: false, isCountOnly: false, skipsCount: false }
 
 /** Returns all observable state as text. */
-export function picture(machine: StoreMachine): string {
+export function dumpState(machine: StoreMachine): string {
   const { mvcc, leases, members, index, term } = machine.state
   const lines = [`${index} ${term} ${mvcc.revision} ${mvcc.compactRevision} ${leases.clockMs}`]
   for (let revision = Math.max(1, mvcc.compactRevision); revision <= mvcc.revision; revision += 1) {
@@ -135,9 +138,9 @@ export const putOf = (key: string, value: string) => ({
 
 export async function filled(
   seed: bigint,
-): Promise<{ readonly bench: Bench; readonly machine: StoreMachine; readonly wal: Entry[] }> {
-  const bench = new Bench(seed)
-  const machine = await bench.open()
+): Promise<{ readonly fixture: Fixture; readonly machine: StoreMachine; readonly wal: Entry[] }> {
+  const fixture = new Fixture(seed)
+  const machine = await fixture.open()
   const wal: Entry[] = [entryOf(1, [])]
   for (let i = 2; i < 60; i += 1) {
     const puts = [0, 1].map((j) => ({
@@ -150,5 +153,5 @@ export async function filled(
   wal.push(entryOf(60, [{ kind: 'lease-grant', id: '00000000000000ff', ttlMs: 5000 }]))
   wal.push(entryOf(61, [{ kind: 'compact', revision: 30 }]))
   apply(machine, wal)
-  return { bench, machine, wal }
+  return { fixture, machine, wal }
 }

@@ -9,7 +9,7 @@ import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { backendKeyOf } from '../mvcc/record.ts'
 import { encodeTxn } from '../txn/txn-codec.ts'
 import type { Command } from './command.ts'
-import { Bench, entryOf, apply, picture, txnOf, putOf, filled } from './state-machine.fixture.ts'
+import { Fixture, entryOf, apply, dumpState, txnOf, putOf, filled } from './state-machine.fixture.ts'
 
 const key = fc.constantFrom('k1', 'k2', 'k3', 'k4').map(bytes)
 const leaseId = fc.constantFrom('0000000000000001', '00000000000000ff')
@@ -82,9 +82,9 @@ const step: fc.Arbitrary<Step> = fc.oneof(
 
 async function runSteps(steps: readonly Step[]): Promise<void> {
   const wal: Entry[] = []
-  const bench = new Bench(1n)
-  let machine = await bench.open()
-  const reference = await new Bench(2n).open()
+  const fixture = new Fixture(1n)
+  let machine = await fixture.open()
+  const reference = await new Fixture(2n).open()
   let promised = 0
   for (const step of steps) {
     if (step.do === 'apply') {
@@ -93,28 +93,28 @@ async function runSteps(steps: readonly Step[]): Promise<void> {
       apply(machine, entries)
       apply(reference, entries)
     } else if (step.do === 'checkpoint') {
-      const error = await bench.checkpoint(machine)
+      const error = await fixture.checkpoint(machine)
       if (error) throw error
       if (machine.durableIndex() !== wal.length)
         throw new Error('a checkpoint did not reach the applied index')
     } else if (step.do === 'half-checkpoint') {
       machine.checkpoint(() => {})
     } else if (step.do === 'garbage') {
-      bench.collect(8)
+      fixture.collect(8)
     } else if (step.do === 'wait') {
-      await bench.world.run(10)
+      await fixture.world.run(10)
     } else {
       promised = Math.max(promised, machine.durableIndex())
-      machine = await bench.crash(step.seed)
+      machine = await fixture.crash(step.seed)
       if (machine.durableIndex() < promised) throw new Error(`durable went back to ${machine.durableIndex()}`)
       if (machine.applied().index !== machine.durableIndex()) throw new Error('applied is not the checkpoint')
       apply(machine, wal.slice(machine.applied().index))
     }
-    const found = picture(machine)
-    const wanted = picture(reference)
+    const found = dumpState(machine)
+    const wanted = dumpState(reference)
     if (found !== wanted) throw new Error(`after ${step.do}:\n${found}\ninstead of\n${wanted}`)
   }
-  if (bench.world.violations.length > 0) throw new Error(JSON.stringify(bench.world.violations))
+  if (fixture.world.violations.length > 0) throw new Error(JSON.stringify(fixture.world.violations))
 }
 
 void t.test(
@@ -135,47 +135,47 @@ void t.test(
   'a deleted key stays deleted if only the removal of its tombstone survives power loss',
   async (t) => {
     for (let seed = 0; seed < 40; seed += 1) {
-      const bench = new Bench(BigInt(seed))
-      const machine = await bench.open()
+      const fixture = new Fixture(BigInt(seed))
+      const machine = await fixture.open()
       const remove = { type: 'delete' as const, key: bytes('k') }
       const wal = [[txnOf([putOf('k', 'v')])], [txnOf([remove])], [txnOf([putOf('m', 'v')])]]
         .concat([[{ kind: 'compact' as const, revision: 4 }]])
         .map((commands, i) => entryOf(i + 1, commands))
       // One by one, so that each record has a block of its own.
       for (const entry of wal) apply(machine, [entry])
-      const wanted = picture(machine)
-      await bench.checkpoint(machine)
-      bench.collect()
-      const again = await bench.crash(seed)
+      const wanted = dumpState(machine)
+      await fixture.checkpoint(machine)
+      fixture.collect()
+      const again = await fixture.crash(seed)
       apply(again, wal.slice(again.applied().index))
-      if (picture(again) !== wanted) t.equal(picture(again), wanted, `seed ${seed}`)
+      if (dumpState(again) !== wanted) t.equal(dumpState(again), wanted, `seed ${seed}`)
     }
     t.pass('held')
   },
 )
 
 void t.test('nothing that a replay reads is removed before a checkpoint covers the compaction', async (t) => {
-  const bench = new Bench(1n)
-  const machine = await bench.open()
+  const fixture = new Fixture(1n)
+  const machine = await fixture.open()
   const wal = [entryOf(1, [txnOf([putOf('k', '1')])])]
   apply(machine, wal)
-  await bench.checkpoint(machine)
+  await fixture.checkpoint(machine)
   const isOne = { key: bytes('k'), target: 'value' as const, operator: '=' as const, value: bytes('1') }
   const later = [[txnOf([putOf('m', '1')], [isOne])], [txnOf([putOf('k', '2')])]]
   wal.push(...later.map((commands, i) => entryOf(i + 2, commands)))
   wal.push(entryOf(4, [{ kind: 'compact', revision: 4 }]))
   apply(machine, wal.slice(1))
-  const wanted = picture(machine)
-  t.equal(bench.collect(), 'waiting')
-  bench.host.kill()
-  const again = await bench.open()
+  const wanted = dumpState(machine)
+  t.equal(fixture.collect(), 'waiting')
+  fixture.host.kill()
+  const again = await fixture.open()
   apply(again, wal.slice(again.applied().index))
-  t.equal(picture(again), wanted)
+  t.equal(dumpState(again), wanted)
 })
 
 void t.test('a watch from the compact revision sees the surviving changes of that revision', async (t) => {
-  const bench = new Bench(1n)
-  const machine = await bench.open()
+  const fixture = new Fixture(1n)
+  const machine = await fixture.open()
   const inner = (op: Operation): Operation => ({
     type: 'txn',
     request: { compare: [], success: [op], failure: [] },
@@ -184,15 +184,15 @@ void t.test('a watch from the compact revision sees the surviving changes of tha
   apply(machine, [entryOf(1, []), entryOf(2, [txnOf(there)]), entryOf(3, [{ kind: 'compact', revision: 2 }])])
   const shown = ({ changes }: RevisionChanges) => changes.map(({ sub, key }) => `${sub} ${key}`)
   t.same(shown(machine.changesAt(2)), ['0 kept', '1 k', '2 k'], 'while the changes are still in memory')
-  await bench.checkpoint(machine)
-  bench.collect()
-  const again = await bench.crash(1)
+  await fixture.checkpoint(machine)
+  fixture.collect()
+  const again = await fixture.crash(1)
   t.same(shown(again.changesAt(2)), ['0 kept', '2 k'])
 })
 
 void t.test('a command sees earlier writes from the same log entry, however large', async (t) => {
-  const bench = new Bench(1n)
-  const machine = await bench.open()
+  const fixture = new Fixture(1n)
+  const machine = await fixture.open()
   const many = Array.from({ length: 100 }, (_, i) => i)
   const lots = many.map((i) => txnOf(many.map((j) => putOf(`foo/${i}/${j}`, 'x'))))
   const commands = [
@@ -204,19 +204,19 @@ void t.test('a command sees earlier writes from the same log entry, however larg
   // Apply entries one at a time, as after a commit, and all at once, as during replay.
   for (const entry of entries) apply(machine, [entry])
   t.equal(machine.state.mvcc.head('k').version, 2)
-  const again = await bench.crash(1)
+  const again = await fixture.crash(1)
   apply(again, entries)
-  t.equal(picture(again), picture(machine))
-  t.same(bench.world.violations, [])
+  t.equal(dumpState(again), dumpState(machine))
+  t.same(fixture.world.violations, [])
 })
 
 void t.test('power loss cannot revert the checkpoint file to a database deleted at startup', async (t) => {
   let caught = 0
   for (let seed = 0; seed < 20; seed += 1) {
-    const { bench, machine } = await filled(BigInt(seed))
-    t.equal(await bench.checkpoint(machine), undefined)
+    const { fixture, machine } = await filled(BigInt(seed))
+    t.equal(await fixture.checkpoint(machine), undefined)
     apply(machine, [entryOf(62, [{ kind: 'compact', revision: 50 }])])
-    const { disk } = bench.process.platform
+    const { disk } = fixture.process.platform
     const named = () => new TextDecoder().decode(disk.readFile('/data/checkpoint'))
     const before = named()
     let isDone = false
@@ -224,53 +224,53 @@ void t.test('power loss cannot revert the checkpoint file to a database deleted 
       isDone = true
     })
     // Kill the process right after the rename, before it is durable.
-    await bench.world.runUntil(() => named() !== before, 1000, 0.01)
+    await fixture.world.runUntil(() => named() !== before, 1000, 0.01)
     if (!isDone) caught += 1
-    await bench.kill()
-    bench.collect()
-    const again = await bench.crash(seed)
+    await fixture.kill()
+    fixture.collect()
+    const again = await fixture.crash(seed)
     t.equal(again.state.index, 62)
   }
   t.ok(caught > 10, `${caught} of 20 runs were killed between the rename and its sync`)
 })
 
 void t.test('a corrupt record fails the next start with its id and recovery advice', async (t) => {
-  const { bench, machine } = await filled(1n)
-  await bench.checkpoint(machine)
-  t.ok(bench.host.harm('r', seededRandom(3n)))
-  bench.host.kill()
-  await t.rejects(bench.open(), {
+  const { fixture, machine } = await filled(1n)
+  await fixture.checkpoint(machine)
+  t.ok(fixture.host.corrupt('r', seededRandom(3n)))
+  fixture.host.kill()
+  await t.rejects(fixture.open(), {
     code: 'corrupt',
     message: /reading revision .* from \/data\/db-1: .*remove this member/,
   })
 })
 
 void t.test('a corrupt record found while serving halts the member', async (t) => {
-  const { bench, machine, wal } = await filled(1n)
-  await bench.checkpoint(machine)
-  bench.host.kill()
-  const again = await bench.open()
+  const { fixture, machine, wal } = await filled(1n)
+  await fixture.checkpoint(machine)
+  fixture.host.kill()
+  const again = await fixture.open()
   apply(again, wal.slice(again.applied().index))
   const key = backendKeyOf({ main: again.state.mvcc.revision, sub: 0 })
   const value = again.backend.get(key)?.map((byte, at, { length }) => (at === length - 1 ? byte ^ 1 : byte))
   again.backend.write([{ key, value }])
-  t.throws(() => picture(again), { code: 'corrupt' })
-  t.match(bench.world.violations, [{ message: /fatal.*checksum/ }])
+  t.throws(() => dumpState(again), { code: 'corrupt' })
+  t.match(fixture.world.violations, [{ message: /fatal.*checksum/ }])
 })
 
 void t.test('a data directory is rejected if the backend has lost checkpointed data', async (t) => {
-  const { bench, machine } = await filled(1n)
-  await bench.checkpoint(machine)
-  bench.host.wipe()
-  await t.rejects(bench.open(), { code: 'corrupt', message: /db-1, which is missing/ })
+  const { fixture, machine } = await filled(1n)
+  await fixture.checkpoint(machine)
+  fixture.host.wipe()
+  await t.rejects(fixture.open(), { code: 'corrupt', message: /db-1, which is missing/ })
 })
 
 void t.test('a checkpoint fails on a full disk and succeeds once space is available', async (t) => {
-  const { bench, machine } = await filled(1n)
-  bench.host.setFull(true)
-  t.match(await bench.checkpoint(machine), { code: 'no-space' })
+  const { fixture, machine } = await filled(1n)
+  fixture.host.setFull(true)
+  t.match(await fixture.checkpoint(machine), { code: 'no-space' })
   t.equal(machine.durableIndex(), 0)
-  bench.host.setFull(false)
-  t.equal(await bench.checkpoint(machine), undefined)
+  fixture.host.setFull(false)
+  t.equal(await fixture.checkpoint(machine), undefined)
   t.equal(machine.durableIndex(), 61)
 })

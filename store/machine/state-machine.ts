@@ -14,7 +14,7 @@ import { assert } from '../../platform/assert.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type {
   AppliedEntry,
-  PeerBook,
+  PeerDirectory,
   SnapshotMeta,
   SnapshotReader,
   SnapshotWriter,
@@ -134,8 +134,8 @@ export class StoreMachine implements StateMachine {
     return { index, term, confState }
   }
 
-  peers(): PeerBook {
-    return this.state.members.book()
+  peers(): PeerDirectory {
+    return this.state.members.peerDirectory()
   }
 
   durableIndex(): LogIndex {
@@ -286,7 +286,7 @@ export class StoreMachine implements StateMachine {
       switchTo: (next, metadata) => {
         if (this.#isClosed) throw new Error('the member is closing')
         const { index } = next.state
-        if (!this.#nameInFile({ database, index, metadata })) return
+        if (!this.#switchCheckpointFile({ database, index, metadata })) return
         const old = this.#current
         this.#current = { database, ...next }
         this.#durableIndex = index
@@ -303,7 +303,7 @@ export class StoreMachine implements StateMachine {
    * version, so both databases must be kept and the member must halt.
    * @throws DiskError if the old file is still in place
    */
-  #nameInFile(file: CheckpointFile): boolean {
+  #switchCheckpointFile(file: CheckpointFile): boolean {
     const { disk, fatal } = this.#platform
     const { directory } = this.#options
     try {

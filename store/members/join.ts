@@ -16,7 +16,7 @@ import { type MemberRecord, memberCells, parseMemberRecord } from './actions.ts'
 import { parseMemberUrl } from './urls.ts'
 
 /** The response to a joining member's discovery request. */
-export interface Introduction {
+export interface DiscoveryResponse {
   readonly clusterId: string
   readonly members: readonly MemberRecord[]
   readonly voters: readonly string[]
@@ -36,12 +36,12 @@ const rounds = 10
 const pauseMs = 500
 const timeoutMs = 2_000
 
-export function encodeIntroduction({ clusterId, members, voters }: Introduction): Uint8Array {
+export function encodeDiscoveryResponse({ clusterId, members, voters }: DiscoveryResponse): Uint8Array {
   return packCells([version, clusterId, members.map(memberCells), voters])
 }
 
 /** @throws Refusal */
-function decodeIntroduction(bytes: Uint8Array): Introduction {
+function decodeDiscoveryResponse(bytes: Uint8Array): DiscoveryResponse {
   const cells = unpackCells(bytes, 'introduction')
   return {
     clusterId: parseText(cells[1], 'cluster id'),
@@ -83,7 +83,7 @@ export async function joinCluster(
     if (round > 0) await sleep(platform.clock, pauseMs)
     for (const address of others) {
       try {
-        const found = findSelf(decodeIntroduction(await options.ask(address, timeoutMs)), options)
+        const found = findSelf(decodeDiscoveryResponse(await options.ask(address, timeoutMs)), options)
         if (found) return found
         problem = `${formatAddress(address)} lists no member with the peer URL ${formatAddress(self)}`
       } catch (error) {
@@ -100,7 +100,10 @@ export async function joinCluster(
 }
 
 /** Returns undefined if this member is not listed. @throws JoinError if the cluster id differs */
-function findSelf(introduction: Introduction, { name, clusterId, self }: JoinOptions): Joined | undefined {
+function findSelf(
+  introduction: DiscoveryResponse,
+  { name, clusterId, self }: JoinOptions,
+): Joined | undefined {
   if (introduction.clusterId !== clusterId) {
     throw new JoinError(
       `${name} cannot join cluster ${introduction.clusterId}: its --initial-cluster-token belongs to cluster ${clusterId}`,

@@ -3,7 +3,7 @@ import { decodeFrame, encodeFrame } from '../machine/command.ts'
 import type { MemberAction, MemberRecord } from './actions.ts'
 import { MemberTable } from './member-table.ts'
 import { membersCells, parseMembers } from './members-codec.ts'
-import { decodeAnswer, decodeRequest, encodeAnswer, encodeRequest } from './requests.ts'
+import { decodeResponse, decodeRequest, encodeResponse, encodeRequest } from './requests.ts'
 
 function record(id: string, name = ''): MemberRecord {
   return { id, name, peerUrls: [`http://${id}:1`], clientUrls: name === '' ? [] : [`http://${id}:2`] }
@@ -15,12 +15,12 @@ function tableOf(...actions: readonly MemberAction[]): MemberTable {
   return table
 }
 
-const begun: MemberAction = { type: 'initial', members: [record('1'), record('2'), record('3')] }
+const setup: MemberAction = { type: 'initial', members: [record('1'), record('2'), record('3')] }
 const add = (id: string, replaces?: string): MemberAction => ({ type: 'add', member: record(id), replaces })
 
 void t.test('the initial list does not overwrite existing or removed members', async (t) => {
   const named: MemberAction = { type: 'attributes', member: record('1', 'one') }
-  const table = tableOf(begun, named, { type: 'remove', id: '2' }, begun)
+  const table = tableOf(setup, named, { type: 'remove', id: '2' }, setup)
   t.same(
     table.list().map(({ id, name }) => [id, name]),
     [
@@ -34,7 +34,7 @@ void t.test('the initial list does not overwrite existing or removed members', a
 })
 
 void t.test('publishing attributes sets the name and client URLs but not the peer URLs', async (t) => {
-  const table = tableOf(begun, { type: 'peer-urls', id: '1', peerUrls: ['http://new:1'] })
+  const table = tableOf(setup, { type: 'peer-urls', id: '1', peerUrls: ['http://new:1'] })
   table.apply({ type: 'attributes', member: record('1', 'one') })
   t.match(table.get('1'), { name: 'one', peerUrls: ['http://new:1'], clientUrls: ['http://1:2'] })
   t.throws(() => table.apply({ type: 'peer-urls', id: '1', peerUrls: ['http://2:1'] }), {
@@ -46,28 +46,28 @@ void t.test('publishing attributes sets the name and client URLs but not the pee
 })
 
 void t.test('a replacement ends with the swap or when either member is removed', async (t) => {
-  const table = tableOf(begun, add('4', '1'))
+  const table = tableOf(setup, add('4', '1'))
   t.same(table.replacement, { remove: '1', add: '4' })
-  t.equal(tableOf(begun, add('4', '1'), { type: 'remove', id: '4' }).replacement, undefined)
-  t.equal(tableOf(begun, add('4', '1'), { type: 'remove', id: '1' }).replacement, undefined)
-  t.match(tableOf(begun, add('4', '1'), { type: 'remove', id: '2' }).replacement, { add: '4' })
+  t.equal(tableOf(setup, add('4', '1'), { type: 'remove', id: '4' }).replacement, undefined)
+  t.equal(tableOf(setup, add('4', '1'), { type: 'remove', id: '1' }).replacement, undefined)
+  t.match(tableOf(setup, add('4', '1'), { type: 'remove', id: '2' }).replacement, { add: '4' })
   table.apply({ type: 'swap', add: '4', remove: '1' })
   t.same([table.replacement, table.isRemoved('1'), table.get('1')], [undefined, true, undefined])
 })
 
 void t.test('the cached peer and client endpoint lists change only with the table', async (t) => {
-  const table = tableOf(begun, { type: 'attributes', member: record('1', 'one') })
-  const [book, memberEndpoints] = [table.book(), table.clientEndpoints()]
-  t.equal(table.book(), book)
+  const table = tableOf(setup, { type: 'attributes', member: record('1', 'one') })
+  const [peerDirectory, memberEndpoints] = [table.peerDirectory(), table.clientEndpoints()]
+  t.equal(table.peerDirectory(), peerDirectory)
   t.same(memberEndpoints, [{ id: '1', host: '1', port: 2 }])
   table.apply({ type: 'remove', id: '1' })
-  t.not(table.book(), book)
-  t.same([[...table.book().removed], table.clientEndpoints()], [['1'], []])
+  t.not(table.peerDirectory(), peerDirectory)
+  t.same([[...table.peerDirectory().removed], table.clientEndpoints()], [['1'], []])
 })
 
 void t.test('the table, actions, requests and responses round-trip through their encodings', async (t) => {
   const actions: readonly MemberAction[] = [
-    begun,
+    setup,
     { type: 'attributes', member: record('1', 'one') },
     add('4', '1'),
     add('5'),
@@ -85,6 +85,6 @@ void t.test('the table, actions, requests and responses round-trip through their
   const request = { type: 'replace' as const, remove: '1', peerUrls: ['http://x:1'] }
   t.same(decodeRequest(encodeRequest(request)), request)
   const members = [{ ...record('1', 'one'), isLearner: true }]
-  t.same(decodeAnswer(encodeAnswer({ member: members[0], members })), { member: members[0], members })
-  t.equal(decodeAnswer(encodeAnswer('not-leader')), 'not-leader')
+  t.same(decodeResponse(encodeResponse({ member: members[0], members })), { member: members[0], members })
+  t.equal(decodeResponse(encodeResponse('not-leader')), 'not-leader')
 })

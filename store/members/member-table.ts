@@ -9,7 +9,7 @@
  * Because a replacement is replicated, any leader can complete it. Source: etcd's server/membership.
  */
 import type { RaftMember } from '../../raft/raft-node.ts'
-import type { PeerBook } from '../../raft/state-machine.ts'
+import type { PeerDirectory } from '../../raft/state-machine.ts'
 import { toMemberId } from '../../raft/types.ts'
 import { Refusal } from '../errors.ts'
 import type { MemberEndpoint } from '../native-protocol.ts'
@@ -32,7 +32,7 @@ export class MemberTable {
   readonly #records = new Map<string, MemberRecord>()
   readonly #removed = new Set<string>()
   #replacement: Replacement | undefined
-  #book: PeerBook | undefined
+  #peerDirectory: PeerDirectory | undefined
   #memberEndpoints: readonly MemberEndpoint[] | undefined
 
   /** Returns the members, sorted by id. */
@@ -53,12 +53,12 @@ export class MemberTable {
   }
 
   /** Returns the peer addresses for Raft, as the same object until the table changes. */
-  book(): PeerBook {
-    this.#book ??= {
+  peerDirectory(): PeerDirectory {
+    this.#peerDirectory ??= {
       members: this.list().flatMap(toRaftMember),
       removed: new Set([...this.#removed].map(toMemberId)),
     }
-    return this.#book
+    return this.#peerDirectory
   }
 
   /** Returns the client addresses, as the same list until the table changes. */
@@ -71,7 +71,7 @@ export class MemberTable {
   }
 
   #changed(): void {
-    this.#book = undefined
+    this.#peerDirectory = undefined
     this.#memberEndpoints = undefined
   }
 

@@ -32,8 +32,8 @@ export async function replaceMember(
   const token = options.user && (await authenticate(channel, options.user))
   const metadata = { [replacesKey]: options.remove, ...(token === undefined ? {} : { token }) }
   const request = MemberAddRequest.encode({ peerUrls: [...options.peerUrls], isLearner: true })
-  const answer = await channel.unary('/etcdserverpb.Cluster/MemberAdd', request, { metadata, timeoutMs })
-  const { member, members } = MemberAddResponse.decode(answer)
+  const response = await channel.unary('/etcdserverpb.Cluster/MemberAdd', request, { metadata, timeoutMs })
+  const { member, members } = MemberAddResponse.decode(response)
   if (!member) {
     throw new GrpcError({
       code: grpcCodes.internal,

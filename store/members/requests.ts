@@ -17,7 +17,7 @@ export type MembershipRequest =
   | { readonly type: 'replace'; readonly remove: string; readonly peerUrls: readonly string[] }
 
 /** `not-leader` means that the receiver is no longer the leader and did nothing. */
-export type MembershipAnswer = MembershipChange | StoreError | 'not-leader'
+export type MembershipResponse = MembershipChange | StoreError | 'not-leader'
 
 export function encodeRequest(request: MembershipRequest): Uint8Array {
   switch (request.type) {
@@ -61,14 +61,14 @@ export function decodeRequest(bytes: Uint8Array): MembershipRequest {
   }
 }
 
-export function encodeAnswer(answer: MembershipAnswer): Uint8Array {
-  if (answer === 'not-leader') return packCells(['not-leader'])
-  if (answer instanceof StoreError) return packCells(['error', answer.code, answer.message])
-  return packCells(['done', answer.member?.id ?? null, answer.members.map(infoCells)])
+export function encodeResponse(response: MembershipResponse): Uint8Array {
+  if (response === 'not-leader') return packCells(['not-leader'])
+  if (response instanceof StoreError) return packCells(['error', response.code, response.message])
+  return packCells(['done', response.member?.id ?? null, response.members.map(infoCells)])
 }
 
 /** @throws Refusal */
-export function decodeAnswer(bytes: Uint8Array): MembershipAnswer {
+export function decodeResponse(bytes: Uint8Array): MembershipResponse {
   const cells = unpackCells(bytes, 'membership answer')
   if (cells[0] === 'not-leader') return 'not-leader'
   if (cells[0] === 'error') {

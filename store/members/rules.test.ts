@@ -1,7 +1,14 @@
 import t from 'tap'
 import { StoreError } from '../client/store-client.ts'
 import type { MemberInfo } from './member-info.ts'
-import { checkAdd, checkPromote, checkRemove, checkUrls, type MembershipView, whyNotReady } from './rules.ts'
+import {
+  checkAdd,
+  checkPromote,
+  checkRemove,
+  checkUrls,
+  type MembershipView,
+  promotionBlocker,
+} from './rules.ts'
 
 function member(id: string, options: Partial<MemberInfo> = {}): MemberInfo {
   return { id, name: `m${id}`, peerUrls: [`http://m${id}:1`], clientUrls: [], isLearner: false, ...options }
@@ -130,5 +137,5 @@ void t.test('promotion requires 90% of the log and contact within the last secon
   t.equal(promote('2', 1000, 0, false), 'learner-not-ready', 'it may need a snapshot first')
   t.equal(promote('1', 1000), 'member-not-learner')
   t.equal(promote('9', 1000), 'member-not-found')
-  t.match(whyNotReady(undefined), /progress is unknown/)
+  t.match(promotionBlocker(undefined), /progress is unknown/)
 })

@@ -106,7 +106,7 @@ export function checkRemove(view: MembershipView, id: string): void {
 export function checkPromote(view: MembershipView, id: string, progress: LearnerProgress | undefined): void {
   const member = findMember(view, id)
   if (!member.isLearner) throw new StoreError('member-not-learner', `member ${id} is already a voter`)
-  const problem = whyNotReady(progress)
+  const problem = promotionBlocker(progress)
   if (problem) throw new StoreError('learner-not-ready', `learner ${id} is not ready to vote: ${problem}`)
   if (!view.isStrict) return
   const voters = votersOf(view)
@@ -114,7 +114,7 @@ export function checkPromote(view: MembershipView, id: string, progress: Learner
 }
 
 /** Returns the reason that a learner cannot be promoted yet, if any. */
-export function whyNotReady(progress: LearnerProgress | undefined): string | undefined {
+export function promotionBlocker(progress: LearnerProgress | undefined): string | undefined {
   if (!progress) return 'its replication progress is unknown'
   const { isFollowing, matchIndex, leaderIndex, silentMs } = progress
   if (!isFollowing) return 'it is not replicating log entries yet and may need a snapshot first'

@@ -7,7 +7,7 @@ import { Mvcc } from './mvcc.ts'
 
 void t.test('each hash is counted once, and items are dequeued in order', async () => {
   const step = fc.record({
-    verb: fc.constantFrom('push', 'compact', 'take'),
+    requestType: fc.constantFrom('push', 'compact', 'take'),
     count: fc.constantFrom(1, 3, 4095, 4096),
   })
   fc.assert(
@@ -16,12 +16,12 @@ void t.test('each hash is counted once, and items are dequeued in order', async 
       /** Prefix sums of the hashes. One record becomes garbage at each revision. */
       const sums = [0]
       let [compacted, counted, taken] = [0, 0, 0]
-      for (const { verb, count } of steps) {
-        if (verb === 'compact') {
+      for (const { requestType, count } of steps) {
+        if (requestType === 'compact') {
           compacted = Math.min(compacted + count, sums.length - 1)
           counted = (counted + queue.countUpTo(compacted)) >>> 0
           equal(counted, sums[compacted])
-        } else if (verb === 'take') {
+        } else if (requestType === 'take') {
           for (let i = 0; i < count && taken < compacted; i += 1) equal(queue.shift().main, (taken += 1))
         } else {
           for (let i = 0; i < count; i += 1) {

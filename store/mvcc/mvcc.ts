@@ -13,7 +13,7 @@
  * keys, because superseded records are queued in the order in which they become garbage.
  */
 import { assert, defined } from '../../platform/assert.ts'
-import { BirthLog } from './birth-log.ts'
+import { CreationLog } from './creation-log.ts'
 import { Garbage } from './garbage.ts'
 import { isInRange, type KeyRange } from './key.ts'
 import { LeaseKeys } from './lease-keys.ts'
@@ -94,7 +94,7 @@ export class Mvcc {
   readonly #leases = new LeaseKeys()
   readonly #garbage: Garbage
   readonly #hash = new SpaceHash()
-  readonly #births = new BirthLog()
+  readonly #creations = new CreationLog()
   #revision = 1
   #compactRevision = 0
   #survivors: { readonly revision: number; readonly subs: readonly number[] } | undefined
@@ -224,7 +224,7 @@ export class Mvcc {
     const count = this.#index.countLive(range)
     const isCounted = (slot: number) => isInRange(range, this.#table.keyOf(slot))
     // Checking one log item costs about as much as scanning one key.
-    const growth = this.#births.growthSince(revision, isCounted, Math.max(1_000, count))
+    const growth = this.#creations.growthSince(revision, isCounted, Math.max(1_000, count))
     return growth === undefined ? undefined : count - growth
   }
 
@@ -376,7 +376,7 @@ export class Mvcc {
     if (found < 0) this.#index.insert(key, slot)
     const isMarkedLive = found < 0 || wasLive
     if (isMarkedLive === fields.isTombstone) this.#index.setLive(key, !fields.isTombstone)
-    if (wasLive === fields.isTombstone) this.#births.push(fields.modRevision, slot, !wasLive)
+    if (wasLive === fields.isTombstone) this.#creations.push(fields.modRevision, slot, !wasLive)
     this.#leases.set(key, fields.lease)
     return slot
   }

@@ -12,7 +12,7 @@ export interface KeyVersion extends RecordId {
   readonly isTombstone: boolean
 }
 
-const slotsAtFirst = 1024
+const initialSlots = 1024
 const cellsPerRevision = 2
 
 function grown<T extends Float64Array | Int32Array | Uint32Array>(from: T, to: T): T {
@@ -22,12 +22,12 @@ function grown<T extends Float64Array | Int32Array | Uint32Array>(from: T, to: T
 
 export class RevisionTable {
   #keys: string[] = []
-  #main = new Float64Array(slotsAtFirst)
-  #sub = new Int32Array(slotsAtFirst)
-  #size = new Int32Array(slotsAtFirst)
-  #create = new Float64Array(slotsAtFirst)
-  #version = new Float64Array(slotsAtFirst)
-  #hash = new Uint32Array(slotsAtFirst)
+  #main = new Float64Array(initialSlots)
+  #sub = new Int32Array(initialSlots)
+  #size = new Int32Array(initialSlots)
+  #create = new Float64Array(initialSlots)
+  #version = new Float64Array(initialSlots)
+  #hash = new Uint32Array(initialSlots)
   readonly #history: (number[] | undefined)[] = []
   readonly #free: number[] = []
 

@@ -7,7 +7,7 @@ import { assert } from '../../platform/assert.ts'
 import type { RecordId } from '../mvcc/record.ts'
 import { type BlockSpan, positionIn } from './block.ts'
 
-const rowsAtFirst = 256
+const initialRows = 256
 const countMask = 0x3f
 const withinBit = 0x40
 const markedBit = 0x80
@@ -17,7 +17,7 @@ interface Columns {
   readonly main: Float64Array
   readonly sub: Uint32Array
   /** A bit mask of the positions with live records. */
-  readonly wanted: Uint32Array
+  readonly live: Uint32Array
   /** The span's count, and flags: single revision, has a stored mark, dirty. */
   readonly shape: Uint16Array
   /** The number of records in the stored block, live or not. */
@@ -28,7 +28,7 @@ function newColumns(rows: number): Columns {
   return {
     main: new Float64Array(rows),
     sub: new Uint32Array(rows),
-    wanted: new Uint32Array(rows),
+    live: new Uint32Array(rows),
     shape: new Uint16Array(rows),
     stored: new Uint8Array(rows),
   }
@@ -40,17 +40,17 @@ export class BlockDirectory {
   #empty = 0
 
   constructor(from?: { readonly columns: Columns; readonly length: number }) {
-    this.#columns = from?.columns ?? newColumns(rowsAtFirst)
+    this.#columns = from?.columns ?? newColumns(initialRows)
     this.#length = from?.length ?? 0
   }
 
   /** Returns a point-in-time copy for snapshot readers. */
   copy(): BlockDirectory {
-    const { main, sub, wanted, shape, stored } = this.#columns
+    const { main, sub, live, shape, stored } = this.#columns
     const columns = {
       main: main.slice(0, this.#length),
       sub: sub.slice(0, this.#length),
-      wanted: wanted.slice(0, this.#length),
+      live: live.slice(0, this.#length),
       shape: shape.slice(0, this.#length),
       stored: stored.slice(0, this.#length),
     }
@@ -63,11 +63,11 @@ export class BlockDirectory {
     const isLater = row === 0 || compare(this.#columns, row - 1, first) < 0
     assert(isLater, () => `block ${first.main}/${first.sub} comes after a later one`)
     if (row === this.#columns.main.length) this.#resize(row * 2)
-    const { main, sub, wanted, shape, stored } = this.#columns
+    const { main, sub, live, shape, stored } = this.#columns
     main[row] = first.main
     sub[row] = first.sub
     // After power loss, a mark may be older than its block.
-    wanted[row] = held & (mark ?? held)
+    live[row] = held & (mark ?? held)
     shape[row] = count | (isWithinRevision ? withinBit : 0) | (mark === undefined ? 0 : markedBit)
     stored[row] = bitCount(held)
     this.#length = row + 1
@@ -87,7 +87,7 @@ export class BlockDirectory {
     const span = this.spanOf(row)
     const position = positionIn(span, recordId)
     if (position < 0 || position >= span.count) return -1
-    return ((this.wanted(row) >>> position) & 1) === 1 ? row : -1
+    return ((this.live(row) >>> position) & 1) === 1 ? row : -1
   }
 
   spanOf(row: number): BlockSpan {
@@ -100,8 +100,8 @@ export class BlockDirectory {
     }
   }
 
-  wanted(row: number): number {
-    return this.#columns.wanted[row] ?? 0
+  live(row: number): number {
+    return this.#columns.live[row] ?? 0
   }
 
   isMarked(row: number): boolean {
@@ -110,14 +110,14 @@ export class BlockDirectory {
 
   /** Whether at least half of the block's stored records are dead. */
   isWorthRewriting(row: number): boolean {
-    return 2 * bitCount(this.wanted(row)) <= (this.#columns.stored[row] ?? 0)
+    return 2 * bitCount(this.live(row)) <= (this.#columns.stored[row] ?? 0)
   }
 
   /** Marks a record as dead. */
   drop(row: number, recordId: RecordId): void {
     const bit = 1 << positionIn(this.spanOf(row), recordId)
-    const left = (this.wanted(row) & ~bit) >>> 0
-    this.#columns.wanted[row] = left
+    const left = (this.live(row) & ~bit) >>> 0
+    this.#columns.live[row] = left
     this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) | dirtyBit
     if (left === 0) this.#empty += 1
   }
@@ -137,12 +137,12 @@ export class BlockDirectory {
   /** Records that the block was rewritten with only its live records, or deleted. It no longer has a mark. */
   rewritten(row: number): void {
     this.#columns.shape[row] = (this.#columns.shape[row] ?? 0) & ~(markedBit | dirtyBit)
-    this.#columns.stored[row] = bitCount(this.wanted(row))
+    this.#columns.stored[row] = bitCount(this.live(row))
   }
 
   /** Removes empty rows once they make up half of the directory. No row may be dirty. */
   closeGaps(): void {
-    if (this.#empty * 2 <= this.#length || this.#length <= rowsAtFirst) return
+    if (this.#empty * 2 <= this.#length || this.#length <= initialRows) return
     const columns = Object.values(this.#columns)
     let to = 0
     for (let from = this.#firstFilled(0); from < this.#length; ) {
@@ -153,18 +153,18 @@ export class BlockDirectory {
     }
     this.#length = to
     this.#empty = 0
-    if (this.#columns.main.length > Math.max(rowsAtFirst, 4 * to)) this.#resize(Math.max(rowsAtFirst, 2 * to))
+    if (this.#columns.main.length > Math.max(initialRows, 4 * to)) this.#resize(Math.max(initialRows, 2 * to))
   }
 
   #firstFilled(from: number): number {
-    const { wanted } = this.#columns
+    const { live } = this.#columns
     let row = from
-    while (row < this.#length && wanted[row] === 0) row += 1
+    while (row < this.#length && live[row] === 0) row += 1
     return row
   }
 
   #firstEmpty(from: number): number {
-    const row = this.#columns.wanted.indexOf(0, from)
+    const row = this.#columns.live.indexOf(0, from)
     return row < 0 ? this.#length : Math.min(row, this.#length)
   }
 
@@ -173,7 +173,7 @@ export class BlockDirectory {
     const to = newColumns(rows)
     to.main.set(from.main.subarray(0, this.#length))
     to.sub.set(from.sub.subarray(0, this.#length))
-    to.wanted.set(from.wanted.subarray(0, this.#length))
+    to.live.set(from.live.subarray(0, this.#length))
     to.shape.set(from.shape.subarray(0, this.#length))
     to.stored.set(from.stored.subarray(0, this.#length))
     this.#columns = to

@@ -45,14 +45,15 @@ export function recordSource(options: RecordSourceOptions): RecordSource {
 /** Reads and verifies a record. @throws BackendError */
 export function readRecord(from: RecordReader, recordId: RecordId, path: string): Uint8Array {
   const record = from.read(recordId)
-  const harm = record === undefined ? 'it is missing' : checkRecord(record, recordId)
-  if (record === undefined || harm !== undefined) throw corruptRecord(recordId, path, harm ?? 'it is missing')
+  const corruption = record === undefined ? 'it is missing' : checkRecord(record, recordId)
+  if (record === undefined || corruption !== undefined)
+    throw corruptRecord(recordId, path, corruption ?? 'it is missing')
   return record
 }
 
-export function corruptRecord(recordId: RecordId, path: string, harm: string): BackendError {
+export function corruptRecord(recordId: RecordId, path: string, corruption: string): BackendError {
   return new BackendError(
     'corrupt',
-    `reading revision ${recordId.main}/${recordId.sub} from ${path}: ${harm}. ${corruptRemedy}`,
+    `reading revision ${recordId.main}/${recordId.sub} from ${path}: ${corruption}. ${corruptRemedy}`,
   )
 }

@@ -75,7 +75,7 @@ export class StoredRecords implements RecordReader {
   #mark(row: number): readonly BackendWrite[] {
     const { first } = this.#blocks.spanOf(row)
     this.#blocks.marked(row)
-    return [{ key: markKey(first), value: encodeMark(this.#blocks.wanted(row), first) }]
+    return [{ key: markKey(first), value: encodeMark(this.#blocks.live(row), first) }]
   }
 
   /**
@@ -84,8 +84,8 @@ export class StoredRecords implements RecordReader {
   #rewrite(row: number): readonly BackendWrite[] {
     const blocks = this.#blocks
     const { first } = blocks.spanOf(row)
-    const wanted = blocks.wanted(row)
-    const value = wanted === 0 ? undefined : encodeBlock(withOnly(this.#reader.block(first), wanted))
+    const live = blocks.live(row)
+    const value = live === 0 ? undefined : encodeBlock(withOnly(this.#reader.block(first), live))
     const mark = blocks.isMarked(row) ? [{ key: markKey(first), value: undefined }] : []
     blocks.rewritten(row)
     return [...mark, { key: backendKeyOf(first), value }]
@@ -117,7 +117,7 @@ export class StoredRecords implements RecordReader {
           // A mark directly follows its block. An orphaned mark means that a crash lost the mark's deletion
           // but kept the block's.
           if (held && isSame(key, markKey(held.first)))
-            this.#found(held, visit, this.#wantedBy(value, held.first))
+            this.#found(held, visit, this.#liveIn(value, held.first))
           else {
             this.#found(held, visit)
             later.push({ key, value: undefined })
@@ -137,18 +137,18 @@ export class StoredRecords implements RecordReader {
     return { logIndex, later }
   }
 
-  #wantedBy(mark: Uint8Array, first: RecordId): number {
-    const wanted = decodeMark(mark, first)
-    if (wanted !== undefined) return wanted
+  #liveIn(mark: Uint8Array, first: RecordId): number {
+    const live = decodeMark(mark, first)
+    if (live !== undefined) return live
     throw corruptRecord(first, this.#path, 'the mark of its block is damaged')
   }
 
-  #found(block: Block | undefined, visit: (found: RecordWithId) => void, wanted?: number): void {
+  #found(block: Block | undefined, visit: (found: RecordWithId) => void, live?: number): void {
     if (!block) return
     const held = maskOf(block)
-    this.#blocks.add(block, held, wanted)
+    this.#blocks.add(block, held, live)
     block.records.forEach((record, position) => {
-      if (!record || (((wanted ?? held) >>> position) & 1) === 0) return
+      if (!record || (((live ?? held) >>> position) & 1) === 0) return
       const { main, sub } = recordIdAt(block, position)
       visit({ main, sub, record })
     })
@@ -212,10 +212,10 @@ function recordIdAt({ first, isWithinRevision }: Block, position: number): Recor
     : { main: first.main + position, sub: 0 }
 }
 
-function withOnly(block: Block, wanted: number): Block {
+function withOnly(block: Block, live: number): Block {
   return {
     ...block,
-    records: block.records.map((record, i) => (((wanted >>> i) & 1) === 1 ? record : undefined)),
+    records: block.records.map((record, i) => (((live >>> i) & 1) === 1 ? record : undefined)),
   }
 }
 
@@ -235,9 +235,9 @@ function markKey(first: RecordId): Uint8Array {
   return marked
 }
 
-function encodeMark(wanted: number, first: RecordId): Uint8Array {
+function encodeMark(live: number, first: RecordId): Uint8Array {
   const bytes = Buffer.allocUnsafe(8)
-  bytes.writeUInt32BE(wanted, 0)
+  bytes.writeUInt32BE(live, 0)
   bytes.writeUInt32BE(crc32c(bytes.subarray(0, 4), first.sub), 4)
   return bytes
 }

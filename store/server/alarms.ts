@@ -1,6 +1,6 @@
 /** Alarm operations, and the automatic raising and clearing of this member's `nospace` alarm. */
 import type { Alarm, AlarmType } from '../alarm/alarm-table.ts'
-import { type Answer, mapAnswer } from './answer.ts'
+import { type Responder, mapResponse } from './responder.ts'
 import type { Replica } from './replica.ts'
 import type { Space } from './space.ts'
 
@@ -24,15 +24,15 @@ export class AlarmOperations {
   }
 
   /** Responds with the active alarms for `get`, and otherwise with those that were raised or cleared. */
-  alarm({ action, memberId, alarm }: AlarmRequest, answer: Answer<readonly Alarm[]>): void {
+  alarm({ action, memberId, alarm }: AlarmRequest, respond: Responder<readonly Alarm[]>): void {
     if (action === 'get') {
-      this.#replica.read(false, answer, () => this.#replica.machine.state.alarms.list(alarm))
+      this.#replica.read(false, respond, () => this.#replica.machine.state.alarms.list(alarm))
     } else if (alarm === 'none') {
-      answer([])
+      respond([])
     } else {
       this.#replica.propose(
         { kind: 'alarm', action, memberId, alarm, isAutomatic: false },
-        mapAnswer(answer, ({ alarms }) => alarms ?? []),
+        mapResponse(respond, ({ alarms }) => alarms ?? []),
       )
     }
   }

@@ -9,7 +9,7 @@ import type { StoreService } from './service.ts'
 const serviceOf = (at: FixtureMember): StoreService =>
   defined(at.member, `running member ${at.name}`).inspect.service
 
-type Ask<T> = (answer: (result: T | Error) => void) => void
+type Invoke<T> = (respond: (result: T | Error) => void) => void
 
 class World {
   readonly cluster: ClusterFixture
@@ -27,24 +27,24 @@ class World {
     await this.cluster.waitUntilFormed()
   }
 
-  ask<T>(run: Ask<T>): Promise<T | Error> {
+  invoke<T>(run: Invoke<T>): Promise<T | Error> {
     return this.cluster.settle(new Promise((resolve) => run(resolve)))
   }
 
   /** Runs an auth operation on a member. */
-  on<T>(at: FixtureMember, run: (verbs: AuthOperations, answer: (result: T | Error) => void) => void) {
-    return this.ask<T>((answer) => run(serviceOf(at).auth, answer))
+  on<T>(at: FixtureMember, run: (operations: AuthOperations, respond: (result: T | Error) => void) => void) {
+    return this.invoke<T>((respond) => run(serviceOf(at).auth, respond))
   }
 
   async addUsers(at: FixtureMember): Promise<void> {
-    const nobody = undefined
-    await this.on(at, (auth, done) => auth.userAdd({ user: 'root', password: 'r' }, nobody, done))
-    await this.on(at, (auth, done) => auth.userGrantRole({ user: 'root', role: 'root' }, nobody, done))
-    await this.on(at, (auth, done) => auth.userAdd({ user: 'joe', password: 'j' }, nobody, done))
-    await this.on(at, (auth, done) => auth.roleAdd('keys', nobody, done))
+    const anonymous = undefined
+    await this.on(at, (auth, done) => auth.userAdd({ user: 'root', password: 'r' }, anonymous, done))
+    await this.on(at, (auth, done) => auth.userGrantRole({ user: 'root', role: 'root' }, anonymous, done))
+    await this.on(at, (auth, done) => auth.userAdd({ user: 'joe', password: 'j' }, anonymous, done))
+    await this.on(at, (auth, done) => auth.roleAdd('keys', anonymous, done))
     const grant = { role: 'keys', permission: permit('readwrite', 'k', 'l') }
-    await this.on(at, (auth, done) => auth.roleGrantPermission(grant, nobody, done))
-    await this.on(at, (auth, done) => auth.userGrantRole({ user: 'joe', role: 'keys' }, nobody, done))
+    await this.on(at, (auth, done) => auth.roleGrantPermission(grant, anonymous, done))
+    await this.on(at, (auth, done) => auth.userGrantRole({ user: 'joe', role: 'keys' }, anonymous, done))
   }
 
   async tokenOf(at: FixtureMember, user: string, password: string): Promise<string> {
@@ -88,7 +88,9 @@ void t.test('etcd 14571: members stay consistent when auth is enabled under load
   const load = async (at: FixtureMember, name: string) => {
     for (let index = 0; index < 40; index += 1) {
       const request = putOf(`${name}${index}`, 'v')
-      const result = await new Promise((resolve) => serviceOf(at).verbsOf(undefined).kv.txn(request, resolve))
+      const result = await new Promise((resolve) =>
+        serviceOf(at).operationsFor(undefined).kv.txn(request, resolve),
+      )
       const code = result instanceof Error && 'code' in result ? String(result.code) : 'ok'
       outcomes.set(code, (outcomes.get(code) ?? 0) + 1)
     }
@@ -120,7 +122,7 @@ void t.test('after a snapshot install, a member has the users and can issue and 
     const found = await world.callerOf(leader, root)
     const caller = found instanceof Error ? undefined : found.caller
     const request = putOf(`k${index}`, 'v')
-    await world.ask((answer) => serviceOf(leader).verbsOf(caller).kv.txn(request, answer))
+    await world.invoke((respond) => serviceOf(leader).operationsFor(caller).kv.txn(request, respond))
   }
   await cluster.restart(behind)
   await world.converge()
@@ -145,7 +147,7 @@ void t.test(
     const found = await world.callerOf(first, joe)
     const before = found instanceof Error ? undefined : found.caller
     const put = (caller: Caller | undefined) =>
-      world.ask((answer) => serviceOf(first).verbsOf(caller).kv.txn(putOf('k', 'v'), answer))
+      world.invoke((respond) => serviceOf(first).operationsFor(caller).kv.txn(putOf('k', 'v'), respond))
     t.notOk((await put(before)) instanceof Error)
     const root = { user: 'root', authRevision: Number.MAX_SAFE_INTEGER }
     const revoke = { role: 'keys', key: 'k', rangeEnd: 'l' }

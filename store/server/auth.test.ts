@@ -15,27 +15,27 @@ function make(options: { readonly isJwt?: boolean } = {}) {
   const gate = { beforePropose: () => {}, waits: [] as { index: number; run: () => void }[] }
   const replica: AuthReplica = {
     machine: { state: real.state },
-    propose: (command, answer) => {
+    propose: (command, respond) => {
       gate.beforePropose()
       const outcome = real.command(command)
-      verbs.applied(real.entries.slice(-1))
-      answer(outcome.ok ? outcome : outcome.refusal)
+      operations.applied(real.entries.slice(-1))
+      respond(outcome.ok ? outcome : outcome.refusal)
     },
-    read: (_isSerializable, answer, read) => answer(guarded(read)),
+    read: (_isSerializable, respond, read) => respond(guarded(read)),
     atIndex: (index, run) => gate.waits.push({ index, run }),
   }
   const jwt = options.isJwt
     ? new Jwt(platform, { method: 'RS256', ...simTokenKey('k'), ttlMs: 60_000 })
     : undefined
-  const verbs = new AuthOperations(platform, { replica, jwt })
+  const operations = new AuthOperations(platform, { replica, jwt })
   /** Advances virtual time until the operation responds. */
-  const call = async <T>(run: (answer: (result: T | Error) => void) => void): Promise<T | Error> => {
+  const call = async <T>(run: (respond: (result: T | Error) => void) => void): Promise<T | Error> => {
     const got: (T | Error)[] = []
     run((result) => got.push(result))
     await world.runUntil(() => got.length > 0, 10_000)
     return defined(got[0], 'answer')
   }
-  return { world, real, gate, verbs, call }
+  return { world, real, gate, operations, call }
 }
 
 function guarded<T>(read: () => T): T | StoreError {
@@ -50,17 +50,17 @@ type Made = ReturnType<typeof make>
 
 async function withUsers(options: { readonly isJwt?: boolean } = {}): Promise<Made> {
   const made = make(options)
-  const { verbs, call } = made
-  await call((answer) => verbs.userAdd({ user: 'root', password: 'rootpw' }, undefined, answer))
-  await call((answer) => verbs.userGrantRole({ user: 'root', role: 'root' }, undefined, answer))
-  await call((answer) => verbs.userAdd({ user: 'joe', password: 'joepw' }, undefined, answer))
-  await call((answer) => verbs.userAdd({ user: 'cert', password: undefined }, undefined, answer))
-  await call((answer) => verbs.enable(undefined, answer))
+  const { operations, call } = made
+  await call((respond) => operations.userAdd({ user: 'root', password: 'rootpw' }, undefined, respond))
+  await call((respond) => operations.userGrantRole({ user: 'root', role: 'root' }, undefined, respond))
+  await call((respond) => operations.userAdd({ user: 'joe', password: 'joepw' }, undefined, respond))
+  await call((respond) => operations.userAdd({ user: 'cert', password: undefined }, undefined, respond))
+  await call((respond) => operations.enable(undefined, respond))
   return made
 }
 
-function tokenFor({ verbs, call }: Made, user: string, password: string) {
-  return call<{ token: string }>((answer) => verbs.authenticate({ user, password }, answer))
+function tokenFor({ operations, call }: Made, user: string, password: string) {
+  return call<{ token: string }>((respond) => operations.authenticate({ user, password }, respond))
 }
 
 async function tokenOf(made: Made, user: string, password: string): Promise<string> {
@@ -69,9 +69,9 @@ async function tokenOf(made: Made, user: string, password: string): Promise<stri
   return result.token
 }
 
-function callerOf({ verbs, call }: Made, credentials: Parameters<AuthOperations['callerOf']>[0]) {
-  return call<{ caller: unknown }>((answer) =>
-    verbs.callerOf(credentials, (caller) => answer(caller instanceof Error ? caller : { caller })),
+function callerOf({ operations, call }: Made, credentials: Parameters<AuthOperations['callerOf']>[0]) {
+  return call<{ caller: unknown }>((respond) =>
+    operations.callerOf(credentials, (caller) => respond(caller instanceof Error ? caller : { caller })),
   )
 }
 
@@ -117,7 +117,7 @@ void t.test('a token is invalid if it is forged or expired, or if the password h
   const second = await tokenOf(made, 'joe', 'joepw')
   const root = { user: 'root', authRevision: made.real.state.auth.revision }
   const change = { user: 'joe', password: 'new' }
-  await made.call((answer) => made.verbs.userChangePassword(change, root, answer))
+  await made.call((respond) => made.operations.userChangePassword(change, root, respond))
   t.match(await callerOf(made, { token: second }), invalid)
   t.match(await tokenFor(made, 'joe', 'joepw'), { code: 'auth-failed' })
   t.match(await tokenFor(made, 'joe', 'new'), { token: /./ })
@@ -127,12 +127,12 @@ void t.test('a request waits until the entry that issued its token is applied lo
   const made = await withUsers()
   const { index } = made.real.state
   let caller: unknown = 'none yet'
-  made.verbs.callerOf({ token: `prefix.${index + 1}` }, (result) => {
+  made.operations.callerOf({ token: `prefix.${index + 1}` }, (result) => {
     caller = result
   })
   t.match([caller, made.gate.waits], ['none yet', [{ index: index + 1 }]])
   made.real.command({ kind: 'auth', action: { type: 'authenticate', user: 'joe', tokenPrefix: 'prefix' } })
-  made.verbs.applied(made.real.entries.slice(-1))
+  made.operations.applied(made.real.entries.slice(-1))
   for (const wait of made.gate.waits) wait.run()
   t.match(caller, { user: 'joe' })
 })
@@ -163,7 +163,7 @@ void t.test('a JWT carries the user and auth revision, and becomes stale when us
   const { revision } = made.real.state.auth
   t.match(await callerOf(made, { token }), { caller: { user: 'joe', authRevision: revision } })
   const root = { user: 'root', authRevision: revision }
-  await made.call((answer) => made.verbs.roleAdd('r', root, answer))
+  await made.call((respond) => made.operations.roleAdd('r', root, respond))
   t.match(await callerOf(made, { token }), { caller: { authRevision: revision } })
   t.ok(made.real.state.auth.revision > revision)
   await made.world.run(61_000)
@@ -189,25 +189,30 @@ void t.test('a JWT that names another algorithm or was tampered with is invalid'
 
 void t.test('only root can change users; others can read only themselves and their roles', async (t) => {
   const made = await withUsers()
-  const { verbs, call } = made
+  const { operations, call } = made
   const as = (user: string) => ({ user, authRevision: made.real.state.auth.revision })
-  await call((answer) => verbs.roleAdd('r', as('root'), answer))
-  await call((answer) => verbs.userGrantRole({ user: 'joe', role: 'r' }, as('root'), answer))
+  await call((respond) => operations.roleAdd('r', as('root'), respond))
+  await call((respond) => operations.userGrantRole({ user: 'joe', role: 'r' }, as('root'), respond))
   const permission = { type: 'read', key: 'a', rangeEnd: '' } as const
-  await call((answer) => verbs.roleGrantPermission({ role: 'r', permission }, as('root'), answer))
+  await call((respond) => operations.roleGrantPermission({ role: 'r', permission }, as('root'), respond))
   const denied = { code: 'permission-denied' }
-  t.match(await call((answer) => verbs.userAdd({ user: 'x', password: 'x' }, as('joe'), answer)), denied)
-  t.match(await call((answer) => verbs.roleDelete('r', undefined, answer)), { code: 'user-empty' })
-  t.match(await call((answer) => verbs.userList(as('joe'), answer)), denied)
-  t.match(await call((answer) => verbs.userGet('root', as('joe'), answer)), denied)
-  t.match(await call((answer) => verbs.userGet('joe', as('joe'), answer)), { roles: ['r'] })
-  t.match(await call((answer) => verbs.roleGet('r', as('joe'), answer)), { permissions: [permission] })
-  t.match(await call((answer) => verbs.roleGet('root', as('joe'), answer)), denied)
-  t.match(await call((answer) => verbs.userList(as('root'), answer)), { users: ['cert', 'joe', 'root'] })
-  t.match(await call((answer) => verbs.status(answer)), { isEnabled: true })
   t.match(
-    await call((answer) =>
-      verbs.roleGrantPermission({ role: 'r', permission: undefined }, as('root'), answer),
+    await call((respond) => operations.userAdd({ user: 'x', password: 'x' }, as('joe'), respond)),
+    denied,
+  )
+  t.match(await call((respond) => operations.roleDelete('r', undefined, respond)), { code: 'user-empty' })
+  t.match(await call((respond) => operations.userList(as('joe'), respond)), denied)
+  t.match(await call((respond) => operations.userGet('root', as('joe'), respond)), denied)
+  t.match(await call((respond) => operations.userGet('joe', as('joe'), respond)), { roles: ['r'] })
+  t.match(await call((respond) => operations.roleGet('r', as('joe'), respond)), { permissions: [permission] })
+  t.match(await call((respond) => operations.roleGet('root', as('joe'), respond)), denied)
+  t.match(await call((respond) => operations.userList(as('root'), respond)), {
+    users: ['cert', 'joe', 'root'],
+  })
+  t.match(await call((respond) => operations.status(respond)), { isEnabled: true })
+  t.match(
+    await call((respond) =>
+      operations.roleGrantPermission({ role: 'r', permission: undefined }, as('root'), respond),
     ),
     { code: 'permission-not-given' },
   )

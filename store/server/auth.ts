@@ -20,7 +20,7 @@ import { indexOfToken, newTokenPrefix, SimpleTokens, tokenOf } from '../auth/tok
 import { StoreError } from '../client/store-client.ts'
 import type { EntryOutcome } from '../machine/apply.ts'
 import { commandAs } from '../machine/command.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import type { ReplicaWith } from './replica.ts'
 
 export interface Credentials {
@@ -50,7 +50,7 @@ export interface Revision {
 }
 
 /** Who may call a method: anyone, any authenticated user, or only root. */
-export type MethodRight = 'open' | 'user' | 'root'
+export type MethodAccess = 'open' | 'user' | 'root'
 
 /** Maximum number of password checks per request if the auth revision keeps changing. */
 const attemptsMax = 5
@@ -103,14 +103,14 @@ export class AuthOperations {
    * auth is disabled. Responds synchronously unless the token's entry is not yet applied. Errors:
    * `invalid-auth-token`.
    */
-  callerOf(credentials: Credentials, answer: (caller: Caller | StoreError | undefined) => void): void {
+  callerOf(credentials: Credentials, respond: (caller: Caller | StoreError | undefined) => void): void {
     if (!this.isEnabled) {
-      answer(undefined)
+      respond(undefined)
       return
     }
     const { token, commonName } = credentials
-    if (token !== undefined && token !== '') this.#callerOfToken(token, answer)
-    else answer(this.callerOfCertificate(commonName))
+    if (token !== undefined && token !== '') this.#callerOfToken(token, respond)
+    else respond(this.callerOfCertificate(commonName))
   }
 
   /** Returns the caller for a verified certificate's common name, if any. */
@@ -122,24 +122,24 @@ export class AuthOperations {
     return { user, authRevision: this.#state.auth.revision }
   }
 
-  #callerOfToken(token: string, answer: (caller: Caller | StoreError) => void): void {
+  #callerOfToken(token: string, respond: (caller: Caller | StoreError) => void): void {
     if (this.#jwt !== undefined) {
-      answer(this.#jwt.callerOf(token) ?? invalidToken())
+      respond(this.#jwt.callerOf(token) ?? invalidToken())
       return
     }
     const use = () => {
       const user = this.#tokens.use(token)
-      answer(user === undefined ? invalidToken() : this.#now(user))
+      respond(user === undefined ? invalidToken() : this.#now(user))
     }
     const index = indexOfToken(token)
     const lead = index === undefined ? Number.POSITIVE_INFINITY : index - this.#state.index
     if (index === undefined || lead > tokenLeadMax || (lead > 0 && this.#tokenWaits >= tokenWaitsMax)) {
-      answer(invalidToken())
+      respond(invalidToken())
     } else if (lead <= 0) use()
-    else this.#awaitToken(index, use, answer)
+    else this.#awaitToken(index, use, respond)
   }
 
-  #awaitToken(index: number, use: () => void, answer: (error: StoreError) => void): void {
+  #awaitToken(index: number, use: () => void, respond: (error: StoreError) => void): void {
     this.#tokenWaits += 1
     const done = (then: () => void) => () => {
       this.#tokenWaits -= 1
@@ -148,12 +148,12 @@ export class AuthOperations {
     this.#replica.atIndex(
       index,
       done(use),
-      done(() => answer(invalidToken())),
+      done(() => respond(invalidToken())),
     )
   }
 
   /** Checks method-level access. The operation itself checks access to keys. */
-  refusal(right: MethodRight, caller: Caller | undefined): StoreError | undefined {
+  refusal(right: MethodAccess, caller: Caller | undefined): StoreError | undefined {
     const { auth } = this.#state
     if (!auth.isEnabled || right === 'open') return undefined
     return this.#caught(() => (right === 'user' ? auth.checkUser(caller) : auth.checkAdmin(caller)))
@@ -170,14 +170,14 @@ export class AuthOperations {
   // ── Changes ───────────────────────────────────────────────────────────────────────────────────────
 
   /** Authorizes and proposes an action. Unauthorized requests never reach the log. */
-  #change(caller: Caller | undefined, action: AuthAction, answer: Answer<Revision>): void {
+  #change(caller: Caller | undefined, action: AuthAction, respond: Responder<Revision>): void {
     const error = this.#caught(() => this.#state.auth.checkAdmin(caller))
     if (error) {
-      answer(error)
+      respond(error)
       return
     }
     this.#replica.propose(commandAs(caller, { kind: 'auth', action }), (result) =>
-      answer(result instanceof Error ? result : { revision: result.revision }),
+      respond(result instanceof Error ? result : { revision: result.revision }),
     )
   }
 
@@ -192,117 +192,117 @@ export class AuthOperations {
     }
   }
 
-  enable(caller: Caller | undefined, answer: Answer<Revision>): void {
-    this.#change(caller, { type: 'enable' }, answer)
+  enable(caller: Caller | undefined, respond: Responder<Revision>): void {
+    this.#change(caller, { type: 'enable' }, respond)
   }
 
-  disable(caller: Caller | undefined, answer: Answer<Revision>): void {
-    this.#change(caller, { type: 'disable' }, answer)
+  disable(caller: Caller | undefined, respond: Responder<Revision>): void {
+    this.#change(caller, { type: 'disable' }, respond)
   }
 
   /** An undefined `password` creates a user without one (etcd's `no_password`). */
   userAdd(
     request: { readonly user: string; readonly password: string | undefined },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
     const { user, password } = request
     if (password === undefined) {
-      this.#change(caller, { type: 'user-add', user, passwordHash: undefined }, answer)
+      this.#change(caller, { type: 'user-add', user, passwordHash: undefined }, respond)
       return
     }
-    this.#withHash({ caller, password }, answer, (passwordHash) =>
-      this.#change(caller, { type: 'user-add', user, passwordHash }, answer),
+    this.#withHash({ caller, password }, respond, (passwordHash) =>
+      this.#change(caller, { type: 'user-add', user, passwordHash }, respond),
     )
   }
 
   userChangePassword(
     request: { readonly user: string; readonly password: string },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
-    this.#withHash({ caller, password: request.password }, answer, (passwordHash) =>
-      this.#change(caller, { type: 'user-change-password', user: request.user, passwordHash }, answer),
+    this.#withHash({ caller, password: request.password }, respond, (passwordHash) =>
+      this.#change(caller, { type: 'user-change-password', user: request.user, passwordHash }, respond),
     )
   }
 
   #withHash(
     { caller, password }: { readonly caller: Caller | undefined; readonly password: string },
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
     use: (hash: string) => void,
   ): void {
     // Authorize first, because hashing is expensive.
     const error = this.#caught(() => this.#state.auth.checkAdmin(caller))
     if (error) {
-      answer(error)
+      respond(error)
       return
     }
     const cost = this.#bcryptCost === undefined ? {} : { cost: this.#bcryptCost }
     this.#platform.crypto.hashPassword({ password, ...cost }, (result) => {
-      if (result instanceof PasswordError) answer(passwordTrouble(result))
+      if (result instanceof PasswordError) respond(passwordError(result))
       else use(result)
     })
   }
 
-  userDelete(user: string, caller: Caller | undefined, answer: Answer<Revision>): void {
-    this.#change(caller, { type: 'user-delete', user }, answer)
+  userDelete(user: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+    this.#change(caller, { type: 'user-delete', user }, respond)
   }
 
   userGrantRole(
     request: { readonly user: string; readonly role: string },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
-    this.#change(caller, { type: 'user-grant-role', ...request }, answer)
+    this.#change(caller, { type: 'user-grant-role', ...request }, respond)
   }
 
   userRevokeRole(
     request: { readonly user: string; readonly role: string },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
-    this.#change(caller, { type: 'user-revoke-role', ...request }, answer)
+    this.#change(caller, { type: 'user-revoke-role', ...request }, respond)
   }
 
-  roleAdd(role: string, caller: Caller | undefined, answer: Answer<Revision>): void {
-    this.#change(caller, { type: 'role-add', role }, answer)
+  roleAdd(role: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+    this.#change(caller, { type: 'role-add', role }, respond)
   }
 
-  roleDelete(role: string, caller: Caller | undefined, answer: Answer<Revision>): void {
-    this.#change(caller, { type: 'role-delete', role }, answer)
+  roleDelete(role: string, caller: Caller | undefined, respond: Responder<Revision>): void {
+    this.#change(caller, { type: 'role-delete', role }, respond)
   }
 
   /** `permission` is undefined if the request omitted it. */
   roleGrantPermission(
     request: { readonly role: string; readonly permission: Permission | undefined },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
     const { role, permission } = request
     if (permission === undefined) {
-      answer(new StoreError('permission-not-given', `no permission is given for role ${role}`))
+      respond(new StoreError('permission-not-given', `no permission is given for role ${role}`))
       return
     }
-    this.#change(caller, { type: 'role-grant-permission', role, permission }, answer)
+    this.#change(caller, { type: 'role-grant-permission', role, permission }, respond)
   }
 
   roleRevokePermission(
     request: { readonly role: string; readonly key: string; readonly rangeEnd: string },
     caller: Caller | undefined,
-    answer: Answer<Revision>,
+    respond: Responder<Revision>,
   ): void {
-    this.#change(caller, { type: 'role-revoke-permission', ...request }, answer)
+    this.#change(caller, { type: 'role-revoke-permission', ...request }, respond)
   }
 
   // ── Queries ───────────────────────────────────────────────────────────────────────────────────────
 
-  #ask<T>(answer: Answer<T & Revision>, read: () => T): void {
-    this.#replica.read(false, answer, () => ({ revision: this.#state.mvcc.revision, ...read() }))
+  #query<T>(respond: Responder<T & Revision>, read: () => T): void {
+    this.#replica.read(false, respond, () => ({ revision: this.#state.mvcc.revision, ...read() }))
   }
 
   /** Requires no user, because clients call it to learn whether they need one. */
-  status(answer: Answer<AuthStatus>): void {
-    this.#ask(answer, () => {
+  status(respond: Responder<AuthStatus>): void {
+    this.#query(respond, () => {
       const { isEnabled, revision } = this.#state.auth
       return { isEnabled, authRevision: revision }
     })
@@ -310,9 +310,9 @@ export class AuthOperations {
 
   userList(
     caller: Caller | undefined,
-    answer: Answer<Revision & { readonly users: readonly string[] }>,
+    respond: Responder<Revision & { readonly users: readonly string[] }>,
   ): void {
-    this.#ask(answer, () => {
+    this.#query(respond, () => {
       this.#state.auth.checkAdmin(caller)
       return { users: this.#state.auth.userNames() }
     })
@@ -320,9 +320,9 @@ export class AuthOperations {
 
   roleList(
     caller: Caller | undefined,
-    answer: Answer<Revision & { readonly roles: readonly string[] }>,
+    respond: Responder<Revision & { readonly roles: readonly string[] }>,
   ): void {
-    this.#ask(answer, () => {
+    this.#query(respond, () => {
       this.#state.auth.checkAdmin(caller)
       return { roles: this.#state.auth.roleNames() }
     })
@@ -332,9 +332,9 @@ export class AuthOperations {
   userGet(
     user: string,
     caller: Caller | undefined,
-    answer: Answer<Revision & { readonly roles: readonly string[] }>,
+    respond: Responder<Revision & { readonly roles: readonly string[] }>,
   ): void {
-    this.#ask(answer, () => {
+    this.#query(respond, () => {
       const { auth } = this.#state
       if (caller?.user !== user) auth.checkAdmin(caller)
       const found = auth.user(user)
@@ -347,9 +347,9 @@ export class AuthOperations {
   roleGet(
     role: string,
     caller: Caller | undefined,
-    answer: Answer<Revision & { readonly permissions: readonly Permission[] }>,
+    respond: Responder<Revision & { readonly permissions: readonly Permission[] }>,
   ): void {
-    this.#ask(answer, () => {
+    this.#query(respond, () => {
       const { auth } = this.#state
       const isOwn = caller !== undefined && auth.user(caller.user)?.roles.includes(role) === true
       if (!isOwn) auth.checkAdmin(caller)
@@ -364,29 +364,29 @@ export class AuthOperations {
   /** Errors: `auth-not-enabled`, `auth-failed` (for any bad credential), `too-many-requests`. */
   authenticate(
     request: { readonly user: string; readonly password: string },
-    answer: Answer<Revision & { readonly token: string }>,
+    respond: Responder<Revision & { readonly token: string }>,
   ): void {
-    this.#attempt(request, attemptsMax, answer)
+    this.#attempt(request, attemptsMax, respond)
   }
 
   #attempt(
     request: { readonly user: string; readonly password: string },
     attemptsLeft: number,
-    answer: Answer<Revision & { readonly token: string }>,
+    respond: Responder<Revision & { readonly token: string }>,
   ): void {
     this.#replica.read<{ readonly hash: string; readonly authRevision: number }>(
       false,
       (found) => {
         if (found instanceof Error) {
-          answer(found)
+          respond(found)
           return
         }
         this.#passwords.verify({ password: request.password, hash: found.hash }, (result) => {
-          if (result instanceof PasswordError) answer(passwordTrouble(result))
-          else if (!result) answer(authFailed())
+          if (result instanceof PasswordError) respond(passwordError(result))
+          else if (!result) respond(authFailed())
           else
-            this.#issue(request.user, found.authRevision, answer, () =>
-              this.#again(request, attemptsLeft, answer),
+            this.#issue(request.user, found.authRevision, respond, () =>
+              this.#again(request, attemptsLeft, respond),
             )
         })
       },
@@ -403,11 +403,11 @@ export class AuthOperations {
   #again(
     request: { readonly user: string; readonly password: string },
     attemptsLeft: number,
-    answer: Answer<Revision & { readonly token: string }>,
+    respond: Responder<Revision & { readonly token: string }>,
   ): void {
-    if (attemptsLeft > 1) this.#attempt(request, attemptsLeft - 1, answer)
+    if (attemptsLeft > 1) this.#attempt(request, attemptsLeft - 1, respond)
     else
-      answer(
+      respond(
         new StoreError('auth-old-revision', 'users changed repeatedly during the password check; try again'),
       )
   }
@@ -415,17 +415,17 @@ export class AuthOperations {
   #issue(
     user: string,
     authRevision: number,
-    answer: Answer<Revision & { readonly token: string }>,
+    respond: Responder<Revision & { readonly token: string }>,
     again: () => void,
   ): void {
     const tokenPrefix = newTokenPrefix({ bytes: (length) => this.#platform.crypto.randomBytes(length) })
     const action = { type: 'authenticate', user, tokenPrefix } as const
     this.#replica.propose({ kind: 'auth', action }, (result) => {
-      if (result instanceof Error) answer(result)
+      if (result instanceof Error) respond(result)
       else if (result.auth?.revision !== authRevision) again()
       else {
         const token = this.#jwt?.issue({ user, authRevision }) ?? tokenOf(tokenPrefix, result.auth.index)
-        answer(token instanceof StoreError ? token : { revision: result.revision, token })
+        respond(token instanceof StoreError ? token : { revision: result.revision, token })
       }
     })
   }
@@ -442,7 +442,7 @@ function authFailed(): StoreError {
   return new StoreError('auth-failed', 'invalid user name or password')
 }
 
-function passwordTrouble(error: PasswordError): StoreError {
+function passwordError(error: PasswordError): StoreError {
   return error.code === 'busy'
     ? new StoreError('too-many-requests', error.message)
     : new StoreError('unavailable', error.message)

@@ -13,7 +13,7 @@ import {
 } from '../auth/check.ts'
 import { isReadOnly } from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import type { CompactionOperations } from './compaction.ts'
 import type { KeyValueOperations } from './key-values.ts'
 import type { LeaseOperations } from './leases.ts'
@@ -34,48 +34,51 @@ interface Gate {
   readonly caller: Caller | undefined
   readonly isUser: Check
   /** Runs `check`. If it fails, responds with the error and returns false. */
-  readonly may: <T>(answer: Answer<T>, check: Check) => boolean
+  readonly may: <T>(respond: Responder<T>, check: Check) => boolean
   /** Passes a result on only if `check` still passes. */
-  readonly rechecked: <T>(answer: Answer<T>, check: (state: CheckedState, result: T) => void) => Answer<T>
+  readonly rechecked: <T>(
+    respond: Responder<T>,
+    check: (state: CheckedState, result: T) => void,
+  ) => Responder<T>
 }
 
 export function authorizedOperations(
-  verbs: ClientOperations,
+  operations: ClientOperations,
   replica: Replica,
   caller: Caller | undefined,
 ): ClientOperations {
   const gate = gateOf(replica, caller)
   const { may, isUser } = gate
   return {
-    kv: checkedKeyValues(verbs.kv, gate),
-    leases: checkedLeases(verbs.leases, gate),
+    kv: checkedKeyValues(operations.kv, gate),
+    leases: checkedLeases(operations.leases, gate),
     compaction: {
       // Any user may compact, because Kubernetes compacts without being root.
-      compact: (request, answer) => {
-        if (may(answer, isUser)) verbs.compaction.compact(request, answer)
+      compact: (request, respond) => {
+        if (may(respond, isUser)) operations.compaction.compact(request, respond)
       },
     },
     alarms: {
-      alarm: (request, answer) => {
+      alarm: (request, respond) => {
         const check: Check = request.action === 'get' ? isUser : ({ auth }) => auth.checkAdmin(caller)
-        if (may(answer, check)) verbs.alarms.alarm(request, answer)
+        if (may(respond, check)) operations.alarms.alarm(request, respond)
       },
     },
   }
 }
 
 function gateOf(replica: Replica, caller: Caller | undefined): Gate {
-  const may: Gate['may'] = (answer, check) => {
+  const may: Gate['may'] = (respond, check) => {
     const refusal = replica.guard(() => check(replica.machine.state))
-    if (refusal) answer(refusal)
+    if (refusal) respond(refusal)
     return refusal === undefined
   }
   return {
     caller,
     may,
     isUser: ({ auth }) => auth.checkUser(caller),
-    rechecked: (answer, check) => (result) => {
-      if (result instanceof Error || may(answer, (state) => check(state, result))) answer(result)
+    rechecked: (respond, check) => (result) => {
+      if (result instanceof Error || may(respond, (state) => check(state, result))) respond(result)
     },
   }
 }
@@ -85,15 +88,15 @@ function checkedKeyValues(
   { caller, may, rechecked }: Gate,
 ): ClientOperations['kv'] {
   return {
-    range: (request, answer) => {
+    range: (request, respond) => {
       const check: Check = (state) => checkRead(state, caller, request)
-      if (may(answer, check)) kv.range(request, rechecked(answer, check))
+      if (may(respond, check)) kv.range(request, rechecked(respond, check))
     },
-    txn: (request, answer, options) => {
+    txn: (request, respond, options) => {
       const check: Check = (state) => checkTxnAccess(state, caller, request)
-      if (!may(answer, check)) return
-      if (isReadOnly(request)) kv.txn(request, rechecked(answer, check), options)
-      else kv.txn(request, answer, { caller })
+      if (!may(respond, check)) return
+      if (isReadOnly(request)) kv.txn(request, rechecked(respond, check), options)
+      else kv.txn(request, respond, { caller })
     },
   }
 }
@@ -101,26 +104,26 @@ function checkedKeyValues(
 function checkedLeases(leases: ClientOperations['leases'], gate: Gate): ClientOperations['leases'] {
   const { caller, isUser, may, rechecked } = gate
   return {
-    grant: (request, answer) => {
-      if (may(answer, isUser)) leases.grant(request, answer)
+    grant: (request, respond) => {
+      if (may(respond, isUser)) leases.grant(request, respond)
     },
-    revoke: (id, answer) => {
-      if (may(answer, (state) => checkLeaseWrite(state, caller, id))) leases.revoke(id, answer, caller)
+    revoke: (id, respond) => {
+      if (may(respond, (state) => checkLeaseWrite(state, caller, id))) leases.revoke(id, respond, caller)
     },
     // A user who may not write a key must not keep it alive either.
-    keepAlive: (id, answer) => {
-      if (may(answer, (state) => checkLeaseWrite(state, caller, id))) leases.keepAlive(id, answer)
+    keepAlive: (id, respond) => {
+      if (may(respond, (state) => checkLeaseWrite(state, caller, id))) leases.keepAlive(id, respond)
     },
-    timeToLive: (request, answer) => {
+    timeToLive: (request, respond) => {
       const check: Check = request.withKeys ? (state) => checkLeaseRead(state, caller, request.id) : isUser
-      if (may(answer, check)) leases.timeToLive(request, rechecked(answer, check))
+      if (may(respond, check)) leases.timeToLive(request, rechecked(respond, check))
     },
     // All leases or none, as in etcd: the caller must be allowed to read the keys of each.
-    list: (answer) => {
+    list: (respond) => {
       const mayReadAll = (state: CheckedState, ids: readonly string[]): void => {
         for (const id of ids) checkLeaseRead(state, caller, id)
       }
-      if (may(answer, isUser)) leases.list(rechecked(answer, mayReadAll))
+      if (may(respond, isUser)) leases.list(rechecked(respond, mayReadAll))
     },
   }
 }

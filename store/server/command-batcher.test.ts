@@ -17,7 +17,7 @@ function entriesOf(commands: readonly Command[]): readonly number[] {
     onAppended: () => {},
     onRefused: () => {},
   })
-  for (const command of commands) turn.add({ command, answer: () => {} })
+  for (const command of commands) turn.add({ command, respond: () => {} })
   for (const work of works) work()
   return sizes
 }

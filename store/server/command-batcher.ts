@@ -12,7 +12,7 @@
 import type { ForwardResult, RaftNode } from '../../raft/raft-node.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { type Command, encodeFrame } from '../machine/command.ts'
-import type { Answer, Applied } from './answer.ts'
+import type { Responder, Applied } from './responder.ts'
 
 /** Approximate size limit of an entry. A larger command gets an entry of its own. */
 const entryBytesMax = 512 * 1024
@@ -22,7 +22,7 @@ const commandBytes = 32
 
 export interface GatheredCommand {
   readonly command: Command
-  readonly answer: Answer<Applied>
+  readonly respond: Responder<Applied>
 }
 
 /** The commands of one entry, which the leader has appended. */
@@ -30,13 +30,13 @@ export interface AppendedCommands {
   readonly index: LogIndex
   readonly term: Term
   readonly sizeBytes: number
-  readonly answers: readonly Answer<Applied>[]
+  readonly responders: readonly Responder<Applied>[]
 }
 
 /** The commands of an entry that Raft did not accept. */
 export interface RefusedCommands {
   readonly reason: (ForwardResult & { accepted: false })['reason']
-  readonly answers: readonly Answer<Applied>[]
+  readonly responders: readonly Responder<Applied>[]
 }
 
 export class CommandBatcher {
@@ -90,10 +90,10 @@ export class CommandBatcher {
     this.#raft.proposeOrForward(data, (result) => {
       this.#forwarded.count -= gathered.length
       this.#forwarded.bytes -= data.length
-      const answers = gathered.map(({ answer }) => answer)
+      const responders = gathered.map(({ respond }) => respond)
       if (result.accepted)
-        this.#onAppended({ index: result.index, term: result.term, sizeBytes: data.length, answers })
-      else this.#onRefused({ reason: result.reason, answers })
+        this.#onAppended({ index: result.index, term: result.term, sizeBytes: data.length, responders })
+      else this.#onRefused({ reason: result.reason, responders })
     })
   }
 }

@@ -5,7 +5,7 @@ import { StoreError } from '../client/store-client.ts'
 import { type AutoCompaction, AutoCompactor } from '../compaction/auto-compaction.ts'
 import { type CollectorState, GarbageCollector } from '../compaction/collector.ts'
 import { type Defragmented, Defragmenter } from '../compaction/defragmenter.ts'
-import { type Answer, mapAnswer } from './answer.ts'
+import { type Responder, mapResponse } from './responder.ts'
 import type { Replica } from './replica.ts'
 
 export interface CompactRequest {
@@ -22,7 +22,7 @@ export interface Compacted {
 interface Waiting {
   readonly compactRevision: number
   readonly expiresAtMs: number
-  readonly done: Answer<true>
+  readonly done: Responder<true>
 }
 
 /** Maximum number of waiting physical compactions. */
@@ -57,21 +57,21 @@ export class CompactionOperations {
   }
 
   /** Makes the history before a revision unreadable. Errors: `compacted`, `future-revision`. */
-  compact({ revision, isPhysical }: CompactRequest, answer: Answer<Compacted>): void {
-    if (!this.#replica.mayServe(answer)) return
+  compact({ revision, isPhysical }: CompactRequest, respond: Responder<Compacted>): void {
+    if (!this.#replica.mayServe(respond)) return
     this.#replica.propose({ kind: 'compact', revision }, (result) => {
-      if (result instanceof Error || !isPhysical) answer(result)
+      if (result instanceof Error || !isPhysical) respond(result)
       else
         this.#awaitRemoval(
           revision,
-          mapAnswer(answer, () => result),
+          mapResponse(respond, () => result),
         )
     })
   }
 
   /** Reclaims all unused disk space on this member, which may take minutes. */
-  defragment(answer: Answer<Defragmented>): void {
-    this.#defragmenter.defragment(answer)
+  defragment(respond: Responder<Defragmented>): void {
+    this.#defragmenter.defragment(respond)
   }
 
   /** Call a few times a second. */
@@ -99,7 +99,7 @@ export class CompactionOperations {
       done(new StoreError('closed', 'the member is closing'))
   }
 
-  #awaitRemoval(compactRevision: number, done: Answer<true>): void {
+  #awaitRemoval(compactRevision: number, done: Responder<true>): void {
     if (this.#waiting.length >= waitingMax) {
       done(new StoreError('too-many-requests', `${waitingMax} physical compactions are already waiting`))
       return

@@ -1,4 +1,4 @@
-/** What a member is started with, and the limits that follow from it. */
+/** A member's configuration and the limits derived from it. */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import { entryBytesMax, type RaftTuning } from '../../raft/index.ts'
 import type { BackendHost } from '../backend/backend.ts'
@@ -11,50 +11,50 @@ import type { SpaceLimits } from './space.ts'
 
 export interface StoreMemberConfig {
   readonly name: string
-  /** Holds identity, WAL, state. One member's alone. */
+  /** Holds the identity, WAL and state. Must not be shared between members. */
   readonly dataDir: string
   /** Every initial member with its peer address, this one included. */
   readonly initialCluster: readonly { readonly name: string; readonly address: Address }[]
   readonly initialClusterToken: string
   readonly listenPeer: Address
-  /** Where clients connect: native protocol, etcd's gRPC, HTTP. Port 0: any. */
+  /** Serves the native protocol, etcd's gRPC and HTTP. Port 0 picks a free port. */
   readonly listenClient: Address
-  /** Told to clients instead of `listenClient`. */
+  /** The address advertised to clients. Defaults to `listenClient`. */
   readonly advertiseClient?: Address
-  /** Shown in the list of members. Default: made of `advertiseClient`, and of the initial cluster. */
+  /** URLs shown in the member list. Derived by default from `advertiseClient` and `initialCluster`. */
   readonly advertiseClientUrls?: readonly string[]
   readonly advertisePeerUrls?: readonly string[]
-  /** What is shown to clients, and what is wanted of them (`Endpoint.tls`). `undefined`: no TLS. */
+  /** TLS settings for clients; see `Endpoint.tls`. `undefined` disables TLS. */
   readonly tls: Endpoint['tls']
-  /** More endpoints where clients connect. */
+  /** Additional client endpoints. */
   readonly alsoListen?: readonly Endpoint[]
   /** Endpoints that serve only health and metrics. */
   readonly listenMetrics?: readonly Endpoint[]
-  /** Shown and demanded among members. `undefined`: no TLS. */
+  /** Mutual TLS between members. `undefined` disables TLS. */
   readonly peerTls: TlsIdentity | undefined
-  /** `level`, or a host that outlives the member (the harness's). */
+  /** `level` for LevelDB, or a custom host that outlives the member, as in the simulation. */
   readonly backend: 'level' | BackendHost
-  /** Bytes of records. Default 8 GiB; 0 is the default too, less is none. */
+  /** Limit on the total size of records. Undefined or 0 means 8 GiB; a negative value disables it. */
   readonly quotaBackendBytes?: number
-  /** `existing`: joins a cluster that runs. Default `new`. */
+  /** `existing` joins a running cluster. Default `new`. */
   readonly initialClusterState?: 'new' | 'existing'
-  /** Starts the data directory's state over as a cluster of this member alone. Default false. */
+  /** Restarts from the data directory as a single-member cluster. Default false. */
   readonly forceNewCluster?: boolean
-  /** Member changes that would lose the quorum of started members are refused. Default true. */
+  /** Rejects membership changes that would leave no quorum of started members. Default true. */
   readonly strictReconfigCheck?: boolean
-  /** History is compacted by itself. Default: it is not. */
+  /** Disabled by default. */
   readonly autoCompaction?: AutoCompaction
-  /** `simple`, or `jwt,…` as etcd spells it. Default `simple`. */
+  /** `simple` or `jwt,…`, in etcd's syntax. Default `simple`. */
   readonly authToken?: string
-  /** Life of a simple token after its last use. Default 300,000. */
+  /** How long a simple token stays valid after its last use. Default 300,000. */
   readonly authTokenTtlMs?: number
-  /** Of new hashes of passwords. Default 10. */
+  /** The cost of new password hashes. Default 10. */
   readonly bcryptCost?: number
-  /** Members that learn, at most. Default 1. */
+  /** Default 1. */
   readonly maxLearners?: number
-  /** Operations in a transaction. Default 128. */
+  /** Maximum number of operations in a transaction. Default 128. */
   readonly maxTxnOps?: number
-  /** Bytes of a request, at most `requestBytesLargest`. Default 1.5 MiB. */
+  /** Must not exceed `requestBytesLargest`. Default 1.5 MiB. */
   readonly maxRequestBytes?: number
   readonly raftTuning?: RaftTuningOptions
   /** Default 5,000. */
@@ -63,14 +63,13 @@ export interface StoreMemberConfig {
   readonly leaderlessMs?: number
 }
 
-/** `maxRequestBytes` at most: a request becomes one entry of the log, with some bytes about it. */
+/** The upper bound for `maxRequestBytes`. A request and its framing must fit in one log entry. */
 export const requestBytesLargest = entryBytesMax - 1024 * 1024
 
-/** Passed on to Raft as it is. */
 export type RaftTuningOptions = Partial<RaftTuning>
 
 export interface ServiceLimits extends ReplicaLimits, SpaceLimits, KeyValueLimits {
-  /** Shorter leases live so long. */
+  /** Shorter TTLs are raised to this value. */
   readonly leaseTtlSecondsMin: number
 }
 
@@ -94,7 +93,7 @@ function requestTimeoutOf({ raftTuning }: StoreMemberConfig): number {
   return Math.max(defaultLimits.requestTimeoutMs, 5_000 + 2 * (raftTuning?.electionTimeoutMs ?? 0))
 }
 
-/** What a request waits for in Raft ends before the request does. */
+/** Sets Raft's read and forwarding timeouts to expire before the request timeout. */
 export function tuningOf(config: StoreMemberConfig): RaftTuningOptions {
   const timeoutMs = requestTimeoutOf(config) - 3_000
   return { readTimeoutMs: timeoutMs, forwardTimeoutMs: timeoutMs, ...config.raftTuning }

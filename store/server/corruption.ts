@@ -15,22 +15,22 @@ import type { MemberId } from '../../raft/types.ts'
 import { anyMember } from '../alarm/alarm-table.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { HashOperations, KeySpaceHash } from './hashes.ts'
-import type { PeerCells, PeerQuestions } from './peer-questions.ts'
+import type { PeerCells, PeerRequests } from './peer-requests.ts'
 import type { Replica } from './replica.ts'
 
 const checkEveryMs = 60_000
 /** Delay before the second check that confirms a mismatch. */
 const confirmAfterMs = 1_000
-const answerTimeoutMs = 5_000
+const responseTimeoutMs = 5_000
 /** Polling interval and limit for a member that has not yet applied the requested revision. */
 const behindPauseMs = 50
-const behindLooksMax = 40
+const behindPollsMax = 40
 
 export interface CorruptionOptions {
   readonly clock: Clock
   readonly log: Log
   readonly hashes: Pick<HashOperations, 'hashKv'>
-  readonly questions: Pick<PeerQuestions, 'ask' | 'handle'>
+  readonly questions: Pick<PeerRequests, 'requestPeer' | 'handle'>
 }
 
 export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' | 'compactRevision'>
@@ -41,7 +41,7 @@ export type ComparedHash = { readonly id: string } & Pick<KeySpaceHash, 'hash' |
  * - `anyMember` if all `memberCount` members were compared and no majority agrees;
  * - undefined if too few were compared to decide.
  */
-export function whoDiffers(
+export function findDiverged(
   own: ComparedHash,
   peers: readonly ComparedHash[],
   memberCount: number,
@@ -68,7 +68,7 @@ export class CorruptionCheck {
     this.#replica = replica
     this.#options = options
     this.#dueMs = options.clock.monotonicMs() + checkEveryMs
-    options.questions.handle('hash-kv', (cells, answer) => this.#asked(cells, answer))
+    options.questions.handle('hash-kv', (cells, respond) => this.#asked(cells, respond))
   }
 
   /** Call a few times a second. */
@@ -129,10 +129,10 @@ export class CorruptionCheck {
       const found: ComparedHash[] = []
       let left = peers.length
       for (const id of peers) {
-        this.#askPeer(id, own.hashRevision, (hash) => {
+        this.#requestPeerHash(id, own.hashRevision, (hash) => {
           if (hash) found.push(hash)
           left -= 1
-          if (left === 0) done(whoDiffers({ id: raft.id, ...own }, found, peers.length + 1))
+          if (left === 0) done(findDiverged({ id: raft.id, ...own }, found, peers.length + 1))
         })
       }
     })
@@ -144,19 +144,19 @@ export class CorruptionCheck {
     return [...all].filter((id) => id !== this.#replica.raft.id)
   }
 
-  #askPeer(id: MemberId, revision: number, done: (hash: ComparedHash | undefined) => void): void {
-    const question = { to: id, name: 'hash-kv', cells: [revision], timeoutMs: answerTimeoutMs }
-    this.#options.questions.ask(question, (cells) => done(cells && parseHash(id, cells)))
+  #requestPeerHash(id: MemberId, revision: number, done: (hash: ComparedHash | undefined) => void): void {
+    const request = { to: id, name: 'hash-kv', cells: [revision], timeoutMs: responseTimeoutMs }
+    this.#options.questions.requestPeer(request, (cells) => done(cells && parseHash(id, cells)))
   }
 
-  #asked(cells: PeerCells, answer: (cells: PeerCells) => void, looks = 0): void {
+  #asked(cells: PeerCells, respond: (cells: PeerCells) => void, polls = 0): void {
     const revision = typeof cells[0] === 'number' ? cells[0] : 0
     this.#options.hashes.hashKv(revision, (result) => {
       const isBehind = result instanceof StoreError && result.code === 'future-revision'
-      if (isBehind && looks < behindLooksMax) {
-        this.#options.clock.setTimer(behindPauseMs, () => this.#asked(cells, answer, looks + 1))
+      if (isBehind && polls < behindPollsMax) {
+        this.#options.clock.setTimer(behindPauseMs, () => this.#asked(cells, respond, polls + 1))
       } else {
-        answer(result instanceof Error ? [] : [result.hash, result.compactRevision])
+        respond(result instanceof Error ? [] : [result.hash, result.compactRevision])
       }
     })
   }

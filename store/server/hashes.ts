@@ -10,7 +10,7 @@ import type { Mvcc } from '../mvcc/mvcc.ts'
 import { recordChecksum } from '../mvcc/record.ts'
 import { scrambled } from '../mvcc/space-hash.ts'
 import { checkRevision } from '../txn/read-range.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import type { Replica } from './replica.ts'
 
 export interface KeySpaceHash {
@@ -27,7 +27,7 @@ export interface KeySpaceHash {
 const stepRevisions = 200
 
 /** The state of a scan backwards from the oldest cached hash to an earlier revision. */
-interface WayBack {
+interface HashScan {
   /** The key space when the scan started. */
   readonly mvcc: Mvcc
   readonly revision: number
@@ -46,8 +46,8 @@ export class HashOperations {
   }
 
   /** Hashes all replicated state. Members at the same applied index return the same value. */
-  hash(answer: Answer<{ readonly hash: number; readonly revision: number }>): void {
-    this.#replica.read(true, answer, () => {
+  hash(respond: Responder<{ readonly hash: number; readonly revision: number }>): void {
+    this.#replica.read(true, respond, () => {
       const { state } = this.#replica.machine
       const { revision, hash } = state.mvcc
       return { revision, hash: crc32c(encodeMetadata(state, { withTables: true }), hash.at(revision)) }
@@ -55,13 +55,13 @@ export class HashOperations {
   }
 
   /** Hashes the key space at `revision` (0 for current). Errors: `compacted`, `future-revision`. */
-  hashKv(revision: number, answer: Answer<KeySpaceHash>): void {
+  hashKv(revision: number, respond: Responder<KeySpaceHash>): void {
     this.#replica.read<number>(
       true,
       (start) => {
         const { mvcc } = this.#replica.machine.state
-        if (start instanceof Error) answer(start)
-        else this.#stepBack({ mvcc, revision: start, at: mvcc.hash.firstRecent, later: 0 }, answer)
+        if (start instanceof Error) respond(start)
+        else this.#stepBack({ mvcc, revision: start, at: mvcc.hash.firstRecent, later: 0 }, respond)
       },
       () => {
         checkRevision(this.#replica.machine.state.mvcc, revision)
@@ -71,7 +71,7 @@ export class HashOperations {
   }
 
   /** Subtracts the records in `(revision, at]` from the sum in steps, then responds. */
-  #stepBack(back: WayBack, answer: Answer<KeySpaceHash>): void {
+  #stepBack(back: HashScan, respond: Responder<KeySpaceHash>): void {
     const { revision, mvcc } = back
     const result = this.#replica.guard(() => {
       if (mvcc !== this.#replica.machine.state.mvcc) {
@@ -85,9 +85,9 @@ export class HashOperations {
       }
       return back.at <= revision
     })
-    if (result instanceof StoreError) answer(result)
-    else if (!result) this.#clock.setTimer(1, () => this.#stepBack(back, answer))
-    else answer(this.#at(revision, back.later))
+    if (result instanceof StoreError) respond(result)
+    else if (!result) this.#clock.setTimer(1, () => this.#stepBack(back, respond))
+    else respond(this.#at(revision, back.later))
   }
 
   #at(hashRevision: number, later: number): KeySpaceHash {

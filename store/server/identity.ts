@@ -122,12 +122,12 @@ export function createIdentity(
   const memberId = joined?.memberId ?? memberIdOf(platform.crypto, { clusterToken, name })
   // A crash during the first start leaves `identity.new`, and a new file system has `lost+found`.
   const known = /^(lock|\.|identity\.new$|lost\+found$)/i
-  const strangers = platform.disk.list(directory).filter((entry) => !known.test(entry))
-  if (strangers.length > 0) {
+  const unknownFiles = platform.disk.list(directory).filter((entry) => !known.test(entry))
+  if (unknownFiles.length > 0) {
     throw new DataDirectoryError({
       code: 'foreign',
       directory,
-      message: `it has no identity file but holds ${strangers.slice(0, 5).join(', ')}. Use an empty directory.`,
+      message: `it has no identity file but holds ${unknownFiles.slice(0, 5).join(', ')}. Use an empty directory.`,
     })
   }
   const whom = joined ? { joined: { members: joined.members, voters: joined.voters } } : {}

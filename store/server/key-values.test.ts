@@ -4,13 +4,13 @@ import { MemoryBackendHost } from '../backend/memory/memory-backend.ts'
 import type { TxnRequest } from '../client/store-client.ts'
 import { bytes, deleteOf, putOf } from '../cluster.fixture.ts'
 import { Real } from '../mvcc/model.fixture.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import { defaultLimits } from './config.ts'
-import { type KeyValueReplica, KeyValueOperations, type RangeAnswer } from './key-values.ts'
+import { type KeyValueReplica, KeyValueOperations, type RangeOutcome } from './key-values.ts'
 import { Space } from './space.ts'
 
 /** Builds the KV operations on a key space that the test modifies directly. Reads never wait. */
-async function bench() {
+async function fixture() {
   const world = new SimWorld(1n)
   const { clock } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
   const backend = await new MemoryBackendHost({ clock }).open('db-1', { onFailure: () => {} })
@@ -24,12 +24,12 @@ async function bench() {
   const replica: KeyValueReplica = {
     mayServe: () => true,
     machine,
-    propose: (command, answer) => {
+    propose: (command, respond) => {
       const outcome = real.command(command)
-      answer(outcome.ok ? outcome : outcome.refusal)
+      respond(outcome.ok ? outcome : outcome.refusal)
     },
-    read: (_isSerializable, answer, read) => answer(replica.guard(read)),
-    continueRead: (answer, read) => clock.setTimer(0, () => answer(replica.guard(read))),
+    read: (_isSerializable, respond, read) => respond(replica.guard(read)),
+    continueRead: (respond, read) => clock.setTimer(0, () => respond(replica.guard(read))),
     guard: (run) => {
       try {
         return run()
@@ -39,29 +39,29 @@ async function bench() {
     },
   }
   const limits = { ...defaultLimits, pageKeysMax: 10, txnOperationsMax: 2 }
-  const verbs = new KeyValueOperations(replica, {
+  const operations = new KeyValueOperations(replica, {
     space: new Space(machine, limits, 'm1'),
     alarms: { raiseNoSpace: (done) => done() },
     limits,
   })
-  return { world, real, verbs }
+  return { world, real, operations }
 }
 
-type Result = Parameters<Answer<RangeAnswer>>[0]
+type Result = Parameters<Responder<RangeOutcome>>[0]
 const all = { key: bytes('k'), rangeEnd: bytes('l'), isWhole: true }
 
 void t.test('an unpaginated range is read in pages at one revision despite concurrent writes', async (t) => {
-  const { world, real, verbs } = await bench()
+  const { world, real, operations } = await fixture()
   for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
   let found: Result | undefined
-  verbs.range(all, (result) => {
+  operations.range(all, (result) => {
     found = result
   })
   real.txn(deleteOf('k', 'l'))
   t.equal(found, undefined)
   await world.run(100)
   t.match(found, { revision: 36, count: 35, more: false, records: { length: 35 } })
-  verbs.range({ ...all, revision: 36, limit: 12 }, (result) => {
+  operations.range({ ...all, revision: 36, limit: 12 }, (result) => {
     found = result
   })
   await world.run(100)
@@ -71,11 +71,11 @@ void t.test('an unpaginated range is read in pages at one revision despite concu
 void t.test(
   'a concurrent compaction restarts a read of the current revision and fails a historical one',
   async (t) => {
-    const { world, real, verbs } = await bench()
+    const { world, real, operations } = await fixture()
     for (let i = 0; i < 35; i += 1) real.txn(putOf(`k${String(i).padStart(2, '0')}`, 'v'))
     const found: Result[] = []
-    verbs.range(all, (result) => found.push(result))
-    verbs.range({ ...all, revision: 36 }, (result) => found.push(result))
+    operations.range(all, (result) => found.push(result))
+    operations.range({ ...all, revision: 36 }, (result) => found.push(result))
     real.txn(deleteOf('k00'))
     real.command({ kind: 'compact', revision: 37 })
     await world.run(100)
@@ -87,17 +87,17 @@ void t.test(
 )
 
 void t.test('a lower operation limit is enforced, including in nested transactions', async (t) => {
-  const { verbs } = await bench()
+  const { operations } = await fixture()
   const nest = (request: TxnRequest): TxnRequest => ({
     compare: [],
     success: [{ type: 'txn', request }],
     failure: [],
   })
-  const answers: unknown[] = []
+  const responses: unknown[] = []
   const empty = { compare: [], success: [], failure: [] }
   for (const request of [nest(putOf('a', '1')), nest(nest(putOf('a', '2'))), nest(empty)])
-    verbs.txn(request, (result) => answers.push(result))
-  t.match(answers, [
+    operations.txn(request, (result) => responses.push(result))
+  t.match(responses, [
     { revision: 2, succeeded: true },
     { code: 'too-many-operations' },
     { revision: 2, results: [{ type: 'txn', succeeded: true }] },

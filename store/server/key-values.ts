@@ -1,6 +1,6 @@
 /**
- * Ranges and transactions. A page of a range is read at once. A whole range is read page by page at one
- * revision, with other events in between, so that a hundred thousand keys do not block the event loop.
+ * Ranges and transactions. A single page is read synchronously. An unpaginated range is read page by page at
+ * one revision, yielding in between, so that a large range does not block the event loop.
  */
 import type { Caller } from '../auth/actions.ts'
 import { StoreError, type TxnRequest } from '../client/store-client.ts'
@@ -13,28 +13,27 @@ import { checkTxnReads, readTxn, type TxnOutcome } from '../txn/txn.ts'
 import { encodeTxn, isSortedOrFiltered, type PagedRange } from '../txn/txn-codec.ts'
 import { checkRange, checkRequestSize, checkTxn, hasPut, isReadOnly, txnLimitsOf } from '../txn/validate.ts'
 import type { AlarmOperations } from './alarms.ts'
-import type { Answer, Applied, NotLeader } from './answer.ts'
+import type { Responder, Applied, NotLeader } from './responder.ts'
 import type { ReplicaWith } from './replica.ts'
 import type { Space } from './space.ts'
 
-export type RangeAnswer = RangeResult & { readonly revision: number }
+export type RangeOutcome = RangeResult & { readonly revision: number }
 
-/** `isWhole`: no pages, all that was asked for (etcd's unary Range). */
+/** `isWhole` returns the entire range in one response, like etcd's unary Range. */
 export type ServiceRange = PagedRange & { readonly isWhole?: boolean }
 
-/** How a transaction is carried out, beside what it says. */
 export interface TxnOptions {
-  /** Whose write it is: checked when it is applied. */
+  /** The user to authorize at apply time. */
   readonly caller?: Caller | undefined
-  /** If it only reads, it may do so from this member's state as that is. */
+  /** Allows a read-only transaction to use this member's possibly stale state. */
   readonly isSerializable?: boolean
 }
 
 export interface KeyValueLimits {
-  /** One page of a range at most, in bytes and in keys: a page must not hold up the event loop. */
+  /** Page limits in bytes and keys, which bound how long a read blocks the event loop. */
   readonly pageBytesMax: number
   readonly pageKeysMax: number
-  /** A whole range is refused beyond so many bytes. */
+  /** An unpaginated range larger than this is rejected. */
   readonly wholeBytesMax: number
   /** What one transaction may read. It is read in one iteration of the event loop. */
   readonly txnReadBytesMax: number
@@ -43,7 +42,7 @@ export interface KeyValueLimits {
   readonly requestBytesMax: number
 }
 
-/** Compactions that may overtake a whole range before it is read in one go. */
+/** After this many restarts due to compaction, an unpaginated range is read without yielding. */
 const restartsMax = 3
 
 export type KeyValueReplica = ReplicaWith<'propose' | 'read' | 'continueRead' | 'guard' | 'mayServe'>
@@ -67,23 +66,23 @@ export class KeyValueOperations {
     this.#limits = options.limits
   }
 
-  range(request: ServiceRange, answer: Answer<RangeAnswer>): void {
-    if (!this.#replica.mayServe(answer)) return
+  range(request: ServiceRange, respond: Responder<RangeOutcome>): void {
+    if (!this.#replica.mayServe(respond)) return
     const isSerializable = request.serializable ?? false
     if (!request.isWhole && !isSortedOrFiltered(request)) {
-      this.#replica.read(isSerializable, answer, () => this.#page(request))
+      this.#replica.read(isSerializable, respond, () => this.#page(request))
       return
     }
-    const whole: Whole = { request, records: [], sizeBytes: 0, restarts: 0, answer }
+    const whole: Whole = { request, records: [], sizeBytes: 0, restarts: 0, respond }
     this.#replica.read(
       isSerializable,
-      (page) => this.#gather(whole, page),
+      (page) => this.#collectPages(whole, page),
       () => this.#page(plainOf(request)),
     )
   }
 
   /** @throws Refusal `key-not-provided`, `compacted`, `future-revision` */
-  #page(request: PagedRange): RangeAnswer {
+  #page(request: PagedRange): RangeOutcome {
     const { mvcc } = this.#replica.machine.state
     const { pageKeysMax, pageBytesMax } = this.#limits
     checkRange(request)
@@ -92,7 +91,7 @@ export class KeyValueOperations {
     return { revision: mvcc.revision, ...readRange(mvcc, { ...request, limit }, pageBytesMax) }
   }
 
-  #gather(whole: Whole, page: Parameters<Answer<RangeAnswer>>[0]): void {
+  #collectPages(whole: Whole, page: Parameters<Responder<RangeOutcome>>[0]): void {
     const { request, records } = whole
     if (page instanceof Error) {
       this.#overtaken(whole, page)
@@ -106,10 +105,10 @@ export class KeyValueOperations {
     const last = page.records[page.records.length - 1]
     const limit = isSortedOrFiltered(request) ? 0 : (request.limit ?? 0)
     if (whole.sizeBytes > this.#limits.wholeBytesMax) {
-      const text = `the range has more than ${this.#limits.wholeBytesMax} bytes: ask with a limit, page by page`
-      whole.answer(new StoreError('too-many-requests', text))
+      const text = `the range has more than ${this.#limits.wholeBytesMax} bytes: set a limit and read it in pages`
+      whole.respond(new StoreError('too-many-requests', text))
     } else if (!page.more || last === undefined || (limit > 0 && records.length >= limit)) {
-      whole.answer(wholeAnswer(whole))
+      whole.respond(combinedResult(whole))
     } else {
       this.#next(whole, last)
     }
@@ -122,53 +121,57 @@ export class KeyValueOperations {
     const left = isSortedOrFiltered(request) || !request.limit ? 0 : request.limit - records.length
     const page = { ...plainOf(request), key, revision, limit: left, skipsCount: true }
     this.#replica.continueRead(
-      (result) => this.#gather(whole, result),
+      (result) => this.#collectPages(whole, result),
       () => this.#page(page),
     )
   }
 
-  /**
-   * A compaction went past the revision that a range of "now" was being read at: once more, from the start.
-   */
+  /** Restarts a read of the current revision if that revision was compacted between pages. */
   #overtaken(whole: Whole, error: StoreError | NotLeader): void {
     const { request, first, restarts } = whole
     const mayRestart = first !== undefined && !request.revision && error.code === 'compacted'
     if (!mayRestart || restarts >= restartsMax) {
-      whole.answer(error)
+      whole.respond(error)
       return
     }
-    const fresh: Whole = { request, records: [], sizeBytes: 0, restarts: restarts + 1, answer: whole.answer }
+    const fresh: Whole = {
+      request,
+      records: [],
+      sizeBytes: 0,
+      restarts: restarts + 1,
+      respond: whole.respond,
+    }
     this.#replica.read(
       true,
-      (page) => this.#gather(fresh, page),
+      (page) => this.#collectPages(fresh, page),
       () => this.#page(plainOf(request)),
     )
   }
 
   /** Every write of a key comes through here: a put is a transaction of one operation. */
-  txn(request: TxnRequest, answer: Answer<TxnOutcome>, options?: TxnOptions): void {
-    if (!this.#replica.mayServe(answer)) return
+  txn(request: TxnRequest, respond: Responder<TxnOutcome>, options?: TxnOptions): void {
+    if (!this.#replica.mayServe(respond)) return
     const bytes = this.#replica.guard(() => this.#admit(request))
     if (bytes instanceof StoreError) {
-      // As in etcd, a client that is refused for lack of space finds the alarm.
-      if (bytes.code === 'no-space') this.#alarms.raiseNoSpace(() => answer(bytes))
-      else answer(bytes)
+      // As in etcd, raise the alarm before the client sees the error.
+      if (bytes.code === 'no-space') this.#alarms.raiseNoSpace(() => respond(bytes))
+      else respond(bytes)
     } else if (isReadOnly(request)) {
-      this.#replica.read(options?.isSerializable ?? false, answer, () =>
+      this.#replica.read(options?.isSerializable ?? false, respond, () =>
         readTxn(this.#replica.machine.state.mvcc, request, this.#limits.txnReadBytesMax),
       )
     } else {
       this.#replica.propose(
         commandAs(options?.caller, { kind: 'txn', request: bytes }),
-        answerWithTxn(answer),
+        respondWithTxn(respond),
       )
     }
   }
 
   /**
-   * Checks a request and encodes it anew, which drops unknown fields. A deeply nested one might decode here,
-   * yet overflow the stack of another member that applies the entry.
-   * @throws StoreError for what must not enter the log
+   * Validates and re-encodes a request, dropping unknown fields. A deeply nested unknown field might decode
+   * here but overflow the stack of another member that applies the entry.
+   * @throws StoreError if the request must not enter the log
    */
   #admit(request: TxnRequest): Uint8Array {
     const { requestBytesMax, txnOperationsMax } = this.#limits
@@ -182,31 +185,31 @@ export class KeyValueOperations {
   }
 }
 
-/** A range of many pages, as far as it has been read. */
+/** The progress of an unpaginated range. */
 interface Whole {
   readonly request: ServiceRange
   readonly records: Uint8Array[]
   readonly restarts: number
-  readonly answer: Answer<RangeAnswer>
-  first?: RangeAnswer
+  readonly respond: Responder<RangeOutcome>
+  first?: RangeOutcome
   sizeBytes: number
 }
 
-function answerWithTxn(answer: Answer<TxnOutcome>): Answer<Applied> {
+function respondWithTxn(respond: Responder<TxnOutcome>): Responder<Applied> {
   return (result) => {
-    if (result instanceof Error) answer(result)
-    else answer(result.txn ?? new StoreError('closed', 'a transaction came to no result'))
+    if (result instanceof Error) respond(result)
+    else respond(result.txn ?? new StoreError('closed', 'a transaction returned no result'))
   }
 }
 
-function wholeAnswer({ request, records, first }: Whole): RangeAnswer {
+function combinedResult({ request, records, first }: Whole): RangeOutcome {
   const { revision, count } = first ?? { revision: 0, count: 0 }
   const isCut = !request.countOnly && count > records.length
   if (!isSortedOrFiltered(request)) return { revision, records, count, more: isCut }
   return { revision, ...arrangeRange(request, { records, count, more: false }) }
 }
 
-/** The pages that a whole range is read in: what sorts, bounds and cuts is done to all of them together. */
+/** Returns the request used for each page. Sorting, filtering and the limit apply to the combined result. */
 function plainOf(request: ServiceRange): PagedRange {
   if (!isSortedOrFiltered(request)) return request
   const { key, rangeEnd, revision, countOnly } = request

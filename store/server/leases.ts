@@ -9,7 +9,7 @@ import { StoreError } from '../client/store-client.ts'
 import { commandAs } from '../machine/command.ts'
 import { fromKeyText } from '../mvcc/key.ts'
 import { isLeaseId } from '../parse.ts'
-import { type Answer, mapAnswer } from './answer.ts'
+import { type Responder, mapResponse } from './responder.ts'
 import type { Replica } from './replica.ts'
 
 /** etcd's `MaxLeaseTTL`. */
@@ -53,10 +53,13 @@ export class LeaseOperations {
   }
 
   /** The client may choose the `id`. Errors: `lease-exists`, `lease-ttl-too-large`. */
-  grant(request: { readonly id?: string; readonly ttlSeconds: number }, answer: Answer<LeaseGranted>): void {
-    if (!this.#replica.mayServe(answer)) return
+  grant(
+    request: { readonly id?: string; readonly ttlSeconds: number },
+    respond: Responder<LeaseGranted>,
+  ): void {
+    if (!this.#replica.mayServe(respond)) return
     if (request.ttlSeconds > ttlSecondsMax) {
-      answer(
+      respond(
         new StoreError(
           'lease-ttl-too-large',
           `the lease TTL of ${request.ttlSeconds} s exceeds the maximum of ${ttlSecondsMax} s`,
@@ -68,7 +71,7 @@ export class LeaseOperations {
     const id = request.id ?? this.#newId()
     this.#replica.propose(
       { kind: 'lease-grant', id, ttlMs: Math.round(ttlSeconds * 1000) },
-      mapAnswer(answer, ({ revision }) => ({ id, ttlSeconds, revision })),
+      mapResponse(respond, ({ revision }) => ({ id, ttlSeconds, revision })),
     )
   }
 
@@ -81,40 +84,43 @@ export class LeaseOperations {
   }
 
   /** `caller` is checked when the command is applied. */
-  revoke(id: string, answer: Answer<{ readonly revision: number }>, caller?: Caller): void {
-    if (!this.#replica.mayServe(answer)) return
+  revoke(id: string, respond: Responder<{ readonly revision: number }>, caller?: Caller): void {
+    if (!this.#replica.mayServe(respond)) return
     if (!isLeaseId(id)) {
-      answer(new StoreError('lease-not-found', `${id} is not a valid lease id`))
+      respond(new StoreError('lease-not-found', `${id} is not a valid lease id`))
       return
     }
     this.#replica.propose(
       commandAs(caller, { kind: 'lease-revoke', id }),
-      mapAnswer(answer, ({ revision }) => ({ revision })),
+      mapResponse(respond, ({ revision }) => ({ revision })),
     )
   }
 
   /** Responds with a `ttlSeconds` of 0 if the lease does not exist. */
-  keepAlive(id: string, answer: Answer<{ readonly ttlSeconds: number; readonly revision: number }>): void {
+  keepAlive(
+    id: string,
+    respond: Responder<{ readonly ttlSeconds: number; readonly revision: number }>,
+  ): void {
     if (!isLeaseId(id)) {
-      answer({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
+      respond({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
       return
     }
     this.#replica.propose({ kind: 'lease-keep-alive', id }, (result) => {
       if (!(result instanceof Error)) {
-        answer({ ttlSeconds: (result.lease?.ttlMs ?? 0) / 1000, revision: result.revision })
+        respond({ ttlSeconds: (result.lease?.ttlMs ?? 0) / 1000, revision: result.revision })
       } else if (result.code === 'lease-not-found') {
-        answer({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
+        respond({ ttlSeconds: 0, revision: this.#replica.machine.state.mvcc.revision })
       } else {
-        answer(result)
+        respond(result)
       }
     })
   }
 
   timeToLive(
     { id, withKeys }: { readonly id: string; readonly withKeys: boolean },
-    answer: Answer<LeaseTimeToLive>,
+    respond: Responder<LeaseTimeToLive>,
   ): void {
-    this.#replica.read(false, answer, () => {
+    this.#replica.read(false, respond, () => {
       const { leases, mvcc } = this.#replica.machine.state
       const lease = leases.get(id)
       const { revision } = mvcc
@@ -131,8 +137,8 @@ export class LeaseOperations {
   }
 
   /** Lists all lease ids, earliest expiry first. */
-  list(answer: Answer<readonly string[]>): void {
-    this.#replica.read(false, answer, () =>
+  list(respond: Responder<readonly string[]>): void {
+    this.#replica.read(false, respond, () =>
       [...this.#replica.machine.state.leases.list()]
         .sort((a, b) => a.expiresAtMs - b.expiresAtMs)
         .map(({ id }) => id),

@@ -1,15 +1,14 @@
 /**
- * What a member does about the membership by itself. The leader of a new cluster writes the initial members
- * into the log. Each member publishes its name and client URLs. The leader swaps in a replacement that has
- * caught up, and raises the cluster level. All of it follows from the replicated state, so any leader can
- * continue it.
+ * Background membership tasks. Each member publishes its name and client URLs. The leader publishes a new
+ * cluster's initial members, swaps in a replacement that has caught up, and raises the cluster level. All of
+ * this is driven by replicated state, so any leader can continue it.
  */
 import type { Clock, Timer } from '../../platform/clock.ts'
 import type { Log } from '../../platform/log.ts'
 import { toMemberId } from '../../raft/types.ts'
 import { levelToRaise } from '../machine/cluster-level.ts'
 import type { MemberRecord } from '../members/actions.ts'
-import { whyNotReady } from '../members/rules.ts'
+import { promotionBlocker } from '../members/rules.ts'
 import type { MemberOperations } from './member-operations.ts'
 import type { Replica } from './replica.ts'
 
@@ -18,7 +17,7 @@ const tickMs = 250
 export interface MemberKeeperOptions {
   readonly verbs: MemberOperations
   readonly replica: Replica
-  /** The members that this one was started with. */
+  /** The members from the startup configuration. */
   readonly initial: readonly MemberRecord[]
   readonly self: MemberRecord
   /** Called whenever this member's name and client URLs are found in the member list. */
@@ -30,7 +29,7 @@ export class MemberKeeper {
   readonly #log: Log
   readonly #options: MemberKeeperOptions
   #timer: Timer | undefined
-  /** A command of ours is on its way. */
+  /** True while a proposal is in flight. */
   #isBusy = false
   #isClosed = false
 
@@ -40,7 +39,7 @@ export class MemberKeeper {
     this.#options = options
   }
 
-  /** Looks now, at each change of the cluster, and a few times a second. */
+  /** Reconciles now, on every cluster change, and a few times a second. */
   start(): void {
     this.#options.replica.onClusterChange(() => this.#tickAfter(0))
     this.#tickAfter(0)
@@ -111,7 +110,7 @@ export class MemberKeeper {
     if (!replacement || this.#isBusy) return
     const { add, remove } = replacement
     const record = replica.machine.state.members.get(add)
-    if (record?.name === '' || whyNotReady(verbs.progressOf(add)) !== undefined) return
+    if (record?.name === '' || promotionBlocker(verbs.progressOf(add)) !== undefined) return
     const changes = [
       { type: 'add-voter' as const, id: toMemberId(add) },
       { type: 'remove' as const, id: toMemberId(remove) },
@@ -120,7 +119,7 @@ export class MemberKeeper {
     const proposed = replica.proposeChange({ transition: 'implicit', changes }, command, () => this.#done())
     if (proposed !== 'proposed') return
     this.#isBusy = true
-    this.#log.info('a replacement has caught up and takes its place', { add, remove })
+    this.#log.info('replacement member has caught up; swapping it in', { add, remove })
   }
 
   #done(): void {

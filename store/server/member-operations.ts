@@ -17,11 +17,11 @@ import type { Command } from '../machine/command.ts'
 import type { MemberAction, MemberRecord } from '../members/actions.ts'
 import { isLearner, type MemberInfo, type MembershipChange } from '../members/member-info.ts'
 import {
-  decodeAnswer,
+  decodeResponse,
   decodeRequest,
-  encodeAnswer,
+  encodeResponse,
   encodeRequest,
-  type MembershipAnswer,
+  type MembershipResponse,
   type MembershipRequest,
 } from '../members/requests.ts'
 import {
@@ -34,24 +34,24 @@ import {
   type MembershipView,
 } from '../members/rules.ts'
 import { parseBytes } from '../parse.ts'
-import { type Answer, type Applied, NotLeader } from './answer.ts'
-import type { PeerQuestions } from './peer-questions.ts'
+import { type Responder, type Applied, NotLeader } from './responder.ts'
+import type { PeerRequests } from './peer-requests.ts'
 import type { Replica } from './replica.ts'
 
 /** Retry interval for a request that cannot be proposed yet. */
 const retryMs = 50
 /** The name of the peer request that forwards a change to the leader. */
-const question = 'members'
+const peerRequestName = 'members'
 
 export interface MemberOptions {
-  readonly questions: PeerQuestions
+  readonly questions: PeerRequests
   readonly isStrict: boolean
   readonly learnersMax: number
   /** The members from the startup configuration, used until they are published in the log. */
   readonly initial: readonly MemberRecord[]
 }
 
-type Done = (answer: MembershipAnswer) => void
+type Done = (response: MembershipResponse) => void
 
 export class MemberOperations {
   readonly #clock: Clock
@@ -68,10 +68,10 @@ export class MemberOperations {
     this.#random = platform.random.fork('member-ids')
     this.#replica = replica
     this.#options = options
-    options.questions.handle(question, ([cell], answer) => {
+    options.questions.handle(peerRequestName, ([cell], respond) => {
       const request = parsed(() => decodeRequest(parseBytes(cell, 'membership request')))
-      if (request instanceof StoreError) answer([encodeAnswer(request)])
-      else this.#judge(request, (result) => answer([encodeAnswer(result)]))
+      if (request instanceof StoreError) respond([encodeResponse(request)])
+      else this.#handleOnLeader(request, (result) => respond([encodeResponse(result)]))
     })
   }
 
@@ -92,28 +92,33 @@ export class MemberOperations {
     })
   }
 
-  list(request: { readonly isLinearizable: boolean }, answer: Answer<readonly MemberInfo[]>): void {
-    this.#replica.read(!request.isLinearizable, answer, () => this.members())
+  list(request: { readonly isLinearizable: boolean }, respond: Responder<readonly MemberInfo[]>): void {
+    this.#replica.read(!request.isLinearizable, respond, () => this.members())
   }
 
   add(
     request: { readonly peerUrls: readonly string[]; readonly isLearner: boolean },
-    answer: Answer<MembershipChange>,
+    respond: Responder<MembershipChange>,
     caller?: Caller,
   ): void {
-    this.#run({ type: 'add', ...request }, answer, caller)
+    this.#run({ type: 'add', ...request }, respond, caller)
   }
 
-  remove(id: string, answer: Answer<MembershipChange>, caller?: Caller): void {
-    this.#run({ type: 'remove', id }, answer, caller)
+  remove(id: string, respond: Responder<MembershipChange>, caller?: Caller): void {
+    this.#run({ type: 'remove', id }, respond, caller)
   }
 
-  update(id: string, peerUrls: readonly string[], answer: Answer<MembershipChange>, caller?: Caller): void {
-    this.#run({ type: 'update', id, peerUrls }, answer, caller)
+  update(
+    id: string,
+    peerUrls: readonly string[],
+    respond: Responder<MembershipChange>,
+    caller?: Caller,
+  ): void {
+    this.#run({ type: 'update', id, peerUrls }, respond, caller)
   }
 
-  promote(id: string, answer: Answer<MembershipChange>, caller?: Caller): void {
-    this.#run({ type: 'promote', id }, answer, caller)
+  promote(id: string, respond: Responder<MembershipChange>, caller?: Caller): void {
+    this.#run({ type: 'promote', id }, respond, caller)
   }
 
   /**
@@ -122,70 +127,72 @@ export class MemberOperations {
    */
   replace(
     request: { readonly remove: string; readonly peerUrls: readonly string[] },
-    answer: Answer<MembershipChange>,
+    respond: Responder<MembershipChange>,
     caller?: Caller,
   ): void {
-    this.#run({ type: 'replace', ...request }, answer, caller)
+    this.#run({ type: 'replace', ...request }, respond, caller)
   }
 
   /** Transfers leadership to `id`. As in etcd, this must be called on the leader. */
-  moveLeader(id: string, answer: Answer<true>, caller?: Caller): void {
+  moveLeader(id: string, respond: Responder<true>, caller?: Caller): void {
     const { raft, machine } = this.#replica
     const refused = refusal(() => machine.state.auth.checkAdmin(caller))
     const { role, confState } = raft.status()
-    if (refused) answer(refused)
-    else if (role !== 'leader') answer(new NotLeader(this.#replica.leaderHint()))
-    else if (id === raft.id) answer(true)
+    if (refused) respond(refused)
+    else if (role !== 'leader') respond(new NotLeader(this.#replica.leaderHint()))
+    else if (id === raft.id) respond(true)
     else if (!confState.voters.some((voter) => voter === id))
-      answer(new StoreError('not-leader-transferee', `${id} is not a voting member`))
+      respond(new StoreError('not-leader-transferee', `${id} is not a voting member`))
     else {
       raft.transferLeadership(toMemberId(id)).then(
-        () => answer(true),
-        (error: unknown) => answer(new StoreError('timeout', String(error))),
+        () => respond(true),
+        (error: unknown) => respond(new StoreError('timeout', String(error))),
       )
     }
   }
 
-  #run(request: MembershipRequest, answer: Answer<MembershipChange>, caller: Caller | undefined): void {
+  #run(request: MembershipRequest, respond: Responder<MembershipChange>, caller: Caller | undefined): void {
     const { machine, limits } = this.#replica
     const { auth } = machine.state
     const refused = auth.isEnabled ? refusal(() => auth.checkAdmin(caller)) : undefined
-    if (refused) answer(refused)
-    else this.#attempt(request, this.#clock.monotonicMs() + limits.requestTimeoutMs, answer)
+    if (refused) respond(refused)
+    else this.#attempt(request, this.#clock.monotonicMs() + limits.requestTimeoutMs, respond)
   }
 
-  #attempt(request: MembershipRequest, deadlineMs: number, answer: Answer<MembershipChange>): void {
+  #attempt(request: MembershipRequest, deadlineMs: number, respond: Responder<MembershipChange>): void {
     const { raft } = this.#replica
     const { questions } = this.#options
     const { role, leaderId } = raft.status()
     const timeoutMs = deadlineMs - this.#clock.monotonicMs()
-    const done = (result: MembershipAnswer) => {
-      if (result === 'not-leader') this.#later(request, deadlineMs, answer)
-      else answer(result)
+    const done = (result: MembershipResponse) => {
+      if (result === 'not-leader') this.#later(request, deadlineMs, respond)
+      else respond(result)
     }
-    if (role === 'leader') this.#judge(request, done)
-    else if (leaderId === undefined || timeoutMs <= 0) this.#later(request, deadlineMs, answer)
+    if (role === 'leader') this.#handleOnLeader(request, done)
+    else if (leaderId === undefined || timeoutMs <= 0) this.#later(request, deadlineMs, respond)
     else {
       const cells = [encodeRequest(request)]
-      questions.ask({ to: leaderId, name: question, cells, timeoutMs }, (answered) => {
-        done(answered ? parsed(() => decodeAnswer(parseBytes(answered[0], 'answer'))) : unanswered(leaderId))
+      questions.requestPeer({ to: leaderId, name: peerRequestName, cells, timeoutMs }, (answered) => {
+        done(
+          answered ? parsed(() => decodeResponse(parseBytes(answered[0], 'answer'))) : unanswered(leaderId),
+        )
       })
     }
   }
 
-  #later(request: MembershipRequest, deadlineMs: number, answer: Answer<MembershipChange>): void {
+  #later(request: MembershipRequest, deadlineMs: number, respond: Responder<MembershipChange>): void {
     if (this.#clock.monotonicMs() >= deadlineMs)
-      answer(new StoreError('no-leader', 'no leader accepted the membership change; nothing was changed'))
-    else this.#clock.setTimer(retryMs, () => this.#attempt(request, deadlineMs, answer))
+      respond(new StoreError('no-leader', 'no leader accepted the membership change; nothing was changed'))
+    else this.#clock.setTimer(retryMs, () => this.#attempt(request, deadlineMs, respond))
   }
 
   /** Validates and proposes a request on the leader. */
-  #judge(request: MembershipRequest, done: Done): void {
+  #handleOnLeader(request: MembershipRequest, done: Done): void {
     const deadlineMs = this.#clock.monotonicMs() + this.#replica.limits.requestTimeoutMs
-    this.#judgeUntil(deadlineMs, request, done)
+    this.#proposeUntil(deadlineMs, request, done)
   }
 
-  #judgeUntil(deadlineMs: number, request: MembershipRequest, done: Done): void {
+  #proposeUntil(deadlineMs: number, request: MembershipRequest, done: Done): void {
     if (this.#replica.raft.status().role !== 'leader') {
       done('not-leader')
       return
@@ -194,7 +201,7 @@ export class MemberOperations {
     if (result === undefined) return
     if (result instanceof StoreError) done(result)
     else if (this.#clock.monotonicMs() >= deadlineMs) done(result.notYet)
-    else this.#clock.setTimer(retryMs, () => this.#judgeUntil(deadlineMs, request, done))
+    else this.#clock.setTimer(retryMs, () => this.#proposeUntil(deadlineMs, request, done))
   }
 
   /**
@@ -202,18 +209,18 @@ export class MemberOperations {
    * error to report at the deadline.
    */
   #propose(request: MembershipRequest, done: Done): StoreError | NotYet | undefined {
-    const unready = this.#whyUnready()
+    const unready = this.#readinessError()
     if (unready) return { notYet: unready }
     try {
       const plan = this.#plan(request)
       const command: Command = { kind: 'member', action: plan.action }
-      const answer: Answer<Applied> = (outcome) =>
-        done(outcome instanceof Error ? toAnswer(outcome) : this.#change(plan.subject))
+      const respond: Responder<Applied> = (outcome) =>
+        done(outcome instanceof Error ? toResponse(outcome) : this.#change(plan.subject))
       if (!plan.change) {
-        this.#replica.propose(command, answer)
+        this.#replica.propose(command, respond)
         return undefined
       }
-      const proposed = this.#replica.proposeChange(plan.change, command, answer)
+      const proposed = this.#replica.proposeChange(plan.change, command, respond)
       if (proposed === 'proposed') return undefined
       if (proposed.isFinal)
         return new StoreError(
@@ -304,7 +311,7 @@ export class MemberOperations {
   }
 
   /** A new cluster accepts changes only after its first leader has published the initial members. */
-  #whyUnready(): StoreError | undefined {
+  #readinessError(): StoreError | undefined {
     if (this.unpublished().length === 0) return undefined
     return new StoreError(
       'unavailable',
@@ -360,7 +367,7 @@ function parsed<T>(run: () => T): T | StoreError {
   }
 }
 
-function toAnswer(error: Error): MembershipAnswer {
+function toResponse(error: Error): MembershipResponse {
   return error instanceof StoreError ? error : 'not-leader'
 }
 

@@ -20,8 +20,8 @@ for (const members of [1, 2])
           await world.start()
           await world.untilHealthy()
           const old = await cluster.waitForLeader()
-          await world.change((service, answer) =>
-            service.members.replace({ remove: world.idOf(old), peerUrls: ['https://m3:2380'] }, answer),
+          await world.change((service, respond) =>
+            service.members.replace({ remove: world.idOf(old), peerUrls: ['https://m3:2380'] }, respond),
           )
           await world.startJoining('m3')
           const isJoint = () => confOf(old).votersOutgoing.length > 0

@@ -4,11 +4,11 @@
  */
 import type { Address, TlsIdentity } from '../../platform/network.ts'
 import type { Platform } from '../../platform/platform.ts'
-import { askIntroduction, type RaftMember } from '../../raft/index.ts'
+import { discoverMembers, type RaftMember } from '../../raft/index.ts'
 import { type MemberId, toMemberId } from '../../raft/types.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { MemberRecord } from '../members/actions.ts'
-import { encodeIntroduction, JoinError, joinCluster } from '../members/join.ts'
+import { encodeDiscoveryResponse, JoinError, joinCluster } from '../members/join.ts'
 import { formatUrl, parseMemberUrl } from '../members/urls.ts'
 import { clusterIdOf, createIdentity, findIdentity, type Identity, memberIdOf } from './identity.ts'
 
@@ -42,7 +42,7 @@ export async function resolveIdentity(platform: Platform, config: MembershipConf
     others: config.initialCluster.filter((member) => member.name !== name).map(({ address }) => address),
     ask: (address, timeoutMs) => {
       const { clock, network } = platform
-      return askIntroduction({ clock, network, tls: config.peerTls, address, timeoutMs })
+      return discoverMembers({ clock, network, tls: config.peerTls, address, timeoutMs })
     },
   })
   const joined = { memberId: toMemberId(id), members, voters: voters.map(toMemberId) }
@@ -92,5 +92,5 @@ export function introduce(parts: {
   const unpublished = initial.filter(({ id }) => !table.get(id) && !table.isRemoved(id))
   const members = [...table.list(), ...unpublished]
   const voters = confState ? [...confState.voters, ...confState.votersOutgoing] : initial.map(({ id }) => id)
-  return encodeIntroduction({ clusterId: identity.clusterId, members, voters: [...new Set(voters)] })
+  return encodeDiscoveryResponse({ clusterId: identity.clusterId, members, voters: [...new Set(voters)] })
 }

@@ -10,7 +10,7 @@ import {
   text,
 } from '../cluster.fixture.ts'
 import type { MemberInfo, MembershipChange } from '../members/member-info.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import type { StoreService } from './service.ts'
 
 interface Asserts {
@@ -22,7 +22,7 @@ export class MembershipWorld {
   readonly cluster: ClusterFixture
   readonly #client: StoreClient
   readonly #acknowledged = new Map<string, string>()
-  readonly #buried = new Set<FixtureMember>()
+  readonly #decommissioned = new Set<FixtureMember>()
   #isLoading = false
   #load: Promise<void> = Promise.resolve()
   /** Round-robin position for choosing the member to call. */
@@ -64,7 +64,7 @@ export class MembershipWorld {
   }
 
   /** Calls the service on `at`, or on the next member in rotation. */
-  ask<T>(run: (service: StoreService, answer: Answer<T>) => void, at?: FixtureMember): Promise<T> {
+  invoke<T>(run: (service: StoreService, respond: Responder<T>) => void, at?: FixtureMember): Promise<T> {
     const up = this.cluster.members.filter(({ member }) => member && !member.inspect.service.replica.isClosed)
     this.#turn += 1
     const { service } = defined((at ?? up[this.#turn % up.length])?.member, 'a running member').inspect
@@ -78,12 +78,14 @@ export class MembershipWorld {
     )
   }
 
-  change(run: (service: StoreService, answer: Answer<MembershipChange>) => void): Promise<MembershipChange> {
-    return this.ask(run)
+  change(
+    run: (service: StoreService, respond: Responder<MembershipChange>) => void,
+  ): Promise<MembershipChange> {
+    return this.invoke(run)
   }
 
   list(): Promise<readonly MemberInfo[]> {
-    return this.ask((service, answer) => service.members.list({ isLinearizable: true }, answer))
+    return this.invoke((service, respond) => service.members.list({ isLinearizable: true }, respond))
   }
 
   /** Returns the leader's applied member list. */
@@ -107,8 +109,8 @@ export class MembershipWorld {
   /** Adds a learner and promotes it once it has caught up. */
   async join(name: string): Promise<MemberInfo> {
     const peerUrls = [`https://${name}:2380`]
-    const { member } = await this.change((service, answer) =>
-      service.members.add({ peerUrls, isLearner: true }, answer),
+    const { member } = await this.change((service, respond) =>
+      service.members.add({ peerUrls, isLearner: true }, respond),
     )
     const { id } = defined(member, 'added member')
     await this.startJoining(name)
@@ -118,7 +120,7 @@ export class MembershipWorld {
     )
     for (;;) {
       try {
-        const promoted = await this.change((service, answer) => service.members.promote(id, answer))
+        const promoted = await this.change((service, respond) => service.members.promote(id, respond))
         return defined(promoted.member, 'promoted member')
       } catch (error) {
         if (!(error instanceof StoreError) || error.code !== 'learner-not-ready') throw error
@@ -135,15 +137,15 @@ export class MembershipWorld {
   /** Removes a member and waits for it to exit. */
   async leave(name: string): Promise<void> {
     const member = this.at(name)
-    await this.change((service, answer) => service.members.remove(this.idOf(member), answer))
+    await this.change((service, respond) => service.members.remove(this.idOf(member), respond))
     await this.#gone(member)
   }
 
   async replace(old: string, next: string): Promise<void> {
     const member = this.at(old)
     const peerUrls = [`https://${next}:2380`]
-    await this.change((service, answer) =>
-      service.members.replace({ remove: this.idOf(member), peerUrls }, answer),
+    await this.change((service, respond) =>
+      service.members.replace({ remove: this.idOf(member), peerUrls }, respond),
     )
     await this.startJoining(next)
     await this.#gone(member)
@@ -155,21 +157,21 @@ export class MembershipWorld {
   }
 
   /** Permanently shuts down a removed member's machine. */
-  bury(member: FixtureMember): void {
-    this.#buried.add(member)
+  decommission(member: FixtureMember): void {
+    this.#decommissioned.add(member)
     if (member.member) this.cluster.kill(member)
   }
 
-  isBuried(member: FixtureMember): boolean {
-    return this.#buried.has(member)
+  isDecommissioned(member: FixtureMember): boolean {
+    return this.#decommissioned.has(member)
   }
 
   /** Restarts and reconnects all current members, and waits for them to converge. */
-  async calm(): Promise<void> {
+  async healAndConverge(): Promise<void> {
     const { world } = this.cluster
     world.network.links.healAll()
     for (const member of this.cluster.members)
-      if (!member.member && !this.isBuried(member)) await this.cluster.restart(member)
+      if (!member.member && !this.isDecommissioned(member)) await this.cluster.restart(member)
     await this.cluster.waitForLeader()
     await world.run(8_000)
     await this.pauseLoad()

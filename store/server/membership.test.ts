@@ -50,8 +50,8 @@ void t.test('the next leader completes a replacement', async (t) => {
     world.cluster.members.find((member) => member !== leader),
     'follower',
   )
-  await world.change((service, answer) =>
-    service.members.replace({ remove: world.idOf(victim), peerUrls: ['https://m4:2380'] }, answer),
+  await world.change((service, respond) =>
+    service.members.replace({ remove: world.idOf(victim), peerUrls: ['https://m4:2380'] }, respond),
   )
   t.match(await world.list(), [{}, {}, {}, {}], 'there are temporarily four members')
   world.cluster.kill(leader)
@@ -91,8 +91,8 @@ void t.test('a joining member that crashes before catching up resumes after a re
   const world = new MembershipWorld({ seed: 5n, members: 1 })
   await world.start()
   await world.put('a', '1')
-  await world.change((service, answer) =>
-    service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, answer),
+  await world.change((service, respond) =>
+    service.members.add({ peerUrls: ['https://m2:2380'], isLearner: true }, respond),
   )
   world.cluster.world.network.links.cut('m1', 'm2')
   const machine = world.cluster.addMachine('m2', ['m1'])
@@ -114,13 +114,13 @@ void t.test("unsafe and invalid changes are rejected with etcd's codes", async (
   await world.start()
   await world.untilHealthy()
   const add = (url: string, isLearner = false) =>
-    world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner }, answer))
+    world.change((service, respond) => service.members.add({ peerUrls: [url], isLearner }, respond))
   await t.rejects(add('https://m1:2380'), { code: 'peer-url-exists' })
   await t.rejects(add('m9:2380'), { code: 'member-bad-urls' })
   await t.rejects(add('https://m9:2380/path'), { code: 'member-bad-urls' })
   const unknown = '00000000000000aa'
-  const one = (verb: 'remove' | 'promote', id: string) =>
-    world.change((service, answer) => service.members[verb](id, answer))
+  const one = (requestType: 'remove' | 'promote', id: string) =>
+    world.change((service, respond) => service.members[requestType](id, respond))
   await t.rejects(one('remove', unknown), { code: 'member-not-found' })
   await t.rejects(one('promote', unknown), { code: 'member-not-found' })
   await t.rejects(one('promote', world.idOf(world.at('m1'))), { code: 'member-not-learner' })
@@ -131,7 +131,7 @@ void t.test("unsafe and invalid changes are rejected with etcd's codes", async (
   })
   await one('remove', defined(learner.member, 'learner').id)
   const update = (id: string, url: string) =>
-    world.change((service, answer) => service.members.update(id, [url], answer))
+    world.change((service, respond) => service.members.update(id, [url], respond))
   await t.rejects(update(unknown, 'https://m7:2380'), { code: 'member-not-found' })
   await t.rejects(update(world.idOf(world.at('m1')), 'https://m2:2380'), { code: 'peer-url-exists' })
   // With one of three members down, a fourth voter would raise the quorum above the running members.
@@ -151,8 +151,8 @@ void t.test('removing the last voter fails immediately, even without the strict 
   await world.start()
   const { clock } = defined(world.at('m1').process, 'process').platform
   const startMs = clock.monotonicMs()
-  const removed = world.change((service, answer) =>
-    service.members.remove(world.idOf(world.at('m1')), answer),
+  const removed = world.change((service, respond) =>
+    service.members.remove(world.idOf(world.at('m1')), respond),
   )
   await t.rejects(removed, { code: 'member-not-enough-started', message: /no voter would be left/ })
   t.ok(clock.monotonicMs() - startMs < 100)
@@ -163,8 +163,8 @@ void t.test('a change requested right after the first election succeeds', async 
   const world = new MembershipWorld({ seed: 13n, members: 3, config: { strictReconfigCheck: false } })
   await world.cluster.start()
   await world.cluster.waitForLeader()
-  const { members } = await world.change((service, answer) =>
-    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
+  const { members } = await world.change((service, respond) =>
+    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, respond),
   )
   t.equal(members.length, 4)
   world.check(t)
@@ -183,7 +183,7 @@ void t.test('an unstarted voter blocks adding another', async (t) => {
   const world = new MembershipWorld({ seed: 7n, members: 1 })
   await world.start()
   const add = (url: string) =>
-    world.change((service, answer) => service.members.add({ peerUrls: [url], isLearner: false }, answer))
+    world.change((service, respond) => service.members.add({ peerUrls: [url], isLearner: false }, respond))
   await add('https://m2:2380')
   await t.rejects(add('https://m3:2380'), { code: /unavailable|timeout|member-not-enough-started|no-leader/ })
 })
@@ -198,7 +198,7 @@ void t.test('a removed member reports it, exits and cannot rejoin, even with a w
   world.cluster.world.network.links.cut(leader.name, removed.name)
   await world.cluster.world.run(200)
   const id = world.idOf(removed)
-  await world.change((service, answer) => service.members.remove(id, answer))
+  await world.change((service, respond) => service.members.remove(id, respond))
   world.cluster.world.network.links.healAll()
   const error = await world.cluster.settle(defined(removed.member, 'removed member').removed)
   t.match(
@@ -241,8 +241,8 @@ void t.test('a member that moves is dialled at its new address', async (t) => {
     world.cluster.members.find((each) => each !== leader),
     'follower',
   )
-  await world.change((service, answer) =>
-    service.members.update(world.idOf(moving), [`https://${moving.name}:7777`], answer),
+  await world.change((service, respond) =>
+    service.members.update(world.idOf(moving), [`https://${moving.name}:7777`], respond),
   )
   world.cluster.kill(moving)
   moving.config = { listenPeer: { host: moving.name, port: 7777 } }
@@ -261,7 +261,9 @@ void t.test(
     await world.start()
     await world.untilHealthy()
     const wrong = ['https://nowhere:1', 'https://m3:2380']
-    await world.change((service, answer) => service.members.update(world.idOf(world.at('m3')), wrong, answer))
+    await world.change((service, respond) =>
+      service.members.update(world.idOf(world.at('m3')), wrong, respond),
+    )
     await cluster.world.run(1000)
     // Restart all members on new ports, so that no quorum exists to record them in the log.
     for (const member of cluster.members) cluster.kill(member)
@@ -286,7 +288,7 @@ void t.test('leadership moves only to the named member', async (t) => {
     'follower',
   )
   const move = (id: string) =>
-    world.ask<true>((service, answer) => service.members.moveLeader(id, answer), leader)
+    world.invoke<true>((service, respond) => service.members.moveLeader(id, respond), leader)
   await t.rejects(move('00000000000000aa'), { code: 'not-leader-transferee' })
   t.equal(await move(world.idOf(next)), true)
   t.equal(next.member?.status().role, 'leader')

@@ -19,7 +19,7 @@ export interface ServerFacts {
 /** Returns a function that updates all gauges. Call it a few times a second. */
 export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => void {
   const gauge = (name: string, help: string) => metrics.gauge({ name, help })
-  const tellMember = createMemberMetrics(metrics)
+  const updateMemberMetrics = createMemberMetrics(metrics)
   const hasLeader = gauge(
     'etcd_server_has_leader',
     'Whether or not a leader exists. 1 is existence, 0 is not.',
@@ -54,7 +54,7 @@ export function createServerMetrics(metrics: Metrics): (facts: ServerFacts) => v
   )
   return (facts) => {
     const { status } = facts
-    tellMember(status)
+    updateMemberMetrics(status)
     hasLeader.set(status.leaderId === undefined ? 0 : 1)
     isLeader.set(status.role === 'leader' ? 1 : 0)
     pending.set(facts.proposalsPending)

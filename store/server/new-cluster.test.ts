@@ -25,11 +25,11 @@ void t.test('the last of three members forces a new cluster with all acknowledge
   await cluster.waitForLeader()
   t.match(await world.list(), [{ id, name: survivor.name }])
   await world.put('after', '1')
-  const said = cluster.world.logLines.filter((line) => line.includes('force-new-cluster'))
-  t.match(said, [
+  const logged = cluster.world.logLines.filter((line) => line.includes('force-new-cluster'))
+  t.match(logged, [
     /keeps its cluster id.*revision \d+ with \d+ keys/,
     /committed/,
-    /dropped for ever: m\d \([0-9a-f]{16}\), m\d \([0-9a-f]{16}\)/,
+    /permanently removing m\d \([0-9a-f]{16}\), m\d \([0-9a-f]{16}\)/,
   ])
   // Old members that come back learn of their removal and are rejected.
   const lost = cluster.members.filter((member) => member !== survivor)
@@ -57,8 +57,8 @@ void t.test('a learner can force a new cluster', async (t) => {
   const { cluster } = world
   await world.start()
   await world.untilHealthy()
-  await world.change((service, answer) =>
-    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, answer),
+  await world.change((service, respond) =>
+    service.members.add({ peerUrls: ['https://m4:2380'], isLearner: true }, respond),
   )
   await world.startJoining('m4')
   await world.put('a', '1')

@@ -2,20 +2,20 @@ import t from 'tap'
 import { toLogIndex, toTerm } from '../../raft/index.ts'
 import { Refusal } from '../errors.ts'
 import type { CommandOutcome } from '../machine/apply.ts'
-import type { Answer, Applied } from './answer.ts'
+import type { Responder, Applied } from './responder.ts'
 import { Proposals } from './proposals.ts'
 
 const done = { ok: true as const, revision: 2 }
 
-function bench() {
+function fixture() {
   const proposals = new Proposals()
-  const results: Parameters<Answer<Applied>>[0][] = []
+  const results: Parameters<Responder<Applied>>[0][] = []
   const add = (index: number, term: number, expiresAtMs = 100) =>
     proposals.add(toLogIndex(index), {
       term: toTerm(term),
       expiresAtMs,
       sizeBytes: 10,
-      answers: [(result) => results.push(result)],
+      responders: [(result) => results.push(result)],
     })
   const applied = (index: number, term: number, outcome: CommandOutcome = done) =>
     proposals.applied({ index: toLogIndex(index), term: toTerm(term), outcomes: [outcome], authActions: [] })
@@ -23,7 +23,7 @@ function bench() {
 }
 
 void t.test('an entry with the same index and term delivers the outcome', (t) => {
-  const { results, add, applied, proposals } = bench()
+  const { results, add, applied, proposals } = fixture()
   add(5, 2)
   t.equal(proposals.has(toLogIndex(5), toTerm(2)), true)
   applied(5, 2)
@@ -33,7 +33,7 @@ void t.test('an entry with the same index and term delivers the outcome', (t) =>
 })
 
 void t.test('a deterministic rejection is returned and does not count as a failed proposal', (t) => {
-  const { results, add, applied, proposals } = bench()
+  const { results, add, applied, proposals } = fixture()
   add(5, 2)
   applied(5, 2, { ok: false, refusal: new Refusal('compacted', 'gone') })
   t.match(results, [{ code: 'compacted' }])
@@ -42,7 +42,7 @@ void t.test('a deterministic rejection is returned and does not count as a faile
 })
 
 void t.test('an entry of another term at the index proves that nothing was written', (t) => {
-  const { results, add, applied } = bench()
+  const { results, add, applied } = fixture()
   add(5, 2)
   applied(5, 3)
   t.match(results, [{ code: 'no-leader', message: /nothing was written/ }])
@@ -50,7 +50,7 @@ void t.test('an entry of another term at the index proves that nothing was writt
 })
 
 void t.test('the applied entry decides between two proposals at the same index', (t) => {
-  const { results, add, applied } = bench()
+  const { results, add, applied } = fixture()
   add(5, 2)
   add(5, 4)
   applied(5, 2)
@@ -59,7 +59,7 @@ void t.test('the applied entry decides between two proposals at the same index',
 })
 
 void t.test('a proposal that is covered by a snapshot or times out has an unknown outcome', (t) => {
-  const { results, add, proposals } = bench()
+  const { results, add, proposals } = fixture()
   add(5, 2)
   add(9, 2, 50)
   add(10, 2, 500)

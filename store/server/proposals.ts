@@ -12,14 +12,14 @@ import { assert } from '../../platform/assert.ts'
 import type { LogIndex, Term } from '../../raft/types.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { CommandOutcome, EntryOutcome } from '../machine/apply.ts'
-import type { Answer, Applied } from './answer.ts'
+import type { Responder, Applied } from './responder.ts'
 
 interface Pending {
   readonly term: Term
   readonly expiresAtMs: number
   readonly sizeBytes: number
   /** One per command of the entry, in order. */
-  readonly answers: readonly Answer<Applied>[]
+  readonly responders: readonly Responder<Applied>[]
 }
 
 export class Proposals {
@@ -45,7 +45,7 @@ export class Proposals {
     const same = this.#pending.get(index)
     if (same) same.push(pending)
     else this.#pending.set(index, [pending])
-    this.#count += pending.answers.length
+    this.#count += pending.responders.length
     this.#bytes += pending.sizeBytes
   }
 
@@ -61,8 +61,8 @@ export class Proposals {
     for (const pending of waiting) {
       const isOurs = pending.term === term
       assert(
-        !isOurs || outcomes.length === pending.answers.length,
-        () => `entry ${index} has ${outcomes.length} outcomes, expected ${pending.answers.length}`,
+        !isOurs || outcomes.length === pending.responders.length,
+        () => `entry ${index} has ${outcomes.length} outcomes, expected ${pending.responders.length}`,
       )
       this.#settle(pending, (i) => (isOurs ? outcomes[i] : undefined) ?? leaderChanged())
     }
@@ -112,15 +112,15 @@ export class Proposals {
   }
 
   #settle(pending: Pending, resultOf: (i: number) => CommandOutcome | StoreError): void {
-    const { answers, sizeBytes } = pending
-    this.#count -= answers.length
+    const { responders, sizeBytes } = pending
+    this.#count -= responders.length
     this.#bytes -= sizeBytes
-    answers.forEach((answer, i) => {
+    responders.forEach((respond, i) => {
       const result = resultOf(i)
       if (result instanceof StoreError) {
         this.#failedCount += 1
-        answer(result)
-      } else answer(result.ok ? result : result.refusal)
+        respond(result)
+      } else respond(result.ok ? result : result.refusal)
     })
   }
 }

@@ -5,7 +5,7 @@ import { toLogIndex } from '../../raft/types.ts'
 import { Reads } from './reads.ts'
 
 /** Builds a read queue in which the test confirms each round and time advances only while a read runs. */
-function bench() {
+function fixture() {
   const state = { nowMs: 0, appliedIndex: 5 }
   const timers: (() => void)[] = []
   const rounds: ((result: ReadIndexResult) => void)[] = []
@@ -25,7 +25,7 @@ function bench() {
   })
   const answered: number[] = []
   const failed: string[] = []
-  const ask = (name: number, tookMs: number) =>
+  const invoke = (name: number, tookMs: number) =>
     reads.linearizable(
       1_000,
       () => {
@@ -41,22 +41,22 @@ function bench() {
   const turn = () => {
     for (const timer of timers.splice(0)) timer()
   }
-  return { state, reads, answered, failed, ask, confirm, turn }
+  return { state, reads, answered, failed, invoke, confirm, turn }
 }
 
 void t.test('small reads in one round are served in one turn', async (t) => {
-  const { ask, confirm, answered } = bench()
-  for (let name = 1; name <= 100; name += 1) ask(name, 0.05)
+  const { invoke, confirm, answered } = fixture()
+  for (let name = 1; name <= 100; name += 1) invoke(name, 0.05)
   confirm(5)
   t.equal(answered.length, 100)
 })
 
 void t.test('large reads keep their order and yield to the event loop every 5 ms', async (t) => {
-  const { ask, confirm, turn, answered, failed } = bench()
-  for (let name = 1; name <= 5; name += 1) ask(name, 3)
+  const { invoke, confirm, turn, answered, failed } = fixture()
+  for (let name = 1; name <= 5; name += 1) invoke(name, 3)
   confirm(5)
   t.same(answered, [1, 2])
-  ask(6, 3)
+  invoke(6, 3)
   confirm(5)
   t.same(answered, [1, 2], 'a later read waits its turn')
   turn()
@@ -67,10 +67,10 @@ void t.test('large reads keep their order and yield to the event loop every 5 ms
 })
 
 void t.test('later pages of large reads are interleaved with other reads', async (t) => {
-  const { ask, confirm, turn, answered, reads } = bench()
+  const { invoke, confirm, turn, answered, reads } = fixture()
   const page = (name: number) => ({ run: () => answered.push(name), fail: () => {} })
   reads.later(page(1))
-  ask(2, 10)
+  invoke(2, 10)
   confirm(5)
   reads.later(page(3))
   t.same(answered, [])
@@ -81,8 +81,8 @@ void t.test('later pages of large reads are interleaved with other reads', async
 })
 
 void t.test('a read waits until the member has applied the read index', async (t) => {
-  const { ask, confirm, answered, state, reads } = bench()
-  ask(1, 0)
+  const { invoke, confirm, answered, state, reads } = fixture()
+  invoke(1, 0)
   confirm(7)
   reads.applied()
   t.same(answered, [])
@@ -92,14 +92,14 @@ void t.test('a read waits until the member has applied the read index', async (t
 })
 
 void t.test('pending reads fail on close or timeout', async (t) => {
-  const { ask, confirm, turn, answered, failed, reads } = bench()
-  ask(1, 20)
+  const { invoke, confirm, turn, answered, failed, reads } = fixture()
+  invoke(1, 20)
   confirm(7)
   reads.expire(999)
   t.same(failed, [])
   reads.expire(1_000)
   t.same(failed, ['timeout'])
-  for (let name = 2; name <= 4; name += 1) ask(name, 20)
+  for (let name = 2; name <= 4; name += 1) invoke(name, 20)
   confirm(5)
   reads.expire(2_000)
   reads.close()

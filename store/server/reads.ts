@@ -16,7 +16,7 @@ interface Ready {
   readonly fail: (error: StoreError) => void
 }
 
-interface Asking extends Ready {
+interface PendingRead extends Ready {
   readonly expiresAtMs: number
 }
 
@@ -26,7 +26,7 @@ export interface ReadsOptions {
   readonly appliedIndex: () => number
 }
 
-interface Waiting extends Asking {
+interface Waiting extends PendingRead {
   readonly index: number
 }
 
@@ -40,8 +40,8 @@ export class Reads {
   readonly #raft: ReadsOptions['raft']
   readonly #appliedIndex: () => number
   #waiting: Waiting[] = []
-  #gathered: Asking[] = []
-  #asking = 0
+  #gathered: PendingRead[] = []
+  #unconfirmed = 0
   /** Reads that can be served, oldest first. They no longer time out. */
   #ready: Ready[] = []
   /** Schedules the next slice. */
@@ -55,29 +55,29 @@ export class Reads {
 
   /** Calls `run` once a local read is linearizable, or `fail` if that cannot be confirmed. */
   linearizable(expiresAtMs: number, run: () => void, fail: (error: StoreError) => void): void {
-    if (this.#asking + this.#waiting.length + this.#ready.length >= readsMax) {
+    if (this.#unconfirmed + this.#waiting.length + this.#ready.length >= readsMax) {
       fail(new StoreError('too-many-requests', `${readsMax} reads are already waiting; try again later`))
       return
     }
-    this.#asking += 1
+    this.#unconfirmed += 1
     if (this.#gathered.length === 0) this.#raft.beforeTurn(() => this.#ask())
     this.#gathered.push({ expiresAtMs, run, fail })
   }
 
   #ask(): void {
-    const asking = this.#gathered
+    const unconfirmed = this.#gathered
     this.#gathered = []
     this.#raft.readIndex((result) => {
-      this.#asking -= asking.length
-      if (!result.ok) for (const { fail } of asking) fail(readError(result.reason))
-      else if (this.#appliedIndex() >= result.index) this.#ready.push(...asking)
-      else this.#waiting.push(...asking.map((each) => ({ ...each, index: result.index })))
-      this.#answerReady()
+      this.#unconfirmed -= unconfirmed.length
+      if (!result.ok) for (const { fail } of unconfirmed) fail(readError(result.reason))
+      else if (this.#appliedIndex() >= result.index) this.#ready.push(...unconfirmed)
+      else this.#waiting.push(...unconfirmed.map((each) => ({ ...each, index: result.index })))
+      this.#serveReady()
     })
   }
 
   /** Serves ready reads, unless a slice is already scheduled. */
-  #answerReady(): void {
+  #serveReady(): void {
     if (this.#timer !== undefined) return
     const ready = this.#ready
     this.#ready = []
@@ -89,20 +89,20 @@ export class Reads {
       if (this.#clock.monotonicMs() >= endMs) break
     }
     this.#ready = [...ready.slice(count), ...this.#ready]
-    if (this.#ready.length > 0) this.#answerLater()
+    if (this.#ready.length > 0) this.#serveLater()
   }
 
-  #answerLater(): void {
+  #serveLater(): void {
     this.#timer ??= this.#clock.setTimer(0, () => {
       this.#timer = undefined
-      this.#answerReady()
+      this.#serveReady()
     })
   }
 
   /** Queues the next page of a large read for a later turn, behind the reads that are already ready. */
   later(page: Ready): void {
     this.#ready.push(page)
-    this.#answerLater()
+    this.#serveLater()
   }
 
   /** Calls `run` once `index` has been applied. */
@@ -117,7 +117,7 @@ export class Reads {
     const index = this.#appliedIndex()
     this.#ready.push(...this.#waiting.filter((each) => each.index <= index))
     this.#waiting = this.#waiting.filter((each) => each.index > index)
-    if (this.#ready.length > 0) this.#answerReady()
+    if (this.#ready.length > 0) this.#serveReady()
   }
 
   expire(nowMs: number): void {

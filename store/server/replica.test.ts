@@ -11,30 +11,30 @@ async function waitingForLeader() {
   const { raft, service } = defined(cluster.leader()?.member, 'member').inspect
   const forwarded: ((result: ForwardResult) => void)[] = []
   raft.proposeOrForward = (_data, done) => void forwarded.push(done)
-  const answers: unknown[] = []
+  const responders: unknown[] = []
   const propose = async (count: number) => {
     for (let i = 0; i < count; i += 1)
-      service.replica.propose({ kind: 'tick' }, (answer) => answers.push(answer))
+      service.replica.propose({ kind: 'tick' }, (response) => responders.push(response))
     await cluster.world.run(1)
   }
-  return { replica: service.replica, forwarded, answers, propose }
+  return { replica: service.replica, forwarded, responders, propose }
 }
 
 void t.test('forwarded writes count against the limit until the leader responds', async (t) => {
-  const { replica, forwarded, answers, propose } = await waitingForLeader()
+  const { replica, forwarded, responders, propose } = await waitingForLeader()
   await propose(replica.limits.proposalsMax)
-  t.equal(answers.length, 0)
+  t.equal(responders.length, 0)
   await propose(1)
-  t.match(answers, [{ code: 'too-many-requests' }])
+  t.match(responders, [{ code: 'too-many-requests' }])
   for (const done of forwarded.splice(0)) done({ accepted: false, reason: 'timeout', leaderId: undefined })
   await propose(1)
   t.equal(forwarded.length, 1)
 })
 
 void t.test('a write completes immediately if its index is learned after it was applied', async (t) => {
-  const { replica, forwarded, answers, propose } = await waitingForLeader()
+  const { replica, forwarded, responders, propose } = await waitingForLeader()
   await propose(1)
   const { index, term } = replica.machine.state
   forwarded[0]?.({ accepted: true, index, term })
-  t.match(answers, [{ code: 'unknown-outcome' }])
+  t.match(responders, [{ code: 'unknown-outcome' }])
 })

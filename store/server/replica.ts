@@ -11,10 +11,10 @@ import { anyMember } from '../alarm/alarm-table.ts'
 import { StoreError } from '../client/store-client.ts'
 import { BackendError } from '../errors.ts'
 import type { EntryOutcome } from '../machine/apply.ts'
-import { type Command, encodeFrame, whyUnreadable } from '../machine/command.ts'
+import { type Command, encodeFrame, checkDecodable } from '../machine/command.ts'
 import type { StoreMachine } from '../machine/state-machine.ts'
 import type { LeaderHint, MemberEndpoint } from '../native-protocol.ts'
-import { type Answer, type Applied, NotLeader } from './answer.ts'
+import { type Responder, type Applied, NotLeader } from './responder.ts'
 import { type AppendedCommands, CommandBatcher, type RefusedCommands } from './command-batcher.ts'
 import { LeaseClock } from './lease-clock.ts'
 import { Proposals } from './proposals.ts'
@@ -63,9 +63,9 @@ export class Replica {
       raft,
       leaseClockMs: () => this.leaseClock.nowMs(),
       onAppended: (appended) => this.#awaitOutcomes(appended),
-      onRefused: ({ reason, answers }) => {
+      onRefused: ({ reason, responders }) => {
         const refusal = this.#refusal(reason)
-        for (const answer of answers) answer(refusal)
+        for (const respond of responders) respond(refusal)
       },
     })
   }
@@ -73,29 +73,29 @@ export class Replica {
   // ── Writing ───────────────────────────────────────────────────────────────────────────────────────
 
   /** Proposes a command and responds once this member has applied it. */
-  propose(command: Command, answer: Answer<Applied>): void {
+  propose(command: Command, respond: Responder<Applied>): void {
     const { limits } = this
     // Transactions need no check: they are decoded at apply time, where a failure is a deterministic
     // rejection.
-    const unreadable = command.kind === 'txn' ? undefined : whyUnreadable(command)
+    const unreadable = command.kind === 'txn' ? undefined : checkDecodable(command)
     if (unreadable) {
-      answer(unreadable)
+      respond(unreadable)
       return
     }
     const count = this.proposals.count + this.#batcher.count
     const sizeBytes = this.proposals.sizeBytes + this.#batcher.sizeBytes
     if (count >= limits.proposalsMax || sizeBytes >= limits.proposalBytesMax) {
-      answer(new StoreError('too-many-requests', `${count} writes are in flight; try again later`))
+      respond(new StoreError('too-many-requests', `${count} writes are in flight; try again later`))
       return
     }
-    this.#batcher.add({ command, answer })
+    this.#batcher.add({ command, respond })
   }
 
   /** Proposes a membership change on the leader. `command` is applied atomically with it. */
   proposeChange(
     change: Omit<ConfChange, 'context'>,
     command: Command,
-    answer: Answer<Applied>,
+    respond: Responder<Applied>,
   ): 'proposed' | ChangeRefusal {
     const context = encodeFrame({ leaseClockMs: this.leaseClock.nowMs(), commands: [command] })
     const result = this.raft.changeMembership({ ...change, context })
@@ -104,7 +104,7 @@ export class Replica {
       index: result.index,
       term: result.term,
       sizeBytes: context.length,
-      answers: [answer],
+      responders: [respond],
     })
     return 'proposed'
   }
@@ -112,9 +112,9 @@ export class Replica {
   /**
    * Waits for the entry to be applied locally. This also gives a follower the outcome of a forwarded write.
    */
-  #awaitOutcomes({ index, term, sizeBytes, answers }: AppendedCommands): void {
+  #awaitOutcomes({ index, term, sizeBytes, responders }: AppendedCommands): void {
     this.#lastProposalMs = this.#platform.clock.monotonicMs()
-    this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), answers })
+    this.proposals.add(index, { term, sizeBytes, expiresAtMs: this.#deadlineMs(), responders })
     if (index <= this.machine.state.index) this.proposals.missed(index)
   }
 
@@ -147,16 +147,16 @@ export class Replica {
   // ── Reading ───────────────────────────────────────────────────────────────────────────────────────
 
   /** Responds with the result of `read`. The read is linearizable unless `isSerializable` is set. */
-  read<T>(isSerializable: boolean, answer: Answer<T>, read: () => T): void {
-    const run = () => answer(this.guard(read))
+  read<T>(isSerializable: boolean, respond: Responder<T>, read: () => T): void {
+    const run = () => respond(this.guard(read))
     // A restarted member goes back to its checkpoint; clients must not see that older state.
-    if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, answer)
-    else this.#reads.linearizable(this.#deadlineMs(), run, answer)
+    if (isSerializable) this.atIndex(this.machine.appliedBeforeRestart, run, respond)
+    else this.#reads.linearizable(this.#deadlineMs(), run, respond)
   }
 
   /** Continues an earlier `read` in a later turn of the event loop. */
-  continueRead<T>(answer: Answer<T>, read: () => T): void {
-    this.#reads.later({ run: () => answer(this.guard(read)), fail: answer })
+  continueRead<T>(respond: Responder<T>, read: () => T): void {
+    this.#reads.later({ run: () => respond(this.guard(read)), fail: respond })
   }
 
   /** Calls `run` once the entry at `index` has been applied here, or `fail` at the deadline. */
@@ -221,9 +221,9 @@ export class Replica {
   }
 
   /** Whether this member may serve data. If not, responds with the error. */
-  mayServe(answer: (error: StoreError) => void): boolean {
+  mayServe(respond: (error: StoreError) => void): boolean {
     if (!this.isCorrupt) return true
-    answer(
+    respond(
       new StoreError(
         'corrupt',
         'this member is not serving because a corrupt alarm reports that its data differs from its peers; replace it, or disarm the alarm',

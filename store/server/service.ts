@@ -22,7 +22,7 @@ import { KeyValueOperations } from './key-values.ts'
 import { LeaseOperations } from './leases.ts'
 import { memberStatus } from './member-status.ts'
 import { MemberOperations } from './member-operations.ts'
-import { PeerQuestions } from './peer-questions.ts'
+import { PeerRequests } from './peer-requests.ts'
 import { Replica } from './replica.ts'
 import { Space } from './space.ts'
 import { Watches } from './watches.ts'
@@ -41,11 +41,11 @@ export interface StoreService {
   readonly snapshots: SnapshotFiles
   readonly corruption: CorruptionCheck
   /** Requests between members that bypass the log. */
-  readonly questions: PeerQuestions
+  readonly questions: PeerRequests
   /**
    * Returns the operations with a caller's permissions. Call it per request: auth can be enabled at any time.
    */
-  verbsOf(caller: Caller | undefined): ClientOperations
+  operationsFor(caller: Caller | undefined): ClientOperations
   status(): MemberStatus
   /** Ends all requests and watches. */
   close(): void
@@ -67,7 +67,7 @@ export function createService(
   const { clock, log, random } = platform
   const limits = limitsOf(config)
   const replica = new Replica(platform, { machine, raft, limits })
-  const questions = new PeerQuestions(raft)
+  const questions = new PeerRequests(raft)
   const space = new Space(machine, limits, config.name)
   const alarms = new AlarmOperations(replica, space)
   const hashes = new HashOperations(replica, clock)
@@ -103,7 +103,8 @@ export function createService(
       source: () => machine.snapshotSource(),
     }),
     corruption: new CorruptionCheck(replica, { clock, log, hashes, questions }),
-    verbsOf: (caller) => (service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service),
+    operationsFor: (caller) =>
+      service.auth.isEnabled ? authorizedOperations(service, replica, caller) : service,
     status: () => memberStatus({ machine, raft, name: config.name, quotaBytes: limits.quotaBytes }),
     close: () => {
       for (const part of [replica, service.compaction, service.snapshots, service.watches]) part.close()

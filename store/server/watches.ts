@@ -6,7 +6,7 @@ import type { Clock, Timer } from '../../platform/clock.ts'
 import { StoreError } from '../client/store-client.ts'
 import type { RevisionChanges } from '../mvcc/mvcc.ts'
 import { WatchHub, type WatchSource } from '../watch/watch-hub.ts'
-import type { Answer } from './answer.ts'
+import type { Responder } from './responder.ts'
 import type { Replica } from './replica.ts'
 
 /** Time budget per event-loop turn for catching up watchers. */
@@ -28,21 +28,21 @@ export class Watches {
   readonly #options: WatchesOptions
   #pumpTimer: Timer | undefined
   #compactRevision = 0
-  #progressToldMs: number
+  #progressSentMs: number
   #leaderSeenMs: number
 
   constructor(replica: Replica, options: WatchesOptions) {
     this.#replica = replica
     this.#options = options
-    this.#progressToldMs = options.clock.monotonicMs()
-    this.#leaderSeenMs = this.#progressToldMs
+    this.#progressSentMs = options.clock.monotonicMs()
+    this.#leaderSeenMs = this.#progressSentMs
     this.hub = new WatchHub({ source: () => sourceOf(replica), onBehind: () => this.#pumpAfter(0) })
   }
 
   /** Returns the quorum-confirmed start revision for a watch that specifies none. */
-  startRevision(answer: Answer<number>): void {
+  startRevision(respond: Responder<number>): void {
     const replica = this.#replica
-    if (replica.mayServe(answer)) replica.read(false, answer, () => replica.machine.state.mvcc.revision + 1)
+    if (replica.mayServe(respond)) replica.read(false, respond, () => replica.machine.state.mvcc.revision + 1)
   }
 
   /** Publishes newly applied changes. */
@@ -52,7 +52,7 @@ export class Watches {
     if (compactRevision === this.#compactRevision) return
     this.#compactRevision = compactRevision
     // Advance idle watchers, so that they do not reconnect at a compacted revision (etcd 20262).
-    this.hub.tellProgress()
+    this.hub.sendProgress()
   }
 
   /** Call a few times a second. A process pause (`hasStalled`) does not count as time without a leader. */
@@ -63,9 +63,9 @@ export class Watches {
       this.hub.endAll(new StoreError('no-leader', 'this member has lost its leader'))
     }
     if (this.#replica.isCorrupt) this.hub.endAll(new StoreError('closed', 'this member is not serving'))
-    if (nowMs - this.#progressToldMs >= progressEveryMs) {
-      this.#progressToldMs = nowMs
-      this.hub.tellProgress()
+    if (nowMs - this.#progressSentMs >= progressEveryMs) {
+      this.#progressSentMs = nowMs
+      this.hub.sendProgress()
     }
   }
 

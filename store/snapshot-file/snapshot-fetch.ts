@@ -63,8 +63,8 @@ export async function fetchSnapshot(
 /** Returns an auth token. @throws GrpcError */
 export async function authenticate(channel: GrpcChannel, { name, password }: SnapshotUser): Promise<string> {
   const request = AuthenticateRequest.encode({ name, password })
-  const answer = await channel.unary('/etcdserverpb.Auth/Authenticate', request, {
+  const response = await channel.unary('/etcdserverpb.Auth/Authenticate', request, {
     timeoutMs: authenticateTimeoutMs,
   })
-  return AuthenticateResponse.decode(answer).token
+  return AuthenticateResponse.decode(response).token
 }

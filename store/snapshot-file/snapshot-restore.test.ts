@@ -38,7 +38,7 @@ function someStore(): Real {
   return real
 }
 
-function fileOf(real: Real, harm: (bytes: Uint8Array) => void = () => {}): ByteSource {
+function fileOf(real: Real, corruption: (bytes: Uint8Array) => void = () => {}): ByteSource {
   let data = new Uint8Array(0)
   const steps = writeSnapshot(
     {
@@ -57,7 +57,7 @@ function fileOf(real: Real, harm: (bytes: Uint8Array) => void = () => {}): ByteS
   )
   for (let step = steps.next(); !step.done; step = steps.next());
   const whole = new Uint8Array(Buffer.concat([data, createHash('sha256').update(data).digest()]))
-  harm(whole)
+  corruption(whole)
   return {
     path: '/snap.db',
     sizeBytes: whole.length,

@@ -87,7 +87,7 @@ export class SnapshotFiles {
     disk.makeDirectory(directory)
     this.#count += 1
     const path = `${directory}/${this.#count}.db`
-    const held = new Writing({ ...this.#options, path, ready, onClose: () => this.#open.delete(held) })
+    const held = new StagedSnapshot({ ...this.#options, path, ready, onClose: () => this.#open.delete(held) })
     this.#open.add(held)
     return held
   }
@@ -98,7 +98,7 @@ export class SnapshotFiles {
   }
 }
 
-interface WritingOptions extends SnapshotFilesOptions {
+interface StagedSnapshotOptions extends SnapshotFilesOptions {
   readonly path: string
   readonly ready: (result: SnapshotFile | StoreError) => void
   readonly onClose: () => void
@@ -113,15 +113,15 @@ function toStoreError(error: unknown): StoreError {
 }
 
 /** One snapshot file, first written and then read back. */
-class Writing {
-  readonly #options: WritingOptions
+class StagedSnapshot {
+  readonly #options: StagedSnapshotOptions
   readonly #source: SnapshotReaderOptions
   readonly #file: DiskFile
   readonly #steps: Iterator<number, number>
   #timer: Timer | undefined
   #isClosed = false
 
-  constructor(options: WritingOptions) {
+  constructor(options: StagedSnapshotOptions) {
     this.#options = options
     this.#file = options.disk.open(options.path, { create: true })
     this.#source = options.source()

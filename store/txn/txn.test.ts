@@ -31,16 +31,13 @@ void t.test('a request of 1.5 MiB passes and one byte more is refused', (t) => {
   t.end()
 })
 
-void t.test(
-  'a key put twice, or put and deleted, in one branch is refused; in two branches it is not',
-  (t) => {
-    t.throws(() => checkTxn(success(put('a'), put('a'))), { code: 'duplicate-key', message: /"a"/ })
-    t.throws(() => checkTxn(success(put('b'), del('a', 'c'))), { code: 'duplicate-key' })
-    t.doesNotThrow(() => checkTxn(success(put('c'), del('a', 'c'))))
-    t.doesNotThrow(() => checkTxn({ compare: [], success: [put('a')], failure: [put('a')] }))
-    t.end()
-  },
-)
+void t.test('writing a key twice is rejected within a branch but allowed across branches', (t) => {
+  t.throws(() => checkTxn(success(put('a'), put('a'))), { code: 'duplicate-key', message: /"a"/ })
+  t.throws(() => checkTxn(success(put('b'), del('a', 'c'))), { code: 'duplicate-key' })
+  t.doesNotThrow(() => checkTxn(success(put('c'), del('a', 'c'))))
+  t.doesNotThrow(() => checkTxn({ compare: [], success: [put('a')], failure: [put('a')] }))
+  t.end()
+})
 
 void t.test('an empty key is refused', (t) => {
   t.throws(() => checkTxn(success(put(''))), { code: 'key-not-provided' })
@@ -53,7 +50,7 @@ void t.test('a transaction whose branches only read is read-only', (t) => {
   t.end()
 })
 
-void t.test('what is encoded is decoded the same', (t) => {
+void t.test('a transaction round-trips through its encoding', (t) => {
   const request: TxnRequest = {
     compare: [
       { key: Uint8Array.of(0, 255), operator: '!=', target: 'mod', value: 2 ** 50 },
@@ -69,12 +66,12 @@ void t.test('what is encoded is decoded the same', (t) => {
   t.end()
 })
 
-void t.test('bytes that are no transaction are refused, each with the field that is wrong', (t) => {
+void t.test('a malformed transaction is rejected with the name of the bad field', (t) => {
   t.throws(() => decodeTxn(bytes('no msgpack at all')), { code: 'invalid-argument' })
   t.throws(() => decodeTxn(new Uint8Array(0)), { code: 'invalid-argument' })
-  const spoilt = encodeTxn(putOf('k', 'v'))
-  for (let at = 0; at < spoilt.length; at += 1) {
-    const copy = Uint8Array.from(spoilt)
+  const corrupted = encodeTxn(putOf('k', 'v'))
+  for (let at = 0; at < corrupted.length; at += 1) {
+    const copy = Uint8Array.from(corrupted)
     copy[at] = 0xc1 // never used in msgpack
     try {
       decodeTxn(copy)
@@ -85,7 +82,7 @@ void t.test('bytes that are no transaction are refused, each with the field that
   t.end()
 })
 
-void t.test('one transaction is one revision, however many keys; one that changes nothing is none', (t) => {
+void t.test('a transaction uses one revision for any number of keys, and none if nothing changes', (t) => {
   const real = new Real()
   t.match(real.txn(success(put('a'), put('b'))), { revision: 2 })
   t.match(real.txn(deleteOf('x')), { revision: 2 })
@@ -93,7 +90,7 @@ void t.test('one transaction is one revision, however many keys; one that change
   t.end()
 })
 
-void t.test('the value before is given when asked for', (t) => {
+void t.test('the previous value is returned on request', (t) => {
   const real = new Real()
   real.txn(putOf('a', '1'))
   const outcome = real.txn(putOf('a', '2', { prevKv: true }))
@@ -128,7 +125,7 @@ void t.test('etcd 18667: a branch that reads a compacted revision is refused bef
   t.end()
 })
 
-void t.test('compaction of the past and of the future is refused alike everywhere', (t) => {
+void t.test('compacting an already compacted or future revision is rejected deterministically', (t) => {
   const real = new Real()
   for (let i = 0; i < 3; i += 1) real.txn(putOf('a', `${i}`))
   t.ok(real.command({ kind: 'compact', revision: 3 }).ok)
@@ -139,7 +136,7 @@ void t.test('compaction of the past and of the future is refused alike everywher
 
 const nested = (request: TxnRequest): Operation => ({ type: 'txn', request })
 
-void t.test('a nested transaction has as many operations as its parent leaves', (t) => {
+void t.test('a nested transaction shares the operation limit with its parent', (t) => {
   const three = success(put('a'), put('b'), put('c'))
   const parent = (width: number) =>
     success(nested(three), ...Array.from({ length: width - 1 }, (_, i) => put(`k${i}`)))
@@ -148,7 +145,7 @@ void t.test('a nested transaction has as many operations as its parent leaves', 
   t.end()
 })
 
-void t.test('a key may be put in both branches of a nested transaction, and nowhere else beside', (t) => {
+void t.test('a key may be put in both branches of a nested transaction, but not also outside it', (t) => {
   const both = { compare: [], success: [put('a')], failure: [put('a')] }
   t.doesNotThrow(() => checkTxn(success(nested(both))))
   t.throws(() => checkTxn(success(nested(both), put('a'))), { code: 'duplicate-key' })
@@ -159,7 +156,7 @@ void t.test('a key may be put in both branches of a nested transaction, and nowh
   t.end()
 })
 
-void t.test('a put that keeps the value or the lease needs the key, and must not give one', (t) => {
+void t.test('ignoreValue and ignoreLease require an existing key and no new value or lease', (t) => {
   const real = new Real()
   const keep = (key: string, value: string): TxnRequest =>
     success({ type: 'put', key: bytes(key), value: bytes(value), ignoreValue: true })
@@ -175,7 +172,7 @@ void t.test('a put that keeps the value or the lease needs the key, and must not
 })
 
 void t.test(
-  'etcd 18667: a nested branch that reads a compacted revision refuses the whole transaction before its first change',
+  'etcd 18667: a nested read of a compacted revision rejects the transaction before any change',
   (t) => {
     const real = new Real()
     for (let i = 0; i < 5; i += 1) real.txn(putOf('a', `${i}`))
@@ -195,7 +192,7 @@ void t.test(
   },
 )
 
-void t.test('a transaction is read as it was written, and refused when it is cut', (t) => {
+void t.test('an encoded transaction decodes intact and is rejected if truncated', (t) => {
   const plain = success(put('a'), del('b', 'c'), { type: 'range', key: bytes('a'), limit: 3 })
   const key = bytes('a')
   const requests: readonly TxnRequest[] = [
@@ -224,7 +221,7 @@ void t.test('a transaction is read as it was written, and refused when it is cut
   t.end()
 })
 
-void t.test('all that a transaction reads counts against one bound', (t) => {
+void t.test('all reads in a transaction share one size limit', (t) => {
   const real = new Real()
   real.txn(putOf('a', 'x'.repeat(400)))
   const { mvcc } = real.state

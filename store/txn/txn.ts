@@ -1,7 +1,7 @@
 /**
- * Applies a transaction to the key space: compares, the branches that they choose, at most one new revision.
- * Deterministic: everything that can be refused, in nested transactions too, is refused before the first
- * change (etcd 18667: a branch that read a compacted revision was half applied on some members).
+ * Applies a transaction to the key space, producing at most one new revision. All checks, including those in
+ * nested transactions, run before the first change, so a transaction is never partly applied. In etcd 18667,
+ * a branch that read a compacted revision was partly applied on some members.
  */
 import { defined, unreachable } from '../../platform/assert.ts'
 import type { Operation, TxnRequest } from '../client/store-client.ts'
@@ -13,24 +13,24 @@ import { type Branch, chooseBranch } from './compare.ts'
 import { checkRevision, readRange } from './read-range.ts'
 import { checkTxn, type TxnLimits } from './validate.ts'
 
-/** Results as stored records; the server's boundary turns them into messages. */
+/** Results as stored records. The protocol layer converts them to messages. */
 export type OperationOutcome =
   | { readonly type: 'put'; readonly previous: Uint8Array | undefined }
   | { readonly type: 'delete'; readonly deleted: number; readonly previous: readonly Uint8Array[] }
-  /** `revision`: as of this operation, so one more once the transaction has changed something. */
+  /** `revision` is as of this operation, so it is one higher after the transaction's first change. */
   | ({ readonly type: 'range'; readonly revision: number } & RangeResult)
   | { readonly type: 'txn'; readonly succeeded: boolean; readonly results: readonly OperationOutcome[] }
 
 export interface TxnOutcome {
   readonly revision: number
   readonly succeeded: boolean
-  /** Empty when nobody asked. */
+  /** Empty unless `wantsResults` was set. */
   readonly results: readonly OperationOutcome[]
-  /** Whether `revision` is its own. */
+  /** Whether this transaction created `revision`. */
   readonly hasChanged: boolean
 }
 
-/** `changes`: what the backend and the watchers get; undefined when nothing changed. */
+/** `changes` go to the backend and the watchers. Undefined if nothing changed. */
 export type AppliedTxn = TxnOutcome & { readonly changes: RevisionChanges | undefined }
 
 export interface TxnState {
@@ -38,13 +38,13 @@ export interface TxnState {
   readonly leases: { has(id: string): boolean }
 }
 
-/** Limits are settings of the member that took the request, so they cannot decide what all members apply. */
+/** Limits are configured per member, so enforcing them at apply time could make members diverge. */
 const noLimits: TxnLimits = {
   operationsMax: Number.POSITIVE_INFINITY,
   operationsInAllMax: Number.POSITIVE_INFINITY,
 }
 
-/** Applies `request`. `wantsResults` false skips reads whose answers nobody waits for. @throws Refusal */
+/** Applies `request`. Without `wantsResults`, skips reads that only the response needs. @throws Refusal */
 export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boolean): AppliedTxn {
   const { mvcc } = state
   checkTxn(request, noLimits)
@@ -58,8 +58,8 @@ export function applyTxn(state: TxnState, request: TxnRequest, wantsResults: boo
 }
 
 /**
- * Answers a transaction without writes, checked at the door, from the state as it is.
- * @throws Refusal, also when all that it reads has more than `bytesMax`
+ * Runs an already validated read-only transaction on the current state.
+ * @throws Refusal, including when the results exceed `bytesMax`
  */
 export function readTxn(mvcc: Mvcc, request: TxnRequest, bytesMax: number): TxnOutcome {
   const branch = chooseBranch(mvcc, request)
@@ -120,7 +120,7 @@ class ReadBudget {
   }
 }
 
-/** Refuses what cannot be carried out, in the branches that will run. */
+/** Rejects the transaction if any operation in the chosen branches would fail. */
 function checkBranch(state: TxnState, branch: Branch): void {
   for (const operation of branch.operations) {
     if (operation.type === 'put') checkPut(state, operation)
@@ -140,7 +140,7 @@ function checkPut({ mvcc, leases }: TxnState, { key, lease, ignoreValue, ignoreL
   if (mvcc.head(text).version === 0) {
     throw new Refusal(
       'key-not-found',
-      `key ${describeKey(text)} does not exist: there is no value or lease of it to keep`,
+      `key ${describeKey(text)} does not exist, so its value or lease cannot be kept`,
     )
   }
 }
@@ -179,7 +179,7 @@ function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>):
       return { type: 'delete', deleted: keys.length, previous }
     }
     case 'range': {
-      // Unlike `readTxn` this has no byte limit: only the proposer reads, so only it would refuse.
+      // Unlike `readTxn`, this has no byte limit. Only the proposer reads, so a limit would make it diverge.
       const skip = { records: [], more: false, count: 0 }
       const revision = mvcc.hasUncommitted ? mvcc.revision + 1 : mvcc.revision
       return { type: 'range', revision, ...(wantsResults ? readRange(mvcc, operation) : skip) }
@@ -189,7 +189,7 @@ function runOperation(run: Run, operation: Exclude<Operation, { type: 'txn' }>):
   }
 }
 
-/** Gives the record before when somebody wants it. */
+/** Returns the previous record if it was requested. */
 function runPut({ mvcc, wantsResults }: Run, operation: Put): Uint8Array | undefined {
   const key = toKeyText(operation.key)
   const wantsPrevious = wantsResults && operation.prevKv
@@ -200,7 +200,7 @@ function runPut({ mvcc, wantsResults }: Run, operation: Put): Uint8Array | undef
   return wantsPrevious ? previous : undefined
 }
 
-/** Deletes all keys of an ended lease at one revision. */
+/** Deletes the keys of a revoked or expired lease at one revision. */
 export function deleteKeys(mvcc: Mvcc, keys: readonly string[]): RevisionChanges | undefined {
   for (const key of keys) mvcc.delete(key)
   return mvcc.commit()

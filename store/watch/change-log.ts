@@ -15,7 +15,7 @@ import type { RecordId } from '../mvcc/record.ts'
  */
 export const logBytesMax = 512 * 1024
 /** The ring's size is always a power of two. */
-const revisionsAtFirst = 1_024
+const initialRevisions = 1_024
 
 function sizeOf({ changes }: RevisionChanges): number {
   let bytes = 0
@@ -25,9 +25,9 @@ function sizeOf({ changes }: RevisionChanges): number {
 
 export class ChangeLog {
   /** A ring buffer indexed by revision modulo its length. */
-  #held: (RevisionChanges | undefined)[] = emptyRing(revisionsAtFirst)
+  #held: (RevisionChanges | undefined)[] = emptyRing(initialRevisions)
   /** The size of each revision, stored separately so that eviction does not touch cold objects. */
-  #sizes = new Float64Array(revisionsAtFirst)
+  #sizes = new Float64Array(initialRevisions)
   /** The oldest buffered revision, or 0 if the buffer is empty. */
   #first = 0
   #last = 0
@@ -87,8 +87,8 @@ export class ChangeLog {
 
   /** Empties the buffer. The next push may have any revision. */
   clear(): void {
-    this.#held = emptyRing(revisionsAtFirst)
-    this.#sizes = new Float64Array(revisionsAtFirst)
+    this.#held = emptyRing(initialRevisions)
+    this.#sizes = new Float64Array(initialRevisions)
     this.#first = 0
     this.#bytes = 0
   }

@@ -17,7 +17,7 @@ import {
 } from './watch-hub.ts'
 
 /** A key space and watch hub, driven directly by the test. */
-class Bench {
+class Fixture {
   readonly real = new Real()
   readonly hub: WatchHub
   /** Number of records read for watchers. */
@@ -116,26 +116,26 @@ const all: KeyRange = { start: '\0', end: undefined }
 const one = (key: string): KeyRange => ({ start: key, end: `${key}\0` })
 
 void t.test('a watcher receives the changes in its range, with previous values', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch({ start: 'a', end: 'b' }, 2)
-  bench.hub.pump()
-  bench.change([
+  const fixture = new Fixture()
+  const reader = fixture.watch({ start: 'a', end: 'b' }, 2)
+  fixture.hub.pump()
+  fixture.change([
     ['a1', 'x'],
     ['b1', 'y'],
   ])
-  bench.change([['a1', 'z']])
-  bench.change([['a1', '']])
+  fixture.change([['a1', 'z']])
+  fixture.change([['a1', '']])
   t.same(reader.lines, ['2 put a1=x', '3 put a1=z was x', '4 delete a1= was z'])
   t.end()
 })
 
 void t.test('a watcher from an old revision catches up without gaps or duplicates', (t) => {
-  const bench = new Bench()
-  for (let i = 0; i < 5; i += 1) bench.change([['k', `${i}`]])
-  const reader = bench.watch(one('k'), 4)
-  bench.change([['k', '5']])
-  bench.hub.pump()
-  bench.change([['k', '6']])
+  const fixture = new Fixture()
+  for (let i = 0; i < 5; i += 1) fixture.change([['k', `${i}`]])
+  const reader = fixture.watch(one('k'), 4)
+  fixture.change([['k', '5']])
+  fixture.hub.pump()
+  fixture.change([['k', '6']])
   t.same(
     reader.lines.map((line) => line.split(' ')[0]),
     ['4', '5', '6', '7', '8'],
@@ -144,16 +144,16 @@ void t.test('a watcher from an old revision catches up without gaps or duplicate
 })
 
 void t.test('a slow reader needs no buffering and later receives every event once', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(all, 2)
-  bench.hub.pump()
+  const fixture = new Fixture()
+  const reader = fixture.watch(all, 2)
+  fixture.hub.pump()
   reader.isReady = false
-  for (let i = 0; i < 3000; i += 1) bench.change([[`k${i % 3}`, `${i}`]])
+  for (let i = 0; i < 3000; i += 1) fixture.change([[`k${i % 3}`, `${i}`]])
   t.equal(reader.batches.length, 0)
-  t.equal(bench.hub.canPump, false)
+  t.equal(fixture.hub.canPump, false)
   reader.isReady = true
-  while (bench.hub.canPump) bench.hub.pump()
-  bench.change([['k', 'last']])
+  while (fixture.hub.canPump) fixture.hub.pump()
+  fixture.change([['k', 'last']])
   t.same(
     reader.lines.map((line) => Number(line.split(' ')[0])),
     Array.from({ length: 3001 }, (_, i) => i + 2),
@@ -162,31 +162,31 @@ void t.test('a slow reader needs no buffering and later receives every event onc
 })
 
 void t.test('a revision is never split across batches, even while catching up', (t) => {
-  const bench = new Bench()
+  const fixture = new Fixture()
   for (let i = 0; i < 2000; i += 1)
-    bench.change([
+    fixture.change([
       ['a', `${i}`],
       ['b', `${i}`],
       ['c', `${i}`],
     ])
-  const reader = bench.watch(all, 2)
-  while (bench.hub.behindCount > 0) bench.hub.pump()
+  const reader = fixture.watch(all, 2)
+  while (fixture.hub.behindCount > 0) fixture.hub.pump()
   t.ok(reader.batches.length > 1)
   for (const { events } of reader.batches) t.equal(events.length % 3, 0)
   t.end()
 })
 
 void t.test('etcd 15220: a progress notification follows every event that it covers', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(all, 2)
-  bench.hub.pump()
-  bench.change([['k', '1']])
+  const fixture = new Fixture()
+  const reader = fixture.watch(all, 2)
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
   reader.isReady = false
-  bench.change([['k', '2']])
-  bench.hub.requestProgress(reader.watcher)
+  fixture.change([['k', '2']])
+  fixture.hub.requestProgress(reader.watcher)
   t.equal(reader.batches.length, 1, 'progress waits while the watcher is behind')
   reader.isReady = true
-  bench.hub.pump()
+  fixture.hub.pump()
   t.same(
     reader.batches.map(({ revision, events }) => [revision, events.length]),
     [
@@ -199,28 +199,28 @@ void t.test('etcd 15220: a progress notification follows every event that it cov
 })
 
 void t.test('only idle watchers with progressNotify receive periodic progress', (t) => {
-  const bench = new Bench()
-  const asked = bench.watch(one('x'), 2, { wantsProgress: true })
-  const silent = bench.watch(one('x'), 2)
-  bench.hub.pump()
-  bench.change([['k', '1']])
-  bench.hub.tellProgress()
-  bench.hub.tellProgress()
+  const fixture = new Fixture()
+  const asked = fixture.watch(one('x'), 2, { wantsProgress: true })
+  const silent = fixture.watch(one('x'), 2)
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
+  fixture.hub.sendProgress()
+  fixture.hub.sendProgress()
   t.same(asked.batches, [{ revision: 2, events: [] }])
   t.same(silent.batches, [])
   t.end()
 })
 
 void t.test('etcd 20221: a watch on a future revision receives no earlier events or progress', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(all, 5)
-  bench.hub.pump()
-  bench.hub.requestProgress(reader.watcher)
-  for (let i = 0; i < 3; i += 1) bench.change([['k', `${i}`]])
+  const fixture = new Fixture()
+  const reader = fixture.watch(all, 5)
+  fixture.hub.pump()
+  fixture.hub.requestProgress(reader.watcher)
+  for (let i = 0; i < 3; i += 1) fixture.change([['k', `${i}`]])
   t.same(reader.batches, [])
-  bench.hub.tellProgress()
+  fixture.hub.sendProgress()
   t.same(reader.batches, [{ revision: 4, events: [] }])
-  bench.change([['k', '3']])
+  fixture.change([['k', '3']])
   t.same(reader.lines, ['5 put k=3 was 2'])
   t.end()
 })
@@ -228,15 +228,15 @@ void t.test('etcd 20221: a watch on a future revision receives no earlier events
 void t.test(
   'etcd 18089, 19179: a watch before the compact revision fails, and one at it sees the delete',
   (t) => {
-    const bench = new Bench()
-    bench.change([['k', '1']])
-    bench.change([['k', '2']])
-    bench.change([['k', '']])
-    bench.change([['other', '1']])
-    bench.compact(4)
-    const before = bench.watch(all, 3)
-    const at = bench.watch(all, 4)
-    bench.hub.pump()
+    const fixture = new Fixture()
+    fixture.change([['k', '1']])
+    fixture.change([['k', '2']])
+    fixture.change([['k', '']])
+    fixture.change([['other', '1']])
+    fixture.compact(4)
+    const before = fixture.watch(all, 3)
+    const at = fixture.watch(all, 4)
+    fixture.hub.pump()
     t.match(before.error, { code: 'compacted', revision: 4 })
     t.same(
       at.lines.map((line) => line.slice(0, 10)),
@@ -247,17 +247,17 @@ void t.test(
 )
 
 void t.test('etcd 15271: watchers resume from their own position after a snapshot install', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(all, 2)
-  bench.hub.pump()
-  bench.change([['k', '1']])
-  const other = new Bench()
+  const fixture = new Fixture()
+  const reader = fixture.watch(all, 2)
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
+  const other = new Fixture()
   other.change([['k', '1']])
   for (let i = 2; i < 6; i += 1) other.change([['k', `${i}`]])
-  bench.real.state = other.real.state
-  for (const [key, record] of other.real.records) bench.real.records.set(key, record)
-  bench.hub.restart()
-  bench.hub.pump()
+  fixture.real.state = other.real.state
+  for (const [key, record] of other.real.records) fixture.real.records.set(key, record)
+  fixture.hub.restart()
+  fixture.hub.pump()
   t.same(
     reader.lines.map((line) => line.split(' ')[0]),
     ['2', '3', '4', '5', '6'],
@@ -266,22 +266,26 @@ void t.test('etcd 15271: watchers resume from their own position after a snapsho
 })
 
 void t.test('etcd 17247: a multi-key transaction is delivered once, regardless of other watchers', (t) => {
-  const bench = new Bench()
-  const readers = [bench.watch(all, 2), bench.watch({ start: 'a', end: 'd' }, 2), bench.watch(one('b'), 2)]
-  const late = bench.watch(all, 2)
+  const fixture = new Fixture()
+  const readers = [
+    fixture.watch(all, 2),
+    fixture.watch({ start: 'a', end: 'd' }, 2),
+    fixture.watch(one('b'), 2),
+  ]
+  const late = fixture.watch(all, 2)
   for (const { watcher } of readers) watcher.sink.isReady()
-  bench.hub.pump()
+  fixture.hub.pump()
   const write = [
     ['a', '1'],
     ['b', '1'],
     ['c', '1'],
   ] as const
-  bench.change(write)
+  fixture.change(write)
   late.isReady = false
-  bench.change(write)
+  fixture.change(write)
   late.isReady = true
-  bench.hub.pump()
-  bench.hub.pump()
+  fixture.hub.pump()
+  fixture.hub.pump()
   const events = (reader: Reader) =>
     reader.batches.map(({ revision, events }) => `${revision}: ${events.length}`)
   t.same(readers.map(events), [
@@ -294,31 +298,31 @@ void t.test('etcd 17247: a multi-key transaction is delivered once, regardless o
 })
 
 void t.test('etcd 17529: a starved watcher eventually receives every event or a compacted error', (t) => {
-  const bench = new Bench()
-  const slow = [bench.watch(all, 2), bench.watch(all, 2)]
+  const fixture = new Fixture()
+  const slow = [fixture.watch(all, 2), fixture.watch(all, 2)]
   const [kept, overtaken] = slow
-  bench.hub.pump()
+  fixture.hub.pump()
   for (const reader of slow) reader.isReady = false
-  for (let i = 0; i < 2_500; i += 1) bench.change([[`k${i % 3}`, `${i}`]])
+  for (let i = 0; i < 2_500; i += 1) fixture.change([[`k${i % 3}`, `${i}`]])
   defined(kept, 'reader').isReady = true
-  while (bench.hub.canPump) bench.hub.pump()
-  bench.compact(2_000)
+  while (fixture.hub.canPump) fixture.hub.pump()
+  fixture.compact(2_000)
   defined(overtaken, 'reader').isReady = true
-  while (bench.hub.canPump) bench.hub.pump()
+  while (fixture.hub.canPump) fixture.hub.pump()
   t.equal(kept?.lines.length, 2_500)
   t.same([overtaken?.lines, overtaken?.error?.code, overtaken?.error?.revision], [[], 'compacted', 2_000])
   t.end()
 })
 
 void t.test('a watch that filters out puts or deletes still receives progress', (t) => {
-  const bench = new Bench()
-  const deletes = bench.watch(all, 2, { wantsProgress: true, noPut: true })
-  const puts = bench.watch(all, 2, { wantsProgress: true, noDelete: true })
-  bench.hub.pump()
-  bench.change([['k', '1']])
-  bench.change([['k', '']])
-  bench.change([['k', '2']])
-  bench.hub.tellProgress()
+  const fixture = new Fixture()
+  const deletes = fixture.watch(all, 2, { wantsProgress: true, noPut: true })
+  const puts = fixture.watch(all, 2, { wantsProgress: true, noDelete: true })
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
+  fixture.change([['k', '']])
+  fixture.change([['k', '2']])
+  fixture.hub.sendProgress()
   t.same(deletes.lines, ['3 delete k= was 1'])
   t.same(puts.lines, ['2 put k=1', '4 put k=2'])
   t.same(deletes.batches.at(-1), { revision: 4, events: [] })
@@ -326,37 +330,37 @@ void t.test('a watch that filters out puts or deletes still receives progress', 
 })
 
 void t.test('a change compacted in the same turn is still delivered with its previous value', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(all, 2)
-  bench.hub.pump()
-  bench.change([['k', '1']])
-  const before = bench.real.changes.length
-  bench.real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
-  bench.real.command({ kind: 'compact', revision: 3 })
-  bench.hub.publish(bench.real.changes.slice(before))
+  const fixture = new Fixture()
+  const reader = fixture.watch(all, 2)
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
+  const before = fixture.real.changes.length
+  fixture.real.txn({ compare: [], success: [{ type: 'delete', key: bytes('k') }], failure: [] })
+  fixture.real.command({ kind: 'compact', revision: 3 })
+  fixture.hub.publish(fixture.real.changes.slice(before))
   t.same(reader.lines, ['2 put k=1', '3 delete k= was 1'])
   t.end()
 })
 
 void t.test('the previous value is read once for all watchers', (t) => {
-  const bench = new Bench()
-  const readers = Array.from({ length: 50 }, () => bench.watch(one('k'), 2))
-  bench.hub.pump()
-  bench.change([['k', '1']])
-  bench.reads = 0
-  bench.change([['k', '2']])
-  t.equal(bench.reads, 1)
+  const fixture = new Fixture()
+  const readers = Array.from({ length: 50 }, () => fixture.watch(one('k'), 2))
+  fixture.hub.pump()
+  fixture.change([['k', '1']])
+  fixture.reads = 0
+  fixture.change([['k', '2']])
+  t.equal(fixture.reads, 1)
   for (const reader of readers) t.same(reader.lines, ['2 put k=1', '3 put k=2 was 1'])
   t.end()
 })
 
 void t.test('a removed watcher receives nothing more', (t) => {
-  const bench = new Bench()
-  const reader = bench.watch(one('k'), 2)
-  bench.hub.pump()
-  bench.hub.remove(reader.watcher)
-  bench.change([['k', '1']])
-  t.same([reader.batches, bench.hub.watcherCount], [[], 0])
+  const fixture = new Fixture()
+  const reader = fixture.watch(one('k'), 2)
+  fixture.hub.pump()
+  fixture.hub.remove(reader.watcher)
+  fixture.change([['k', '1']])
+  t.same([reader.batches, fixture.hub.watcherCount], [[], 0])
   t.end()
 })
 
@@ -411,20 +415,20 @@ interface Seen {
 /** Checks a watcher's batches against the full history. */
 function checkReader(reader: Reader, history: readonly Seen[]): void {
   const { range, startRevision, noPut, noDelete } = reader.watcher.options
-  let told = startRevision - 1
+  let reported = startRevision - 1
   const found: string[] = []
   for (const { revision, events } of reader.batches) {
-    if (revision < told) throw new Error(`progress went back from ${told} to ${revision}`)
+    if (revision < reported) throw new Error(`progress went back from ${reported} to ${revision}`)
     for (const { record } of events) {
       const mod = toKeyValue(record).modRevision
-      if (mod <= told || mod > revision)
-        throw new Error(`event of ${mod} in a batch up to ${revision} after ${told}`)
+      if (mod <= reported || mod > revision)
+        throw new Error(`event of ${mod} in a batch up to ${revision} after ${reported}`)
       found.push(`${mod} ${recordKeyText(record)}`)
     }
-    told = revision
+    reported = revision
   }
   const wanted = history
-    .filter(({ revision, key }) => revision >= startRevision && revision <= told && isInRange(range, key))
+    .filter(({ revision, key }) => revision >= startRevision && revision <= reported && isInRange(range, key))
     .filter(({ isDelete }) => !(isDelete ? noDelete : noPut))
     .map(({ revision, key }) => `${revision} ${key}`)
   if (found.join() !== wanted.join()) throw new Error(`told ${found.join()} instead of ${wanted.join()}`)
@@ -433,31 +437,32 @@ function checkReader(reader: Reader, history: readonly Seen[]): void {
 void t.test('watch guarantees hold with slow readers, late starts and compaction', (t) => {
   fc.assert(
     fc.property(fc.array(step, { minLength: 5, maxLength: 80, size: 'max' }), (steps) => {
-      const bench = new Bench()
+      const fixture = new Fixture()
       const readers: Reader[] = []
       const history = () =>
-        bench.real.changes.flatMap(({ revision, changes }) =>
+        fixture.real.changes.flatMap(({ revision, changes }) =>
           changes.map(({ key, record }) => ({ revision, key, isDelete: isTombstone(record) })),
         )
       for (const step of steps) {
         const reader = 'who' in step ? readers[step.who % Math.max(1, readers.length)] : undefined
-        if (step.do === 'change') bench.change(step.writes)
+        if (step.do === 'change') fixture.change(step.writes)
         else if (step.do === 'watch')
-          readers.push(bench.watch(step.range, step.start, { ...step, wantsProgress: true }))
-        else if (step.do === 'compact') bench.compact(Math.max(1, bench.real.state.mvcc.revision - step.back))
-        else if (step.do === 'pump') bench.hub.pump()
+          readers.push(fixture.watch(step.range, step.start, { ...step, wantsProgress: true }))
+        else if (step.do === 'compact')
+          fixture.compact(Math.max(1, fixture.real.state.mvcc.revision - step.back))
+        else if (step.do === 'pump') fixture.hub.pump()
         else if (step.do === 'ready' && reader) reader.isReady = !reader.isReady
         else if (step.do === 'progress' && reader && !reader.watcher.isEnded)
-          bench.hub.requestProgress(reader.watcher)
+          fixture.hub.requestProgress(reader.watcher)
         for (const each of readers) checkReader(each, history())
       }
       for (const each of readers) each.isReady = true
-      while (bench.hub.behindCount > 0) bench.hub.pump()
-      bench.hub.tellProgress()
+      while (fixture.hub.behindCount > 0) fixture.hub.pump()
+      fixture.hub.sendProgress()
       for (const each of readers) {
         checkReader(each, history())
         const last = each.batches[each.batches.length - 1]
-        const now = bench.real.state.mvcc.revision
+        const now = fixture.real.state.mvcc.revision
         if (each.error) continue
         if (each.watcher.options.startRevision <= now && defined(last, 'last batch').revision !== now) {
           throw new Error(`a watcher was left at ${last?.revision}, expected ${now}`)
@@ -471,14 +476,14 @@ void t.test('watch guarantees hold with slow readers, late starts and compaction
 })
 
 void t.test('lagging watchers take turns even with a small time budget', (t) => {
-  const bench = new Bench()
-  for (let i = 0; i < 10; i += 1) bench.change([['k', `${i}`]])
-  const watchers = [bench.watch(all, 2), bench.watch(all, 2), bench.watch(all, 2)]
+  const fixture = new Fixture()
+  for (let i = 0; i < 10; i += 1) fixture.change([['k', `${i}`]])
+  const watchers = [fixture.watch(all, 2), fixture.watch(all, 2), fixture.watch(all, 2)]
   let turns = 0
-  for (; bench.hub.behindCount > 0; turns += 1) {
-    let looks = 0
+  for (; fixture.hub.behindCount > 0; turns += 1) {
+    let polls = 0
     // Time for two revisions.
-    bench.hub.pump(() => (looks += 1) > 2)
+    fixture.hub.pump(() => (polls += 1) > 2)
     if (turns === 2)
       t.ok(
         watchers.every(({ lines }) => lines.length > 0),

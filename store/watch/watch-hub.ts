@@ -86,9 +86,9 @@ export class Watcher {
   isSynced = false
   isEnded = false
   /** Send a progress notification as soon as the watcher is synced. */
-  owesProgress = false
+  isProgressPending = false
   /** The last revision reported to the sink. */
-  lastToldRevision = 0
+  lastSentRevision = 0
 
   constructor(options: WatchOptions, sink: WatchSink) {
     this.options = options
@@ -108,7 +108,7 @@ function addTo(into: Gathered, event: OutgoingEvent): void {
 }
 
 /** Lazily builds a change's two event variants: with and without the previous record. */
-class ShownChange {
+class ChangeEvents {
   readonly #change: Change
   readonly #before: () => Uint8Array | undefined
   #plain: OutgoingEvent | undefined
@@ -144,7 +144,7 @@ export class WatchHub {
   /** The newest revision published. */
   #revision: number
   #isPublishing = false
-  #lastShown: { readonly change: Change; readonly previous: Uint8Array | undefined } | undefined
+  #lastEvents: { readonly change: Change; readonly previous: Uint8Array | undefined } | undefined
 
   /** `onBehind` is called when a watcher needs `pump`, which must not run within that call. */
   constructor({ source, onBehind }: { readonly source: () => WatchSource; readonly onBehind: () => void }) {
@@ -209,7 +209,7 @@ export class WatchHub {
       for (const change of changes) this.#gather(gathered, change, revision)
     }
     this.#isPublishing = false
-    this.#lastShown = undefined
+    this.#lastEvents = undefined
     for (const [watcher, { events }] of gathered) {
       if (watcher.sink.isReady()) this.#deliver(watcher, { revision: last.revision, events })
       else this.#fallBehind(watcher, revisions[0]?.revision ?? last.revision)
@@ -219,7 +219,7 @@ export class WatchHub {
   #gather(gathered: Map<Watcher, Gathered>, change: Change, revision: number): void {
     const listeners = this.#byKey.get(change.key)
     if (listeners === undefined && this.#byRange.size === 0) return
-    const shown = new ShownChange(change, () => this.#previousOf(change, revision))
+    const shown = new ChangeEvents(change, () => this.#previousOf(change, revision))
     const take = (watcher: Watcher) => {
       if (watcher.next > revision || !shown.isWanted(watcher)) return
       const found = gathered.get(watcher)
@@ -235,17 +235,17 @@ export class WatchHub {
   #previousOf(change: Change, revision: number): Uint8Array | undefined {
     const { previous } = change
     if (previous === undefined) return undefined
-    if (this.#lastShown?.change === change) return this.#lastShown.previous
+    if (this.#lastEvents?.change === change) return this.#lastEvents.previous
     const source = this.#source()
     // While publishing, a compaction applied in the same turn has not removed any records yet.
     const isThere = revision > source.compactRevision || this.#isPublishing
     const shown = { change, previous: isThere ? source.recordAt(previous) : undefined }
-    this.#lastShown = shown
+    this.#lastEvents = shown
     return shown.previous
   }
 
   #deliver(watcher: Watcher, batch: OutgoingBatch): void {
-    watcher.lastToldRevision = batch.revision
+    watcher.lastSentRevision = batch.revision
     watcher.sink.deliver(batch)
   }
 
@@ -285,12 +285,12 @@ export class WatchHub {
       for (const change of source.changesAt(watcher.next).changes) {
         if (!isInRange(watcher.options.range, change.key)) continue
         const revision = watcher.next
-        const shown = new ShownChange(change, () => this.#previousOf(change, revision))
+        const shown = new ChangeEvents(change, () => this.#previousOf(change, revision))
         if (shown.isWanted(watcher)) addTo(gathered, shown.eventFor(watcher))
       }
       watcher.next += 1
     }
-    this.#lastShown = undefined
+    this.#lastEvents = undefined
     if (gathered.events.length > 0) {
       this.#deliver(watcher, { revision: watcher.next - 1, events: gathered.events })
     }
@@ -308,7 +308,7 @@ export class WatchHub {
     } else {
       this.#byRange.add(watcher)
     }
-    if (watcher.owesProgress) this.#tellProgress(watcher)
+    if (watcher.isProgressPending) this.#sendProgress(watcher)
   }
 
   #unlist(watcher: Watcher): void {
@@ -320,22 +320,22 @@ export class WatchHub {
 
   /** Sends a progress notification now if the watcher is synced, or else once it is. */
   requestProgress(watcher: Watcher): void {
-    if (watcher.isSynced) this.#tellProgress(watcher)
-    else watcher.owesProgress = true
+    if (watcher.isSynced) this.#sendProgress(watcher)
+    else watcher.isProgressPending = true
   }
 
-  #tellProgress(watcher: Watcher): void {
+  #sendProgress(watcher: Watcher): void {
     // A watch that starts in the future has no progress yet (etcd 20221).
-    watcher.owesProgress = this.#revision < watcher.next - 1
-    if (!watcher.owesProgress) this.#deliver(watcher, { revision: this.#revision, events: [] })
+    watcher.isProgressPending = this.#revision < watcher.next - 1
+    if (!watcher.isProgressPending) this.#deliver(watcher, { revision: this.#revision, events: [] })
   }
 
   /** Sends progress to every synced `progressNotify` watcher that has not seen the newest revision. */
-  tellProgress(): void {
+  sendProgress(): void {
     for (const watcher of this.#all) {
       if (!watcher.isSynced) continue
-      const isDue = watcher.options.wantsProgress && watcher.lastToldRevision < this.#revision
-      if (isDue || watcher.owesProgress) this.#tellProgress(watcher)
+      const isDue = watcher.options.wantsProgress && watcher.lastSentRevision < this.#revision
+      if (isDue || watcher.isProgressPending) this.#sendProgress(watcher)
     }
   }
 

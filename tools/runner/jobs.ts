@@ -39,7 +39,7 @@ export function testJobs(times: number): readonly Job[] {
 }
 
 /** Unit tests that together exercise the main path of each component in a few seconds. */
-const smokeTests = /^(raft\/conversation|store\/txn\/|apiserver\/server\.|cli\/main\.|tools\/)/
+const smokeTests = /^(raft\/interaction|store\/txn\/|apiserver\/server\.|cli\/main\.|tools\/)/
 
 /** Static checks, smoke tests, and the unit tests in every directory that has unpushed changes. */
 export function checkJobs(times: number): readonly Job[] {

@@ -9,7 +9,7 @@ import type { Entry } from '../../../raft/index.ts'
 import type { WireMessage } from '../../../raft/message.ts'
 import { decodeMessages } from '../../../raft/transport/codec.ts'
 import { decodeHello, type Hello } from '../../../raft/transport/handshake.ts'
-import { isIntroduction } from '../../../raft/transport/introduction.ts'
+import { isDiscoveryRequest } from '../../../raft/transport/discovery.ts'
 
 /** Of one directed link: the percentage of frames that suffer each. */
 export interface FrameFaults {
@@ -63,7 +63,7 @@ export function tapPeers({ network, clock, random: parent }: Platform, options: 
     connection.send = (frame) => {
       if (hello?.channel === 'raft') return sendMessages(frame, hello)
       if (hello) options.onSnapshotFrame()
-      else if (!isIntroduction(frame)) hello = decodeHello(frame)
+      else if (!isDiscoveryRequest(frame)) hello = decodeHello(frame)
       send(frame)
     }
     return connection

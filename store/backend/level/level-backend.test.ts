@@ -72,7 +72,7 @@ void t.test('on a full disk, writes are buffered, reads continue, and recovery i
 
 const everything = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
 
-function picture({ state }: StoreMachine): string {
+function dumpState({ state }: StoreMachine): string {
   const { records } = state.mvcc.range({
     ...everything,
     isKeysOnly: false,
@@ -95,7 +95,7 @@ async function filledDirectory(): Promise<{ readonly directory: string; readonly
     const data = encodeFrame({ leaseClockMs: i, commands: [{ kind: 'txn', request }] })
     machine.apply([{ entry: { index: toLogIndex(i), term: toTerm(1), kind: 'normal', data } }])
   }
-  const wanted = picture(machine)
+  const wanted = dumpState(machine)
   await machine.close()
   return { directory, wanted }
 }
@@ -118,7 +118,7 @@ void t.test(
       writeFileSync(`${copy}/db-1/${table}`, bytes)
       try {
         const machine = await openMachine(copy)
-        if (picture(machine) !== wanted) t.fail(`wrong data after a flip at ${at}`)
+        if (dumpState(machine) !== wanted) t.fail(`wrong data after a flip at ${at}`)
         await machine.close()
       } catch (error) {
         refused += 1
@@ -132,12 +132,12 @@ void t.test(
 void t.test('a missing or truncated table is rejected with recovery advice', async (t) => {
   const { directory } = await filledDirectory()
   const names = readdirSync(`${directory}/db-1`).filter((name) => name.endsWith('.ldb'))
-  for (const harm of ['remove', 'cut']) {
+  for (const corruption of ['remove', 'cut']) {
     const copy = freshDirectory()
     cpSync(directory, copy, { recursive: true })
     for (const name of names) {
       const path = `${copy}/db-1/${name}`
-      if (harm === 'remove') rmSync(path)
+      if (corruption === 'remove') rmSync(path)
       else writeFileSync(path, readFileSync(path).subarray(0, 100))
     }
     await t.rejects(openMachine(copy), { name: 'BackendError', message: /db-1/ })

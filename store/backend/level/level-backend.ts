@@ -32,7 +32,7 @@ import {
   weightOf,
 } from '../backend.ts'
 import { liveTables } from './live-tables.ts'
-import { harmOfTable } from './table-check.ts'
+import { findTableCorruption } from './table-check.ts'
 
 /** Approximate size limit of a group. Submitting one to LevelDB blocks the event loop. */
 const groupBytesMax = 1024 * 1024
@@ -43,7 +43,7 @@ const gatherBytesMax = 512 * 1024
 const pendingBytesMax = 256 * 1024 * 1024
 const fullRetryMs = 500
 /** How long a free-space reading is cached. The reserve absorbs other writers in the meantime. */
-const roomAgeMs = 200
+const freeSpaceAgeMs = 200
 const sizeAgeMs = 5_000
 /** The size of a database directory with no tables. */
 const emptyBytes = 4096
@@ -144,18 +144,18 @@ export function createLevelHost(options: LevelHostOptions): BackendHost {
 /** @throws BackendError for a corrupt table, on which LevelDB itself would abort or return wrong data */
 async function checkTables(path: string): Promise<void> {
   // Reuse one buffer for all tables. Allocating fresh memory costs several times more than the check.
-  let room = Buffer.alloc(0)
+  let buffer = Buffer.alloc(0)
   for (const name of liveTables(path)) {
     const file = await open(`${path}/${name}`)
     const { size } = await file.stat()
-    if (room.length < size) room = Buffer.allocUnsafeSlow(2 * size)
-    const { bytesRead } = await file.read(room, 0, size, 0)
+    if (buffer.length < size) buffer = Buffer.allocUnsafeSlow(2 * size)
+    const { bytesRead } = await file.read(buffer, 0, size, 0)
     await file.close()
-    const harm = harmOfTable(room.subarray(0, bytesRead))
-    if (!harm) continue
+    const corruption = findTableCorruption(buffer.subarray(0, bytesRead))
+    if (!corruption) continue
     throw new BackendError(
       'corrupt',
-      `cannot open ${path}: ${name} is damaged at byte ${harm.offset}: ${harm.what}. ${corruptRemedy}`,
+      `cannot open ${path}: ${name} is damaged at byte ${corruption.offset}: ${corruption.what}. ${corruptRemedy}`,
     )
   }
 }
@@ -229,7 +229,7 @@ class LevelBackend implements Backend {
   #batches = 0
   #pendingBytes = 0
   #isFull = false
-  #room = { bytes: 0, readAtMs: Number.NEGATIVE_INFINITY }
+  #buffer = { bytes: 0, readAtMs: Number.NEGATIVE_INFINITY }
   #gathering: Timer | undefined
   #failures = 0
   #hasFailed = false
@@ -292,7 +292,7 @@ class LevelBackend implements Backend {
     this.#gathering = undefined
     if (this.#inFlight.length > 0 || this.#hasFailed) return
     if (this.#queue.length === 0) return
-    if (!this.#hasRoom()) {
+    if (!this.#hasSpace()) {
       this.#endDrains(Number.POSITIVE_INFINITY)
       return
     }
@@ -334,7 +334,7 @@ class LevelBackend implements Backend {
   }
 
   /** Checks free space, and schedules a retry if the disk is full. */
-  #hasRoom(): boolean {
+  #hasSpace(): boolean {
     const isFull = this.#freeBytes() < (this.#options.reserveBytes ?? 64 * 1024 * 1024)
     if (isFull && this.#pendingBytes > pendingBytesMax) {
       this.#fail(
@@ -357,11 +357,11 @@ class LevelBackend implements Backend {
   #freeBytes(): number {
     const { clock, freeBytes, directory } = this.#options
     const nowMs = clock.monotonicMs()
-    if (nowMs - this.#room.readAtMs >= roomAgeMs) {
+    if (nowMs - this.#buffer.readAtMs >= freeSpaceAgeMs) {
       const { bavail, bsize } = freeBytes ? { bavail: freeBytes(), bsize: 1 } : statfsSync(directory)
-      this.#room = { bytes: bavail * bsize, readAtMs: nowMs }
+      this.#buffer = { bytes: bavail * bsize, readAtMs: nowMs }
     }
-    return this.#room.bytes
+    return this.#buffer.bytes
   }
 
   #written(group: readonly Queued[]): void {

@@ -5,7 +5,7 @@ import { defined } from '../../../platform/assert.ts'
 import { createNodeClock } from '../../../platform/node/clock.ts'
 import { createLevelHost } from './level-backend.ts'
 import { liveTables } from './live-tables.ts'
-import { harmOfTable } from './table-check.ts'
+import { findTableCorruption } from './table-check.ts'
 
 const clock = createNodeClock()
 const events = { onFailure: () => {} }
@@ -30,17 +30,17 @@ void t.test('tables written by LevelDB pass the check, and flipped bits are dete
   const path = await databaseOf(t, 600)
   const [name = ''] = liveTables(path)
   const table = readFileSync(`${path}/${name}`)
-  t.equal(harmOfTable(table), undefined)
+  t.equal(findTableCorruption(table), undefined)
   let harmless = 0
   for (let at = 0; at < table.length; at += 9) {
     const flipped = Buffer.from(table)
     flipped[at] = (flipped[at] ?? 0) ^ (1 << (at % 8))
-    if (harmOfTable(flipped) === undefined) harmless += 1
+    if (findTableCorruption(flipped) === undefined) harmless += 1
   }
   // The footer's padding is not checked.
   t.ok(harmless < 6, `${harmless} flips were not detected`)
-  t.match(harmOfTable(table.subarray(0, table.length - 1)), { what: /table footer is invalid/ })
-  t.match(harmOfTable(new Uint8Array(0)), { offset: 0 })
+  t.match(findTableCorruption(table.subarray(0, table.length - 1)), { what: /table footer is invalid/ })
+  t.match(findTableCorruption(new Uint8Array(0)), { offset: 0 })
 })
 
 void t.test('a partial table left by a crash is ignored', async (t) => {

@@ -22,19 +22,19 @@ interface Handle {
 }
 
 /** Returns the first corruption in a table and its offset, or undefined if the table is intact. */
-export function harmOfTable(
+export function findTableCorruption(
   table: Uint8Array,
 ): { readonly offset: number; readonly what: string } | undefined {
   try {
     checkTable(table)
     return undefined
   } catch (error) {
-    if (error instanceof Harm) return { offset: error.offset, what: error.message }
+    if (error instanceof TableCorruption) return { offset: error.offset, what: error.message }
     throw error
   }
 }
 
-class Harm extends Error {
+class TableCorruption extends Error {
   readonly offset: number
   constructor(offset: number, message: string) {
     super(message)
@@ -46,7 +46,7 @@ function checkTable(table: Uint8Array): void {
   const footer = table.length - footerBytes
   const view = new DataView(table.buffer, table.byteOffset, table.byteLength)
   if (footer < 0 || view.getBigUint64(table.length - 8, true) !== magic) {
-    throw new Harm(Math.max(0, footer), 'the table footer is invalid')
+    throw new TableCorruption(Math.max(0, footer), 'the table footer is invalid')
   }
   const reader = new Reader(table.subarray(footer), footer)
   const metaindex = reader.handle()
@@ -59,19 +59,20 @@ function checkTable(table: Uint8Array): void {
 /** Verifies a block's checksum and returns its raw contents. The last byte is the compression type. */
 function checkedBlock(table: Uint8Array, { offset, size }: Handle): Uint8Array {
   const end = offset + size
-  if (end + trailerBytes > table.length) throw new Harm(offset, 'a block extends past the end of the file')
+  if (end + trailerBytes > table.length)
+    throw new TableCorruption(offset, 'a block extends past the end of the file')
   const view = new DataView(table.buffer, table.byteOffset, table.byteLength)
   const crc = crc32c(table.subarray(offset, end + 1))
   const masked = (((crc >>> 15) | (crc << 17)) + maskDelta) >>> 0
   if (masked !== view.getUint32(end + 1, true))
-    throw new Harm(offset, 'the checksum of a block does not match')
+    throw new TableCorruption(offset, 'the checksum of a block does not match')
   const contents = table.subarray(offset, end)
-  return table[end] === 1 ? unsnapped(contents, offset) : contents
+  return table[end] === 1 ? decompressSnappy(contents, offset) : contents
 }
 
 /** The handles that an index block holds as its values. */
 function handlesIn(block: Uint8Array, at: number): readonly Handle[] {
-  if (block.length < 4) throw new Harm(at, 'an index block is too short')
+  if (block.length < 4) throw new TableCorruption(at, 'an index block is too short')
   const view = new DataView(block.buffer, block.byteOffset, block.byteLength)
   const end = block.length - 4 - 4 * view.getUint32(block.length - 4, true)
   const reader = new Reader(block, at)
@@ -99,7 +100,7 @@ class Reader {
 
   byte(): number {
     const byte = this.#bytes[this.position]
-    if (byte === undefined) throw new Harm(this.#at, 'unexpected end of data')
+    if (byte === undefined) throw new TableCorruption(this.#at, 'unexpected end of data')
     this.position += 1
     return byte
   }
@@ -115,7 +116,7 @@ class Reader {
       value += (byte & 0x7f) * factor
       if (byte < 0x80) return value
     }
-    throw new Harm(this.#at, 'unterminated varint')
+    throw new TableCorruption(this.#at, 'unterminated varint')
   }
 
   handle(): Handle {
@@ -123,7 +124,8 @@ class Reader {
   }
 
   take(count: number): Uint8Array {
-    if (this.position + count > this.#bytes.length) throw new Harm(this.#at, 'unexpected end of data')
+    if (this.position + count > this.#bytes.length)
+      throw new TableCorruption(this.#at, 'unexpected end of data')
     this.position += count
     return this.#bytes.subarray(this.position - count, this.position)
   }
@@ -134,7 +136,7 @@ class Reader {
 }
 
 /** Decompresses a Snappy block. */
-function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
+function decompressSnappy(bytes: Uint8Array, at: number): Uint8Array {
   const reader = new Reader(bytes, at)
   const output = new Uint8Array(reader.varint())
   let end = 0
@@ -143,7 +145,8 @@ function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
     if ((tag & 3) === 0) {
       const short = tag >> 2
       const literal = reader.take(1 + (short < 60 ? short : littleEndian(reader, short - 59)))
-      if (end + literal.length > output.length) throw new Harm(at, 'a block exceeds its declared length')
+      if (end + literal.length > output.length)
+        throw new TableCorruption(at, 'a block exceeds its declared length')
       output.set(literal, end)
       end += literal.length
     } else {
@@ -151,11 +154,11 @@ function unsnapped(bytes: Uint8Array, at: number): Uint8Array {
       const length = isNear ? ((tag >> 2) & 7) + 4 : (tag >> 2) + 1
       const back = isNear ? ((tag >> 5) << 8) + reader.byte() : littleEndian(reader, (tag & 3) === 2 ? 2 : 4)
       if (back === 0 || back > end || end + length > output.length)
-        throw new Harm(at, 'a block has an invalid back-reference')
+        throw new TableCorruption(at, 'a block has an invalid back-reference')
       for (let i = 0; i < length; i += 1, end += 1) output[end] = output[end - back] ?? 0
     }
   }
-  if (end !== output.length) throw new Harm(at, 'a block is shorter than its declared length')
+  if (end !== output.length) throw new TableCorruption(at, 'a block is shorter than its declared length')
   return output
 }
 

@@ -26,7 +26,7 @@ interface Database {
   /** Batches that no checkpoint covers yet, oldest first. */
   pending: (readonly BackendWrite[])[]
   /** Incremented on each crash and open, which invalidates older backend handles. */
-  life: number
+  generation: number
   isOpen: boolean
 }
 
@@ -61,13 +61,13 @@ export class MemoryBackendHost implements BackendHost {
 
   open(name: string, events: BackendEvents): Promise<Backend> {
     const found = this.#databases.get(name)
-    const database = found ?? { durable: new Map(), pending: [], life: 0, isOpen: false }
+    const database = found ?? { durable: new Map(), pending: [], generation: 0, isOpen: false }
     if (database.isOpen) {
       return Promise.reject(new BackendError('locked', `backend ${name} is already open`))
     }
     this.#databases.set(name, database)
     database.isOpen = true
-    database.life += 1
+    database.generation += 1
     return Promise.resolve(
       new MemoryBackend(database, {
         clock: this.#clock,
@@ -90,7 +90,7 @@ export class MemoryBackendHost implements BackendHost {
 
   /** Deletes all databases, as if the disk had been replaced. */
   wipe(): void {
-    for (const database of this.#databases.values()) database.life += 1
+    for (const database of this.#databases.values()) database.generation += 1
     this.#databases.clear()
   }
 
@@ -121,12 +121,12 @@ export class MemoryBackendHost implements BackendHost {
   }
 
   #release(database: Database): void {
-    database.life += 1
+    database.generation += 1
     database.isOpen = false
   }
 
   /** Flips one bit of a stored value whose key starts with `prefix`; false when there is none. */
-  harm(prefix: string, random: Random): boolean {
+  corrupt(prefix: string, random: Random): boolean {
     for (const database of this.#databases.values()) {
       for (const batch of database.pending) applyBatch(database.durable, batch)
       database.pending = []
@@ -155,7 +155,7 @@ interface MemoryBackendContext {
 class MemoryBackend implements Backend {
   readonly #database: Database
   readonly #context: MemoryBackendContext
-  readonly #life: number
+  readonly #generation: number
   readonly #contents: Contents
   #sizeBytes = 0
   #isClosed = false
@@ -163,14 +163,14 @@ class MemoryBackend implements Backend {
   constructor(database: Database, context: MemoryBackendContext) {
     this.#database = database
     this.#context = context
-    this.#life = database.life
+    this.#generation = database.generation
     this.#contents = new Map(database.durable)
     for (const batch of database.pending) applyBatch(this.#contents, batch)
     for (const value of this.#contents.values()) this.#sizeBytes += value.length
   }
 
   get #isAlive(): boolean {
-    return this.#database.life === this.#life
+    return this.#database.generation === this.#generation
   }
 
   get(key: Uint8Array): Uint8Array | undefined {
@@ -233,7 +233,7 @@ class MemoryBackend implements Backend {
   async close(): Promise<void> {
     if (!this.#isAlive) return
     this.#isClosed = true
-    this.#database.life += 1
+    this.#database.generation += 1
     if (this.#context.closeMs > 0) await sleep(this.#context.clock, this.#context.closeMs)
     this.#database.isOpen = false
   }

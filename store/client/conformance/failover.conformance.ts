@@ -128,7 +128,7 @@ async function leaderIndex(subject: Subject): Promise<number> {
     if (index >= 0) return index
     await subject.pass(100)
   }
-  throw new Error('nobody leads')
+  throw new Error('there is no leader')
 }
 
 /** Creates a key, reading it back after an unknown outcome. @returns its revision */

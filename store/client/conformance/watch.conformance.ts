@@ -54,20 +54,20 @@ export function watchConformance(name: string, create: CreateStore): void {
     await subject.put('a', 'before')
     const watch = client.watch({ key: subject.key('a') })
     const reading = watch.read()
-    let isHeard = false
-    void reading.then(() => (isHeard = true))
+    let isReceived = false
+    void reading.then(() => (isReceived = true))
     const revisions: number[] = []
     // The store decides where the watch starts. From that point on, it must deliver everything.
-    while (!isHeard && revisions.length < 100) {
+    while (!isReceived && revisions.length < 100) {
       revisions.push(await subject.put('a', `${revisions.length}`))
       await subject.pass(20)
     }
-    const heard = defined(await settle(reading), 'batch').events.map(({ kv }) => kv.modRevision)
-    const start = revisions.indexOf(heard[0] ?? 0)
+    const received = defined(await settle(reading), 'batch').events.map(({ kv }) => kv.modRevision)
+    const start = revisions.indexOf(received[0] ?? 0)
     t.ok(start >= 0, 'it starts at a revision written by this test')
-    const rest = revisions.length - start - heard.length
+    const rest = revisions.length - start - received.length
     const { batches } = await subject.events(watch, rest)
-    const all = [...heard, ...batches.flatMap((batch) => batch.events.map(({ kv }) => kv.modRevision))]
+    const all = [...received, ...batches.flatMap((batch) => batch.events.map(({ kv }) => kv.modRevision))]
     t.same(all, revisions.slice(start))
     watch.cancel()
   })

@@ -8,7 +8,7 @@ import type { Random } from '../../../platform/random.ts'
 import { defined } from '../../../platform/assert.ts'
 import { type CallOptions, StoreError } from '../store-client.ts'
 import { type EtcdEndpoint, requireLeader } from './etcd-endpoint.ts'
-import { judge } from './etcd-errors.ts'
+import { classifyError } from './etcd-errors.ts'
 
 export interface EtcdCall {
   readonly path: string
@@ -121,8 +121,8 @@ export class EtcdCalls {
           : this.#sendWrite(endpoint, call, leftMs, signal))
       } catch (error) {
         if (!(error instanceof GrpcError)) throw error
-        const verdict = judge(error, call.kind, `${call.attempted} at ${endpoint.name}`)
-        if (verdict.isEndpointsFault) this.moveFrom(endpoint)
+        const verdict = classifyError(error, call.kind, `${call.attempted} at ${endpoint.name}`)
+        if (verdict.isEndpointFailure) this.moveFrom(endpoint)
         if (this.#isClosed) throw verdict.error.code === 'unknown-outcome' ? verdict.error : closed()
         if (!verdict.mayRetry) throw verdict.error
         last = verdict.error

@@ -114,7 +114,7 @@ class EtcdClient implements StoreClient {
   }
 
   async #page(request: RangeRequest, options: CallOptions | undefined): Promise<RangeResponse> {
-    const answer = await this.#calls.call(
+    const response = await this.#calls.call(
       {
         path: paths.range,
         message: RangeRequestMessage.encode(rangeMessage(request)),
@@ -124,14 +124,14 @@ class EtcdClient implements StoreClient {
       },
       options,
     )
-    const found = decodeAnswer(RangeResponseMessage, answer, 'unavailable')
+    const found = decodeResponse(RangeResponseMessage, response, 'unavailable')
     this.#calls.sawTerm(found.header?.raftTerm ?? 0)
     return toRange(found, 0)
   }
 
   async txn(request: TxnRequest, options?: CallOptions): Promise<TxnResponse> {
     const key = request.compare[0]?.key ?? firstKey(request)
-    const answer = await this.#calls.call(
+    const response = await this.#calls.call(
       {
         path: paths.txn,
         message: TxnRequestMessage.encode(txnMessage(request)),
@@ -140,7 +140,7 @@ class EtcdClient implements StoreClient {
       },
       options,
     )
-    const { header, succeeded, responses } = decodeAnswer(TxnResponseMessage, answer, 'unknown-outcome')
+    const { header, succeeded, responses } = decodeResponse(TxnResponseMessage, response, 'unknown-outcome')
     const revision = header?.revision ?? 0
     this.#calls.sawTerm(header?.raftTerm ?? 0)
     return { revision, succeeded, results: toResults(responses, revision) }
@@ -152,8 +152,8 @@ class EtcdClient implements StoreClient {
 
   async leaseGrant(ttlSeconds: number, options?: CallOptions): Promise<string> {
     const message = LeaseGrantRequest.encode({ ttl: Math.ceil(ttlSeconds) })
-    const answer = await this.#write(paths.leaseGrant, 'lease grant', message, options)
-    return decodeAnswer(LeaseGrantResponse, answer, 'unknown-outcome').id
+    const response = await this.#write(paths.leaseGrant, 'lease grant', message, options)
+    return decodeResponse(LeaseGrantResponse, response, 'unknown-outcome').id
   }
 
   async leaseRevoke(lease: string, options?: CallOptions): Promise<void> {
@@ -202,7 +202,7 @@ class EtcdClient implements StoreClient {
 }
 
 /** @throws StoreError with `code` if the response is malformed */
-function decodeAnswer<Out>(
+function decodeResponse<Out>(
   table: { decode(bytes: Uint8Array): Out },
   bytes: Uint8Array,
   code: 'unavailable' | 'unknown-outcome',

@@ -50,7 +50,7 @@ export class EtcdEndpoint {
   #inFlight = 0
   /** Number of pending unary calls. */
   #calls = 0
-  #heardMs = 0
+  #lastContactMs = 0
   #timer: Timer | undefined
   #isClosed = false
 
@@ -83,9 +83,9 @@ export class EtcdEndpoint {
       if (this.#version === undefined) await this.#identifyWithin(options)
       const timeoutMs = deadlineMs - this.#clock.monotonicMs()
       if (timeoutMs <= 0) throw notSent(`no connection to ${this.name} within ${options.timeoutMs} ms`)
-      const answer = await this.#open().unary(path, message, { ...options, timeoutMs })
-      this.#heard()
-      return answer
+      const response = await this.#open().unary(path, message, { ...options, timeoutMs })
+      this.#recordContact()
+      return response
     } catch (error) {
       if (error instanceof GrpcError) this.#failed(error)
       throw error
@@ -112,7 +112,7 @@ export class EtcdEndpoint {
     this.#begin()
     this.#streams.add(finish)
     stream.onMessage = (message) => {
-      this.#heard()
+      this.#recordContact()
       if (this.#streams.has(finish)) handlers.onMessage(message)
     }
     stream.onEnd = finish
@@ -131,7 +131,7 @@ export class EtcdEndpoint {
    * @throws GrpcError that marks the caller's request as not sent
    */
   identify(): Promise<EndpointStatus> {
-    this.#identity ??= this.#askIdentity().catch((error: unknown) => {
+    this.#identity ??= this.#fetchIdentity().catch((error: unknown) => {
       this.#identity = undefined
       throw notSent(messageOf(error))
     })
@@ -150,7 +150,7 @@ export class EtcdEndpoint {
     }
   }
 
-  async #askIdentity(): Promise<EndpointStatus> {
+  async #fetchIdentity(): Promise<EndpointStatus> {
     const status = await this.status(statusTimeoutMs)
     const clusterId = status.header?.clusterId ?? noId
     if (!this.#options.accepts(clusterId)) {
@@ -164,9 +164,9 @@ export class EtcdEndpoint {
 
   /** Fetches the member's current status. @throws GrpcError */
   async status(timeoutMs: number): Promise<EndpointStatus> {
-    const answer = await this.#open().unary(paths.status, Empty.encode({}), { timeoutMs })
-    this.#heard()
-    const status = StatusResponse.decode(answer)
+    const response = await this.#open().unary(paths.status, Empty.encode({}), { timeoutMs })
+    this.#recordContact()
+    const status = StatusResponse.decode(response)
     this.#options.onTerm(status.raftTerm)
     return status
   }
@@ -190,14 +190,14 @@ export class EtcdEndpoint {
     return this.#channel
   }
 
-  #heard(): void {
-    this.#heardMs = this.#clock.monotonicMs()
+  #recordContact(): void {
+    this.#lastContactMs = this.#clock.monotonicMs()
   }
 
   /** Forgets the identity after a lost connection, because reconnecting may reach a different process. */
   #failed(error: GrpcError): void {
     if (error.code === grpcCodes.unavailable && !error.message.startsWith('etcdserver:')) this.#forget()
-    else this.#heard()
+    else this.#recordContact()
   }
 
   #forget(): void {
@@ -208,7 +208,7 @@ export class EtcdEndpoint {
   #begin(): void {
     this.#inFlight += 1
     if (this.#inFlight > 1 && this.#calls !== 1) return
-    if (this.#inFlight === 1) this.#heard()
+    if (this.#inFlight === 1) this.#recordContact()
     this.#timer?.cancel()
     this.#listen()
   }
@@ -224,11 +224,11 @@ export class EtcdEndpoint {
   #listen(): void {
     if (this.#isClosed) return
     const silenceMs = this.#calls > 0 ? callSilenceMs : streamSilenceMs
-    const leftMs = this.#heardMs + silenceMs - this.#clock.monotonicMs()
+    const leftMs = this.#lastContactMs + silenceMs - this.#clock.monotonicMs()
     // Wait at least 1 ms, so that a rounding remainder cannot cause a busy loop.
     this.#timer = this.#clock.setTimer(leftMs > 0 ? Math.max(1, leftMs) : silenceMs, () => {
       const channel = this.#channel
-      if (this.#clock.monotonicMs() - this.#heardMs < silenceMs || channel === undefined) {
+      if (this.#clock.monotonicMs() - this.#lastContactMs < silenceMs || channel === undefined) {
         this.#listen()
         return
       }

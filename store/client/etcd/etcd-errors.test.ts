@@ -1,10 +1,10 @@
 import t from 'tap'
 import { GrpcError, grpcCodes } from '../../../platform/grpc.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
-import { codeOfRefusal, judge } from './etcd-errors.ts'
-import { canTellProgress } from './etcd-version.ts'
+import { codeOfRefusal, classifyError } from './etcd-errors.ts'
+import { supportsProgress } from './etcd-version.ts'
 
-const told = (code: number, message: string) => new GrpcError({ code, message, maybeDelivered: true })
+const reported = (code: number, message: string) => new GrpcError({ code, message, maybeDelivered: true })
 
 void t.test('every etcd error text maps back to its code', (t) => {
   for (const [code, { message }] of Object.entries(statuses)) t.equal(codeOfRefusal(message), code)
@@ -15,12 +15,12 @@ void t.test('every etcd error text maps back to its code', (t) => {
 
 void t.test('an error keeps its code and describes the request', (t) => {
   for (const kind of ['read', 'write'] as const) {
-    const { error, mayRetry, isEndpointsFault } = judge(
-      told(grpcCodes.outOfRange, 'etcdserver: mvcc: required revision has been compacted'),
+    const { error, mayRetry, isEndpointFailure } = classifyError(
+      reported(grpcCodes.outOfRange, 'etcdserver: mvcc: required revision has been compacted'),
       kind,
       'range from "a" at m1',
     )
-    t.same([error.code, mayRetry, isEndpointsFault], ['compacted', false, false])
+    t.same([error.code, mayRetry, isEndpointFailure], ['compacted', false, false])
     t.match(error.message, /^range from "a" at m1: /)
   }
   t.end()
@@ -29,15 +29,15 @@ void t.test('an error keeps its code and describes the request', (t) => {
 void t.test('any request that was never sent is retried', (t) => {
   const lost = new GrpcError({ code: grpcCodes.unavailable, message: 'ECONNREFUSED', maybeDelivered: false })
   for (const kind of ['read', 'write'] as const) {
-    const { error, mayRetry, isEndpointsFault } = judge(lost, kind, 'x')
-    t.same([error.code, mayRetry, isEndpointsFault], ['no-leader', true, true])
+    const { error, mayRetry, isEndpointFailure } = classifyError(lost, kind, 'x')
+    t.same([error.code, mayRetry, isEndpointFailure], ['no-leader', true, true])
   }
   t.end()
 })
 
 void t.test('a write is retried only if the error shows that nothing was proposed', (t) => {
   const verdictOn = (code: number, text: string) => {
-    const { error, mayRetry } = judge(told(code, text), 'write', 'txn')
+    const { error, mayRetry } = classifyError(reported(code, text), 'write', 'txn')
     return `${error.code} ${mayRetry}`
   }
   const { unavailable, deadlineExceeded, unknown, cancelled, internal } = grpcCodes
@@ -67,16 +67,20 @@ void t.test('a write is retried only if the error shows that nothing was propose
 
 void t.test('a read is retried on another member unless it was definitively rejected', (t) => {
   for (const text of ['etcdserver: leader changed', 'etcdserver: request timed out', 'connection lost']) {
-    const { mayRetry, isEndpointsFault } = judge(told(grpcCodes.unavailable, text), 'read', 'range')
-    t.same([mayRetry, isEndpointsFault], [true, true], text)
+    const { mayRetry, isEndpointFailure } = classifyError(
+      reported(grpcCodes.unavailable, text),
+      'read',
+      'range',
+    )
+    t.same([mayRetry, isEndpointFailure], [true, true], text)
   }
   t.end()
 })
 
 void t.test('progress is trusted only from etcd versions in which it cannot overtake events', (t) => {
   for (const version of ['3.4.31', '3.5.13', '3.6.0', '3.7.0-rc.0', 'v3.5.21', '4.0.0'])
-    t.equal(canTellProgress(version), true, version)
+    t.equal(supportsProgress(version), true, version)
   for (const version of ['3.4.23', '3.4.30', '3.5.12', '3.3.27', '2.3.8', '', 'not a version'])
-    t.equal(canTellProgress(version), false, version)
+    t.equal(supportsProgress(version), false, version)
   t.end()
 })

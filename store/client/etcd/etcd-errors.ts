@@ -15,7 +15,7 @@ export interface Verdict {
   readonly error: StoreError
   readonly mayRetry: boolean
   /** The request may succeed on another member. */
-  readonly isEndpointsFault: boolean
+  readonly isEndpointFailure: boolean
 }
 
 /** Errors that are temporary or specific to one member. */
@@ -44,26 +44,26 @@ export function codeOfRefusal(text: string): StoreErrorCode | undefined {
 }
 
 /** Classifies a failed call. `attempted` describes the request and endpoint for the error message. */
-export function judge(error: GrpcError, kind: 'read' | 'write', attempted: string): Verdict {
-  const told = error.maybeDelivered ? codeOf(error) : undefined
+export function classifyError(error: GrpcError, kind: 'read' | 'write', attempted: string): Verdict {
+  const reported = error.maybeDelivered ? codeOf(error) : undefined
   const text = `${attempted}: ${error.message}`
   if (!error.maybeDelivered) return again(new StoreError('no-leader', text, { cause: error }))
-  if (told !== undefined && !transient.has(told)) {
-    const refused = new StoreError(told, text, { cause: error })
-    return { error: refused, mayRetry: false, isEndpointsFault: false }
+  if (reported !== undefined && !transient.has(reported)) {
+    const refused = new StoreError(reported, text, { cause: error })
+    return { error: refused, mayRetry: false, isEndpointFailure: false }
   }
   if (kind === 'read') {
-    const isLate = error.code === grpcCodes.deadlineExceeded || told === 'timeout'
+    const isLate = error.code === grpcCodes.deadlineExceeded || reported === 'timeout'
     return again(new StoreError(isLate ? 'timeout' : 'no-leader', text, { cause: error }))
   }
-  if (told !== undefined && beforeProposal.has(told)) return again(new StoreError('no-leader', text))
+  if (reported !== undefined && beforeProposal.has(reported)) return again(new StoreError('no-leader', text))
   const hint = 'it may or may not have been written: read before writing again'
   const unknown = new StoreError('unknown-outcome', `${text}; ${hint}`, { cause: error })
-  return { error: unknown, mayRetry: false, isEndpointsFault: true }
+  return { error: unknown, mayRetry: false, isEndpointFailure: true }
 }
 
 function again(error: StoreError): Verdict {
-  return { error, mayRetry: true, isEndpointsFault: true }
+  return { error, mayRetry: true, isEndpointFailure: true }
 }
 
 function codeOf(error: GrpcError): StoreErrorCode | undefined {

@@ -4,7 +4,7 @@
  * Whether responses to progress requests are reliable. Before 3.4.31 and 3.5.13 they could overtake events
  * (etcd 15220, 17507). Source: kube-apiserver `storage/feature/feature_support_checker.go`.
  */
-export function canTellProgress(version: string): boolean {
+export function supportsProgress(version: string): boolean {
   const match = /^v?(\d+)\.(\d+)\.(\d+)/.exec(version)
   if (match === null) return false
   const [major = 0, minor = 0, patch = 0] = match.slice(1).map(Number)

@@ -22,12 +22,12 @@ import { WatchQueue } from '../watch-queue.ts'
 import { codeOfRefusal } from './etcd-errors.ts'
 import { toKeyValue } from './etcd-messages.ts'
 
-export type WatchAnswer = Read<typeof WatchResponse>
+export type WatchMessage = Read<typeof WatchResponse>
 
 /** The stream that a watch is attached to. */
 export interface WatchHost {
   send(message: Written<typeof WatchRequestMessage>): void
-  askProgress(): void
+  sendProgressRequest(): void
   /** Stops routing responses with this id to the watch. */
   forget(id: string): void
 }
@@ -36,7 +36,7 @@ export interface WatchOwner {
   /** Schedules an attempt to attach the watch. */
   attachLater(): void
   /** Whether the server supports progress requests; undefined if not known yet. */
-  canTellProgress(): boolean | undefined
+  supportsProgress(): boolean | undefined
   onEnd(watch: EtcdWatch): void
 }
 
@@ -97,26 +97,26 @@ export class EtcdWatch implements Watch {
   }
 
   /** Handles a response with this watch's id. */
-  take(answer: WatchAnswer): void {
-    const revision = answer.header?.revision ?? 0
-    if (answer.canceled) {
-      this.#cancelled(answer)
+  take(response: WatchMessage): void {
+    const revision = response.header?.revision ?? 0
+    if (response.canceled) {
+      this.#cancelled(response)
       return
     }
-    if (answer.created) {
+    if (response.created) {
       this.#isCreated = true
       this.#next ??= revision + 1
-      if (this.#wantsProgress) this.#host?.askProgress()
+      if (this.#wantsProgress) this.#host?.sendProgressRequest()
       return
     }
-    if (answer.events.length === 0) {
-      if (answer.compactRevision === 0) this.progress(revision)
+    if (response.events.length === 0) {
+      if (response.compactRevision === 0) this.progress(revision)
       return
     }
-    this.#events(answer.events)
+    this.#events(response.events)
   }
 
-  #events(found: WatchAnswer['events']): void {
+  #events(found: WatchMessage['events']): void {
     const next = this.#next ?? 0
     let sizeBytes = 0
     const events: WatchEvent[] = []
@@ -145,16 +145,16 @@ export class EtcdWatch implements Watch {
     if (this.#queue.isFull) this.#leave()
   }
 
-  #cancelled(answer: WatchAnswer): void {
+  #cancelled(response: WatchMessage): void {
     this.#host = undefined
-    if (answer.compactRevision > 0) {
-      const text = `watch from revision ${this.#next}: history before ${answer.compactRevision} was compacted`
-      this.fail(new StoreError('compacted', text, { revision: answer.compactRevision }))
+    if (response.compactRevision > 0) {
+      const text = `watch from revision ${this.#next}: history before ${response.compactRevision} was compacted`
+      this.fail(new StoreError('compacted', text, { revision: response.compactRevision }))
       return
     }
-    const code = codeOfRefusal(answer.cancelReason)
+    const code = codeOfRefusal(response.cancelReason)
     if (code === 'permission-denied' || code === 'user-empty' || code === 'invalid-auth-token')
-      this.fail(new StoreError(code, `watch: ${answer.cancelReason}`))
+      this.fail(new StoreError(code, `watch: ${response.cancelReason}`))
     else this.#owner.attachLater()
   }
 
@@ -170,9 +170,9 @@ export class EtcdWatch implements Watch {
   }
 
   requestProgress(): boolean {
-    if (this.#queue.isEnded || this.#owner.canTellProgress() === false) return false
+    if (this.#queue.isEnded || this.#owner.supportsProgress() === false) return false
     this.#wantsProgress = true
-    if (this.#isCreated) this.#host?.askProgress()
+    if (this.#isCreated) this.#host?.sendProgressRequest()
     return true
   }
 

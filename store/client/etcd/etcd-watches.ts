@@ -9,13 +9,13 @@ import { WatchRequest as WatchRequestMessage, WatchResponse } from '../../etcd-p
 import { StoreError, type Watch, type WatchRequest } from '../store-client.ts'
 import type { EtcdCalls } from './etcd-calls.ts'
 import { type EtcdEndpoint, paths, requireLeader } from './etcd-endpoint.ts'
-import { canTellProgress } from './etcd-version.ts'
-import { EtcdWatch, type WatchAnswer, type WatchHost } from './etcd-watch.ts'
+import { supportsProgress } from './etcd-version.ts'
+import { EtcdWatch, type WatchMessage, type WatchHost } from './etcd-watch.ts'
 
 /** Maximum number of watches per client. */
 const watchesMax = 10_000
 /** Retry interval for progress requests, which etcd ignores while any watch is catching up. */
-const progressAgainMs = 100
+const progressRetryMs = 100
 /** The watch id (−1) of responses that apply to the whole stream. */
 const wholeStream = 'ffffffffffffffff'
 
@@ -37,7 +37,7 @@ export class EtcdWatches {
   open(request: WatchRequest): Watch {
     const watch = new EtcdWatch(request, {
       attachLater: () => this.#attachLater(),
-      canTellProgress: () => this.#canTellProgress(),
+      supportsProgress: () => this.#supportsProgress(),
       onEnd: (ended) => this.#ended(ended),
     })
     if (this.#calls.isClosed) watch.fail(new StoreError('closed', 'the store client is closed'))
@@ -52,9 +52,9 @@ export class EtcdWatches {
     return watch
   }
 
-  #canTellProgress(): boolean | undefined {
+  #supportsProgress(): boolean | undefined {
     const version = this.#stream?.endpoint.version
-    return version === undefined ? undefined : canTellProgress(version)
+    return version === undefined ? undefined : supportsProgress(version)
   }
 
   #ended(watch: EtcdWatch): void {
@@ -92,7 +92,7 @@ export class EtcdWatches {
       onOpen: () => {
         if (this.#stream === stream) this.#attachAll()
       },
-      onAnswer: (term) => {
+      onResponse: (term) => {
         this.#tries = 0
         this.#calls.sawTerm(term)
       },
@@ -112,10 +112,10 @@ export class EtcdWatches {
   }
 
   #progressLater(): void {
-    this.#progressTimer ??= this.#clock.setTimer(progressAgainMs, () => {
+    this.#progressTimer ??= this.#clock.setTimer(progressRetryMs, () => {
       this.#progressTimer = undefined
       if (![...this.#watches].some((watch) => watch.wantsProgress)) return
-      this.#stream?.askProgress()
+      this.#stream?.sendProgressRequest()
     })
   }
 
@@ -128,7 +128,7 @@ export class EtcdWatches {
 
 interface StreamEvents {
   readonly onOpen: () => void
-  readonly onAnswer: (raftTerm: number) => void
+  readonly onResponse: (raftTerm: number) => void
   readonly onProgressWanted: () => void
   /** Called once, unless the stream is ended by `close`. */
   readonly onEnd: () => void
@@ -178,27 +178,27 @@ class Stream implements WatchHost {
 
   #message(bytes: Uint8Array): void {
     if (this.#isOver) return
-    const answer = decodeAnswer(bytes)
-    if (answer === undefined) {
+    const response = decodeResponse(bytes)
+    if (response === undefined) {
       this.#stream?.cancel()
       this.#finish()
       return
     }
-    this.#events.onAnswer(answer.header?.raftTerm ?? 0)
-    if (answer.watchId === wholeStream) {
-      if (!answer.canceled)
-        for (const watch of this.byId.values()) watch.progress(answer.header?.revision ?? 0)
+    this.#events.onResponse(response.header?.raftTerm ?? 0)
+    if (response.watchId === wholeStream) {
+      if (!response.canceled)
+        for (const watch of this.byId.values()) watch.progress(response.header?.revision ?? 0)
       return
     }
-    this.byId.get(answer.watchId)?.take(answer)
+    this.byId.get(response.watchId)?.take(response)
   }
 
   send(message: Written<typeof WatchRequestMessage>): void {
     this.#stream?.send(WatchRequestMessage.encode(message))
   }
 
-  askProgress(): void {
-    if (canTellProgress(this.endpoint.version ?? '')) {
+  sendProgressRequest(): void {
+    if (supportsProgress(this.endpoint.version ?? '')) {
       this.send({ progressRequest: {} })
       this.#events.onProgressWanted()
     }
@@ -215,7 +215,7 @@ class Stream implements WatchHost {
 }
 
 /** Returns undefined for a malformed response, after which the stream is unusable. */
-function decodeAnswer(bytes: Uint8Array): WatchAnswer | undefined {
+function decodeResponse(bytes: Uint8Array): WatchMessage | undefined {
   try {
     return WatchResponse.decode(bytes)
   } catch {

@@ -15,7 +15,7 @@ export interface ScriptedStream {
   readonly member: string
   readonly requests: Read<typeof WatchRequest>[]
   readonly metadata: Readonly<Record<string, string>>
-  send(answer: Written<typeof WatchResponse>): void
+  send(response: Written<typeof WatchResponse>): void
   sendBytes(bytes: Uint8Array): void
   end(message: string): void
 }
@@ -91,7 +91,7 @@ export class ScriptedEtcd {
       member,
       requests: [],
       metadata: call.metadata,
-      send: (answer) => call.send(WatchResponse.encode(answer)),
+      send: (response) => call.send(WatchResponse.encode(response)),
       sendBytes: (bytes) => call.send(bytes),
       end: (message) => call.finish({ code: grpcCodes.unavailable, message }),
     }

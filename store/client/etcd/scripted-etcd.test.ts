@@ -114,8 +114,8 @@ void t.test('the first observed term does not count as a leader change', async (
   const etcd = await scripted()
   etcd.onCall = (call, member) => {
     const { clock } = defined(etcd.processes.get(member), member).platform
-    const answer = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
-    clock.setTimer(500, () => call.reply(answer))
+    const response = TxnResponse.encode({ header: { revision: 7, raftTerm: 2 }, succeeded: true })
+    clock.setTimer(500, () => call.reply(response))
   }
   const client = etcd.client(members)
   const writes = Array.from({ length: 20 }, (_, i) => client.txn(put(`${i}`)))
@@ -160,7 +160,7 @@ void t.test('a list is paginated at one revision and restarts if that revision i
   const etcd = await scripted()
   const requests: string[] = []
   const total = 12_000
-  const answer = (bytesOfRequest: Uint8Array) => {
+  const respond = (bytesOfRequest: Uint8Array) => {
     const { key, limit, revision } = RangeRequest.decode(bytesOfRequest)
     const from = key.length === 1 ? 0 : Number(new TextDecoder().decode(key.subarray(1, 7))) + 1
     requests.push(`${from} ${limit} ${revision}`)
@@ -173,7 +173,7 @@ void t.test('a list is paginated at one revision and restarts if that revision i
   }
   etcd.onRange = (call, message) => {
     if (requests.length !== 1) {
-      call.reply(RangeResponse.encode(answer(message)))
+      call.reply(RangeResponse.encode(respond(message)))
       return
     }
     requests.push('compacted')

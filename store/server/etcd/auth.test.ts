@@ -22,7 +22,7 @@ async function start(seed: bigint) {
 
 void t.test('users, roles and permissions can be created, listed and deleted', async (t) => {
   const { call } = await start(1n)
-  const ok = async (answer: ReturnType<typeof call>) => t.equal((await answer).status?.message, '')
+  const ok = async (response: ReturnType<typeof call>) => t.equal((await response).status?.message, '')
   await ok(call('UserAdd', table.UserAddRequest, { name: 'ann', password: 'p' }))
   await ok(call('UserAdd', table.UserAddRequest, { name: 'cert', options: { noPassword: true } }))
   await ok(call('RoleAdd', table.NameRequest, { name: 'reader' }))
@@ -57,8 +57,8 @@ void t.test('users, roles and permissions can be created, listed and deleted', a
 
 void t.test("auth responses and errors match etcd's", async (t) => {
   const { call, tokenOf } = await start(2n)
-  const refused = async (answer: ReturnType<typeof call>, code: number, message: string) =>
-    t.match((await answer).status, { code, message: `etcdserver: ${message}` })
+  const refused = async (response: ReturnType<typeof call>, code: number, message: string) =>
+    t.match((await response).status, { code, message: `etcdserver: ${message}` })
   await refused(call('AuthEnable', Empty, {}), 9, 'root user does not exist')
   await refused(call('UserAdd', table.UserAddRequest, {}), 3, 'user name is empty')
   await refused(call('UserGet', table.NameRequest, { name: 'x' }), 9, 'user name not found')

@@ -11,8 +11,8 @@ import type { Caller } from '../../auth/actions.ts'
 import { StoreError } from '../../client/store-client.ts'
 import { ProtoError, TooManyMessages } from '../../../platform/protobuf/reader.ts'
 import { statuses } from '../../etcd-protocol/statuses.ts'
-import { NotLeader } from '../answer.ts'
-import type { Credentials, MethodRight } from '../auth.ts'
+import { NotLeader } from '../responder.ts'
+import type { Credentials, MethodAccess } from '../auth.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
 import type { StoreService } from '../service.ts'
 import { EtcdRefusal, noLeader, statusOf } from './errors.ts'
@@ -33,12 +33,12 @@ export class Reply {
   /** Undefined if the call is anonymous or auth is disabled. */
   readonly caller: Caller | undefined
   /** The service's operations, restricted to the caller's permissions. */
-  readonly verbs: ClientOperations
+  readonly operations: ClientOperations
 
   constructor(service: StoreService, call: GrpcServerCall, caller: Caller | undefined) {
     this.call = call
     this.caller = caller
-    this.verbs = service.verbsOf(caller)
+    this.operations = service.operationsFor(caller)
   }
 
   /** Sends one message and ends the call with OK. */
@@ -91,7 +91,7 @@ export function withCaller(
 ): void {
   const guarded = (caller: Caller | undefined) => {
     try {
-      const refusal = service.auth.refusal(rightOf(call.path), caller)
+      const refusal = service.auth.refusal(accessOf(call.path), caller)
       if (refusal) throw refusal
       run(caller)
     } catch (error) {
@@ -114,10 +114,10 @@ export function withCaller(
  * the certificate is ignored for calls through a gateway, because it is the gateway's own.
  */
 export function credentialsOf({ metadata, peer }: GrpcServerCall): Credentials {
-  const isPassedOn = metadata['grpcgateway-accept'] !== undefined
+  const isProxied = metadata['grpcgateway-accept'] !== undefined
   return {
     token: metadata['token'] ?? metadata['authorization'],
-    commonName: isPassedOn ? undefined : peer?.commonName,
+    commonName: isProxied ? undefined : peer?.commonName,
   }
 }
 
@@ -126,13 +126,13 @@ const selfChecked =
   /^\/(etcdserverpb\.(KV|Watch|Lease|Auth)|v3lockpb\.Lock|v3electionpb\.Election|grpc\.health\.v1\.Health)\//
 
 /** Access levels for the other services. Methods that are not listed require root. */
-const rights: Readonly<Record<string, MethodRight>> = {
+const rights: Readonly<Record<string, MethodAccess>> = {
   '/etcdserverpb.Maintenance/Status': 'user',
   '/etcdserverpb.Maintenance/Alarm': 'user',
   '/etcdserverpb.Cluster/MemberList': 'user',
 }
 
-function rightOf(path: string): MethodRight {
+function accessOf(path: string): MethodAccess {
   return rights[path] ?? (selfChecked.test(path) ? 'open' : 'root')
 }
 

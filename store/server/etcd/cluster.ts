@@ -28,7 +28,7 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
     }),
     MemberAdd: unary(context, (message, reply) => {
       const request = MemberAddRequest.decode(message)
-      const answer = reply.onResult(({ member, members }: MembershipChange) =>
+      const respond = reply.onResult(({ member, members }: MembershipChange) =>
         reply.send(
           MemberAddResponse.encode({
             header: header(),
@@ -38,8 +38,8 @@ export function clusterMethods(context: EtcdContext): Readonly<Record<string, Ca
         ),
       )
       const remove = reply.call.metadata[replacesKey]
-      if (remove === undefined) service.members.add(request, answer, reply.caller)
-      else service.members.replace({ remove, peerUrls: request.peerUrls }, answer, reply.caller)
+      if (remove === undefined) service.members.add(request, respond, reply.caller)
+      else service.members.replace({ remove, peerUrls: request.peerUrls }, respond, reply.caller)
     }),
     MemberRemove: unary(context, (message, reply) =>
       service.members.remove(

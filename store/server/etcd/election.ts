@@ -18,14 +18,14 @@ import type { Read } from '../../../platform/protobuf/message.ts'
 import { isTombstone, recordFields, recordKey, recordValue, toKeyValue } from '../../mvcc/record.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'
-import { afterwards, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
+import { cleanUp, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
 import { runRecipe } from './run-recipe.ts'
 
 const missingLeader = unknownError('"leader" field must be provided')
 const notElected = unknownError('election: not leader')
 const noLeaderYet = unknownError('election: no leader')
 /** An observe stream pauses while more than this is unsent. */
-const brakeBytes = 256 * 1024
+const highWaterBytes = 256 * 1024
 
 export function electionMethods(context: EtcdContext): Readonly<Record<string, CallHandler>> {
   const { replies } = context
@@ -104,7 +104,7 @@ async function campaign(context: EtcdContext, message: Uint8Array, reply: Reply)
     if (isOther) await proclaim(recipe, leader, value)
     await recipe.untilOldest(prefix, leader.rev)
   } catch (error) {
-    await afterwards(() => resign(recipe, leader))
+    await cleanUp(() => resign(recipe, leader))
     throw error
   }
   const header = context.replies.header(entered.revision)
@@ -116,7 +116,7 @@ async function observe(context: EtcdContext, name: Uint8Array, reply: Reply): Pr
   const { call } = reply
   const recipe = new Recipe(context, reply)
   const prefix = prefixOf(name)
-  const tell = (record: Uint8Array, revision: number) =>
+  const report = (record: Uint8Array, revision: number) =>
     call.send(LeaderResponse.encode({ header: context.replies.header(revision), kv: toKeyValue(record) }))
   for (;;) {
     let { record, revision } = await recipe.oldest(prefix)
@@ -125,14 +125,14 @@ async function observe(context: EtcdContext, name: Uint8Array, reply: Reply): Pr
       record = (await recipe.untilEvent(watch, (event) => !isTombstone(event.record))).record
       revision = recordFields(record).modRevision
     }
-    tell(record, revision)
+    report(record, revision)
     const key = recordKey(record)
     for (let isThere = true; isThere; ) {
-      if (call.bufferedBytes() > brakeBytes) await drained(call)
+      if (call.bufferedBytes() > highWaterBytes) await drained(call)
       const next = await recipe.untilEvent({ key, startRevision: revision + 1 }, () => true)
       revision = recordFields(next.record).modRevision
       isThere = !isTombstone(next.record)
-      if (isThere) tell(next.record, revision)
+      if (isThere) report(next.record, revision)
     }
   }
 }

@@ -2,7 +2,7 @@
 import { grpcCodes, type GrpcStatus } from '../../../platform/grpc.ts'
 import type { StoreError } from '../../client/store-client.ts'
 import { etcdStatus, statuses } from '../../etcd-protocol/statuses.ts'
-import type { NotLeader } from '../answer.ts'
+import type { NotLeader } from '../responder.ts'
 
 /** Returned by MoveLeader, which must be sent to the leader. */
 export const notLeader = etcdStatus('failedPrecondition', 'not leader')

@@ -53,7 +53,7 @@ export function createEtcdApi(parts: EtcdApiParts): EtcdApi {
       const handler = handlers.get(call.path)
       if (handler && service.replica.isLearner && !learnerMethods.has(call.path)) call.finish(notForLearner)
       else if (handler) handler(call)
-      else call.finish({ code: grpcCodes.unimplemented, message: whatIsUnknown(call.path, services) })
+      else call.finish({ code: grpcCodes.unimplemented, message: unknownMethodMessage(call.path, services) })
     },
     close: () => context.leaderGuard.close(),
   }
@@ -87,7 +87,7 @@ function servicesOf(context: EtcdContext): Readonly<Record<string, Readonly<Reco
 }
 
 /** Returns grpc-go's error text for an unknown method or service. */
-function whatIsUnknown(path: string, services: Readonly<Record<string, unknown>>): string {
+function unknownMethodMessage(path: string, services: Readonly<Record<string, unknown>>): string {
   const [, service = '', method = ''] = path.split('/')
   return service in services
     ? `unknown method ${method} for service ${service}`

@@ -8,14 +8,14 @@ import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import * as kv from '../../etcd-protocol/kv.ts'
 import { recordKey } from '../../mvcc/record.ts'
 import type { OperationOutcome } from '../../txn/txn.ts'
-import { NotLeader } from '../answer.ts'
-import type { RangeAnswer, ServiceRange } from '../key-values.ts'
+import { NotLeader } from '../responder.ts'
+import type { RangeOutcome, ServiceRange } from '../key-values.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, notForLearner, statusOf } from './errors.ts'
 import { countOf, toDelete, toPut, toRange, toTxn } from './model.ts'
 
 /** A range stream pauses while more than this is unsent. */
-const streamBrakeBytes = 1024 * 1024
+const streamHighWaterBytes = 1024 * 1024
 
 /**
  * A generous decoding limit that rejects huge transactions before they block the event loop for seconds. The
@@ -44,7 +44,7 @@ export function kvMethods(context: EtcdContext): Readonly<Record<string, CallHan
       const nestedMax =
         messagesPerOperation * Math.max(context.service.limits.txnOperationsMax, operationsLeast)
       const request = toTxn(kv.TxnRequest.decode(message, nestedMax))
-      reply.verbs.kv.txn(
+      reply.operations.kv.txn(
         request,
         reply.onResult((outcome) => reply.send(context.replies.txn(outcome))),
         { isSerializable: isSerializable(request) },
@@ -67,7 +67,7 @@ function writeOne(
   encode: (result: OperationOutcome, revision: number) => Uint8Array,
 ): void {
   const request: TxnRequest = { compare: [], success: [operation], failure: [] }
-  reply.verbs.kv.txn(
+  reply.operations.kv.txn(
     request,
     reply.onResult(({ results, revision }) => {
       const [result] = results
@@ -80,14 +80,14 @@ function writeOne(
 function range({ service, replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
   const request = toRange(kv.RangeRequest.decode(message))
   if (!request.serializable && service.replica.isLearner) throw new EtcdRefusal(notForLearner)
-  reply.verbs.kv.range(
+  reply.operations.kv.range(
     request,
-    reply.onResult((answer) => reply.send(replies.range(answer.revision, answer))),
+    reply.onResult((response) => reply.send(replies.range(response.revision, response))),
   )
 }
 
 function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): void {
-  const { call, verbs } = reply
+  const { call, operations } = reply
   const request = toRange(kv.RangeRequest.decode(message))
   const isPlain = request.sort === undefined && !request.minModRevision && !request.maxModRevision
   if (!isPlain || request.minCreateRevision || request.maxCreateRevision) {
@@ -109,11 +109,11 @@ function rangeStream(context: EtcdContext, message: Uint8Array, reply: Reply): v
     go?.()
   }
   readPages(
-    { clock: context.clock, verbs },
+    { clock: context.clock, operations },
     { ...request, isWhole: false },
     {
       isReady: (again) => {
-        const isReady = call.bufferedBytes() < streamBrakeBytes
+        const isReady = call.bufferedBytes() < streamHighWaterBytes
         if (!isReady) onReady = again
         return isReady
       },
@@ -140,19 +140,19 @@ interface PageSink {
 }
 
 function readPages(
-  { clock, verbs }: Pick<EtcdContext, 'clock'> & Pick<Reply, 'verbs'>,
+  { clock, operations }: Pick<EtcdContext, 'clock'> & Pick<Reply, 'operations'>,
   request: ServiceRange,
   sink: PageSink,
 ): void {
   const wanted = request.limit || Number.POSITIVE_INFINITY
-  let first: RangeAnswer | undefined
+  let first: RangeOutcome | undefined
   let read = 0
-  const take = (page: RangeAnswer) => {
+  const take = (page: RangeOutcome) => {
     first ??= page
     read += page.records.length
     const last = page.records[page.records.length - 1]
-    const goesOn = page.more && read < wanted && !request.countOnly && last !== undefined
-    if (!goesOn) {
+    const hasMore = page.more && read < wanted && !request.countOnly && last !== undefined
+    if (!hasMore) {
       const more = !request.countOnly && page.more
       sink.page(page.records, { revision: first.revision, more, count: first.count })
       return
@@ -167,9 +167,9 @@ function readPages(
     clock.setTimer(0, go)
   }
   const ask = (page: ServiceRange) =>
-    verbs.kv.range(page, (answer) => {
-      if (answer instanceof StoreError || answer instanceof NotLeader) sink.fail(answer)
-      else take(answer)
+    operations.kv.range(page, (response) => {
+      if (response instanceof StoreError || response instanceof NotLeader) sink.fail(response)
+      else take(response)
     })
   ask(request)
 }
@@ -196,7 +196,7 @@ function pageAfter(
 
 function compact({ replies }: EtcdContext, message: Uint8Array, reply: Reply): void {
   const { revision, physical } = kv.CompactionRequest.decode(message)
-  reply.verbs.compaction.compact(
+  reply.operations.compaction.compact(
     { revision: countOf(revision), isPhysical: physical },
     reply.onResult((done) => reply.send(HeaderOnly.encode({ header: replies.header(done.revision) }))),
   )

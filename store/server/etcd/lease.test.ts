@@ -44,10 +44,10 @@ void t.test(
     await t.rejects(leases.grant(30, chosen.id), { code: 9, message: 'etcdserver: lease already exists' })
     await t.rejects(leases.grant(9_000_000_001), { code: 11, message: 'etcdserver: too large lease TTL' })
     await leases.world.put('a', '1', { lease: chosen.id })
-    const told = await leases.timeToLive(chosen.id)
-    t.match(told, { id: chosen.id, grantedTtl: 30 })
-    t.ok(told.ttl > 20 && told.ttl <= 30)
-    t.same(told.keys.map(text), ['a'])
+    const reported = await leases.timeToLive(chosen.id)
+    t.match(reported, { id: chosen.id, grantedTtl: 30 })
+    t.ok(reported.ttl > 20 && reported.ttl <= 30)
+    t.same(reported.keys.map(text), ['a'])
     t.match((await leases.world.range({ key: bytes('a') })).kvs, [{ lease: chosen.id }])
     const messages = [HeaderOnly, lease.LeaseLeasesResponse] as const
     const all = await leases.world.at().unary(path('LeaseLeases'), messages, {})
@@ -63,7 +63,7 @@ void t.test('a keep-alive stream renews a lease and returns a TTL of 0 for a mis
   const leases = await start(2n)
   const { id } = await leases.grant(5)
   const call = leases.world.at().stream(path('LeaseKeepAlive'))
-  const answers = () => call.sent.map((message) => lease.LeaseKeepAliveResponse.decode(message))
+  const responders = () => call.sent.map((message) => lease.LeaseKeepAliveResponse.decode(message))
   const renew = async (which: string) => {
     const before = call.sent.length
     call.onMessage(lease.LeaseIdRequest.encode({ id: which }))
@@ -75,8 +75,8 @@ void t.test('a keep-alive stream renews a lease and returns a TTL of 0 for a mis
   }
   t.match(await leases.timeToLive(id), { grantedTtl: 5 })
   await renew('0000000000000077')
-  t.match(answers()[0], { id, ttl: 5 })
-  t.match(answers()[4], { id: '0000000000000077', ttl: 0 })
+  t.match(responders()[0], { id, ttl: 5 })
+  t.match(responders()[4], { id: '0000000000000077', ttl: 0 })
   call.onMessage(lease.LeaseIdRequest.encode({ id }))
   call.onEnd()
   t.equal(call.status, undefined, 'the stream ends after its last response')

@@ -13,7 +13,7 @@ import {
   LeaseTimeToLiveResponse,
 } from '../../etcd-protocol/lease.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
-import { NotLeader } from '../answer.ts'
+import { NotLeader } from '../responder.ts'
 import { type CallHandler, endIfUnread, type EtcdContext, unary, withCaller } from './calls.ts'
 import { noLeader, statusOf } from './errors.ts'
 
@@ -26,7 +26,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
   return {
     LeaseGrant: unary(context, (message, reply) => {
       const { id, ttl } = LeaseGrantRequest.decode(message)
-      reply.verbs.leases.grant(
+      reply.operations.leases.grant(
         { ...(id === noId ? {} : { id }), ttlSeconds: ttl },
         reply.onResult((lease) =>
           reply.send(
@@ -40,7 +40,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
       )
     }),
     LeaseRevoke: unary(context, (message, reply) => {
-      reply.verbs.leases.revoke(
+      reply.operations.leases.revoke(
         LeaseIdRequest.decode(message).id,
         reply.onResult(({ revision }) => reply.send(HeaderOnly.encode({ header: replies.header(revision) }))),
       )
@@ -48,7 +48,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
     LeaseKeepAlive: (call) => keepAlive(context, call),
     LeaseTimeToLive: unary(context, (message, reply) => {
       const { id, keys } = LeaseTimeToLiveRequest.decode(message)
-      reply.verbs.leases.timeToLive(
+      reply.operations.leases.timeToLive(
         { id, withKeys: keys },
         reply.onResult((lease) =>
           reply.send(
@@ -65,7 +65,7 @@ export function leaseMethods(context: EtcdContext): Readonly<Record<string, Call
     }),
     LeaseLeases: unary(context, (message, reply) => {
       Empty.decode(message)
-      reply.verbs.leases.list(
+      reply.operations.leases.list(
         reply.onResult((ids) =>
           reply.send(
             LeaseLeasesResponse.encode({
@@ -94,7 +94,7 @@ function keepAlive(context: EtcdContext, call: GrpcServerCall): void {
       return
     }
     waiting += 1
-    service.verbsOf(caller).leases.keepAlive(id, (lease) => {
+    service.operationsFor(caller).leases.keepAlive(id, (lease) => {
       waiting -= 1
       if (lease instanceof StoreError || lease instanceof NotLeader) end(statusOf(lease))
       else {

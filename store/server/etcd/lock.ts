@@ -6,7 +6,7 @@ import { LockRequest, LockResponse, UnlockRequest } from '../../etcd-protocol/co
 import { HeaderOnly } from '../../etcd-protocol/header.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { EtcdRefusal, unknownError } from './errors.ts'
-import { afterwards, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
+import { cleanUp, createRevisionOf, prefixOf, Recipe, sessionKey } from './recipe.ts'
 import { runRecipe } from './run-recipe.ts'
 
 const noValue = new Uint8Array(0)
@@ -49,7 +49,7 @@ async function lock(context: EtcdContext, message: Uint8Array, reply: Reply): Pr
     return LockResponse.encode({ header: context.replies.header(revision), key })
   } catch (error) {
     // Delete the key so that it does not block later waiters.
-    await afterwards(() => remove(recipe, key))
+    await cleanUp(() => remove(recipe, key))
     throw error
   }
 }

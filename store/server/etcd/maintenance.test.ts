@@ -16,8 +16,8 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
   const leader = await world.start()
   await world.put('a', '1')
   const follower = world.cluster.members.find((member) => member !== leader)
-  const ask = () => world.at(follower).unary(path('Status'), [Empty, StatusResponse], {})
-  const status = await ask()
+  const invoke = () => world.at(follower).unary(path('Status'), [Empty, StatusResponse], {})
+  const status = await invoke()
   t.match(status, { version: /^3\.\d+\.\d+$/, leader: leader.member?.id, isLearner: false, errors: [] })
   t.ok(status.dbSize > 0 && status.dbSizeInUse > 0 && status.dbSizeQuota > 0)
   t.ok(status.raftIndex > 0 && status.raftAppliedIndex > 0 && status.raftTerm > 0)
@@ -28,7 +28,7 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
   t.match(raised.alarms, [{ memberId, alarm: 'NOSPACE' }])
   t.match(await world.at().unary(path('Alarm'), alarm, {}), { alarms: [{ memberId, alarm: 'NOSPACE' }] })
   await world.at().until(() => follower?.member?.status().alarms?.length === 1)
-  t.same((await ask()).errors, ['memberID:255 alarm:NOSPACE '])
+  t.same((await invoke()).errors, ['memberID:255 alarm:NOSPACE '])
   await t.rejects(world.put('a', '2'), { code: 8, message: 'etcdserver: mvcc: database space exceeded' })
   t.match(await world.deleteRange({ key: bytes('a') }), { deleted: 1 })
   await world.at().unary(path('Alarm'), alarm, { ...raise, action: 'DEACTIVATE' })
@@ -38,16 +38,16 @@ void t.test('status reports versions, sizes, leader, indexes and alarms', async 
 void t.test('every downgrade request is rejected', async (t) => {
   const world = new EtcdWorld({ seed: 2n, members: 1 })
   await world.start()
-  const ask = (request: Parameters<typeof DowngradeRequest.encode>[0]) =>
+  const invoke = (request: Parameters<typeof DowngradeRequest.encode>[0]) =>
     world.at().raw(path('Downgrade'), DowngradeRequest.encode(request))
-  t.match((await ask({ action: 'VALIDATE', version: '3.4.0' })).status, {
+  t.match((await invoke({ action: 'VALIDATE', version: '3.4.0' })).status, {
     code: 3,
     message: 'etcdserver: invalid downgrade target version',
   })
-  t.match((await ask({ action: 'ENABLE', version: 'old' })).status, {
+  t.match((await invoke({ action: 'ENABLE', version: 'old' })).status, {
     message: 'etcdserver: wrong downgrade target version format',
   })
-  t.match((await ask({ action: 'CANCEL' })).status, {
+  t.match((await invoke({ action: 'CANCEL' })).status, {
     code: 9,
     message: 'etcdserver: no inflight downgrade job',
   })

@@ -15,7 +15,7 @@ import {
   StatusResponse,
 } from '../../etcd-protocol/maintenance.ts'
 import { noId } from '../../../platform/protobuf/field.ts'
-import { NotLeader } from '../answer.ts'
+import { NotLeader } from '../responder.ts'
 import { type CallHandler, type EtcdContext, type Reply, unary } from './calls.ts'
 import { badDowngradeVersion, invalidDowngradeTarget, noInflightDowngrade, notLeader } from './errors.ts'
 import { countOf } from './model.ts'
@@ -32,7 +32,7 @@ export function maintenanceMethods(context: EtcdContext): Readonly<Record<string
     Status: unary(context, (_message, reply) => reply.send(status(context))),
     Alarm: unary(context, (message, reply) => {
       const { action, memberId, alarm } = AlarmRequest.decode(message)
-      reply.verbs.alarms.alarm(
+      reply.operations.alarms.alarm(
         { action: actions[action], memberId, alarm: alarms[alarm] },
         reply.onResult((found) =>
           reply.send(

@@ -12,7 +12,7 @@ import { bytes, EtcdWorld } from './etcd-world.fixture.ts'
 const b = bytes
 const id = '00000000000000aa'
 const denied = { code: 7, message: 'etcdserver: permission denied' }
-const nobody = { code: 3, message: 'etcdserver: user name is empty' }
+const userEmpty = { code: 3, message: 'etcdserver: user name is empty' }
 const fine = { code: 0 }
 
 /**
@@ -70,7 +70,7 @@ void t.test('keys: each RPC requires permission on its keys and rejects anonymou
   ] as const
   for (const [method, message, expected] of cases) {
     t.match(await call(`etcdserverpb.KV/${method}`, message, joe), expected, `${method} as joe`)
-    t.match(await call(`etcdserverpb.KV/${method}`, message), nobody, `${method} anonymously`)
+    t.match(await call(`etcdserverpb.KV/${method}`, message), userEmpty, `${method} anonymously`)
   }
   t.match(await call('etcdserverpb.KV/Put', put('b'), root), fine)
 })
@@ -81,7 +81,7 @@ void t.test(
     const { world, call, joe, root } = await start(2n)
     const on = (method: string, message: Uint8Array, token?: string) =>
       call(`etcdserverpb.Lease/${method}`, message, token)
-    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 })), nobody)
+    t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 })), userEmpty)
     t.match(await on('LeaseGrant', lease.LeaseGrantRequest.encode({ id, ttl: 1000 }), joe), fine)
     const renew = async (token: string) => {
       const stream = world.at().stream('/etcdserverpb.Lease/LeaseKeepAlive', { token })
@@ -98,7 +98,7 @@ void t.test(
     t.match(await on('LeaseTimeToLive', ttl, joe), denied)
     t.match(await on('LeaseRevoke', lease.LeaseIdRequest.encode({ id }), joe), denied)
     t.match(await call('etcdserverpb.KV/Put', put('a', { lease: id }), joe), denied)
-    t.match(await on('LeaseLeases', Empty.encode({})), nobody)
+    t.match(await on('LeaseLeases', Empty.encode({})), userEmpty)
     t.match(await on('LeaseLeases', Empty.encode({}), joe), denied, 'not even the readable ones are returned')
     t.match(await on('LeaseLeases', Empty.encode({}), root), fine)
     t.match(await on('LeaseTimeToLive', ttl, root), fine)
@@ -116,17 +116,17 @@ void t.test('maintenance and cluster: root is required, except for methods open 
   )
   const changes = ['MemberAdd', 'MemberRemove', 'MemberUpdate', 'MemberPromote']
   for (const path of [...roots, ...changes.map((method) => `Cluster/${method}`)]) {
-    t.match(await call(`etcdserverpb.${path}`, none), nobody, path)
+    t.match(await call(`etcdserverpb.${path}`, none), userEmpty, path)
     t.match(await call(`etcdserverpb.${path}`, none, joe), denied, path)
   }
-  t.match(await call('etcdserverpb.Maintenance/Alarm', raise), nobody)
+  t.match(await call('etcdserverpb.Maintenance/Alarm', raise), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise, joe), denied)
   t.match(await call('etcdserverpb.Maintenance/HashKV', none, root), fine)
-  t.match(await call('etcdserverpb.Cluster/MemberList', none), nobody)
+  t.match(await call('etcdserverpb.Cluster/MemberList', none), userEmpty)
   t.match(await call('etcdserverpb.Cluster/MemberList', none, joe), fine)
   t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' }), joe), fine)
-  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' })), nobody)
-  t.match(await call('etcdserverpb.Maintenance/Status', none), nobody)
+  t.match(await call('etcdserverpb.Maintenance/Alarm', AlarmRequest.encode({ action: 'GET' })), userEmpty)
+  t.match(await call('etcdserverpb.Maintenance/Status', none), userEmpty)
   t.match(await call('etcdserverpb.Maintenance/Status', none, joe), fine)
   t.match(await call('etcdserverpb.Maintenance/Alarm', raise, root), fine)
 })
@@ -134,7 +134,7 @@ void t.test('maintenance and cluster: root is required, except for methods open 
 void t.test('locks and elections: normal key permissions apply', async (t) => {
   const { call, joe } = await start(4n)
   t.match(await call('v3lockpb.Lock/Lock', LockRequest.encode({ name: b('x') }), joe), denied)
-  t.match(await call('v3lockpb.Lock/Lock', LockRequest.encode({ name: b('x') })), nobody)
+  t.match(await call('v3lockpb.Lock/Lock', LockRequest.encode({ name: b('x') })), userEmpty)
   const campaign = CampaignRequest.encode({ name: b('x'), value: b('v') })
   t.match(await call('v3electionpb.Election/Campaign', campaign, joe), denied)
 })

@@ -121,8 +121,8 @@ void t.test(
   async (t) => {
     const { world, call, grant, campaign } = await start(4n)
     const leaderOf = [table.LeaderRequest, table.LeaderResponse] as const
-    const ask = () => call('/v3electionpb.Election/Leader', leaderOf, { name: b('e') })
-    await t.rejects(ask(), { code: 2, message: 'election: no leader' })
+    const invoke = () => call('/v3electionpb.Election/Leader', leaderOf, { name: b('e') })
+    await t.rejects(invoke(), { code: 2, message: 'election: no leader' })
     const observer = world.at().stream('/v3electionpb.Election/Observe')
     observer.onMessage(table.LeaderRequest.encode({ name: b('e') }))
     const observed = () =>
@@ -132,7 +132,7 @@ void t.test(
     const two = campaign(await grant(60), 'two')
     await world.cluster.world.runUntil(() => false, 500)
     t.equal(two.status, undefined)
-    t.equal(text((await ask()).kv?.value), 'one')
+    t.equal(text((await invoke()).kv?.value), 'one')
     const { leader } = table.CampaignResponse.decode(one.sent[0] ?? b(''))
     t.equal(text(leader?.name), 'e')
     const proclaim = [table.ProclaimRequest, HeaderOnly] as const

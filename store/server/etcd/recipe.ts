@@ -15,10 +15,10 @@ import { toKeyRange } from '../../mvcc/key.ts'
 import { isTombstone, recordFields, recordKey } from '../../mvcc/record.ts'
 import type { TxnOutcome } from '../../txn/txn.ts'
 import type { OutgoingEvent } from '../../watch/watch-hub.ts'
-import { NotLeader } from '../answer.ts'
+import { NotLeader } from '../responder.ts'
 import type { Credentials } from '../auth.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
-import type { RangeAnswer, ServiceRange } from '../key-values.ts'
+import type { RangeOutcome, ServiceRange } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 import { credentialsOf, type EtcdContext, type Reply } from './calls.ts'
 
@@ -66,12 +66,12 @@ export class Recipe {
     })
   }
 
-  async #ask<T>(
-    run: (verbs: ClientOperations, answer: (result: T | StoreError | NotLeader) => void) => void,
+  async #invoke<T>(
+    run: (operations: ClientOperations, respond: (result: T | StoreError | NotLeader) => void) => void,
   ): Promise<T> {
-    const verbs = this.#service.verbsOf(await this.#caller())
+    const operations = this.#service.operationsFor(await this.#caller())
     return new Promise((resolve, reject) => {
-      run(verbs, (result) => {
+      run(operations, (result) => {
         if (result instanceof StoreError || result instanceof NotLeader) reject(result)
         else resolve(result)
       })
@@ -79,22 +79,22 @@ export class Recipe {
   }
 
   txn(request: TxnRequest): Promise<TxnOutcome> {
-    return this.#ask((verbs, answer) => verbs.kv.txn(request, answer))
+    return this.#invoke((operations, respond) => operations.kv.txn(request, respond))
   }
 
-  range(request: ServiceRange): Promise<RangeAnswer> {
-    return this.#ask((verbs, answer) => verbs.kv.range(request, answer))
+  range(request: ServiceRange): Promise<RangeOutcome> {
+    return this.#invoke((operations, respond) => operations.kv.range(request, respond))
   }
 
   /** Renews the given lease, or grants a new one if none is given. */
   async session(lease: string): Promise<string> {
     if (lease === noId) {
-      const granted = await this.#ask<{ readonly id: string }>((verbs, answer) =>
-        verbs.leases.grant({ ttlSeconds: sessionTtlSeconds }, answer),
+      const granted = await this.#invoke<{ readonly id: string }>((operations, respond) =>
+        operations.leases.grant({ ttlSeconds: sessionTtlSeconds }, respond),
       )
       return granted.id
     }
-    await this.#ask<unknown>((verbs, answer) => verbs.leases.keepAlive(lease, answer))
+    await this.#invoke<unknown>((operations, respond) => operations.leases.keepAlive(lease, respond))
     return lease
   }
 
@@ -166,7 +166,7 @@ export class Recipe {
 }
 
 /** Best-effort cleanup after a failure. If it fails too, lease expiry removes the key. */
-export async function afterwards(clear: () => Promise<unknown>): Promise<void> {
+export async function cleanUp(clear: () => Promise<unknown>): Promise<void> {
   try {
     await clear()
   } catch (error) {

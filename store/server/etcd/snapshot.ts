@@ -14,7 +14,7 @@ import { clusterVersion } from './version.ts'
 
 const chunkBytes = 32 * 1024
 /** Sending pauses while more than this is unsent. */
-const brakeBytes = 1024 * 1024
+const highWaterBytes = 1024 * 1024
 /** Maximum number of messages per event-loop turn. */
 const chunksPerTurn = 16
 
@@ -28,7 +28,7 @@ export function sendSnapshot(context: EtcdContext, call: GrpcServerCall): void {
       call.finish(statusOf(result))
       return
     }
-    const sending = new Sending(context, call, result)
+    const sending = new SnapshotSender(context, call, result)
     call.onDrain = () => sending.drained()
     call.onCancel = () => sending.close()
     sending.turn()
@@ -37,7 +37,7 @@ export function sendSnapshot(context: EtcdContext, call: GrpcServerCall): void {
 }
 
 /** Sends a few chunks per event-loop turn, pausing when the client falls behind. */
-class Sending {
+class SnapshotSender {
   readonly #context: EtcdContext
   readonly #call: GrpcServerCall
   readonly #file: SnapshotFile
@@ -70,7 +70,7 @@ class Sending {
   turn(): void {
     try {
       for (let count = 0; count < chunksPerTurn; count += 1) {
-        if (this.#call.bufferedBytes() > brakeBytes) {
+        if (this.#call.bufferedBytes() > highWaterBytes) {
           this.#waitForClient()
           return
         }

@@ -18,7 +18,7 @@ class Stream {
     this.call = world.at().stream('/etcdserverpb.Watch/Watch', metadata)
   }
 
-  ask(request: Written<typeof WatchRequest>): void {
+  invoke(request: Written<typeof WatchRequest>): void {
     this.call.onMessage(WatchRequest.encode(request))
   }
 
@@ -48,7 +48,7 @@ void t.test('a watch is created, receives events with previous values, and is ca
   const world = await start(1n)
   await world.put('a', '1')
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a'), rangeEnd: b('b'), prevKv: true } })
+  stream.invoke({ createRequest: { key: b('a'), rangeEnd: b('b'), prevKv: true } })
   await world.put('a', '2')
   await world.put('z', '0')
   await world.deleteRange({ key: b('a') })
@@ -63,11 +63,11 @@ void t.test('a watch is created, receives events with previous values, and is ca
   t.same(stream.events, ['PUT a 3', 'DELETE a 5'])
   t.match(stream.seen[1]?.events[0], { prevKv: { modRevision: 2 }, kv: { createRevision: 2, version: 2 } })
   t.match(stream.seen[2]?.events[0], { prevKv: { modRevision: 3 }, kv: { createRevision: 0, version: 0 } })
-  stream.ask({ cancelRequest: { watchId: hex(0) } })
+  stream.invoke({ cancelRequest: { watchId: hex(0) } })
   t.match(stream.seen[3], { canceled: true, watchId: hex(0), cancelReason: '', compactRevision: 0 })
   await world.put('a', '3')
   t.equal(stream.seen.length, 4)
-  stream.ask({ cancelRequest: { watchId: hex(0) } })
+  stream.invoke({ cancelRequest: { watchId: hex(0) } })
   t.equal(stream.seen.length, 4, 'canceling an unknown watch sends no response')
 })
 
@@ -78,9 +78,9 @@ void t.test(
     for (let i = 0; i < 5; i += 1) await world.put(`k${i}`, 'v')
     const stream = new Stream(world)
     const range = { key: b('k'), rangeEnd: b('l') }
-    stream.ask({ createRequest: { ...range, startRevision: 4 } })
-    stream.ask({ createRequest: { ...range, startRevision: 8, watchId: hex(77) } })
-    stream.ask({ createRequest: { ...range, filters: ['NOPUT'], watchId: hex(78) } })
+    stream.invoke({ createRequest: { ...range, startRevision: 4 } })
+    stream.invoke({ createRequest: { ...range, startRevision: 8, watchId: hex(77) } })
+    stream.invoke({ createRequest: { ...range, filters: ['NOPUT'], watchId: hex(78) } })
     await world.deleteRange(range)
     await world.put('k9', 'v')
     const of = (id: number) =>
@@ -103,8 +103,8 @@ void t.test(
 void t.test('a watch with a zero-byte range end covers all keys from a zero-byte or empty key', async (t) => {
   const world = await start(3n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } })
-  stream.ask({ createRequest: { rangeEnd: Uint8Array.of(0) } })
+  stream.invoke({ createRequest: { key: Uint8Array.of(0), rangeEnd: Uint8Array.of(0) } })
+  stream.invoke({ createRequest: { rangeEnd: Uint8Array.of(0) } })
   await world.put('a', '1')
   await stream.until(() => stream.events.length === 2)
   t.same(stream.events, ['PUT a 2', 'PUT a 2'])
@@ -113,17 +113,17 @@ void t.test('a watch with a zero-byte range end covers all keys from a zero-byte
 void t.test('an invalid watch gets one response with created, canceled and the reason', async (t) => {
   const world = await start(4n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
-  stream.ask({ createRequest: { key: b('a'), watchId: hex(5) } })
-  stream.ask({ createRequest: { key: b('b'), rangeEnd: b('a') } })
-  stream.ask({ createRequest: { key: b('b'), startRevision: -1 } })
+  stream.invoke({ createRequest: { key: b('a'), watchId: hex(5) } })
+  stream.invoke({ createRequest: { key: b('a'), watchId: hex(5) } })
+  stream.invoke({ createRequest: { key: b('b'), rangeEnd: b('a') } })
+  stream.invoke({ createRequest: { key: b('b'), startRevision: -1 } })
   const refused = { created: true, canceled: true, watchId: all }
   t.match(stream.seen.slice(1), [
     { ...refused, cancelReason: 'mvcc: duplicate watch ID provided on the WatchStream' },
     { ...refused, cancelReason: 'mvcc: watcher range is empty' },
     { ...refused, cancelReason: 'etcdserver: mvcc: required revision has been compacted' },
   ])
-  stream.ask({ createRequest: { key: b('c') } })
+  stream.invoke({ createRequest: { key: b('c') } })
   t.match(stream.seen[4], { created: true, canceled: false }, 'the stream stays open')
 })
 
@@ -134,8 +134,8 @@ void t.test(
     for (let i = 0; i < 5; i += 1) await world.put('a', `${i}`)
     await world.compact(5)
     const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a'), startRevision: 2 } })
-    const seen = await stream.until((answers) => answers.length === 2)
+    stream.invoke({ createRequest: { key: b('a'), startRevision: 2 } })
+    const seen = await stream.until((responses) => responses.length === 2)
     t.match(seen, [
       { created: true },
       { canceled: true, compactRevision: 5, watchId: hex(0), cancelReason: '' },
@@ -147,28 +147,28 @@ void t.test('a progress request gets one response per stream, after all the even
   const world = await start(6n)
   for (let i = 0; i < 5; i += 1) await world.put('a', `${i}`)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a'), startRevision: 2 } })
-  stream.ask({ createRequest: { key: b('b') } })
-  stream.ask({ progressRequest: {} })
+  stream.invoke({ createRequest: { key: b('a'), startRevision: 2 } })
+  stream.invoke({ createRequest: { key: b('b') } })
+  stream.invoke({ progressRequest: {} })
   t.notOk(
     stream.seen.some(({ watchId }) => watchId === all),
     'not while a watch is behind',
   )
-  const seen = await stream.until((answers) => answers.some(({ watchId }) => watchId === all))
+  const seen = await stream.until((responses) => responses.some(({ watchId }) => watchId === all))
   t.equal(stream.events.length, 5)
   const at = seen.findIndex(({ watchId }) => watchId === all)
   t.match(seen[at], { header: { revision: 6 }, events: [] })
   t.equal(seen.findLastIndex(({ events }) => events.length > 0) < at, true)
-  stream.ask({ progressRequest: {} })
+  stream.invoke({ progressRequest: {} })
   t.equal(stream.seen.filter(({ watchId }) => watchId === all).length, 2)
 })
 
 void t.test('a progress request without a watch is not answered, as in etcd', async (t) => {
   const stream = new Stream(await start(13n))
-  stream.ask({ progressRequest: {} })
-  stream.ask({ createRequest: { key: b('a') } })
-  stream.ask({ cancelRequest: { watchId: hex(0) } })
-  stream.ask({ progressRequest: {} })
+  stream.invoke({ progressRequest: {} })
+  stream.invoke({ createRequest: { key: b('a') } })
+  stream.invoke({ cancelRequest: { watchId: hex(0) } })
+  stream.invoke({ progressRequest: {} })
   t.match(stream.seen, [{ created: true }, { canceled: true }])
   t.equal(stream.seen.length, 2)
 })
@@ -176,27 +176,27 @@ void t.test('a progress request without a watch is not answered, as in etcd', as
 void t.test('a watch on a future revision withholds progress until it is reached (etcd 20221)', async (t) => {
   const world = await start(7n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a'), startRevision: 4 } })
-  stream.ask({ progressRequest: {} })
+  stream.invoke({ createRequest: { key: b('a'), startRevision: 4 } })
+  stream.invoke({ progressRequest: {} })
   await world.put('b', '1')
   t.equal(stream.seen.length, 1)
   await world.put('b', '2')
-  const seen = await stream.until((answers) => answers.length > 1)
+  const seen = await stream.until((responses) => responses.length > 1)
   t.match(seen[1], { watchId: all, header: { revision: 3 } })
 })
 
 void t.test('progress triggered by a write is sent after all of its events (etcd 15220)', async (t) => {
   const world = await start(15n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a') } })
-  stream.ask({ createRequest: { key: b('z'), startRevision: 4 } })
-  stream.ask({ createRequest: { key: b('b') } })
+  stream.invoke({ createRequest: { key: b('a') } })
+  stream.invoke({ createRequest: { key: b('z'), startRevision: 4 } })
+  stream.invoke({ createRequest: { key: b('b') } })
   await world.cluster.world.runUntil(() => false, 500)
-  stream.ask({ progressRequest: {} })
+  stream.invoke({ progressRequest: {} })
   const both = { success: ['a', 'b'].map((key) => ({ requestPut: { key: b(key) } })) }
   await world.txn(both)
   await world.txn(both)
-  const seen = await stream.until((answers) => answers.some(({ watchId }) => watchId === all))
+  const seen = await stream.until((responses) => responses.some(({ watchId }) => watchId === all))
   const at = seen.findIndex(({ watchId }) => watchId === all)
   t.equal(seen[at]?.header?.revision, 3)
   t.equal(stream.events.length, 4)
@@ -206,10 +206,10 @@ void t.test('progress triggered by a write is sent after all of its events (etcd
 void t.test('periodic progress is sent to watches with progress_notify', async (t) => {
   const world = await start(8n, { progressEveryMs: 1000 })
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a'), progressNotify: true } })
-  stream.ask({ createRequest: { key: b('a') } })
+  stream.invoke({ createRequest: { key: b('a'), progressNotify: true } })
+  stream.invoke({ createRequest: { key: b('a') } })
   await world.put('b', '1')
-  const seen = await stream.until((answers) => answers.length >= 3)
+  const seen = await stream.until((responses) => responses.length >= 3)
   t.match(seen[2], { watchId: hex(0), header: { revision: 2 }, events: [], created: false })
   await stream.world.cluster.world.runUntil(() => false, 5_000)
   t.equal(stream.seen.length, 3)
@@ -219,8 +219,8 @@ void t.test('a large revision is fragmented only if the watch requested it', asy
   const world = await start(9n)
   const stream = new Stream(world)
   const range = { key: b('k'), rangeEnd: b('l') }
-  stream.ask({ createRequest: { ...range, fragment: true, prevKv: true } })
-  stream.ask({ createRequest: { ...range, prevKv: true } })
+  stream.invoke({ createRequest: { ...range, fragment: true, prevKv: true } })
+  stream.invoke({ createRequest: { ...range, prevKv: true } })
   for (let i = 0; i < 3; i += 1) await world.put(`k${i}`, 'x'.repeat(1_000_000))
   await world.deleteRange(range)
   const of = (id: number) =>
@@ -240,7 +240,7 @@ void t.test('a large revision is fragmented only if the watch requested it', asy
 void t.test('a client that does not read falls behind and catches up without a gap', async (t) => {
   const world = await start(10n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a') } })
+  stream.invoke({ createRequest: { key: b('a') } })
   await world.put('a', '0')
   await stream.until(() => stream.events.length === 1)
   stream.call.unsentBytes = 2 * 1024 * 1024
@@ -257,9 +257,9 @@ void t.test(
   async (t) => {
     const world = await start(13n)
     const stream = new Stream(world)
-    stream.ask({ createRequest: { key: b('a') } })
+    stream.invoke({ createRequest: { key: b('a') } })
     stream.call.unsentBytes = 65 * 1024 * 1024
-    stream.ask({ createRequest: { key: b('a') } })
+    stream.invoke({ createRequest: { key: b('a') } })
     t.match(stream.call.status, { code: 8, message: 'etcdserver: too many requests' })
     stream.call.unsentBytes = 0
     await world.put('a', '1')
@@ -273,13 +273,13 @@ void t.test(
     const world = await start(14n)
     await world.put('a', '1')
     const stream = new Stream(world)
-    for (let id = 0; id < 6; id += 1) stream.ask({ createRequest: { key: b('a'), prevKv: id % 2 === 1 } })
+    for (let id = 0; id < 6; id += 1) stream.invoke({ createRequest: { key: b('a'), prevKv: id % 2 === 1 } })
     await world.put('a', '2')
     await world.put('a', '3')
     const of = (id: number) =>
       stream.seen.filter(({ watchId, events }) => watchId === hex(id) && events.length > 0)
     for (let id = 0; id < 6; id += 1) {
-      const events = of(id).flatMap((answer) => answer.events)
+      const events = of(id).flatMap((response) => response.events)
       t.same(
         events.map(({ kv, prevKv }) => [text(kv?.value), prevKv && text(prevKv.value)]),
         [
@@ -294,7 +294,7 @@ void t.test(
 void t.test('the end of the call ends its watches', async (t) => {
   const world = await start(11n)
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a') } })
+  stream.invoke({ createRequest: { key: b('a') } })
   stream.call.onCancel()
   await world.put('a', '1')
   t.equal(stream.seen.length, 1)
@@ -305,7 +305,7 @@ void t.test('shutdown ends a stream like a lost connection, so that clients resu
   const world = new EtcdWorld({ seed: 13n })
   const leader = await world.start()
   const stream = new Stream(world)
-  stream.ask({ createRequest: { key: b('a') } })
+  stream.invoke({ createRequest: { key: b('a') } })
   await stream.until((seen) => seen.length === 1)
   await world.cluster.settle(Promise.resolve(leader.member?.close()))
   t.match(stream.call.status, { code: 14, message: 'etcdserver: server stopped' })
@@ -319,11 +319,11 @@ void t.test('losing the leader ends a require-leader stream, while other streams
   if (!follower || !other) throw new Error('no followers')
   await world.put('a', '1')
   const at = world.at(follower)
-  const ask = WatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
+  const invoke = WatchRequest.encode({ createRequest: { key: b('a'), startRevision: 2 } })
   const strict = at.stream('/etcdserverpb.Watch/Watch', { hasleader: 'true' })
   const patient = at.stream('/etcdserverpb.Watch/Watch')
-  strict.onMessage(ask)
-  patient.onMessage(ask)
+  strict.onMessage(invoke)
+  patient.onMessage(invoke)
   await at.until(() => patient.sent.length === 2 && strict.sent.length === 2)
   world.cluster.kill(leader)
   world.cluster.kill(other)

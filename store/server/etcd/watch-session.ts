@@ -19,7 +19,7 @@ import { compacted, noLeader, statusOf } from './errors.ts'
 import { sizeOfEvent } from './replies.ts'
 
 /** Watches pause while more than this is unsent. */
-const brakeBytes = 1024 * 1024
+const highWaterBytes = 1024 * 1024
 /** The approximate response size for a watch that requested fragments. */
 const fragmentBytes = 1536 * 1024
 const watchesMax = 10_000
@@ -40,7 +40,7 @@ class WatchSession {
   readonly #context: EtcdContext
   readonly #entries = new Map<string, Entry>()
   #nextId = 0
-  #owesProgress = false
+  #isProgressPending = false
   #isEnded = false
 
   constructor(call: GrpcServerCall, context: EtcdContext) {
@@ -73,7 +73,7 @@ class WatchSession {
     }
     try {
       const { createRequest, cancelRequest, progressRequest } = WatchRequest.decode(message)
-      if (createRequest) this.#ask(createRequest)
+      if (createRequest) this.#authorize(createRequest)
       else if (cancelRequest) this.#cancel(cancelRequest.watchId)
       else if (progressRequest) this.#progress()
     } catch (error) {
@@ -88,7 +88,7 @@ class WatchSession {
   }
 
   /** Authenticates and authorizes a create request. */
-  #ask(request: Read<typeof WatchCreateRequest>): void {
+  #authorize(request: Read<typeof WatchCreateRequest>): void {
     const { auth } = this.#context.service
     auth.callerOf(credentialsOf(this.#call), (caller) => {
       if (this.#isEnded) return
@@ -154,7 +154,7 @@ class WatchSession {
 
   #watcher(id: string, options: WatchOptions): Watcher {
     return this.#context.service.watches.hub.add(options, {
-      isReady: () => this.#call.bufferedBytes() < brakeBytes,
+      isReady: () => this.#call.bufferedBytes() < highWaterBytes,
       deliver: (batch) => this.#deliver(id, batch),
       end: (error) => this.#ended(id, error),
     })
@@ -169,7 +169,7 @@ class WatchSession {
       return
     }
     if (entry.wantsProgress) this.#send(batch.revision, { watchId: id })
-    if (this.#owesProgress) this.#progress()
+    if (this.#isProgressPending) this.#progress()
   }
 
   #sendEvents({ id, wantsFragments }: Entry, { revision, events }: OutgoingBatch): void {
@@ -211,7 +211,7 @@ class WatchSession {
     this.#entries.delete(id)
     this.#context.service.watches.hub.remove(entry.watcher)
     this.#send(this.#context.service.watches.hub.revision, { watchId: id, canceled: true })
-    if (this.#owesProgress) this.#progress()
+    if (this.#isProgressPending) this.#progress()
   }
 
   /** Sends stream-wide progress, or defers it until all watches have caught up. */
@@ -220,7 +220,7 @@ class WatchSession {
     const waiting = [...this.#entries.values()].filter(
       ({ watcher }) => !watcher.isSynced || hub.revision < watcher.options.startRevision - 1,
     )
-    this.#owesProgress = waiting.length > 0
+    this.#isProgressPending = waiting.length > 0
     // Like etcd, do not respond if the stream has no watches.
     if (waiting.length === 0 && this.#entries.size > 0) this.#send(hub.revision, { watchId: allId })
     for (const { watcher } of waiting) hub.requestProgress(watcher)

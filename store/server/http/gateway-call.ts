@@ -3,7 +3,7 @@ import { type GrpcHandler, type GrpcServerCall, type GrpcStatus } from '../../..
 import type { Address } from '../../../platform/network.ts'
 
 /** A message or final status from the handler. */
-export type GatewayAnswer =
+export type GatewayResponse =
   | { readonly kind: 'message'; readonly message: Uint8Array }
   | { readonly kind: 'end'; readonly status: GrpcStatus }
 
@@ -18,7 +18,7 @@ export class GatewayCall implements GrpcServerCall {
   onEnd: () => void = () => {}
   onCancel: () => void = () => {}
   onDrain: () => void = () => {}
-  readonly #answers: GatewayAnswer[] = []
+  readonly #responses: GatewayResponse[] = []
   #bytes = 0
   #isOver = false
   #isCancelled = false
@@ -73,12 +73,12 @@ export class GatewayCall implements GrpcServerCall {
   }
 
   /** Returns the next response, or undefined if the call was canceled. Only one read may be pending. */
-  async next(): Promise<GatewayAnswer | undefined> {
+  async next(): Promise<GatewayResponse | undefined> {
     while (!this.#isCancelled) {
-      const answer = this.#answers.shift()
-      if (answer !== undefined) {
-        this.#taken(answer)
-        return answer
+      const respond = this.#responses.shift()
+      if (respond !== undefined) {
+        this.#taken(respond)
+        return respond
       }
       await new Promise<void>((resolve) => {
         this.#wake = resolve
@@ -87,14 +87,14 @@ export class GatewayCall implements GrpcServerCall {
     return undefined
   }
 
-  #taken(answer: GatewayAnswer): void {
-    if (answer.kind === 'end') return
-    this.#bytes -= answer.message.length
-    if (this.#answers.length === 0 && !this.#isOver) this.onDrain()
+  #taken(response: GatewayResponse): void {
+    if (response.kind === 'end') return
+    this.#bytes -= response.message.length
+    if (this.#responses.length === 0 && !this.#isOver) this.onDrain()
   }
 
-  #put(answer: GatewayAnswer): void {
-    this.#answers.push(answer)
+  #put(response: GatewayResponse): void {
+    this.#responses.push(response)
     this.#signal()
   }
 

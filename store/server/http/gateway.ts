@@ -9,7 +9,7 @@ import { type GrpcHandler, grpcCodes, type GrpcStatus } from '../../../platform/
 import type { ByteSource, HttpRequest, HttpResponse } from '../../../platform/network.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
 import { ProtoError } from '../../../platform/protobuf/reader.ts'
-import { type GatewayAnswer, GatewayCall } from './gateway-call.ts'
+import { type GatewayResponse, GatewayCall } from './gateway-call.ts'
 import { JsonBodyError, JsonValues } from './json-values.ts'
 
 /** Allowance for JSON being larger than protobuf: base64 adds a third, and names and escapes add more. */
@@ -130,7 +130,7 @@ class Body {
   }
 
   /** Resets the byte count. The limit applies to each message, not to the whole stream. */
-  forgetSize(): void {
+  resetSize(): void {
     this.#bytes = 0
   }
 
@@ -172,7 +172,7 @@ async function oneRequest({ method, call, body, grpc }: Exchange): Promise<HttpR
   call.start(grpc)
   call.onMessage(message)
   call.onEnd()
-  return method.streams === 'none' ? oneAnswer(method, call) : manyAnswers(method, call)
+  return method.streams === 'none' ? unaryResponse(method, call) : streamResponse(method, call)
 }
 
 async function bidirectional({ method, call, body, grpc }: Exchange): Promise<HttpResponse> {
@@ -187,7 +187,7 @@ async function bidirectional({ method, call, body, grpc }: Exchange): Promise<Ht
   if (first !== undefined) call.onMessage(first)
   const feed = async () => {
     for (;;) {
-      body.forgetSize()
+      body.resetSize()
       const next = await body.next()
       if (next === undefined) break
       call.onMessage(method.request.bytesFromJson(next.value))
@@ -196,10 +196,10 @@ async function bidirectional({ method, call, body, grpc }: Exchange): Promise<Ht
   }
   // Cancel the call if the client disconnects or sends a malformed message.
   feed().catch(() => call.cancel())
-  return manyAnswers(method, call)
+  return streamResponse(method, call)
 }
 
-async function oneAnswer(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
+async function unaryResponse(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
   let message: Uint8Array | undefined
   for (;;) {
     const answer = await call.next()
@@ -220,7 +220,7 @@ function rangeTooLarge(bytes: number): HttpResponse {
 }
 
 /** Delays the HTTP headers until the first message, so that an immediate error becomes the whole response. */
-async function manyAnswers(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
+async function streamResponse(method: EtcdMethod, call: GatewayCall): Promise<HttpResponse> {
   const first = await call.next()
   if (first === undefined) return refused(grpcCodes.cancelled, 'context canceled')
   if (first.kind === 'end' && first.status.code !== grpcCodes.ok)
@@ -228,9 +228,9 @@ async function manyAnswers(method: EtcdMethod, call: GatewayCall): Promise<HttpR
   return { status: 200, headers: answered, body: linesOf(method, call, first) }
 }
 
-function linesOf(method: EtcdMethod, call: GatewayCall, first: GatewayAnswer): ByteSource {
+function linesOf(method: EtcdMethod, call: GatewayCall, first: GatewayResponse): ByteSource {
   const encoder = new TextEncoder()
-  let pending: GatewayAnswer | undefined = first
+  let pending: GatewayResponse | undefined = first
   let hasEnded = false
   return {
     read: async () => {

@@ -38,10 +38,10 @@ export function createGrpcMetrics(metrics: Metrics): GrpcObserver {
   for (const path of etcdMethods.keys())
     counts.set(path, { started: 0, received: 0, sent: 0, handled: new Map() })
   const bytes = { sent: 0, received: 0 }
-  const tell = createTeller(metrics)
+  const report = createFlusher(metrics)
   metrics.collect(() => {
-    for (const [path, count] of counts) tell.method(path, count)
-    tell.bytes(bytes)
+    for (const [path, count] of counts) report.method(path, count)
+    report.bytes(bytes)
   })
   return {
     onStart: (path) => {
@@ -66,7 +66,7 @@ export function createGrpcMetrics(metrics: Metrics): GrpcObserver {
 }
 
 /** Returns a function that flushes the counts to the registry and resets them. */
-function createTeller(metrics: Metrics) {
+function createFlusher(metrics: Metrics) {
   const counter = (name: string, help: string, more: readonly string[] = []): Counter =>
     metrics.counter({ name, help, labels: [...labels, ...more] })
   const started = counter('grpc_server_started_total', 'Total number of RPCs started on the server.')

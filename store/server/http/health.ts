@@ -16,7 +16,7 @@ type Check = () => Promise<string | undefined>
 
 export interface HealthPaths {
   /** Returns undefined if the path is not a health endpoint. */
-  answer(request: HttpRequest): Promise<HttpResponse> | undefined
+  respond(request: HttpRequest): Promise<HttpResponse> | undefined
 }
 
 export function createHealthPaths(parts: {
@@ -35,7 +35,7 @@ export function createHealthPaths(parts: {
     },
   }
   return {
-    answer: (request) => {
+    respond: (request) => {
       const url = new URL(request.url, 'http://member')
       const [, root = '', name] = url.pathname.split('/')
       if (url.pathname === '/health')
@@ -47,14 +47,14 @@ export function createHealthPaths(parts: {
       return onGet(request, async () => {
         const results = await run(chosen, url.searchParams.getAll('exclude'))
         count.checks(root, results)
-        return tell(results, url.searchParams.has('verbose'))
+        return report(results, url.searchParams.has('verbose'))
       })
     },
   }
 }
 
-function onGet(request: HttpRequest, answer: () => Promise<HttpResponse>): Promise<HttpResponse> {
-  if (request.method === 'GET') return answer()
+function onGet(request: HttpRequest, respond: () => Promise<HttpResponse>): Promise<HttpResponse> {
+  if (request.method === 'GET') return respond()
   return Promise.resolve({ status: 405, headers: { ...plain, allow: 'GET' }, body: 'Method Not Allowed\n' })
 }
 
@@ -76,7 +76,7 @@ async function run(
   return Promise.all(names.map(async (name) => ({ name, failure: await checks[name]?.() })))
 }
 
-function tell(results: readonly CheckResult[], isVerbose: boolean): HttpResponse {
+function report(results: readonly CheckResult[], isVerbose: boolean): HttpResponse {
   const lines = results.map(({ name, failure }) =>
     failure === undefined ? `[+]${name} ok\n` : `[-]${name} failed: ${failure}\n`,
   )

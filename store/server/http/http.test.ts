@@ -7,7 +7,7 @@ import { createGateway } from './gateway.ts'
 
 const base64 = (text: string) => Buffer.from(text).toString('base64')
 
-interface Answer {
+interface Responder {
   readonly status: number
   readonly text: string
   readonly headers: Readonly<Record<string, string>>
@@ -26,7 +26,7 @@ async function served(options: FixtureOptions) {
   await cluster.waitUntilFormed()
   const { platform } = cluster.world.startProcess({ name: 'curl', machine: cluster.world.machine('curl') })
   const http: HttpClient = platform.network.httpClient({ connectTimeoutMs: 1000 })
-  const ask = (at: string, path: string, body?: string): Promise<Answer> =>
+  const invoke = (at: string, path: string, body?: string): Promise<Responder> =>
     cluster.settle(
       (async () => {
         const method = body === undefined ? 'GET' : 'POST'
@@ -41,16 +41,16 @@ async function served(options: FixtureOptions) {
         return { status: response.status, text, headers: response.headers }
       })(),
     )
-  return { cluster, leader, http, ask, at: `${leader.name}:2379` }
+  return { cluster, leader, http, invoke, at: `${leader.name}:2379` }
 }
 
 void t.test('the gateway maps requests, responses and errors as grpc-gateway does', async (t) => {
-  const { ask, at } = await served({ seed: 1n, members: 1 })
-  const put = await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('bar') }))
+  const { invoke, at } = await served({ seed: 1n, members: 1 })
+  const put = await invoke(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('bar') }))
   t.equal(put.status, 200)
   t.match(JSON.parse(put.text), { header: { revision: '2', cluster_id: /^\d+$/ } })
   t.equal(put.headers['access-control-allow-origin'], '*')
-  const range = await ask(at, '/v3/kv/range', JSON.stringify({ key: base64('foo'), unheardOf: 1 }))
+  const range = await invoke(at, '/v3/kv/range', JSON.stringify({ key: base64('foo'), unheardOf: 1 }))
   t.match(JSON.parse(range.text), {
     kvs: [
       { key: base64('foo'), value: base64('bar'), create_revision: '2', mod_revision: '2', version: '1' },
@@ -71,37 +71,37 @@ void t.test('the gateway maps requests, responses and errors as grpc-gateway doe
     ['/v3/watch', '{"create_request":{"start_revision":"zz"}}', 500, 2, /zz/],
   ] as const
   for (const [path, body, status, code, message] of cases) {
-    const answer = await ask(at, path, body)
-    t.equal(answer.status, status, `${path} ${body}`)
-    t.match(JSON.parse(answer.text), { code, message, error: message }, body)
+    const response = await invoke(at, path, body)
+    t.equal(response.status, status, `${path} ${body}`)
+    t.match(JSON.parse(response.text), { code, message, error: message }, body)
   }
-  t.match(await ask(at, '/v3/kv/range'), { status: 405, text: 'Method Not Allowed\n' })
-  t.match(await ask(at, '/v3/nothing', '{}'), { status: 404, text: 'Not Found\n' })
-  t.match(await ask(at, '/nothing'), { status: 404, text: '404 page not found\n' })
-  t.match(JSON.parse((await ask(at, '/version')).text), { etcdserver: /^3\./, etcdcluster: /^3\./ })
+  t.match(await invoke(at, '/v3/kv/range'), { status: 405, text: 'Method Not Allowed\n' })
+  t.match(await invoke(at, '/v3/nothing', '{}'), { status: 404, text: 'Not Found\n' })
+  t.match(await invoke(at, '/nothing'), { status: 404, text: '404 page not found\n' })
+  t.match(JSON.parse((await invoke(at, '/version')).text), { etcdserver: /^3\./, etcdcluster: /^3\./ })
 })
 
 void t.test('an excessively nested message is rejected', async (t) => {
-  const { ask, at, cluster } = await served({ seed: 6n, members: 1 })
+  const { invoke, at, cluster } = await served({ seed: 6n, members: 1 })
   for (const [depth, message] of [
     [150, /nested too deeply/],
     [50_000, /exceeded max depth/],
   ] as const) {
     const body = `${'{"success":[{"requestTxn":'.repeat(depth)}{}${'}]}'.repeat(depth)}`
-    t.match(JSON.parse((await ask(at, '/v3/kv/txn', body)).text), { message }, `${depth} levels`)
+    t.match(JSON.parse((await invoke(at, '/v3/kv/txn', body)).text), { message }, `${depth} levels`)
   }
   t.same(cluster.world.violations, [])
 })
 
 void t.test('an oversized body is rejected regardless of its contents', async (t) => {
-  const { ask, at } = await served({ seed: 2n, members: 1 })
-  const answer = await ask(at, '/v3/kv/put', `{"key":"${'A'.repeat(5_000_000)}"}`)
-  t.equal(answer.status, 429)
-  t.match(JSON.parse(answer.text), { code: 8, message: /received message larger than max/ })
+  const { invoke, at } = await served({ seed: 2n, members: 1 })
+  const response = await invoke(at, '/v3/kv/put', `{"key":"${'A'.repeat(5_000_000)}"}`)
+  t.equal(response.status, 429)
+  t.match(JSON.parse(response.text), { code: 8, message: /received message larger than max/ })
 })
 
 void t.test('a watch writes one line per response until the client disconnects', async (t) => {
-  const { ask, at, http, cluster, leader } = await served({ seed: 3n, members: 1 })
+  const { invoke, at, http, cluster, leader } = await served({ seed: 3n, members: 1 })
   const body = JSON.stringify({ create_request: { key: base64('foo') } })
   const response = await cluster.settle(
     http.request({ method: 'POST', url: `http://${at}/v3/watch`, body: `${body} {"progress_request":{}}` }),
@@ -112,7 +112,7 @@ void t.test('a watch writes one line per response until the client disconnects',
   }
   t.match(await next(), { result: { created: true } })
   t.match(await next(), { result: { watch_id: '-1' } })
-  await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
+  await invoke(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
   t.match(await next(), { result: { events: [{ kv: { key: base64('foo'), value: base64('1') } }] } })
   const watchers = () => leader.member?.inspect.service.watches.hub.watcherCount
   t.equal(watchers(), 1)
@@ -121,25 +121,25 @@ void t.test('a watch writes one line per response until the client disconnects',
 })
 
 void t.test('an oversized range response is rejected, but pages and write responses are not', async (t) => {
-  const { ask, at } = await served({ seed: 7n, members: 1 })
+  const { invoke, at } = await served({ seed: 7n, members: 1 })
   for (let key = 0; key < 9; key += 1)
-    await ask(
+    await invoke(
       at,
       '/v3/kv/put',
       JSON.stringify({ key: base64(`k${key}`), value: base64('v'.repeat(1_000_000)) }),
     )
   const all = { key: base64('k'), range_end: base64('l') }
-  const whole = await ask(at, '/v3/kv/range', JSON.stringify(all))
+  const whole = await invoke(at, '/v3/kv/range', JSON.stringify(all))
   t.match(JSON.parse(whole.text), { code: 8, message: /set a limit/ })
-  const page = await ask(at, '/v3/kv/range', JSON.stringify({ ...all, limit: 2 }))
+  const page = await invoke(at, '/v3/kv/range', JSON.stringify({ ...all, limit: 2 }))
   t.match(JSON.parse(page.text), { count: '9', kvs: { length: 2 } })
-  const gone = await ask(at, '/v3/kv/deleterange', JSON.stringify({ ...all, prev_kv: true }))
+  const gone = await invoke(at, '/v3/kv/deleterange', JSON.stringify({ ...all, prev_kv: true }))
   t.match(JSON.parse(gone.text), { deleted: '9', prev_kvs: { length: 9 } })
 })
 
 void t.test('a call is not started if its client has already disconnected', async (t) => {
-  let begun = 0
-  const gateway = createGateway({ grpc: () => (begun += 1), messageBytesMax: 1000 })
+  let started = 0
+  const gateway = createGateway({ grpc: () => (started += 1), messageBytesMax: 1000 })
   for (const url of ['/v3/watch', '/v3/lock/lock']) {
     const gone = new AbortController()
     const read = () => {
@@ -158,48 +158,48 @@ void t.test('a call is not started if its client has already disconnected', asyn
     })
     t.equal(response.status, 408)
   }
-  t.equal(begun, 0)
+  t.equal(started, 0)
 })
 
 void t.test('health is false with an alarm that is not excluded, and without a leader', async (t) => {
-  const { ask, cluster, leader } = await served({ seed: 4n })
+  const { invoke, cluster, leader } = await served({ seed: 4n })
   const at = `${leader.name}:2379`
-  t.match(await ask(at, '/health'), { status: 200, text: '{"health":"true","reason":""}' })
-  t.match(await ask(at, '/health', '{}'), { status: 405, headers: { allow: 'GET' } })
-  await ask(at, '/v3/maintenance/alarm', '{"action":"ACTIVATE","memberID":"255","alarm":"NOSPACE"}')
-  t.match(await ask(at, '/health'), { status: 503, text: '{"health":"false","reason":"ALARM NOSPACE"}\n' })
-  t.match(await ask(at, '/health?exclude=NOSPACE'), { status: 200 })
-  t.match(await ask(at, '/readyz'), { status: 200, text: 'ok\n' })
-  await ask(at, '/v3/maintenance/alarm', '{"action":"DEACTIVATE","memberID":"255","alarm":"NOSPACE"}')
+  t.match(await invoke(at, '/health'), { status: 200, text: '{"health":"true","reason":""}' })
+  t.match(await invoke(at, '/health', '{}'), { status: 405, headers: { allow: 'GET' } })
+  await invoke(at, '/v3/maintenance/alarm', '{"action":"ACTIVATE","memberID":"255","alarm":"NOSPACE"}')
+  t.match(await invoke(at, '/health'), { status: 503, text: '{"health":"false","reason":"ALARM NOSPACE"}\n' })
+  t.match(await invoke(at, '/health?exclude=NOSPACE'), { status: 200 })
+  t.match(await invoke(at, '/readyz'), { status: 200, text: 'ok\n' })
+  await invoke(at, '/v3/maintenance/alarm', '{"action":"DEACTIVATE","memberID":"255","alarm":"NOSPACE"}')
   const left = defined(cluster.members[0], 'member')
   for (const member of cluster.members.slice(1)) cluster.kill(member)
   await cluster.world.runUntil(() => left.member?.status().leaderId === undefined, 10_000)
   const alone = `${left.name}:2379`
-  t.match(await ask(alone, '/health'), {
+  t.match(await invoke(alone, '/health'), {
     status: 503,
     text: '{"health":"false","reason":"RAFT NO LEADER"}\n',
   })
-  t.match(await ask(alone, '/health?serializable=true'), { status: 200 })
-  t.match(await ask(alone, '/livez'), { status: 200, text: 'ok\n' })
-  const ready = await ask(alone, '/readyz')
+  t.match(await invoke(alone, '/health?serializable=true'), { status: 200 })
+  t.match(await invoke(alone, '/livez'), { status: 200, text: 'ok\n' })
+  const ready = await invoke(alone, '/readyz')
   t.equal(ready.status, 503)
   t.match(ready.text, /\[\+\]serializable_read ok\n\[-\]linearizable_read failed: .+\n\[\+\]non_learner ok\n/)
-  t.match(await ask(alone, '/readyz/serializable_read'), { status: 200 })
-  t.match(await ask(alone, '/readyz/linearizable_read'), { status: 503 })
-  t.match(await ask(alone, '/readyz?exclude=linearizable_read&verbose'), {
+  t.match(await invoke(alone, '/readyz/serializable_read'), { status: 200 })
+  t.match(await invoke(alone, '/readyz/linearizable_read'), { status: 503 })
+  t.match(await invoke(alone, '/readyz?exclude=linearizable_read&verbose'), {
     status: 200,
     text: '[+]data_corruption ok\n[+]serializable_read ok\n[+]non_learner ok\nok\n',
   })
-  t.match(await ask(alone, '/readyz/nothing'), { status: 404 })
+  t.match(await invoke(alone, '/readyz/nothing'), { status: 404 })
 })
 
 void t.test("metrics use etcd's names, and the metrics port does not serve the API", async (t) => {
-  const { ask, at, cluster } = await served({
+  const { invoke, at, cluster } = await served({
     seed: 5n,
     members: 1,
     config: { listenMetrics: [{ address: { host: 'm1', port: 2381 }, tls: undefined }] },
   })
-  await ask(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
+  await invoke(at, '/v3/kv/put', JSON.stringify({ key: base64('foo'), value: base64('1') }))
   const { platform } = cluster.world.startProcess({ name: 'c', machine: cluster.world.machine('c') })
   const channel = platform.network.grpcChannel({
     address: { host: 'm1', port: 2379 },
@@ -209,7 +209,7 @@ void t.test("metrics use etcd's names, and the metrics port does not serve the A
   await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array([10, 1, 97])))
   await cluster.settle(channel.unary('/etcdserverpb.KV/Range', new Uint8Array()).catch(() => {}))
   await cluster.world.runUntil(() => false, 1000)
-  const { text } = await ask('m1:2381', '/metrics')
+  const { text } = await invoke('m1:2381', '/metrics')
   t.match(text, /^etcd_server_has_leader 1$/m)
   t.match(text, /^etcd_server_is_leader 1$/m)
   t.match(text, /^etcd_server_leader_changes_seen_total 1$/m)
@@ -219,6 +219,6 @@ void t.test("metrics use etcd's names, and the metrics port does not serve the A
   t.match(text, `grpc_server_started_total{${range}} 2`)
   t.match(text, 'grpc_server_handled_total{grpc_code="OK",' + range + '} 1')
   t.match(text, 'grpc_server_handled_total{grpc_code="InvalidArgument",' + range + '} 1')
-  t.match(await ask('m1:2381', '/health'), { status: 200 })
-  t.match(await ask('m1:2381', '/v3/kv/range', '{}'), { status: 404 })
+  t.match(await invoke('m1:2381', '/health'), { status: 200 })
+  t.match(await invoke('m1:2381', '/v3/kv/range', '{}'), { status: 404 })
 })

@@ -43,7 +43,7 @@ export function createHttpApi(parts: {
     request: async (request) => {
       const path = request.url.split('?')[0]
       if (path === '/metrics') return exposition(await metrics.expose())
-      return (await health.answer(request)) ?? notFound
+      return (await health.respond(request)) ?? notFound
     },
   }
   return {

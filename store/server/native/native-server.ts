@@ -15,7 +15,7 @@ export function createNativeServer(options: Omit<SessionOptions, 'onEnd'>): Nati
   const sessions = new Set<Session>()
   const onEnd = (session: Session): void => void sessions.delete(session)
   options.service.replica.onClusterChange(() => {
-    for (const session of sessions) session.tellLeader()
+    for (const session of sessions) session.sendLeader()
   })
   return {
     accept: (connection) => {

@@ -43,7 +43,7 @@ class RawClient {
   }
 
   /** Returns the responses with the given type or request id. */
-  answers(to: string | number): readonly Message[] {
+  responses(to: string | number): readonly Message[] {
     return this.received.filter((message) => message[typeof to === 'string' ? 0 : 1] === to)
   }
 }
@@ -62,8 +62,8 @@ void t.test('a member greets a client with its cluster, its name and the leader'
   const { cluster, raw } = await started()
   await raw.send(hello)
   const id = cluster.members[0]?.member?.id
-  t.match(raw.answers('hello'), [['hello', 1, /^[0-9a-f]{16}$/, id, 'm1']])
-  t.match(raw.answers('leader'), [['leader', id, Number, 'm1', 2379]])
+  t.match(raw.responses('hello'), [['hello', 1, /^[0-9a-f]{16}$/, id, 'm1']])
+  t.match(raw.responses('leader'), [['leader', id, Number, 'm1', 2379]])
 })
 
 void t.test(
@@ -77,7 +77,7 @@ void t.test(
     ]) {
       const { cluster, raw } = await started()
       await raw.raw(frame)
-      t.match(raw.answers('error'), [['error', 0, 'invalid-argument', String]])
+      t.match(raw.responses('error'), [['error', 0, 'invalid-argument', String]])
       t.ok(raw.closed !== undefined)
       t.same(cluster.world.violations, [])
     }
@@ -96,7 +96,7 @@ void t.test('an invalid request fails without closing the connection', async (t)
   await raw.send(['txn', 5, encodeTxn(putOf('k', 'x'.repeat(3_000_000)))], ['lease-revoke', 6, 'short'])
   await raw.send(['watch', 7, bytes('k'), null, -1, false, false], ['ping', 8])
   const codes = [1, 2, 3, 4, 5, 6, 7].map(
-    (id) => raw.answers('error').find((message) => message[1] === id)?.[2],
+    (id) => raw.responses('error').find((message) => message[1] === id)?.[2],
   )
   t.same(codes, [
     ...Array.from({ length: 4 }, () => 'invalid-argument'),
@@ -104,7 +104,7 @@ void t.test('an invalid request fails without closing the connection', async (t)
     'invalid-argument',
     'invalid-argument',
   ])
-  t.same(raw.answers(8), [['done', 8]])
+  t.same(raw.responses(8), [['done', 8]])
   t.same(cluster.world.violations, [])
 })
 
@@ -123,16 +123,16 @@ void t.test('a watch can be canceled while starting, and duplicate ids are rejec
   await raw.send(hello)
   const watch: Message = ['watch', 1, bytes('k'), null, 0, false, false]
   await raw.send(watch, watch, ['unwatch', 1])
-  t.match(raw.answers('error'), [['error', 1, 'invalid-argument', /already exists/]])
+  t.match(raw.responses('error'), [['error', 1, 'invalid-argument', /already exists/]])
   await raw.send(['txn', 2, encodeTxn(putOf('k', '1'))])
-  t.same([raw.answers('watched'), raw.answers('events')], [[], []])
+  t.same([raw.responses('watched'), raw.responses('events')], [[], []])
   await raw.send(
     ['watch', 3, bytes('k'), null, 2, false, false],
     ['unwatch', 3],
     ['txn', 4, encodeTxn(putOf('k', '2'))],
   )
   t.same(
-    raw.answers('events').filter((message) => message[2] === 3),
+    raw.responses('events').filter((message) => message[2] === 3),
     [],
   )
   t.same(cluster.world.violations, [])
@@ -144,7 +144,7 @@ void t.test('many requests in one frame are answered together', async (t) => {
   const puts = Array.from({ length: 50 }, (_, i): Message => ['txn', i + 1, encodeTxn(putOf(`k${i}`, 'v'))])
   await raw.send(...puts)
   t.same(
-    raw.answers('txn').map((message) => message[2]),
+    raw.responses('txn').map((message) => message[2]),
     Array.from({ length: 50 }, (_, i) => i + 2),
   )
 })
@@ -155,7 +155,7 @@ void t.test('a request with an unprintable value is rejected without halting the
   const pack = (value: unknown) => createPackr().pack(value)
   await raw.send(hello, ['txn', 11, pack([hostile])], ['txn', 12, pack([1, [], [[hostile]], []])])
   t.match(
-    [...raw.answers(11), ...raw.answers(12)],
+    [...raw.responses(11), ...raw.responses(12)],
     [
       ['error', 11, 'invalid-argument', String],
       ['error', 12, 'invalid-argument', String],
@@ -172,7 +172,7 @@ void t.test('unknown fields of a transaction do not enter the log', async (t) =>
     11,
     createPackr().pack([1, [], [put, put.with(1, Buffer.from('l'))], [], 'more']),
   ])
-  t.match(raw.answers(11), [['txn', 11, Number, true]])
+  t.match(raw.responses(11), [['txn', 11, Number, true]])
   const disk = cluster.members[0]?.process.platform.disk
   const names = disk?.list('/data/wal').filter((name) => name.endsWith('.wal')) ?? []
   const held = names

@@ -17,7 +17,7 @@ import {
   type MemberHello,
   type Message,
   statusMessage,
-  requestWithin,
+  unwrapForwarded,
 } from '../../native-protocol.ts'
 import {
   parseBytes,
@@ -32,13 +32,13 @@ import type { OperationOutcome, TxnOutcome } from '../../txn/txn.ts'
 import { decodeTxn, parseRange } from '../../txn/txn-codec.ts'
 import { isReadOnly } from '../../txn/validate.ts'
 import type { OutgoingBatch, Watcher, WatchOptions } from '../../watch/watch-hub.ts'
-import { NotLeader } from '../answer.ts'
+import { NotLeader } from '../responder.ts'
 import type { ClientOperations } from '../authorized-operations.ts'
-import type { RangeAnswer } from '../key-values.ts'
+import type { RangeOutcome } from '../key-values.ts'
 import type { StoreService } from '../service.ts'
 
 /** Watches pause while more than this is unsent. */
-const watchBrakeBytes = 1024 * 1024
+const watchHighWaterBytes = 1024 * 1024
 /** The connection is closed once its unread responses exceed this size. */
 const unreadBytesMax = 256 * 1024 * 1024
 const watchesMax = 10_000
@@ -85,7 +85,7 @@ export class Session {
   }
 
   /** Sends the current leader and member endpoints to the client. */
-  tellLeader(): void {
+  sendLeader(): void {
     const { replica } = this.#options.service
     if (this.#hasGreeted) this.#send(leaderMessage(replica.leaderHint(), replica.endpoints()), 64)
   }
@@ -123,13 +123,13 @@ export class Session {
       checkVersion(message)
       this.#hasGreeted = true
       this.#send(helloMessage(this.#options.hello), 64)
-      this.tellLeader()
+      this.sendLeader()
       return
     }
     const id = parseCount(message[1], 'request id')
     try {
-      if (message[0] === 'pass-on') this.#carryOut(id, requestWithin(message))
-      else this.#redirectOrCarryOut(id, message)
+      if (message[0] === 'pass-on') this.#execute(id, unwrapForwarded(message))
+      else this.#redirectOrExecute(id, message)
     } catch (error) {
       if (!(error instanceof StoreError)) throw error
       this.#fail(id, error)
@@ -137,39 +137,39 @@ export class Session {
   }
 
   /** A follower redirects writes to the leader, which saves a hop. It forwards only `pass-on` requests. */
-  #redirectOrCarryOut(id: number, message: Message): void {
+  #redirectOrExecute(id: number, message: Message): void {
     const { service } = this.#options
-    if (service.replica.isLeader || !isWrite(message)) this.#carryOut(id, message)
+    if (service.replica.isLeader || !isWrite(message)) this.#execute(id, message)
     else this.#fail(id, new NotLeader(service.replica.leaderHint()))
   }
 
-  #carryOut(id: number, message: Message): void {
+  #execute(id: number, message: Message): void {
     const { service } = this.#options
-    const verb = parseText(message[0], 'verb')
-    const verbs = service.verbsOf(this.#caller())
-    switch (verb) {
+    const requestType = parseText(message[0], 'request type')
+    const operations = service.operationsFor(this.#caller())
+    switch (requestType) {
       case 'range':
       case 'arranged-range':
-        return verbs.kv.range(
+        return operations.kv.range(
           { ...parseRange(message.slice(3)), serializable: parseFlag(message[2]) },
-          this.#answer(id, rangeMessage, sizeOfRange),
+          this.#responder(id, rangeMessage, sizeOfRange),
         )
       case 'txn':
-        return verbs.kv.txn(
+        return operations.kv.txn(
           decodeTxn(parseBytes(message[2], 'transaction')),
-          this.#answer(id, txnMessage, sizeOfTxn),
+          this.#responder(id, txnMessage, sizeOfTxn),
         )
       case 'lease-grant':
-        return verbs.leases.grant(
+        return operations.leases.grant(
           { ttlSeconds: parseMs(message[2], 'ttl') / 1000 },
-          this.#answer(id, leaseMessage),
+          this.#responder(id, leaseMessage),
         )
       case 'lease-revoke':
-        return verbs.leases.revoke(parseLeaseId(message[2], 'lease id'), this.#done(id))
+        return operations.leases.revoke(parseLeaseId(message[2], 'lease id'), this.#done(id))
       case 'lease-keep-alive':
-        return keepAlive(verbs, parseLeaseId(message[2], 'lease id'), this.#done(id))
+        return keepAlive(operations, parseLeaseId(message[2], 'lease id'), this.#done(id))
       case 'compact':
-        return verbs.compaction.compact(
+        return operations.compaction.compact(
           { revision: parseCount(message[2], 'revision'), isPhysical: false },
           this.#done(id),
         )
@@ -184,7 +184,7 @@ export class Session {
       case 'ping':
         return this.#send(['done', id], 8)
       default:
-        throw new StoreError('invalid-argument', `unknown request type ${JSON.stringify(verb)}`)
+        throw new StoreError('invalid-argument', `unknown request type ${JSON.stringify(requestType)}`)
     }
   }
 
@@ -195,7 +195,7 @@ export class Session {
   }
 
   /** Returns a callback that sends the result or error for request `id`. */
-  #answer<T>(
+  #responder<T>(
     id: number,
     message: (id: number, result: T) => Message,
     sizeOf: (result: T) => number = sizeOfSmall,
@@ -208,11 +208,11 @@ export class Session {
 
   /** Returns a callback that sends `done` or the error for request `id`. */
   #done(id: number): (result: unknown) => void {
-    return this.#answer<unknown>(id, doneMessage)
+    return this.#responder<unknown>(id, doneMessage)
   }
 
   #fail(id: number, error: StoreError | NotLeader): void {
-    if (error instanceof NotLeader) this.tellLeader()
+    if (error instanceof NotLeader) this.sendLeader()
     const revision = error instanceof StoreError ? (error.revision ?? null) : null
     this.#send(['error', id, error.code, error.message, revision], 128)
   }
@@ -265,7 +265,7 @@ export class Session {
     if (this.#isEnded) return
     this.#send(['watched', id, options.startRevision], 16)
     const watcher = this.#options.service.watches.hub.add(options, {
-      isReady: () => this.#connection.bufferedBytes() + this.#outgoingBytes < watchBrakeBytes,
+      isReady: () => this.#connection.bufferedBytes() + this.#outgoingBytes < watchHighWaterBytes,
       deliver: (batch) => this.#send(eventsMessage(id, batch), sizeOfBatch(batch)),
       end: (error) => {
         this.#watchers.delete(id)
@@ -285,10 +285,10 @@ export class Session {
 }
 
 /** Unlike etcd's API, this protocol returns an error when renewing a missing lease. */
-function keepAlive({ leases }: ClientOperations, id: string, answer: (result: unknown) => void): void {
+function keepAlive({ leases }: ClientOperations, id: string, respond: (result: unknown) => void): void {
   leases.keepAlive(id, (result) => {
     const isGone = !(result instanceof Error) && result.ttlSeconds === 0
-    answer(
+    respond(
       isGone ? new StoreError('lease-not-found', `lease ${id} does not exist; it may have expired`) : result,
     )
   })
@@ -311,7 +311,7 @@ function sizeOfBatch({ events }: OutgoingBatch): number {
   return bytes
 }
 
-function sizeOfRange({ records }: RangeAnswer): number {
+function sizeOfRange({ records }: RangeOutcome): number {
   return records.reduce((sum, record) => sum + record.length, 64)
 }
 
@@ -340,7 +340,7 @@ function leaseMessage(id: number, lease: { readonly id: string }): Message {
   return ['lease', id, lease.id]
 }
 
-function rangeMessage(id: number, { revision, records, more, count }: RangeAnswer): Message {
+function rangeMessage(id: number, { revision, records, more, count }: RangeOutcome): Message {
   return ['range', id, revision, records, more, count]
 }
 

@@ -9,22 +9,22 @@
  */
 
 /** Must be a power of two. Beyond this many changes, a scan is no more expensive. */
-const rememberedMax = 32_768
+const capacity = 32_768
 
-export class BirthLog {
-  readonly #revisions = new Float64Array(rememberedMax)
+export class CreationLog {
+  readonly #revisions = new Float64Array(capacity)
   /** Each element is slot × 2, plus 1 for a creation. */
-  readonly #changes = new Float64Array(rememberedMax)
+  readonly #changes = new Float64Array(capacity)
   /** The total number of changes ever pushed. The newest is at `(#count - 1) % capacity`. */
   #count = 0
   /** The ring contains every change after this revision. */
   #completeAfter = 0
 
-  push(revision: number, slot: number, isBirth: boolean): void {
-    const at = this.#count % rememberedMax
-    if (this.#count >= rememberedMax) this.#completeAfter = this.#revisions[at] ?? 0
+  push(revision: number, slot: number, isCreation: boolean): void {
+    const at = this.#count % capacity
+    if (this.#count >= capacity) this.#completeAfter = this.#revisions[at] ?? 0
     this.#revisions[at] = revision
-    this.#changes[at] = slot * 2 + (isBirth ? 1 : 0)
+    this.#changes[at] = slot * 2 + (isCreation ? 1 : 0)
     this.#count += 1
   }
 
@@ -35,15 +35,15 @@ export class BirthLog {
   growthSince(
     revision: number,
     isCounted: (slot: number) => boolean,
-    lookMax = rememberedMax,
+    scanMax = capacity,
   ): number | undefined {
     if (revision < this.#completeAfter) return undefined
     let growth = 0
-    const oldest = Math.max(0, this.#count - rememberedMax)
+    const oldest = Math.max(0, this.#count - capacity)
     for (let i = this.#count - 1; i >= oldest; i -= 1) {
-      const at = i % rememberedMax
+      const at = i % capacity
       if ((this.#revisions[at] ?? 0) <= revision) break
-      if (this.#count - i > lookMax) return undefined
+      if (this.#count - i > scanMax) return undefined
       const change = this.#changes[at] ?? 0
       if (isCounted(Math.floor(change / 2))) growth += change % 2 === 1 ? 1 : -1
     }

@@ -9,16 +9,16 @@ import { packCells, unpackCells } from '../cells.ts'
 export type PeerCells = readonly unknown[]
 
 /** Must respond exactly once, possibly asynchronously. The cells come from a peer and may be malformed. */
-export type PeerHandler = (cells: PeerCells, answer: (cells: PeerCells) => void) => void
+export type PeerHandler = (cells: PeerCells, respond: (cells: PeerCells) => void) => void
 
 /** The response to an unknown or malformed request. */
 const failed: PeerCells = ['failed']
 
-export class PeerQuestions {
-  readonly #raft: Pick<RaftNode, 'ask'>
+export class PeerRequests {
+  readonly #raft: Pick<RaftNode, 'requestPeer'>
   readonly #handlers = new Map<string, PeerHandler>()
 
-  constructor(raft: Pick<RaftNode, 'ask'>) {
+  constructor(raft: Pick<RaftNode, 'requestPeer'>) {
     this.#raft = raft
   }
 
@@ -27,8 +27,8 @@ export class PeerQuestions {
   }
 
   /** Calls `done` with the response, or with undefined on timeout or failure. */
-  ask(
-    question: {
+  requestPeer(
+    request: {
       readonly to: MemberId
       readonly name: string
       readonly cells: PeerCells
@@ -36,26 +36,26 @@ export class PeerQuestions {
     },
     done: (cells: PeerCells | undefined) => void,
   ): void {
-    const { to, name, cells, timeoutMs } = question
-    this.#raft.ask({ to, data: packCells([name, ...cells]), timeoutMs }, (data) => {
-      const answer = data === undefined ? undefined : unpacked(data)
-      done(answer?.[0] === 'ok' ? answer.slice(1) : undefined)
+    const { to, name, cells, timeoutMs } = request
+    this.#raft.requestPeer({ to, data: packCells([name, ...cells]), timeoutMs }, (data) => {
+      const response = data === undefined ? undefined : unpacked(data)
+      done(response?.[0] === 'ok' ? response.slice(1) : undefined)
     })
   }
 
   /** Dispatches a request from another member. */
   asked(data: Uint8Array, send: (data: Uint8Array) => void): void {
-    const answer = (cells: PeerCells): void => send(packCells(cells))
+    const respond = (cells: PeerCells): void => send(packCells(cells))
     const [name, ...cells] = unpacked(data) ?? []
     const handler = typeof name === 'string' ? this.#handlers.get(name) : undefined
-    if (handler) handler(cells, (result) => answer(['ok', ...result]))
-    else answer(failed)
+    if (handler) handler(cells, (result) => respond(['ok', ...result]))
+    else respond(failed)
   }
 }
 
 function unpacked(data: Uint8Array): PeerCells | undefined {
   try {
-    return unpackCells(data, 'a question')
+    return unpackCells(data, 'a peer request')
   } catch {
     return undefined
   }

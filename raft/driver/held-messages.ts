@@ -1,7 +1,7 @@
 /** A FIFO queue of votes and acks, each waiting for a WAL write to become durable. */
 import type { Message } from '../message.ts'
 
-export class HeldPromises {
+export class HeldMessages {
   #held: { readonly after: number; readonly messages: readonly Message[] }[] = []
   #durable = 0
 

@@ -2,7 +2,7 @@ import t from 'tap'
 import { defined } from '../../platform/assert.ts'
 import { SimWorld } from '../../platform/sim/index.ts'
 import { toMemberId, toTerm } from '../types.ts'
-import { Correspondence } from './correspondence.ts'
+import { PeerRpc } from './peer-rpc.ts'
 
 const self = toMemberId('1')
 const other = toMemberId('2')
@@ -10,7 +10,7 @@ const other = toMemberId('2')
 void t.test('a response that could not be sent is retried a bounded number of times', async (t) => {
   const world = new SimWorld(1n)
   const { clock, random } = world.startProcess({ name: 'm1', machine: world.machine('m1') }).platform
-  const correspondence = new Correspondence({
+  const rpc = new PeerRpc({
     self,
     clock,
     random,
@@ -19,21 +19,21 @@ void t.test('a response that could not be sent is retried a bounded number of ti
     route: () => ({ to: 'wait' }),
     propose: () => ({ accepted: false, reason: 'not-leader', leaderId: undefined }),
     onAppendedFor: () => {},
-    onQuestion: (_from, data, answer) => answer(data),
+    onQuestion: (_from, data, respond) => respond(data),
     onDirty: () => {},
   })
   const data = new TextEncoder().encode('who?')
-  correspondence.receive({ type: 'question', from: other, to: self, term: toTerm(1), requestId: 7, data })
+  rpc.receive({ type: 'question', from: other, to: self, term: toTerm(1), requestId: 7, data })
   let given = 0
   for (let round = 0; round < 60; round += 1) {
-    for (const message of correspondence.flush()) {
+    for (const message of rpc.flush()) {
       t.match(message, { type: 'answer', to: other, requestId: 7 })
       given += 1
-      correspondence.notSent(defined(message, 'the answer'))
+      rpc.notSent(defined(message, 'the answer'))
     }
     await world.run(50)
   }
   t.equal(given, 21)
-  t.equal(correspondence.isDirty, false)
-  correspondence.close()
+  t.equal(rpc.isDirty, false)
+  rpc.close()
 })

@@ -1,5 +1,5 @@
 /**
- * Runs writers and a watcher under random faults and checks the results, for `storm.test.ts` and manual runs.
+ * Runs writers and a watcher under random faults and checks the results, for the test suite and manual runs.
  */
 import { defined } from '../platform/assert.ts'
 import { pick, type Random, seededRandom } from '../platform/random.ts'
@@ -79,19 +79,19 @@ async function watchOn(client: StoreClient, ledger: Ledger) {
   }
 }
 
-async function breakThings(cluster: ClusterFixture, random: Random, rounds: number): Promise<void> {
+async function injectFaults(cluster: ClusterFixture, random: Random, rounds: number): Promise<void> {
   const { world, members } = cluster
   for (let round = 0; round < rounds; round += 1) {
     await world.run(300 + random.int(900))
     const victim = pick(random, members)
     if (!victim.member) await cluster.restart(victim)
-    else await breakOne(cluster, victim, random)
+    else await injectFault(cluster, victim, random)
     if (random.int(4) === 0 && members.every(({ member }) => member))
       for (const each of members) cluster.cutPower(each, BigInt(round))
   }
 }
 
-async function breakOne(cluster: ClusterFixture, victim: FixtureMember, random: Random): Promise<void> {
+async function injectFault(cluster: ClusterFixture, victim: FixtureMember, random: Random): Promise<void> {
   const { world } = cluster
   switch (random.int(6)) {
     case 0:
@@ -133,7 +133,7 @@ async function cutOff(cluster: ClusterFixture, victim: FixtureMember, random: Ra
 }
 
 /** Performs one run. Returns a description of any violation. */
-export async function storm(seed: number, rounds: number): Promise<string | undefined> {
+export async function runWithFaults(seed: number, rounds: number): Promise<string | undefined> {
   const random = seededRandom(BigInt(seed)).fork('storm')
   const cluster = new ClusterFixture({
     seed: BigInt(seed),
@@ -159,7 +159,7 @@ export async function storm(seed: number, rounds: number): Promise<string | unde
     countOn(defined(third, 'c3'), ledger, pause),
   ]
   const watching = watchOn(defined(fourth, 'c4'), ledger)
-  await breakThings(cluster, random, rounds)
+  await injectFaults(cluster, random, rounds)
   for (const member of cluster.members) if (!member.member) await cluster.restart(member)
   await world.run(4000)
   ledger.isOver = true
@@ -191,11 +191,11 @@ async function audit(
   if (gap >= 0) return `watch: event ${gap} has revision ${ledger.watched[gap]?.revision}`
   if (ledger.watched.length !== all.revision - 1)
     return `watch: ${ledger.watched.length} events of ${all.revision - 1}`
-  const pictures = members.map(({ member }) => pictureOf(defined(member, 'member')))
-  return new Set(pictures).size === 1 ? undefined : `members differ:\n${pictures.join('\n')}`
+  const dumps = members.map(({ member }) => dumpOf(defined(member, 'member')))
+  return new Set(dumps).size === 1 ? undefined : `members differ:\n${dumps.join('\n')}`
 }
 
-function pictureOf(member: NonNullable<FixtureMember['member']>): string {
+function dumpOf(member: NonNullable<FixtureMember['member']>): string {
   const { state } = member.inspect.machine
   const everything = { range: { start: '', end: undefined }, limit: 0, revision: 0 }
   const { records } = state.mvcc.range({

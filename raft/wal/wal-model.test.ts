@@ -7,7 +7,7 @@ import { runs } from '../../platform/testing/runs.ts'
 import type { Entry, HardState } from '../types.ts'
 import { toLogIndex } from '../types.ts'
 import type { RecoveredWal } from './recovery.ts'
-import { entry, hard, Bench, indexesOf } from './wal.fixture.ts'
+import { entry, hard, Fixture, indexesOf } from './wal.fixture.ts'
 
 // Randomized tests can exceed tap's default timeout on a busy machine.
 t.setTimeout(240_000 * runs(1))
@@ -18,19 +18,19 @@ class Model {
   hardState = hard(0)
   /** Entries up to this index have been released. */
   released = 0
-  #handed: {
+  #submitted: {
     readonly sequence: number
     readonly entries: readonly Entry[]
     readonly hardState: HardState
   }[] = []
 
   append(sequence: number): void {
-    this.#handed.push({ sequence, entries: [...this.entries], hardState: this.hardState })
+    this.#submitted.push({ sequence, entries: [...this.entries], hardState: this.hardState })
   }
 
   /** Releases a random number of entries that can no longer change. */
   release(durable: number, random: Random): number {
-    const settled = this.#handed.findLast(({ sequence }) => sequence <= durable)?.entries ?? []
+    const settled = this.#submitted.findLast(({ sequence }) => sequence <= durable)?.entries ?? []
     const changed = settled.findIndex((each, i) => this.entries[i] !== each)
     this.released = Math.max(this.released, random.int((changed < 0 ? settled.length : changed) + 1))
     return this.released
@@ -38,7 +38,7 @@ class Model {
 
   /** Whether the recovered WAL equals the last durable state or a later one. */
   matches(recovered: RecoveredWal | undefined, durable: number): boolean {
-    const candidates = this.#handed.filter(({ sequence }) => sequence >= durable)
+    const candidates = this.#submitted.filter(({ sequence }) => sequence >= durable)
     const states = durable === 0 ? [this.#start, ...candidates] : candidates
     const before = recovered?.offset.index ?? 0
     if (before > this.released) return false
@@ -52,7 +52,7 @@ class Model {
     this.entries = [...found.entries]
     this.hardState = found.hardState
     this.#start = { sequence: 0, entries: this.entries, hardState: this.hardState }
-    this.#handed = []
+    this.#submitted = []
     return true
   }
 
@@ -69,7 +69,7 @@ function keysOf(entries: readonly Entry[]): readonly string[] {
 }
 
 /** Performs random appends at random times. Some overwrite a suffix of the log. */
-async function live(bench: Bench, model: Model, random: Random): Promise<void> {
+async function live(fixture: Fixture, model: Model, random: Random): Promise<void> {
   for (let i = random.int(30); i >= 0; i -= 1) {
     const { length } = model.entries
     const keep = random.int(4) === 0 ? model.released + random.int(length - model.released + 1) : length
@@ -81,39 +81,39 @@ async function live(bench: Bench, model: Model, random: Random): Promise<void> {
     if (count > 0) model.entries = [...model.entries.slice(0, keep), ...added]
     if (random.int(3) === 0) model.hardState = hard(model.hardState.term + 1, String(random.int(3)))
     const prevTerm = model.entries[keep - 1]?.term ?? 0
-    model.append(bench.append(added, prevTerm, model.hardState))
-    if (random.int(3) > 0) bench.wal.flush()
-    if (random.int(6) === 0) bench.wal.release(toLogIndex(model.release(bench.durable, random)))
-    await bench.world.run(random.int(2) * random.float() * 3)
+    model.append(fixture.append(added, prevTerm, model.hardState))
+    if (random.int(3) > 0) fixture.wal.flush()
+    if (random.int(6) === 0) fixture.wal.release(toLogIndex(model.release(fixture.durable, random)))
+    await fixture.world.run(random.int(2) * random.float() * 3)
   }
 }
 
 void t.test(
   'no sequence of appends, syncs, releases, kills and power losses loses durable data or invents data',
   async (t) => {
-    let lives = 0
+    let startCount = 0
     await fc.assert(
       fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
         const random = seededRandom(seed)
-        const bench = new Bench(seed, 700)
+        const fixture = new Fixture(seed, 700)
         const model = new Model()
-        for (let life = 0; life < 4; life += 1) {
-          await live(bench, model, random)
-          assert(bench.error === undefined, () => `the WAL failed: ${bench.error?.message}`)
-          const { durable } = bench
-          if (random.int(3) === 0) await bench.kill()
-          else bench.powerCycle()
-          const { recovered } = bench.wal
+        for (let epoch = 0; epoch < 4; epoch += 1) {
+          await live(fixture, model, random)
+          assert(fixture.error === undefined, () => `the WAL failed: ${fixture.error?.message}`)
+          const { durable } = fixture
+          if (random.int(3) === 0) await fixture.kill()
+          else fixture.powerCycle()
+          const { recovered } = fixture.wal
           assert(
             model.matches(recovered, durable),
             () => `after write ${durable} was durable: found ${indexesOf(recovered).join()}`,
           )
-          lives += 1
+          startCount += 1
         }
       }),
       { numRuns: runs(300) },
     )
-    t.equal(lives, 4 * runs(300))
+    t.equal(startCount, 4 * runs(300))
   },
 )
 
@@ -122,20 +122,20 @@ void t.test('entries are read back correctly after overwrites and power loss', a
   await fc.assert(
     fc.asyncProperty(fc.bigInt({ min: 0n, max: (1n << 40n) - 1n }), async (seed) => {
       const random = seededRandom(seed)
-      const bench = new Bench(seed, 700)
+      const fixture = new Fixture(seed, 700)
       const model = new Model()
-      for (let life = 0; life < 3; life += 1) {
-        await live(bench, model, random)
-        await bench.settle()
+      for (let epoch = 0; epoch < 3; epoch += 1) {
+        await live(fixture, model, random)
+        await fixture.settle()
         for (let i = 0; i < 5 && model.entries.length > model.released; i += 1) {
           const from = model.released + random.int(model.entries.length - model.released)
           const to = from + 1 + random.int(model.entries.length - from)
           const bytesMax = random.int(600)
           const expected = model.entries.slice(from, to)
-          const found = bench.wal.read(toLogIndex(from + 1), toLogIndex(to), bytesMax)
+          const found = fixture.wal.read(toLogIndex(from + 1), toLogIndex(to), bytesMax)
           assert(found.length > 0, () => `nothing read of ${from + 1}..${to}`)
-          const [said, whole] = [found, expected.slice(0, found.length)].map((all) => keysOf(all).join())
-          assert(said === whole, () => `read ${said}, not ${whole}`)
+          const [actual, whole] = [found, expected.slice(0, found.length)].map((all) => keysOf(all).join())
+          assert(actual === whole, () => `read ${actual}, not ${whole}`)
           const weight = (count: number) =>
             expected.slice(0, count).reduce((sum, { data }) => sum + data.length, 0)
           assert(found.length === 1 || weight(found.length) <= bytesMax, () => `more than ${bytesMax} bytes`)
@@ -145,7 +145,7 @@ void t.test('entries are read back correctly after overwrites and power loss', a
           )
           checked += 1
         }
-        bench.restart()
+        fixture.restart()
       }
     }),
     { numRuns: runs(100) },

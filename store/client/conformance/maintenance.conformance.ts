@@ -2,7 +2,7 @@
 import t, { type Test } from 'tap'
 import { bytes, type CreateStore, Subject } from './store-under-test.fixture.ts'
 
-export function upkeepConformance(name: string, create: CreateStore): void {
+export function maintenanceConformance(name: string, create: CreateStore): void {
   const test = (claim: string, run: (t: Test, subject: Subject) => Promise<void>) =>
     t.test(`${name}: ${claim}`, async (t) => {
       const subject = new Subject(await create(claim))

@@ -29,23 +29,23 @@ const defaults: CoreOptions = {
 type Words = readonly string[]
 
 /** Returns the script with each block's output replaced by the actual output. */
-export function runConversation(script: string): string {
-  const conversation = new Conversation()
+export function runInteraction(script: string): string {
+  const interaction = new Interaction()
   const blocks = script.trimEnd().split(/\n\n+/)
-  return `${blocks.map((block) => runBlock(conversation, block)).join('\n\n')}\n`
+  return `${blocks.map((block) => runBlock(interaction, block)).join('\n\n')}\n`
 }
 
-function runBlock(conversation: Conversation, block: string): string {
+function runBlock(interaction: Interaction, block: string): string {
   const lines = block.split('\n')
   const separator = lines.indexOf('----')
   const commands = separator < 0 ? lines : lines.slice(0, separator)
-  const spoken = commands.filter((line) => !line.startsWith('#') && line.trim() !== '')
-  if (spoken.length === 0) return block
-  const output = spoken.flatMap((line) => conversation.run(line))
+  const executed = commands.filter((line) => !line.startsWith('#') && line.trim() !== '')
+  if (executed.length === 0) return block
+  const output = executed.flatMap((line) => interaction.run(line))
   return [...commands, '----', ...(output.length > 0 ? output : ['ok'])].join('\n')
 }
 
-class Conversation {
+class Interaction {
   #cluster: RawCluster | undefined
   #lines: string[] = []
   /** Members whose disks sync only on a `sync` command. */
@@ -187,12 +187,12 @@ class Conversation {
   #take(words: Words, work: (message: Message) => void): void {
     const [link = '', type, count] = words
     const [from, to] = link.split('>')
-    const isMeant = (m: Message) =>
+    const isSelected = (m: Message) =>
       (from === '*' || m.from === from) &&
       (to === '*' || m.to === to) &&
       (type === undefined || m.type === type)
     const { network } = this.cluster
-    for (const message of network.filter(isMeant).slice(0, count === 'one' ? 1 : undefined)) {
+    for (const message of network.filter(isSelected).slice(0, count === 'one' ? 1 : undefined)) {
       network.splice(network.indexOf(message), 1)
       work(message)
     }
@@ -213,7 +213,7 @@ class Conversation {
     const members = this.#named(words)
     const { network } = this.cluster
     const isNamed = (id: MemberId) => members.some((member) => member.id === id)
-    const isMeant = ({ from, to }: Message) => {
+    const isSelected = ({ from, to }: Message) => {
       if (this.cluster.cuts.has(`${from}>${to}`)) return isNamed(from) || isNamed(to)
       return isNamed(from) && isNamed(to)
     }
@@ -225,7 +225,7 @@ class Conversation {
       for (const member of members) {
         if (member.node && !this.#slowDisks.has(member.id)) isBusy = this.cluster.sync(member) || isBusy
       }
-      for (const message of network.filter(isMeant)) {
+      for (const message of network.filter(isSelected)) {
         isBusy = true
         network.splice(network.indexOf(message), 1)
         this.cluster.deliver(message)

@@ -4,17 +4,17 @@
  */
 import type { Clock } from '../../platform/clock.ts'
 import type { Random } from '../../platform/random.ts'
-import type { DriverMessage, Forward, Question, WireMessage } from '../message.ts'
+import type { DriverMessage, Forward, PeerRequest, WireMessage } from '../message.ts'
 import type { ForwardResult, ProposeResult } from '../raft-node.ts'
 import type { LogIndex, MemberId, Term } from '../types.ts'
 import { Forwarding, type ForwardRoute } from './forwarding.ts'
-import { Questions } from './questions.ts'
+import { PendingRequests } from './pending-requests.ts'
 
 /** Retry interval and attempt limit for a response that could not be sent. */
-const answerAgainMs = 100
-const answerTriesMax = 20
+const responseRetryMs = 100
+const responseAttemptsMax = 20
 
-export interface CorrespondenceOptions {
+export interface PeerRpcOptions {
   readonly self: MemberId
   readonly clock: Clock
   readonly random: Random
@@ -25,21 +25,21 @@ export interface CorrespondenceOptions {
   /** Called when a command forwarded by `id` is appended at `index`. */
   readonly onAppendedFor: (id: MemberId, index: LogIndex) => void
   /** Handles a peer request. Must respond exactly once, and may do so asynchronously. */
-  readonly onQuestion: (from: MemberId, data: Uint8Array, answer: (data: Uint8Array) => void) => void
+  readonly onQuestion: (from: MemberId, data: Uint8Array, respond: (data: Uint8Array) => void) => void
   /** Called when there are messages to flush. */
   readonly onDirty: () => void
 }
 
-export class Correspondence {
-  readonly #options: CorrespondenceOptions
+export class PeerRpc {
+  readonly #options: PeerRpcOptions
   readonly #forwarding: Forwarding
-  readonly #questions: Questions
+  readonly #requests: PendingRequests
   #outgoing: WireMessage[] = []
   /** Failed send attempts per response. */
   readonly #tries = new WeakMap<WireMessage, number>()
   #isClosed = false
 
-  constructor(options: CorrespondenceOptions) {
+  constructor(options: PeerRpcOptions) {
     const { self, clock, random, forwardTimeoutMs, route, propose } = options
     this.#options = options
     const firstRequestId = random.int(0x1_0000_0000) * 0x10_0000
@@ -51,7 +51,7 @@ export class Correspondence {
       route,
       propose,
     })
-    this.#questions = new Questions({ self, clock, firstRequestId })
+    this.#requests = new PendingRequests({ self, clock, firstRequestId })
   }
 
   /** Whether `flush` has something to do. */
@@ -65,13 +65,13 @@ export class Correspondence {
   }
 
   /** Calls `done` asynchronously with the response, or with `undefined` on timeout. */
-  ask(
-    question: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
-    done: (answer: Uint8Array | undefined) => void,
+  requestPeer(
+    request: { readonly to: MemberId; readonly data: Uint8Array; readonly timeoutMs: number },
+    done: (response: Uint8Array | undefined) => void,
   ): void {
     const { clock, term } = this.#options
-    const later = (answer: Uint8Array | undefined) => void clock.setTimer(0, () => done(answer))
-    const message = this.#questions.ask({ ...question, term: term() }, later)
+    const later = (response: Uint8Array | undefined) => void clock.setTimer(0, () => done(response))
+    const message = this.#requests.requestPeer({ ...request, term: term() }, later)
     if (!message) return
     this.#outgoing.push(message)
     this.#options.onDirty()
@@ -80,16 +80,16 @@ export class Correspondence {
   receive(message: DriverMessage): void {
     switch (message.type) {
       case 'forward':
-        this.#takeForward(message)
+        this.#handleForward(message)
         return
       case 'forwarded':
-        this.#forwarding.answered(message)
+        this.#forwarding.handleResponse(message)
         return
       case 'question':
-        this.#takeQuestion(message)
+        this.#handleRequest(message)
         return
       case 'answer':
-        this.#questions.answered(message)
+        this.#requests.handleResponse(message)
         return
     }
   }
@@ -98,17 +98,17 @@ export class Correspondence {
    * The response is sent before the entry, so the follower learns the index before it applies the entry. A
    * retried response may arrive after it.
    */
-  #takeForward({ from: to, requestId, data }: Forward): void {
+  #handleForward({ from: to, requestId, data }: Forward): void {
     const { self, term, propose, onAppendedFor } = this.#options
     const result = propose(data)
     if (result.accepted) onAppendedFor(to, result.index)
     this.#outgoing.push({ type: 'forwarded', from: self, to, term: term(), requestId, result })
   }
 
-  #takeQuestion({ from: to, requestId, data }: Question): void {
+  #handleRequest({ from: to, requestId, data }: PeerRequest): void {
     const { self, term, onQuestion, onDirty } = this.#options
-    onQuestion(to, data, (answer) => {
-      this.#outgoing.push({ type: 'answer', from: self, to, term: term(), requestId, data: answer })
+    onQuestion(to, data, (response) => {
+      this.#outgoing.push({ type: 'answer', from: self, to, term: term(), requestId, data: response })
       onDirty()
     })
   }
@@ -123,19 +123,19 @@ export class Correspondence {
   /** Reports that the transport dropped this message without sending it. */
   notSent(message: WireMessage): void {
     if (message.type === 'forward') this.#forwarding.notSent(message.requestId)
-    if (message.type === 'question') this.#questions.notSent(message.requestId)
-    if (message.type === 'forwarded' || message.type === 'answer') this.#answerLater(message)
+    if (message.type === 'question') this.#requests.notSent(message.requestId)
+    if (message.type === 'forwarded' || message.type === 'answer') this.#retryResponse(message)
   }
 
   /**
    * Retries a response. The link may be down only briefly, for example because the request changed the
    * requester's own address.
    */
-  #answerLater(message: WireMessage): void {
+  #retryResponse(message: WireMessage): void {
     const tries = (this.#tries.get(message) ?? 0) + 1
-    if (tries > answerTriesMax || this.#isClosed) return
+    if (tries > responseAttemptsMax || this.#isClosed) return
     this.#tries.set(message, tries)
-    this.#options.clock.setTimer(answerAgainMs, () => {
+    this.#options.clock.setTimer(responseRetryMs, () => {
       if (this.#isClosed) return
       this.#outgoing.push(message)
       this.#options.onDirty()
@@ -149,18 +149,18 @@ export class Correspondence {
   /** Fails requests that have timed out. */
   expire(): void {
     this.#forwarding.expire()
-    this.#questions.expire()
+    this.#requests.expire()
   }
 
   close(): void {
     this.#isClosed = true
     this.#forwarding.close()
-    this.#questions.close()
+    this.#requests.close()
   }
 }
 
-const ofDrivers: ReadonlySet<string> = new Set(['forward', 'forwarded', 'question', 'answer'])
+const driverMessageTypes: ReadonlySet<string> = new Set(['forward', 'forwarded', 'question', 'answer'])
 
 export function isDriverMessage(message: WireMessage): message is DriverMessage {
-  return ofDrivers.has(message.type)
+  return driverMessageTypes.has(message.type)
 }

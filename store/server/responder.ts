@@ -15,11 +15,11 @@ export class NotLeader extends Error {
 }
 
 /** Called exactly once, possibly synchronously. */
-export type Answer<T> = (result: T | StoreError | NotLeader) => void
+export type Responder<T> = (result: T | StoreError | NotLeader) => void
 
 export type Applied = CommandOutcome & { readonly ok: true }
 
 /** Transforms a successful result with `map` and passes errors through. */
-export function mapAnswer<A, B>(answer: Answer<B>, map: (result: A) => B): Answer<A> {
-  return (result) => answer(result instanceof Error ? result : map(result))
+export function mapResponse<A, B>(respond: Responder<B>, map: (result: A) => B): Responder<A> {
+  return (result) => respond(result instanceof Error ? result : map(result))
 }

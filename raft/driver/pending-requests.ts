@@ -4,45 +4,45 @@
  * `undefined`, and the request may or may not have arrived.
  */
 import type { Clock } from '../../platform/clock.ts'
-import type { Answer, Question } from '../message.ts'
+import type { PeerResponse, PeerRequest } from '../message.ts'
 import type { MemberId, Term } from '../types.ts'
 
 /** Maximum number of pending requests. Further requests fail immediately with `undefined`. */
-const questionsMax = 1000
+const requestsMax = 1000
 
-type Done = (answer: Uint8Array | undefined) => void
+type Done = (response: Uint8Array | undefined) => void
 
-export interface QuestionsOptions {
+export interface PendingRequestsOptions {
   readonly self: MemberId
   readonly clock: Clock
   readonly firstRequestId: number
 }
 
-export class Questions {
-  readonly #options: QuestionsOptions
+export class PendingRequests {
+  readonly #options: PendingRequestsOptions
   readonly #open = new Map<
     number,
     { readonly to: MemberId; readonly deadlineMs: number; readonly done: Done }
   >()
   #lastRequestId: number
 
-  constructor(options: QuestionsOptions) {
+  constructor(options: PendingRequestsOptions) {
     this.#options = options
     this.#lastRequestId = options.firstRequestId
   }
 
   /** Returns the message to send. If too many requests are pending, calls `done` and returns undefined. */
-  ask(
-    question: {
+  requestPeer(
+    request: {
       readonly to: MemberId
       readonly term: Term
       readonly data: Uint8Array
       readonly timeoutMs: number
     },
     done: Done,
-  ): Question | undefined {
-    const { to, term, data, timeoutMs } = question
-    if (this.#open.size >= questionsMax) {
+  ): PeerRequest | undefined {
+    const { to, term, data, timeoutMs } = request
+    if (this.#open.size >= requestsMax) {
       done(undefined)
       return undefined
     }
@@ -53,9 +53,9 @@ export class Questions {
   }
 
   /** Handles a response. Ignores it if the request is no longer pending. */
-  answered({ from, requestId, data }: Answer): void {
-    const question = this.#open.get(requestId)
-    if (question?.to === from) this.#finish(requestId, data)
+  handleResponse({ from, requestId, data }: PeerResponse): void {
+    const request = this.#open.get(requestId)
+    if (request?.to === from) this.#finish(requestId, data)
   }
 
   /** Fails a request whose frame was never sent. */
@@ -73,9 +73,9 @@ export class Questions {
     for (const requestId of [...this.#open.keys()]) this.#finish(requestId, undefined)
   }
 
-  #finish(requestId: number, answer: Uint8Array | undefined): void {
-    const question = this.#open.get(requestId)
+  #finish(requestId: number, response: Uint8Array | undefined): void {
+    const request = this.#open.get(requestId)
     this.#open.delete(requestId)
-    question?.done(answer)
+    request?.done(response)
   }
 }

@@ -12,7 +12,7 @@ import { frameBytesMax, nextFrame } from './frames.ts'
 const version = 1
 const word = 'skedia-members'
 
-export function isIntroduction(frame: Uint8Array): boolean {
+export function isDiscoveryRequest(frame: Uint8Array): boolean {
   try {
     const value = unpack(frame)
     return Array.isArray(value) && value[0] === word
@@ -21,11 +21,11 @@ export function isIntroduction(frame: Uint8Array): boolean {
   }
 }
 
-export function answerIntroduction(payload: Uint8Array): Uint8Array {
+export function sendDiscoveryResponse(payload: Uint8Array): Uint8Array {
   return pack([word, version, payload])
 }
 
-export interface IntroductionOptions {
+export interface DiscoveryOptions {
   readonly clock: Clock
   readonly network: Network
   /** `undefined` disables TLS. */
@@ -35,17 +35,17 @@ export interface IntroductionOptions {
 }
 
 /** Fetches the member list from `address`. @throws NetworkError, DeadlineExceeded, FrameError */
-export async function askIntroduction(options: IntroductionOptions): Promise<Uint8Array> {
+export async function discoverMembers(options: DiscoveryOptions): Promise<Uint8Array> {
   const { clock, network, tls, address, timeoutMs } = options
   const connection = await network.dialFrames({ address, tls, frameBytesMax, timeoutMs })
   try {
     const attempted = `fetching the member list from ${formatAddress(address)}`
-    const answer = await withDeadline({ clock, timeoutMs, attempted }, (deadline) => {
+    const response = await withDeadline({ clock, timeoutMs, attempted }, (deadline) => {
       const frame = nextFrame(connection, deadline)
       connection.send(pack([word, version]))
       return frame
     })
-    const cells = list(unpack(answer))
+    const cells = list(unpack(response))
     if (cells[0] !== word) {
       throw new FrameError(
         `${formatAddress(address)} did not return a member list: its release may be too old`,

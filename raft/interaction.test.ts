@@ -1,7 +1,7 @@
 /** Runs every script in `testdata/` and checks that they cover etcd-io/raft's interaction tests. */
 import t from 'tap'
 import { createNodeDisk } from '../platform/node/disk.ts'
-import { runConversation } from './conversation.fixture.ts'
+import { runInteraction } from './interaction.fixture.ts'
 import { fileURLToPath } from 'node:url'
 
 const directory = fileURLToPath(new URL('./testdata/', import.meta.url))
@@ -12,7 +12,7 @@ t.ok(names.length >= 15, `found ${names.length} scripts in ${directory}`)
 for (const name of names) {
   void t.test(name.slice(0, -4).replaceAll('-', ' '), (t) => {
     const script = new TextDecoder().decode(disk.readFile(`${directory}${name}`))
-    t.equal(runConversation(script), script)
+    t.equal(runInteraction(script), script)
     t.end()
   })
 }
@@ -64,8 +64,8 @@ const upstream: Readonly<Record<string, readonly string[]>> = {
 
 void t.test('each of the 28 interaction tests of etcd-io/raft has a script', (t) => {
   t.equal(Object.keys(upstream).length, 28)
-  for (const [test, conversations] of Object.entries(upstream)) {
-    for (const each of conversations) t.ok(names.includes(`${each}.txt`), `${test}: ${each}.txt`)
+  for (const [test, scripts] of Object.entries(upstream)) {
+    for (const each of scripts) t.ok(names.includes(`${each}.txt`), `${test}: ${each}.txt`)
   }
   t.end()
 })

@@ -8,7 +8,7 @@ import { MembershipWorld } from './membership.fixture.ts'
 // Cluster simulations can be slow on a busy machine.
 t.setTimeout(240_000)
 
-class Storm {
+class RandomRun {
   readonly #world: MembershipWorld
   readonly #random: Random
   #lastName = 3
@@ -22,9 +22,9 @@ class Storm {
   async run(rounds: number): Promise<void> {
     for (let round = 0; round < rounds; round += 1) {
       await this.#world.cluster.world.run(1000 + this.#random.int(4000))
-      await this.#misfortune()
+      await this.#injectFault()
       await this.#tryChange()
-      this.#buryRemoved()
+      this.#decommissionRemoved()
     }
   }
 
@@ -46,9 +46,9 @@ class Storm {
     const kind = this.#random.int(4)
     if (kind === 0 && voters.length < 5) await this.#add(true)
     else if (kind === 1 && some.isLearner)
-      await this.#world.change((service, answer) => service.members.promote(some.id, answer))
+      await this.#world.change((service, respond) => service.members.promote(some.id, respond))
     else if (kind === 2 && voters.length > 3)
-      await this.#world.change((service, answer) => service.members.remove(some.id, answer))
+      await this.#world.change((service, respond) => service.members.remove(some.id, respond))
     else if (kind === 3) await this.#replace(some.id)
     await cluster.world.run(1000)
   }
@@ -60,16 +60,16 @@ class Storm {
 
   async #add(isLearner: boolean): Promise<void> {
     const name = this.#nextName()
-    await this.#world.change((service, answer) =>
-      service.members.add({ peerUrls: [`https://${name}:2380`], isLearner }, answer),
+    await this.#world.change((service, respond) =>
+      service.members.add({ peerUrls: [`https://${name}:2380`], isLearner }, respond),
     )
     await this.#start(name)
   }
 
   async #replace(remove: string): Promise<void> {
     const name = this.#nextName()
-    await this.#world.change((service, answer) =>
-      service.members.replace({ remove, peerUrls: [`https://${name}:2380`] }, answer),
+    await this.#world.change((service, respond) =>
+      service.members.replace({ remove, peerUrls: [`https://${name}:2380`] }, respond),
     )
     await this.#start(name)
   }
@@ -80,14 +80,14 @@ class Storm {
     await this.#world.startJoining(name)
   }
 
-  #buryRemoved(): void {
+  #decommissionRemoved(): void {
     for (const member of this.#world.cluster.members)
-      if (member.member?.inspect.service.replica.isClosed) this.#world.bury(member)
+      if (member.member?.inspect.service.replica.isClosed) this.#world.decommission(member)
   }
 
-  async #misfortune(): Promise<void> {
+  async #injectFault(): Promise<void> {
     const { cluster } = this.#world
-    const live = cluster.members.filter((member) => !this.#world.isBuried(member))
+    const live = cluster.members.filter((member) => !this.#world.isDecommissioned(member))
     const victim = pick(this.#random, live)
     if (!victim.member) {
       await cluster.restart(victim)
@@ -128,14 +128,14 @@ void t.test('under random faults, no acknowledged write is lost and the members 
   let done = 0
   for (let seed = 0; seed < 4; seed += 1) {
     const world = new MembershipWorld({ seed: BigInt(seed), members: 3 })
-    const storm = new Storm(world, seededRandom(BigInt(seed)).fork('storm'))
+    const runWithFaults = new RandomRun(world, seededRandom(BigInt(seed)).fork('storm'))
     await world.start()
     world.beginLoad()
-    await storm.run(25)
-    await world.calm()
+    await runWithFaults.run(25)
+    await world.healAndConverge()
     await world.endLoad(t)
     t.ok(world.agree(), `seed ${seed}: the members agree: ${world.describe()}`)
-    done += storm.done
+    done += runWithFaults.done
   }
   t.comment(`${done} changes`)
   t.ok(done > 10, `${done} changes were made`)
