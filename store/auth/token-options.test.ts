@@ -19,7 +19,7 @@ void t.test('simple and jwt options are parsed', (t) => {
 
 void t.test('invalid options are rejected with an error that names the bad part', (t) => {
   const cases: readonly (readonly [string, RegExp])[] = [
-    ['', /found ; give simple/],
+    ['', /found ; expected simple/],
     ['nop', /found nop/],
     ['jwt', /sign-method is not given/],
     ['jwt,sign-method=none,priv-key=/k', /sign-method is none; expected one of RS256, /],

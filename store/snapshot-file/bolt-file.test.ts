@@ -122,7 +122,7 @@ void t.test('one corrupt meta page is tolerated, but two or a truncated file are
   file.bytes[20] = 0xff
   t.equal(read(file).get('a')?.length, 10)
   file.bytes[4096 + 20] = 0xff
-  t.throws(() => read(file), { message: /memory.db at offset 0: neither meta page is right.*another copy/ })
+  t.throws(() => read(file), { message: /memory.db at offset 0: both meta pages are invalid.*another copy/ })
   const short = write(new Map([['a', numbered(10, 10)]]))
   short.bytes = short.bytes.slice(0, -4096)
   t.throws(() => read(short), { message: /offset 0: the meta page declares/ })
