@@ -204,4 +204,10 @@ export const catalog: readonly SubcommandEntry[] = [
     summary: 'one stable TCP address before several apiservers',
     load: async () => (await import('./components/front.ts')).front,
   },
+  {
+    name: 'tunnel',
+    group: 'Single components',
+    summary: 'forward connections into the network of a rootless cluster',
+    load: async () => (await import('./components/tunnel.ts')).tunnel,
+  },
 ]

@@ -54,6 +54,7 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia store --data-dir data', 'one member for etcdctl, on localhost:2379'],
   ['skedia top', 'watch until Ctrl-C, while you break things in another terminal'],
   ["skedia top --json | jq -r '.text // empty'", 'only the story'],
+  ['skedia tunnel --socket run/tunnel.sock', 'serve components that were started with --tunnel-socket'],
   ['skedia up', 'three members, two apiservers, one node; Ctrl-C stops it'],
   ['skedia up --detach --merge-kubeconfig', 'in the background, as a context of your kubeconfig'],
   ['skedia up --name big --members 5 --fake-nodes 50', 'a second, larger cluster'],

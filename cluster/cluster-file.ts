@@ -65,6 +65,10 @@ export interface ClusterNetwork {
 export interface RuntimeChoice {
   readonly kind: 'runc' | 'fake'
   readonly reason?: string
+  /** Commands that would make runc available. */
+  readonly fixes?: readonly string[]
+  /** The nodes run in a user namespace; see `rootless/`. */
+  readonly rootless?: true
 }
 
 /** An etcd that takes the place of store members. Files are absolute paths. */
@@ -129,6 +133,12 @@ export function clusterPaths(dir: string) {
     /** Holds the path of the user's kubeconfig, once the cluster has a context there. */
     mergedInto: `${dir}/run/merged-into`,
     hostProcesses: `${dir}/run/host-processes.json`,
+    virtualHost: `${dir}/run/virtual-host.json`,
+    enterScript: `${dir}/run/enter`,
+    tunnelSocket: `${dir}/run/tunnel.sock`,
+    clientCopy: `${dir}/run/client-copy.json`,
+    /** Only in a client copy: holds the path of root's directory. */
+    origin: `${dir}/run/origin`,
     children: `${dir}/run/processes.json`,
   }
 }

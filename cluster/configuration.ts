@@ -54,8 +54,10 @@ export function writeConfiguration(
 /**
  * What the machine is as a cloud. Where pods only pretend to run, load balancers get addresses of RFC 5737.
  */
-function cloudConfigOf({ id, network }: ClusterFile) {
+function cloudConfigOf({ id, network, runtime }: ClusterFile) {
   if (network === undefined) return { balancerRange: '192.0.2.0/24' }
+  // Only root can add routes to the host. Pods still reach a load balancer's address.
+  if (runtime.rootless) return { balancerRange: network.balancerCidr }
   return { balancerRange: network.balancerCidr, bridge: network.bridge, namespacePrefix: `sk-${id}-` }
 }
 

@@ -1,23 +1,24 @@
 /** Copies images from the machine's docker or podman into a cluster's store, by way of `save`. */
-import {
-  type Image,
-  type ImagePlatform,
-  type ImageStoreConfig,
-  loadImages,
-  openImageStore,
-} from '../kubelet/images/index.ts'
+import { openImageStore } from '../kubelet/images/index.ts'
 import { messageOf } from '../platform/assert.ts'
+import type { Platform } from '../platform/platform.ts'
 import { ProcessError } from '../platform/processes.ts'
 import { CliError } from './cli-error.ts'
+import { clusterPaths } from './cluster-file.ts'
+import { loadClusterImages, ociArchitecture } from './image-directory.ts'
+import type { FoundCluster } from './location.ts'
+import type { Shell } from './shell.ts'
 
 const saveTimeoutMs = 30 * 60_000
 
 /** Takes the image from the first of `programs` that has it. @throws CliError with what each of them said */
 export async function importImage(
-  platform: ImagePlatform,
-  config: ImageStoreConfig,
+  platform: Platform,
+  shell: Shell,
+  found: FoundCluster,
   { name, programs }: { readonly name: string; readonly programs: readonly string[] },
-): Promise<readonly Image[]> {
+): Promise<readonly string[]> {
+  const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
   const path = openImageStore(platform, config).temporaryPath()
   const failures: string[] = []
   for (const command of programs) {
@@ -27,7 +28,7 @@ export async function importImage(
         args: ['save', '-o', path, '--', name],
         timeoutMs: saveTimeoutMs,
       })
-      return await loadImages(platform, config, { path, name })
+      return await loadClusterImages(platform, shell, found, { path, name })
     } catch (error) {
       const isMissing = error instanceof ProcessError && error.code === 'ENOENT'
       failures.push(isMissing ? `${command} is not installed` : messageOf(error))

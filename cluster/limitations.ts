@@ -1,14 +1,19 @@
 /** What a running cluster accepts in its API but cannot enforce on this machine, for `up` and `status`. */
-import type { Files } from '../platform/files.ts'
+import type { Platform } from '../platform/platform.ts'
 import type { FoundCluster } from './location.ts'
 import { bridgeSysctlDirectory } from './network/host-rules.ts'
+import { findVirtualHost } from './rootless/virtual-host.ts'
 
-export function limitationsOf(files: Files, { cluster }: FoundCluster): readonly string[] {
+export function limitationsOf(platform: Pick<Platform, 'files' | 'processes'>, { cluster, dir }: FoundCluster): readonly string[] {
   if (cluster.network === undefined) return []
   const limitations: string[] = []
-  if (!files.exists(bridgeSysctlDirectory))
+  if (!platform.files.exists(bridgeSysctlDirectory))
     limitations.push(
       'NetworkPolicy is not enforced between pods on the same node · sudo modprobe br_netfilter',
     )
+  const controllers = findVirtualHost(platform, dir)?.controllers
+  const missing = ['cpu', 'memory', 'pids'].filter((name) => controllers?.includes(name) === false)
+  if (missing.length > 0)
+    limitations.push(`${missing.join(', ')} limits are not enforced without cgroup v2 delegation · see docs/installation.md`)
   return limitations
 }

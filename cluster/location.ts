@@ -5,6 +5,7 @@ import { CliError } from './cli-error.ts'
 import { type ClusterFile, clusterPaths, readClusterFile } from './cluster-file.ts'
 import { quoted } from './hints.ts'
 import type { Shell } from './shell.ts'
+import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf } from './sudo/sudo-user.ts'
 
 export const defaultName = 'skedia'
 
@@ -14,27 +15,63 @@ export interface FoundCluster {
   readonly cluster: ClusterFile
 }
 
-/** `$XDG_STATE_HOME/skedia`, or `~/.local/state/skedia`. */
-export function stateHome(shell: Shell): string {
-  const home = shell.env['XDG_STATE_HOME'] || `${shell.env['HOME'] || '/root'}/.local/state`
-  return absolute(shell, `${home}/skedia`)
+/** The commands that work with a client copy (`sudo/client-copy.ts`). */
+const clientCommands = new Set('check cut dashboard down heal kill kubeconfig pause profile resume start status top why'.split(' '))
+
+/**
+ * `$XDG_STATE_HOME/skedia`, or `~/.local/state/skedia`. If sudo preserved the user's values, root uses its
+ * own home instead, unless an earlier release already created a cluster there as root.
+ */
+export function stateHome(shell: Shell, files: Files): string {
+  const rootHome = shell.platform.startsWith('darwin') ? '/var/root' : '/root'
+  const state = shell.env['XDG_STATE_HOME'] || `${shell.env['HOME'] || rootHome}/.local/state`
+  const home = absolute(shell, `${state}/skedia`)
+  if (sudoUserOf(shell) === undefined || untrustedAncestorOf(files, canonicalPath(files, home)) === undefined) return home
+  const isRoots = (name: string): boolean => files.stat(`${home}/${name}`)?.uid === 0
+  return files.exists(home) && files.list(home).some(isRoots) ? home : `${rootHome}/.local/state/skedia`
+}
+
+/** If `dir` is a client copy, the directory of root's cluster. */
+export function originOf(files: Files, dir: string): string | undefined {
+  const { origin } = clusterPaths(dir)
+  return files.exists(origin) ? files.readText(origin) : undefined
+}
+
+/** @throws CliError E_PERMISSION if this user must not run the current command on the cluster in `dir` */
+export function requireAccess(shell: Shell, files: Files, dir: string): void {
+  requireTrustedDirectory(shell, files, dir)
+  const origin = originOf(files, dir)
+  const [command = ''] = shell.args
+  if (origin === undefined || (clientCommands.has(command) && !shell.args.includes('--purge'))) return
+  const isSelector = (arg: string, index: number): boolean =>
+    /^--(name|dir|all)(=|$)/.test(arg) || /^--(name|dir)$/.test(shell.args[index - 1] ?? '')
+  const args = shell.args.filter((arg, index) => !isSelector(arg, index))
+  throw new CliError({
+    code: 'E_PERMISSION',
+    message: `skedia ${args.join(' ')} needs sudo, because the cluster was created with sudo`,
+    found: `${dir} holds only your credentials for ${origin}`,
+    fixes: [
+      { command: sudoCommand(shell, [...args, '--dir', origin]) },
+      ...(command === 'up' ? [{ command: 'skedia up --name other', why: 'create a cluster of your own' }] : []),
+    ],
+  })
 }
 
 /** Clusters that were made with `--dir`: a file each, by id, whose text is the directory. */
-function elsewhere(shell: Shell): string {
-  return `${stateHome(shell)}/elsewhere`
+function elsewhere(shell: Shell, files: Files): string {
+  return `${stateHome(shell, files)}/elsewhere`
 }
 
 /** Lets a cluster outside of the state directory be found by its name. */
 export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
-  if (dir === canonicalPath(files, `${stateHome(shell)}/${cluster.name}`)) return
-  files.makeDirectory(elsewhere(shell))
-  files.write(`${elsewhere(shell)}/${cluster.id}`, dir)
+  if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
+  files.makeDirectory(elsewhere(shell, files))
+  files.write(`${elsewhere(shell, files)}/${cluster.id}`, dir)
 }
 
 /** Takes back what `rememberCluster` did. */
 export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
-  files.remove(`${elsewhere(shell)}/${cluster.id}`)
+  files.remove(`${elsewhere(shell, files)}/${cluster.id}`)
 }
 
 /**
@@ -46,7 +83,7 @@ export function dirForUp(
   files: Files,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },
 ): string {
-  const dir = canonicalPath(files, clusterDir(shell, flags))
+  const dir = canonicalPath(files, clusterDir(shell, files, flags))
   if (flags.dir !== undefined || files.exists(clusterPaths(dir).clusterFile)) return dir
   const [only, second] = named(allClusters(shell, files), flags.name ?? defaultName)
   return only && !second ? only.dir : dir
@@ -60,8 +97,9 @@ function named(clusters: readonly FoundCluster[], name: string): readonly FoundC
  * The directory of the cluster that the flags name, whether it exists or not.
  * @throws CliError on a bad name
  */
-export function clusterDir(
+function clusterDir(
   shell: Shell,
+  files: Files,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },
 ): string {
   if (flags.dir !== undefined) return absolute(shell, flags.dir)
@@ -74,7 +112,7 @@ export function clusterDir(
       fixes: [{ command: 'skedia up --name blue' }],
     })
   }
-  return `${stateHome(shell)}/${name}`
+  return `${stateHome(shell, files)}/${name}`
 }
 
 /**
@@ -86,9 +124,12 @@ export function findCluster(
   files: Files,
   flags: { readonly name?: string | undefined; readonly dir?: string | undefined },
 ): FoundCluster {
-  const dir = canonicalPath(files, clusterDir(shell, flags))
+  const dir = canonicalPath(files, clusterDir(shell, files, flags))
   const cluster = readClusterFile(files, dir)
-  if (cluster !== undefined) return { dir, cluster }
+  if (cluster !== undefined) {
+ requireAccess(shell, files, dir)
+ return { dir, cluster }
+}
   const all = flags.dir === undefined ? allClusters(shell, files) : []
   const only = flags.name === undefined && all.length === 1 ? all[0] : undefined
   const namesakes = named(all, flags.name ?? defaultName)
@@ -101,7 +142,7 @@ export function findCluster(
     })
   }
   const found = namesakes[0] ?? only
-  if (found !== undefined) return found
+  if (found !== undefined) return findCluster(shell, files, { dir: found.dir })
   const others = all.map((other) => other.cluster.name)
   throw new CliError({
     code: 'E_NO_CLUSTER',
@@ -121,13 +162,13 @@ export function findCluster(
 
 /** Every cluster of this user, by name; a directory that cannot be read as one is left out. */
 export function allClusters(shell: Shell, files: Files): readonly FoundCluster[] {
-  const home = stateHome(shell)
+  const home = stateHome(shell, files)
   if (!files.exists(home)) return []
-  const others = files.exists(elsewhere(shell)) ? files.list(elsewhere(shell)) : []
+  const others = files.exists(elsewhere(shell, files)) ? files.list(elsewhere(shell, files)) : []
   const dirs = new Set(
     [
       ...files.list(home).map((name) => `${home}/${name}`),
-      ...others.map((id) => files.readText(`${elsewhere(shell)}/${id}`)),
+      ...others.map((id) => files.readText(`${elsewhere(shell, files)}/${id}`)),
     ].map((dir) => canonicalPath(files, dir)),
   )
   return [...dirs].flatMap((dir) => {

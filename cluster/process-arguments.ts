@@ -17,6 +17,7 @@ import { showingNodeOf } from './host-processes.ts'
 import { v8Flags } from './memory-settings.ts'
 import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
+import { nodeTunnelOf } from './rootless/node-tunnel.ts'
 
 /** A command to spawn. */
 export interface CommandLine {
@@ -38,10 +39,14 @@ const podsPerNode = 110
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
   const args = [...v8Flags('supervised'), input.entry, spec.kind, ...flagsOf(input, spec)]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
+  const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
+  if (tunnel && (spec.kind === 'apiserver' || spec.kind === 'front'))
+    args.push(`--tunnel-socket=${tunnel.socketPath}`, `--tunnel-cidrs=${tunnel.cidrs.join(',')}`)
   if (netns === undefined) return { command: input.nodePath, args }
   // nsenter and not `ip netns exec`: the latter makes a mount namespace too, and mounts made in it would
   // vanish with the kubelet instead of waiting for the next one.
-  return { command: 'nsenter', args: [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args] }
+  const inNode = [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args]
+  return input.cluster.runtime.rootless ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] } : { command: 'nsenter', args: inNode }
 }
 
 function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
@@ -106,7 +111,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
   const bridge = cluster.network?.bridgeAddress
   return [
     `--name=${spec.name}`,
-    `--bind-address=${bridge === undefined ? spec.host : `${spec.host},${bridge}`}`,
+    `--bind-address=${bridge === undefined || cluster.runtime.rootless ? spec.host : `${spec.host},${bridge}`}`,
     `--secure-port=${portOf(spec, 'secure')}`,
     `--advertise-address=${bridge ?? spec.host}`,
     ...etcdFlags(cluster.etcd ?? ownStore(cluster, pki)),
@@ -174,6 +179,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
     ...(network
       ? [
           `--pod-cidr=${both(network.podCidr, network.ipv6?.podCidr)}`,
+          `--host-gateway=${hostSeenFrom(cluster)}`,
           `--cgroup-root=${cgroupOf(cluster)}/${spec.node}`,
         ]
       : [`--pod-cidr=10.244.${Number(spec.node.slice(1)) - 1}.0/24`]),
@@ -238,7 +244,7 @@ function frontFlags(input: ArgumentsInput): readonly string[] {
   const { cluster } = input
   const [proxy] = processesOfKind(cluster, 'proxy')
   return [
-    ...(cluster.network ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
+    ...(cluster.network && !cluster.runtime.rootless ? [`--dns-relay=${cluster.network.bridgeAddress}`] : []),
     // What a proxy may see is what node ports need.
     ...(cluster.network && proxy ? clientFlags(input, proxy.name, apiserverUrls(cluster, '127.0.0.1')) : []),
   ]

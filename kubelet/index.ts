@@ -19,6 +19,6 @@ export {
   type FakeNodeHostOptions,
 } from './runtime/fake/fake-node-host.ts'
 export { machineArchitecture } from './runtime/oci/machine.ts'
-export { killShim } from './runtime/oci/shim-process.ts'
+export { killShim, runningShimOf } from './runtime/oci/shim-process.ts'
 export { askContainersToEnd } from './runtime/oci/shutdown.ts'
 export type { HostProcess } from './static/host-processes.ts'

@@ -21,7 +21,7 @@ export interface ClusterOptions {
   readonly apiservers?: number
   /** `n1`…; default 1. */
   readonly nodes?: number
-  /** `fake` (default): pods only pretend to run. `runc` needs root and `isolation: 'process'`. */
+  /** `fake` (default): pods only pretend to run. `runc` needs Linux and `isolation: 'process'`. */
   readonly runtime?: 'fake' | 'runc'
   /** For `sim`: the same seed and the same calls give the same run. Default 1. */
   readonly seed?: number

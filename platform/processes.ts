@@ -1,5 +1,8 @@
 /** Child processes, as a power: the supervisor's members, runc, nft, CNI plugins, apt-get. */
 
+/** Searched after the inherited PATH, which lacks them for ordinary users on Debian. */
+export const systemDirectories = ['/usr/local/sbin', '/usr/sbin', '/sbin'] as const
+
 export interface ProcessExit {
   /** Exit code, or undefined when a signal ended it. */
   readonly code: number | undefined

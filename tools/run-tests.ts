@@ -36,6 +36,8 @@ async function execute(
   if (skipReason !== undefined)
     return { verdict: { ...noTests, skipped: [skipReason] }, output: '', seconds: 0 }
   const env = {
+    // Under `sudo npm test`, test clusters must not be shared with the user.
+    SUDO_UID: '',
     SKEDIA_TEST_TIMES: String(plan.times),
     TAP_TIMEOUT: String(timeoutSeconds - tapMarginSeconds),
     ...(plan.grep === undefined ? {} : { TAP_GREP: `/${plan.grep}/` }),

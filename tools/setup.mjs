@@ -22,7 +22,8 @@ const systemPackages = [
   { program: 'nft', package: 'nftables', why: 'programs Services into the kernel' },
   { program: 'iptables', package: 'iptables', why: 'used by the CNI plugins, and if nftables is unavailable' },
   { program: 'conntrack', package: 'conntrack', why: 'clears stale UDP flows' },
-  { program: 'busybox', package: 'busybox-static', why: 'the base of the built-in images' },
+  // The package `busybox` has the same program, but linked dynamically.
+  { program: '/var/lib/dpkg/info/busybox-static.list', package: 'busybox-static', why: 'the base of the built-in images' },
   { program: '/usr/lib/cni/bridge', package: 'containernetworking-plugins', why: 'connects pods to their node' },
 ]
 
@@ -34,6 +35,9 @@ const testPackages = [
   { program: 'containerd', package: 'containerd', why: 'for the CRI tests' },
   { program: '/usr/lib/python3/dist-packages/etcd3', package: 'python3-etcd3', why: 'for the etcd API tests' },
   { program: '/usr/lib/python3/dist-packages/kubernetes', package: 'python3-kubernetes', why: 'for the client tests' },
+  { program: 'slirp4netns', package: 'slirp4netns', why: 'for the rootless tests' },
+  { program: 'newuidmap', package: 'uidmap', why: 'for the rootless tests' },
+  { program: 'sudo', package: 'sudo', why: 'for the sudo tests' },
   { program: 'redis-check-rdb', package: 'redis-tools', why: 'for the workload tests' },
 ]
 

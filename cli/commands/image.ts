@@ -2,10 +2,10 @@
 
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths } from '../../cluster/cluster-file.ts'
-import { ociArchitecture } from '../../cluster/image-directory.ts'
+import { loadClusterImages, ociArchitecture } from '../../cluster/image-directory.ts'
 import { importImage } from '../../cluster/image-import.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { type Image, loadImages, openImageStore } from '../../kubelet/images/index.ts'
+import { openImageStore } from '../../kubelet/images/index.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { renderTable } from '../output/table.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -44,9 +44,8 @@ export const image: Subcommand = {
 async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
   const absolute = path.startsWith('/') ? path : `${shell.cwd}/${path}`
-  const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
   try {
-    const images = await loadImages(platform, config, {
+    const images = await loadClusterImages(platform, shell, found, {
       path: absolute,
       ...(flags.tag ? { name: flags.tag } : {}),
     })
@@ -65,16 +64,14 @@ async function runLoad(shell: Shell, flags: ImageFlags, path: string): Promise<n
 
 async function runImport(shell: Shell, flags: ImageFlags, names: readonly string[]): Promise<number> {
   const { platform, found } = openCluster(shell, flags)
-  const config = { directory: clusterPaths(found.dir).images, architecture: ociArchitecture(shell) }
   const programs = flags.from === undefined ? ['docker', 'podman'] : [flags.from]
-  const images: Image[] = []
-  for (const name of names) images.push(...(await importImage(platform, config, { name, programs })))
+  const images: string[] = []
+  for (const name of names) images.push(...(await importImage(platform, shell, found, { name, programs })))
   tellLoaded(shell, flags, images)
   return exitCodes.ok
 }
 
-function tellLoaded(shell: Shell, flags: ImageFlags, images: readonly Image[]): void {
-  const names = images.flatMap((one) => one.names)
+function tellLoaded(shell: Shell, flags: ImageFlags, names: readonly string[]): void {
   shell.stdout.write(
     flags.json
       ? `${JSON.stringify({ v: 1, images: names })}\n`

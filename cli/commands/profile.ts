@@ -7,6 +7,7 @@ import { absolute, type FoundCluster } from '../../cluster/location.ts'
 import { startLoad } from '../../cluster/profiling/load.ts'
 import { fetchProfile } from '../../cluster/profiling/profile-client.ts'
 import { openWorkload } from '../../cluster/profiling/workloads.ts'
+import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { demandControl } from '../../cluster/supervisor/control-client.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -133,7 +134,7 @@ async function record(
   let timer = clock.setTimer(progressIntervalMs, showProgress)
   try {
     const { tool, time: durationMs } = flags
-    return await fetchProfile(platform, { healthUrl: healthUrl(spec), token, tool, durationMs, signal })
+    return await fetchProfile(withNodeAccess(platform, found), { healthUrl: healthUrl(spec), token, tool, durationMs, signal })
   } finally {
     timer.cancel()
     await load?.stop().catch((error) => report(`cannot delete the load's data: ${messageOf(error)}`, '!'))

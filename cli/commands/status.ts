@@ -1,6 +1,7 @@
 /** `skedia status`: exit code 69 without a quorum, also when the cluster does not run. */
 import { Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
+import { clusterPaths } from '../../cluster/cluster-file.ts'
 import { nameFlag } from '../../cluster/hints.ts'
 import { limitationsOf } from '../../cluster/limitations.ts'
 import { connectControl, notRunning } from '../../cluster/supervisor/control-client.ts'
@@ -29,9 +30,10 @@ export const status: Subcommand = {
               exitCode: exitCodes.noQuorum,
             })
           }
-          const current = await control.status()
+          // Under sudo the supervisor's kubeconfig is root's, and the user has a copy.
+const current = { ...(await control.status()), kubeconfig: clusterPaths(found.dir).kubeconfig }
           control.close()
-          const limitations = limitationsOf(platform.files, found)
+          const limitations = limitationsOf(platform, found)
           const isJson = flags.json || flags.output === 'json'
           shell.stdout.write(
             isJson

@@ -5,7 +5,7 @@ import { readClusterFile } from '../../cluster/cluster-file.ts'
 import { lockDirectory } from '../../cluster/directory.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
-import { purge } from './down.ts'
+import { purge } from '../../cluster/teardown.ts'
 
 export function ephemeralOption(): Option {
   const description = 'a new cluster that also stops when standard input ends, and is then removed'

@@ -9,7 +9,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/cluster-file.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/cluster-plan.ts'
-import { defaultName, dirForUp } from '../../cluster/location.ts'
+import { defaultName, dirForUp, requireAccess } from '../../cluster/location.ts'
 import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/node-settings.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { type StoreServers } from '../../cluster/store-connection.ts'
@@ -26,6 +26,7 @@ import { readyEvent, renderBanner } from '../output/banner.ts'
 import { type OutputForm, outputForm, renderNote, renderStep } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { wholeNumber } from './cluster-flags.ts'
+import { grantAccess } from './up-access.ts'
 import { detach } from './up-detach.ts'
 import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
@@ -131,6 +132,7 @@ function membersNumber(text: string): number {
 
 async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
   const dir = dirForUp(shell, createNodeFiles(), flags)
+  requireAccess(shell, createNodeFiles(), dir)
   const form = outputForm(shell, flags)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
@@ -147,6 +149,7 @@ async function stayInForeground(
   const write = (text: string) => {
     if (!flags.quiet) shell.stdout.write(text)
   }
+  const onNote = (note: string): void => write(renderNote(form, note))
   const platform = createNodePlatform({ component: 'supervisor', logLevel: 'silent' })
   installFatalHandlers((error) => {
     shell.stderr.write(`skedia up: ${error.stack ?? error.message}\n`)
@@ -184,14 +187,13 @@ async function stayInForeground(
     runtime: flags.runtime,
     timeoutMs: flags.timeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
-    onNote: (note) => write(renderNote(form, note)),
+    onNote,
     onStop: () => stopping.abort(interrupted()),
     signal: stopping.signal,
   })
   started.cluster = running
-  const merged = await keepContext(shell, running, flags)
-  if (merged !== undefined) write(renderNote(form, merged))
-  const code = announce(shell, running, form)
+  const access = { shell, files: platform.files, flags, onNote, signal: stopping.signal }
+  const code = announce(shell, running, form, await grantAccess(access, running))
   await asked
   if (form !== 'json') write('\nstopping: processes, then pods (Ctrl-C again kills at once)\n')
   const startMs = platform.clock.monotonicMs()
@@ -203,25 +205,6 @@ async function stayInForeground(
       : ` stopped in ${stopMs} ms · ${flags.ephemeral ? 'removing' : 'all data kept in'} ${dir}\n`,
   )
   return code
-}
-
-/**
- * A context that was asked for once is renewed at every start, because the cluster's port may have changed.
- */
-async function keepContext(
-  shell: Shell,
-  running: RunningCluster,
-  flags: UpFlags,
-): Promise<string | undefined> {
-  const files = createNodeFiles()
-  const { mergedInto } = clusterPaths(running.dir)
-  if (!flags.mergeKubeconfig && !files.exists(mergedInto)) return undefined
-  const { mergeContext, userKubeconfigPath } = await import('../../cluster/user-kubeconfig.ts')
-  return mergeContext(
-    files,
-    running,
-    flags.mergeKubeconfig ? userKubeconfigPath(shell, files) : files.readText(mergedInto),
-  )
 }
 
 /** Relative paths are meant from here; the apiservers may run elsewhere. */
@@ -246,8 +229,8 @@ function interrupted(): CliError {
 }
 
 /** The last thing that is said before staying: Ready, or what is missing. */
-function announce(shell: Shell, running: RunningCluster, form: OutputForm): number {
+function announce(shell: Shell, running: RunningCluster, form: OutputForm, clientDir: string): number {
   const { missing, timedOut } = running.readiness
-  shell.stdout.write(renderBanner(form, readyEvent(running)))
+  shell.stdout.write(renderBanner(form, { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig }))
   return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
 }

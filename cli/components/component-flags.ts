@@ -9,6 +9,8 @@ export interface ComponentFlags {
   readonly healthzBindAddress?: Address
   readonly metricsClients?: readonly string[]
   readonly profilingTokenFile?: string
+  readonly tunnelSocket?: string
+  readonly tunnelCidrs?: readonly string[]
   readonly logLevel: LogLevel
 }
 
@@ -29,6 +31,8 @@ export function addComponentFlags(command: Command): Command {
       '--profiling-token-file <file>',
       'enable POST /profile on the health address for this bearer token',
     )
+    .addOption(new Option('--tunnel-socket <path>', 'the socket of `skedia tunnel`').hideHelp())
+    .addOption(new Option('--tunnel-cidrs <cidr,…>', 'destinations to reach through it').argParser((text) => text.split(',')).hideHelp())
     .addOption(
       new Option('--log-level <level>', 'what is worth a line')
         .choices(['debug', 'info', 'warn', 'error'])

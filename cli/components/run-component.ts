@@ -48,7 +48,7 @@ const closeTimeoutMs = 8_000
 
 /** Resolves with the exit code when the component has been closed. @throws CliError when it cannot start */
 export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
-  const base = createNodePlatform({ component: run.name, logLevel: run.flags.logLevel })
+  const base = await platformOf(run.name, run.flags)
   installFatalHandlers(base.fatal)
   const platform = run.wrap ? run.wrap(base) : base
   const stopped = stopRequest(run.shell)
@@ -71,6 +71,14 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
   } finally {
     await health?.close()
   }
+}
+
+async function platformOf(component: string, flags: ComponentFlags): Promise<Platform> {
+  const { logLevel, tunnelSocket: socketPath, tunnelCidrs: cidrs = [] } = flags
+  const platform = createNodePlatform({ component, logLevel })
+  if (socketPath === undefined) return platform
+  const { withTunnel } = await import('../../platform/node/network/tunnel.ts')
+  return { ...platform, network: withTunnel(platform.network, { socketPath, cidrs }) }
 }
 
 function stopRequest(shell: Shell): Promise<undefined> {

@@ -10,6 +10,7 @@ import { healthUrl } from '../../cluster/health/health-client.ts'
 import { fetchText } from '../../cluster/health/http-text.ts'
 import type { FoundCluster } from '../../cluster/location.ts'
 import { clusterIdentity } from '../../cluster/pki.ts'
+import { withNodeAccess } from '../../cluster/rootless/node-tunnel.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { type ControlClient, connectControl } from '../../cluster/supervisor/control-client.ts'
 import { logBytesMax } from '../../cluster/supervisor/log-files.ts'
@@ -49,7 +50,7 @@ export async function collectReport(
 ): Promise<readonly ReportFile[]> {
   const { logs } = clusterPaths(found.dir)
   const control = connectControl(platform, found)
-  const live = control === undefined ? [] : await askCluster(platform, found, control)
+  const live = control === undefined ? [] : await askCluster(withNodeAccess(platform, found), found, control)
   const logNames = platform.files.exists(logs)
     ? platform.files.list(logs).filter((name) => /\.log(\.1)?$/.test(name))
     : []

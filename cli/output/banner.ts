@@ -81,7 +81,7 @@ export function renderBanner(form: OutputForm, event: ReadyEvent): string {
 
 function bannerText(form: OutputForm, event: ReadyEvent): string {
   const strong = (text: string) => (form === 'colour' ? paint('bold', text) : text)
-  const flag = clusterFlag(event)
+  const flag = clusterFlag({ name: event.name, dir: event.kubeconfig.replace(/\/[^/]*$/, '') })
   const missing = event.missing.map((name) =>
     row(
       form === 'colour' ? paint('red', 'Missing') : 'Missing',
@@ -100,6 +100,8 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
         : `${event.dir}, kept when you stop`,
     ),
     row('Pods', podsText(event.runtime)),
+    ...(event.runtime.rootless ? [row('', 'the host has no route to pod or LoadBalancer IPs: use a NodePort or kubectl port-forward')] : []),
+    ...realContainerSteps(event.runtime, flag).map((step, index) => row(index === 0 ? 'For real pods' : '', step)),
     ...event.limitations.map((limitation) => row('Limitation', limitation)),
     ...(event.etcdServers
       ? []
@@ -121,8 +123,12 @@ function row(label: string, text: string): string {
   return `   ${label.padEnd(13)} ${text}`
 }
 
+function realContainerSteps({ fixes = [] }: RuntimeChoice, flag: string): readonly string[] {
+  return fixes.length === 0 ? [] : [...fixes, `skedia down${flag} && skedia up --runtime runc${flag}`]
+}
+
 function podsText(runtime: RuntimeChoice): string {
-  if (runtime.kind === 'runc') return 'real containers (runc), one network namespace per node'
+  if (runtime.kind === 'runc') return `real containers (${runtime.rootless ? 'rootless ' : ''}runc), one network namespace per node`
   return `SIMULATED by the fake runtime: no container runs (${runtime.reason ?? 'asked for'})`
 }
 

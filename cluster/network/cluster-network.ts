@@ -2,21 +2,14 @@
 import { messageOf } from '../../platform/assert.ts'
 import { sleep } from '../../platform/clock.ts'
 import type { Listener } from '../../platform/network.ts'
-import type { Component, Platform } from '../../platform/platform.ts'
+import type { Component } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CliError } from '../cli-error.ts'
 import { type ClusterFile, type ClusterNetwork, clusterPaths } from '../cluster-file.ts'
-import type { Shell } from '../shell.ts'
+import { type NetworkOptions, startRootlessNetwork } from '../rootless/rootless-network.ts'
 import { ensureHostRules, loadBridgeNetfilter } from './host-rules.ts'
 import { ensureNodeNetwork } from './node-network.ts'
 import { proxyEnvironment, relayForNodes } from './registry-proxy.ts'
-
-interface NetworkOptions {
-  readonly platform: Platform
-  readonly shell: Shell
-  readonly dir: string
-  readonly onNote: (note: string) => void
-}
 
 /** `close` stops the maintenance. Rules and interfaces stay for the pods; `node-cleanup.ts` removes them. */
 export interface RunningNetwork extends Component {
@@ -35,6 +28,11 @@ export async function startClusterNetwork(
   const { platform, shell, dir } = options
   const { network } = cluster
   if (network === undefined) return { kubeletEnv: {}, close: async () => {} }
+  if (cluster.runtime.rootless) {
+    // There the bridge's address already stands for the host's loopback.
+    const kubeletEnv = await proxyEnvironment(shell.env, network, async ({ port }) => port)
+    return { kubeletEnv, ...(await startRootlessNetwork(options, network, cluster.basePort)) }
+  }
   await loadBridgeNetfilter(platform)
   await ensureNodeNetwork(platform, network)
   await ensureHostRules(platform, network, clusterPaths(dir).run)

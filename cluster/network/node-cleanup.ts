@@ -9,6 +9,7 @@ import { unmountUnder } from '../../platform/mounts.ts'
 import type { Platform } from '../../platform/platform.ts'
 import type { ClusterFile } from '../cluster-file.ts'
 import { clusterPaths } from '../cluster-file.ts'
+import { findVirtualHost, insideVirtualHost, removeVirtualHost } from '../rootless/virtual-host.ts'
 import { removeHostRules } from './host-rules.ts'
 import { removeNodeNetwork } from './node-network.ts'
 
@@ -42,15 +43,17 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
   )
   if (inUse.length > 0) {
     const { askContainersToEnd } = await import('../../kubelet/index.ts')
-    await Promise.all(inUse.map((rootDir) => askContainersToEnd(platform, rootDir)))
+    const host = findVirtualHost(platform, target.dir) ? insideVirtualHost(platform, target.dir) : platform
+    await Promise.all(inUse.map((rootDir) => askContainersToEnd(host, rootDir)))
   }
   await endPods(platform, target)
-  await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  if (!target.cluster.runtime.rootless) await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
 }
 
 /** Kills every process of every pod and waits until they are gone. Sandboxes stay, for the next start. */
 export async function endPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
+  if (target.cluster.runtime.rootless) return removeVirtualHost(platform, target.dir)
   const groups = () => cgroupDirectories(platform, target.cluster)
   const deadlineMs = platform.clock.monotonicMs() + endTimeoutMs
   for (;;) {
@@ -67,6 +70,7 @@ export async function endPods(platform: CleanupPlatform, target: CleanupTarget):
 export async function removeNodes(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   await endPods(platform, target)
+  if (target.cluster.runtime.rootless) return
   await endShims(platform, target)
   await endPods(platform, target) // a shim may have been creating a container
   for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)

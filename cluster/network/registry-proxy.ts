@@ -10,7 +10,7 @@ import type { ClusterNetwork } from '../cluster-file.ts'
 import type { Shell } from '../shell.ts'
 import { splice } from './splice.ts'
 
-export const proxyVariables = ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'] as const
+const proxyVariables = ['HTTPS_PROXY', 'https_proxy', 'HTTP_PROXY', 'http_proxy'] as const
 
 const dialTimeoutMs = 5_000
 
@@ -40,7 +40,7 @@ export async function proxyEnvironment(
   return variables
 }
 
-/** Relays a free port of the bridge to `target`, for nodes only: such proxies often have no authentication. */
+/** Relays a free port of the bridge to `target`, for nodes only: the proxy may be unauthenticated. */
 export function relayForNodes(
   platform: Pick<Platform, 'network'>,
   tasks: TaskGroup,

@@ -9,12 +9,13 @@ import { lockDirectory, prepareDirectory } from '../directory.ts'
 import { ensureFirstImages } from '../image-directory.ts'
 import { limitationsOf } from '../limitations.ts'
 import { rememberCluster } from '../location.ts'
-import { chooseRuntime, requestedRuntimeOf } from '../machine.ts'
+import { chooseRuntime } from '../machine.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { clusterIdentity } from '../pki.ts'
+import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import type { Shell } from '../shell.ts'
 import { resolveCluster, type UpOptions } from '../up-options.ts'
 import { upgradeNotice } from '../upgrade-notice.ts'
@@ -112,7 +113,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
       readiness,
       status: await supervisor.status(),
       readyMs: Math.round(platform.clock.monotonicMs() - startMs),
-      limitations: limitationsOf(platform.files, { cluster, dir }),
+      limitations: limitationsOf(platform, { cluster, dir }),
       reasons: reasonsOf(options, readiness.missing),
     }
   } catch (error) {
@@ -128,7 +129,7 @@ function supervisorOf(
 ): Supervisor {
   const { platform, shell, dir, onNote } = options
   return new Supervisor({
-    platform,
+    platform: withNodeAccess(platform, { cluster, dir }),
     cluster,
     dir,
     nodePath: shell.nodePath,
@@ -150,7 +151,7 @@ async function prepare(
   const paths = clusterPaths(dir)
   const leftovers = await endLeftovers(platform, paths.children)
   if (leftovers.length > 0) options.onNote(`ended what an earlier run had left: ${leftovers.join(' ')}`)
-  const runtime = chooseRuntime(shell, platform.files, options.runtime ?? requestedRuntimeOf(existing))
+  const runtime = await chooseRuntime(shell, platform, { dir, requested: options.runtime, existing })
   const { cluster, conflict } = await resolveCluster(platform, shell, { requested, dir, existing, runtime })
   if (conflict) {
     options.onNote(

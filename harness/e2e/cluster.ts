@@ -124,7 +124,9 @@ export class E2eCluster {
   /** Purges what an aborted run left, then makes the cluster. Gives the last object of `up --json`. */
   async create(...flags: readonly string[]): Promise<{ readonly type: string; readonly readyMs: number }> {
     await this.purge()
-    return this.up('--base-port', `${this.#basePort}`, ...flags)
+    // Tests with real pods inspect the host's network and runc state, which a rootless cluster does not use.
+    const runtime = process.getuid?.() === 0 ? [] : ['--runtime', 'fake']
+    return this.up('--base-port', `${this.#basePort}`, ...runtime, ...flags)
   }
 
   /** Starts the cluster in the background. @throws when it is not Ready */

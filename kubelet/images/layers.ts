@@ -8,6 +8,7 @@
 import { type Pack, pack } from 'tar-stream'
 import type { Files } from '../../platform/files.ts'
 import type { Processes } from '../../platform/processes.ts'
+import { isInUserNamespace } from '../../platform/user-namespace.ts'
 import { impliedBy } from './implied-directories.ts'
 
 const unpackTimeoutMs = 600_000
@@ -109,6 +110,7 @@ async function convertWhiteouts(
   })
   const found = stdout.split('\0').filter((path) => path !== '')
   if (found.length === 0) return
+  const xattr = `${isInUserNamespace(platform.files) ? 'user' : 'trusted'}.overlay.opaque`
   const archive = pack()
   for (const path of found) {
     const slash = path.lastIndexOf('/')
@@ -123,7 +125,7 @@ async function convertWhiteouts(
         mode: stat?.mode ?? 0o755,
         uid: stat?.uid ?? 0,
         gid: stat?.gid ?? 0,
-        pax: { 'SCHILY.xattr.trusted.overlay.opaque': 'y' },
+        pax: { [`SCHILY.xattr.${xattr}`]: 'y' },
       })
     } else {
       archive.entry({
@@ -146,7 +148,7 @@ async function convertWhiteouts(
       directory,
       '--numeric-owner',
       '--xattrs',
-      '--xattrs-include=trusted.overlay.*',
+      `--xattrs-include=${xattr}`,
     ],
     input: await packed(archive),
     timeoutMs: unpackTimeoutMs,

@@ -9,10 +9,16 @@ import {
   type ProcessExit,
   type ProcessResult,
   type SpawnOptions,
+  systemDirectories,
 } from '../processes.ts'
 import { processStartTicks } from './process-table.ts'
 
 const outputBytesMax = 16 * 1024 * 1024
+
+function environmentOf(env: NodeJS.ProcessEnv = process.env): NodeJS.ProcessEnv {
+  if (!env['PATH'] || process.platform !== 'linux') return { ...env }
+  return { ...env, PATH: [...new Set([...env['PATH'].split(':'), ...systemDirectories])].join(':') }
+}
 
 function exitOf(code: number | null, signal: string | null): ProcessExit {
   return { code: code ?? undefined, signal: signal ?? undefined }
@@ -36,7 +42,7 @@ async function spawnChild(options: SpawnOptions): Promise<ChildProcess> {
     // The open pipe on standard input is how the child learns that this process is gone: see `parent.ts`.
     stdio: [(options.dieWithParent ?? true) ? 'pipe' : 'ignore', sink, sink, ...(options.descriptors ?? [])],
     detached: true,
-    ...(options.env ? { env: { ...options.env } } : {}),
+    env: environmentOf(options.env),
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   })
   const exited = new Promise<ProcessExit>((resolve) =>
@@ -79,7 +85,7 @@ function collect(source: NodeJS.ReadableStream | null): () => string {
 async function run(options: RunOptions): Promise<ProcessResult> {
   const child = spawn(options.command, [...options.args], {
     stdio: ['pipe', 'pipe', 'pipe'],
-    ...(options.env ? { env: { ...options.env } } : {}),
+    env: environmentOf(options.env),
     ...(options.cwd === undefined ? {} : { cwd: options.cwd }),
   })
   const stdout = collect(child.stdout)

@@ -4,6 +4,7 @@
  */
 import type { Files } from '../../../platform/files.ts'
 import type { Processes } from '../../../platform/processes.ts'
+import { isInUserNamespace } from '../../../platform/user-namespace.ts'
 import type { ContainerMount, ContainerSpec } from '../oci-runtime.ts'
 import { capabilitiesOf, type NodePrivileges } from './capabilities.ts'
 import type { Cgroups } from './cgroups.ts'
@@ -43,7 +44,7 @@ export async function makeBundle(
     )
   const hugePageLimits = spec.hugePageLimits.length > 0 && cgroups.has('hugetlb') ? spec.hugePageLimits : []
   for (const name of ['upper', 'work', 'rootfs']) files.makeDirectory(`${directory}/${name}`)
-  const rootfs = await mountRoot(platform.processes, spec, directory)
+  const rootfs = await mountRoot(platform, spec, directory)
   const user = resolveUser({
     user: spec.user,
     group: spec.group,
@@ -60,11 +61,12 @@ export async function makeBundle(
   const { granted, missing } = capabilitiesOf(spec.security, privileges.capabilities)
   const oomScoreAdj = Math.max(spec.resources.oomScoreAdj, privileges.oomScoreAdjMin)
   const config = configJson(
-    { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits },
+    { ...spec, mounts: [...spec.mounts, ...imageVolumes], hugePageLimits, security: securityOf(files, spec) },
     {
       rootfs,
       cgroupsPath,
       cgroupVersion: cgroups.version,
+      missingControllers: cgroups.missing,
       user,
       terminationFile,
       hasSharedMemoryMount: spec.mounts.some((mount) => mount.destination === '/dev/shm'),
@@ -85,6 +87,13 @@ export async function makeBundle(
   )
   writeJson(files, `${directory}/config.json`, config)
   return warningsOf(spec, { missing, oomScoreAdj, hasHugePageLimits: hugePageLimits.length > 0 })
+}
+
+/** The kernel rejects a group range that extends beyond the ids of the user namespace. */
+function securityOf(files: Files, { security }: ContainerSpec): ContainerSpec['security'] {
+  const name = 'net.ipv4.ping_group_range'
+  if (security.sysctls[name] !== '0 2147483647' || !isInUserNamespace(files)) return security
+  return { ...security, sysctls: { ...security.sysctls, [name]: '0 65535' } }
 }
 
 function warningsOf(
@@ -110,7 +119,12 @@ function warningsOf(
   return warnings
 }
 
-async function mountRoot(processes: Processes, spec: ContainerSpec, directory: string): Promise<string> {
+/** The source that the mount table shows for a container's root file system. */
+export function rootMountNameOf(id: string): string {
+  return `skedia-${id.slice(0, 12)}`
+}
+
+async function mountRoot({ files, processes }: BundlePlatform, spec: ContainerSpec, directory: string): Promise<string> {
   const rootfs = `${directory}/rootfs`
   // overlayfs lists the top layer first. Mount options must fit in one page, so the paths are relative.
   const [top = ''] = spec.layers
@@ -121,7 +135,9 @@ async function mountRoot(processes: Processes, spec: ContainerSpec, directory: s
   // overlayfs rejects a repeated layer. The topmost occurrence shadows the others anyway.
   const lower = [...new Set(names.reverse())].join(':')
   const escaped = directory.replace(/[,:\\]/g, '\\$&')
-  const data = `lowerdir=${lower},upperdir=${escaped}/upper,workdir=${escaped}/work`
+  // Only the host's root may use the default `trusted.overlay.*` attributes.
+  const xattr = isInUserNamespace(files) ? ',userxattr' : ''
+  const data = `lowerdir=${lower},upperdir=${escaped}/upper,workdir=${escaped}/work${xattr}`
   await processes.run({
     // util-linux 2.39 and later default to fsconfig(2), which limits an option to 256 bytes.
     command: 'env',
@@ -130,7 +146,7 @@ async function mountRoot(processes: Processes, spec: ContainerSpec, directory: s
       'mount',
       '-t',
       'overlay',
-      `skedia-${spec.id.slice(0, 12)}`,
+      rootMountNameOf(spec.id),
       '-o',
       data,
       rootfs,

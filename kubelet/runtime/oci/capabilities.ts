@@ -4,6 +4,7 @@
  * Source: capabilities(7); `names` is indexed as in linux/capability.h; the defaults are containerd's.
  */
 import type { Files } from '../../../platform/files.ts'
+import { isInUserNamespace } from '../../../platform/user-namespace.ts'
 import type { ContainerSecurity } from '../oci-runtime.ts'
 
 const names =
@@ -30,7 +31,7 @@ export function nodePrivileges(files: Files): NodePrivileges {
   const [, mask = ''] = /^CapEff:\s*([0-9a-f]+)$/m.exec(files.readText('/proc/self/status')) ?? []
   const bits = BigInt(`0x${mask || '0'}`)
   const capabilities = names.filter((_, number) => (bits >> BigInt(number)) & 1n)
-  const mayLowerScore = capabilities.includes('CAP_SYS_RESOURCE')
+  const mayLowerScore = capabilities.includes('CAP_SYS_RESOURCE') && !isInUserNamespace(files)
   const own = Number(files.readText('/proc/self/oom_score_adj'))
   return { capabilities, oomScoreAdjMin: mayLowerScore ? -1000 : own }
 }

@@ -5,7 +5,9 @@
 import { existsSync, mkdirSync, readdirSync, rmdirSync, writeFileSync } from 'node:fs'
 import type { Files } from '../../../platform/files.ts'
 import type { Log } from '../../../platform/log.ts'
+import { isInUserNamespace } from '../../../platform/user-namespace.ts'
 import type { ContainerStats, GroupResources } from '../oci-runtime.ts'
+import { limitControllers } from './config-json.ts'
 import { createControllerEnabler } from './cgroup-delegation.ts'
 import { cgroupStats, counterOf } from './cgroup-stats.ts'
 
@@ -13,6 +15,8 @@ const mountPoint = '/sys/fs/cgroup'
 
 export interface Cgroups {
   readonly version: 1 | 2
+  /** The `limitControllers` that cannot be used, typically because they are not delegated to this user. */
+  readonly missing: readonly string[]
   has(controller: string): boolean
   /** The number of OOM kills in the cgroup. */
   oomKills(path: string): number
@@ -29,17 +33,21 @@ export interface Cgroups {
 export function openCgroups(files: Files, log: Log): Cgroups {
   const enableControllers = createControllerEnabler(mountPoint, log)
   const isV2 = files.exists(`${mountPoint}/cgroup.controllers`)
+  const version = isV2 ? 2 : 1
+  if (isInUserNamespace(files) && files.stat(isV2 ? mountPoint : `${mountPoint}/memory`)?.uid !== 0) return withoutCgroups(version)
   const read = (controller: string, path: string, name: string): string | undefined => {
     const file = isV2 ? `${mountPoint}${path}/${name}` : `${mountPoint}/${controller}${path}/${name}`
     return files.exists(file) ? files.readText(file) : undefined
   }
+  const has = (controller: string): boolean =>
+      (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller)
   return {
-    version: isV2 ? 2 : 1,
-    has: (controller) =>
-      (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller),
+    version,
+    missing: isV2 ? limitControllers.filter((controller) => !has(controller)) : [],
+    has,
     oomKills: (path) =>
       counterOf(read('memory', path, isV2 ? 'memory.events' : 'memory.oom_control'), 'oom_kill'),
-    usage: (path) => cgroupStats(isV2 ? 2 : 1, (controller, name) => read(controller, path, name)),
+    usage: (path) => cgroupStats(version, (controller, name) => read(controller, path, name)),
     set: (path, resources) => {
       if (isV2) enableControllers(path)
       for (const { controller, name, value } of isV2 ? settingsV2(resources) : settingsV1(resources)) {
@@ -63,6 +71,12 @@ export function openCgroups(files: Files, log: Log): Cgroups {
       for (const root of roots) removeTree(`${root}${path}`)
     },
   }
+}
+
+/** For a rootless node without cgroup delegation: no limits and no statistics. */
+function withoutCgroups(version: 1 | 2): Cgroups {
+  const ignore = (): undefined => undefined
+  return { version, missing: limitControllers, has: () => false, oomKills: () => 0, usage: ignore, set: ignore, join: ignore, remove: ignore }
 }
 
 interface Setting {

@@ -65,6 +65,7 @@ function specOf(more: Partial<ContainerSpec> = {}): ContainerSpec {
 
 const facts: BundleFacts = {
   rootfs: '/root',
+  missingControllers: [],
   cgroupsPath: '/skedia/n1/kubepods/podu/id',
   cgroupVersion: 1,
   user: { uid: 0, gid: 0, additionalGids: [] },

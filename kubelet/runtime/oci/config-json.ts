@@ -14,6 +14,8 @@ export interface BundleFacts {
   /** Relative to the cgroup mount: `/skedia/n1/kubepods/pod…/…`. */
   readonly cgroupsPath: string
   readonly cgroupVersion: 1 | 2
+  /** runc refuses a limit whose controller is unavailable. */
+  readonly missingControllers: readonly string[]
   readonly user: ResolvedUser
   /** Host path of the termination message file. */
   readonly terminationFile: string
@@ -33,6 +35,8 @@ export interface ResolvedUser {
   readonly gid: number
   readonly additionalGids: readonly number[]
 }
+
+export const limitControllers = ['cpu', 'memory', 'pids'] as const
 
 export const maskedPaths = [
   '/proc/acpi',
@@ -69,9 +73,8 @@ export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Re
     annotations: spec.annotations,
     linux: {
       namespaces: namespacesOf(spec, facts),
-      cgroupsPath: facts.cgroupsPath,
       ...(devices.size === 0 ? {} : { devices: [...devices.values()] }),
-      resources: resourcesOf(spec, facts),
+      ...(facts.missingControllers.length === limitControllers.length ? {} : { cgroupsPath: facts.cgroupsPath, resources: resourcesOf(spec, facts) }),
       rootfsPropagation: spec.mounts.some((mount) => mount.propagation === 'rshared') ? 'rshared' : 'rslave',
       ...(security.isPrivileged || security.isProcUnmasked ? {} : { maskedPaths, readonlyPaths }),
       ...(facts.seccomp === undefined ? {} : { seccomp: facts.seccomp }),
@@ -200,7 +203,7 @@ function mountOf(mount: ContainerMount): OciMount {
 
 function resourcesOf(
   spec: ContainerSpec,
-  { devices, cgroupVersion }: BundleFacts,
+  { devices, cgroupVersion, missingControllers }: BundleFacts,
 ): Readonly<Record<string, unknown>> {
   const { isPrivileged } = spec.security
   const granted = isPrivileged
@@ -209,16 +212,16 @@ function resourcesOf(
   return {
     devices: [{ allow: isPrivileged, access: 'rwm' }, ...granted],
     ...(spec.hugePageLimits.length === 0 ? {} : { hugepageLimits: spec.hugePageLimits }),
-    ...groupLimits(spec.resources),
+    ...groupLimits(spec.resources, missingControllers),
     // An OOM kill takes down the whole container, so that it restarts (`singleProcessOOMKill: false`).
-    ...(cgroupVersion === 2 ? { unified: { 'memory.oom.group': '1' } } : {}),
+    ...(cgroupVersion === 2 && !missingControllers.includes('memory') ? { unified: { 'memory.oom.group': '1' } } : {}),
   }
 }
 
 /** The part of `linux.resources` that may change while the container runs. */
-export function groupLimits(resources: ContainerResources): Readonly<Record<string, unknown>> {
+export function groupLimits(resources: ContainerResources, missingControllers: readonly string[]): Readonly<Record<string, unknown>> {
   const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes, pidsLimit } = resources
-  return {
+  const limits = {
     cpu: {
       shares: cpuShares,
       ...(cpuQuotaUs === undefined ? {} : { quota: cpuQuotaUs, period: cpuPeriodUs }),
@@ -228,4 +231,5 @@ export function groupLimits(resources: ContainerResources): Readonly<Record<stri
       : { memory: { limit: memoryLimitBytes, swap: memoryLimitBytes } }),
     ...(pidsLimit === undefined ? {} : { pids: { limit: pidsLimit } }),
   }
+  return Object.fromEntries(Object.entries(limits).filter(([name]) => !missingControllers.includes(name)))
 }

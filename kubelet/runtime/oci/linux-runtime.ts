@@ -128,7 +128,7 @@ class LinuxRuntime implements OciRuntime {
 
   async update(id: string, resources: ContainerResources, texts: ResourceTexts): Promise<void> {
     const { record } = this.#containers.get(id)
-    const input = JSON.stringify(groupLimits(resources))
+    const input = JSON.stringify(groupLimits(resources, this.#options.cgroups.missing))
     const result = await runc(this.#options, record.handler, ['update', '--resources', '-', id], { input })
     if (result.code !== 0) throw new RuntimeError('E_RUNTIME_UPDATE', result.stderr.trim())
     this.#containers.setRecord({

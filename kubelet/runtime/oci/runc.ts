@@ -3,6 +3,7 @@ import { messageOf } from '../../../platform/assert.ts'
 import type { Platform } from '../../../platform/platform.ts'
 import type { ProcessResult } from '../../../platform/processes.ts'
 import { type ExecResult, execOutputMax, RuntimeError } from '../oci-runtime.ts'
+import { rootMountNameOf } from './bundle.ts'
 
 /** An OCI runtime and its state directory (`/run/runc`). */
 export interface RuntimeProgram {
@@ -84,11 +85,12 @@ export async function runcExec(
   }
 }
 
-/** Killing runc leaves the command running. Its pid may have been reused, so its cgroup is checked first. */
+/** Killing runc leaves the command running. Its pid may have been reused, so its root mount is checked. */
 function killCommand({ files, processes }: RuncOptions, { id, pidFile }: ExecRequest): void {
   try {
     const pid = Number(files.readText(pidFile))
-    if (files.readText(`/proc/${pid}/cgroup`).split(/[/\n]/).includes(id)) processes.kill(pid, 'SIGKILL')
+    const root = files.readText(`/proc/${pid}/mounts`).split('\n').map((line) => line.split(' ')).findLast(([, path]) => path === '/')
+    if (root?.[0] === rootMountNameOf(id)) processes.kill(pid, 'SIGKILL')
   } catch {
     // The command has exited, or never started.
   }

@@ -34,6 +34,12 @@ export function isShimAlive(processes: Processes, shim: ShimIdentity): boolean {
   return processes.find(shim.shimPid)?.startTicks === shim.shimStartTicks
 }
 
+/** The pid of the shim of the container in `bundle`, if it is running. */
+export function runningShimOf({ files, processes }: Pick<Platform, 'files' | 'processes'>, bundle: string): number | undefined {
+  const shim = readJson<ShimIdentity>(files, `${bundle}/shim.json`)
+  return shim && isShimAlive(processes, shim) ? shim.shimPid : undefined
+}
+
 export function signalShim(processes: Processes, shim: ShimIdentity, signal: string): void {
   if (isShimAlive(processes, shim)) processes.kill(shim.shimPid, signal)
 }

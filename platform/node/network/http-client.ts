@@ -48,7 +48,8 @@ type Answer =
 /** Fails the request when its socket is not connected (and secure) in time. */
 function watchConnect(request: ClientRequest, timeoutMs: number, onConnected: () => void): void {
   request.on('socket', (socket) => {
-    if (!socket.connecting && request.reusedSocket) {
+    // A socket from a tunnel is already connected.
+    if (!socket.connecting && (request.reusedSocket || !('encrypted' in socket))) {
       onConnected()
       return
     }
@@ -156,7 +157,7 @@ function secureContextOf(tls: Partial<TlsIdentity>): SecureContext {
   })
 }
 
-export function createHttpClient(options: Parameters<Network['httpClient']>[0]): HttpClient {
+export function createHttpClient(options: Parameters<Network['httpClient']>[0], configureAgent?: (agent: PlainAgent) => void): HttpClient {
   const { tls } = options
   const trust = {
     ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),
@@ -183,6 +184,7 @@ export function createHttpClient(options: Parameters<Network['httpClient']>[0]):
     plain: new PlainAgent({ keepAlive: true, timeout: idleMs, noDelay: true }),
     secure: new TlsAgent({ keepAlive: true, timeout: idleMs, noDelay: true, ...trust }),
   }
+  for (const agent of [pool.plain, pool.secure]) configureAgent?.(agent)
   return {
     request: async (call) => {
       const response = http2 && (await http2.request(call))

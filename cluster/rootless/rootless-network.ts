@@ -1,0 +1,115 @@
+/**
+ * Connects the virtual host to the real one. The control plane stays outside, so its ports, and webhooks on
+ * the user's loopback, work as they do with simulated pods.
+ *
+ *     apiservers, node ports ──▶ run/tunnel.sock ──▶ skedia tunnel ──▶ bridge ──▶ nodes and pods
+ *     apiservers, DNS, Internet ◀── slirp4netns ◀── tap0 ◀── NAT ◀──── bridge ◀── nodes and pods
+ */
+import type { Component, Platform } from '../../platform/platform.ts'
+import { type ClusterNetwork, clusterPaths } from '../cluster-file.ts'
+import { apiserversMax } from '../cluster-plan.ts'
+import { v8Flags } from '../memory-settings.ts'
+import { tableReplacement } from '../network/network-plan.ts'
+import { type Command, runIpBatch, runTool } from '../network/network-tools.ts'
+import { ensureNodeNetwork } from '../network/node-network.ts'
+import type { Shell } from '../shell.ts'
+import { SupervisedProcess } from '../supervisor/supervised-process.ts'
+import { ensureVirtualHost, insideVirtualHost } from './virtual-host.ts'
+
+export interface NetworkOptions {
+  readonly platform: Platform
+  readonly shell: Shell
+  readonly dir: string
+  readonly onNote: (note: string) => void
+}
+
+/** `close` stops the two helper processes. @throws CliError E_NETWORK_SETUP */
+export async function startRootlessNetwork(
+  options: NetworkOptions,
+  network: ClusterNetwork,
+  basePort: number,
+): Promise<Component> {
+  const { platform, shell, dir } = options
+  const { pid } = await ensureVirtualHost(platform, dir)
+  const inside = insideVirtualHost(platform, dir)
+  // An unused part of the node range, which is known not to conflict with the host's routes.
+  const uplink = network.bridgeAddress.replace(/\.\d+\.\d+$/, '.127')
+  await ensureNodeNetwork(inside, network)
+  await runIpBatch(inside, ['ip'], uplinkLines(uplink), /busy/)
+  await runTool(inside, ['sh', '-c', 'echo 1 > /proc/sys/net/ipv4/ip_forward && nft -f -'], {
+    input: uplinkRules(network, uplink, basePort),
+  })
+  const { enterScript, tunnelSocket } = clusterPaths(dir)
+  const skedia = [shell.nodePath, ...v8Flags('supervised'), shell.entry]
+  const helpers = [
+    supervise(options, 'slirp4netns', ['slirp4netns', `--cidr=${uplink}.0/24`, '--exit-fd=0', `${pid}`, 'tap0']),
+    supervise(options, 'tunnel', ['sh', enterScript, ...skedia, 'tunnel', `--socket=${tunnelSocket}`]),
+  ]
+  await Promise.all(helpers.map((helper) => helper.start()))
+  return {
+    close: async () => {
+      await Promise.all(helpers.map((helper) => helper.kill()))
+    },
+  }
+}
+
+/** The device is persistent, so its routes survive a restart of slirp4netns. */
+function uplinkLines(uplink: string): readonly string[] {
+  return [
+    'link set lo up',
+    'tuntap add dev tap0 mode tap',
+    `addr replace ${uplink}.100/24 dev tap0`,
+    'link set tap0 up',
+    `route replace default via ${uplink}.2`,
+  ]
+}
+
+/**
+ * slirp4netns maps address 2 to the host's loopback and address 3 to its resolver. The bridge's address
+ * stands for both. Nodes may use every loopback port, for registries and proxies; pods only the apiservers.
+ */
+function uplinkRules({ bridgeAddress, nodeCidr }: ClusterNetwork, uplink: string, basePort: number): string {
+  const toHost = `ip daddr ${bridgeAddress}`
+  return tableReplacement(
+    'uplink',
+    `chain prerouting {
+      type nat hook prerouting priority dstnat
+      ${toHost} meta l4proto { tcp, udp } th dport 53 dnat to ${uplink}.3
+      ${toHost} tcp dport ${basePort + 1}-${basePort + apiserversMax} dnat to ${uplink}.2
+      ${toHost} ip saddr ${nodeCidr} meta l4proto tcp dnat to ${uplink}.2
+    }
+    chain forward {
+      type filter hook forward priority filter
+      ct status dnat accept
+      ip daddr ${uplink}.0/24 drop
+    }
+    chain postrouting {
+      type nat hook postrouting priority srcnat
+      oifname "tap0" snat to ${uplink}.100
+    }`,
+  )
+}
+
+function supervise(
+  { platform, shell, dir, onNote }: NetworkOptions,
+  name: string,
+  [command, ...args]: Command,
+): SupervisedProcess {
+  const logFile = `${clusterPaths(dir).logs}/${name}.log`
+  const inherited = Object.entries(shell.env).map(([key, value = '']) => [key, value])
+  const helper: SupervisedProcess = new SupervisedProcess({
+    name,
+    kind: name,
+    command,
+    args,
+    env: { ...Object.fromEntries(inherited), SKEDIA_SUPERVISED: '1' },
+    logFile,
+    clock: platform.clock,
+    processes: platform.processes,
+    onChange: () => {},
+    onUnaskedEnd: (reason) => {
+      if (helper.view().failuresInRow === 1) onNote(`${name} exited (${reason}); restarting · ${logFile}`)
+    },
+  })
+  return helper
+}

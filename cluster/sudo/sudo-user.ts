@@ -1,0 +1,55 @@
+/** Who ran `sudo`, which directories root may trust then, and how to write a sudo command that works. */
+import type { Files } from '../../platform/files.ts'
+import type { UserIds } from '../../platform/node/user-files.ts'
+import { CliError } from '../cli-error.ts'
+import { clusterPaths } from '../cluster-file.ts'
+import { quoted } from '../hints.ts'
+import type { Shell } from '../shell.ts'
+
+const preservedVariables = /^((https?|no)_proxy|XDG_STATE_HOME|NODE_EXTRA_CA_CERTS)$/i
+const writableByOthers = 0o022
+const sticky = 0o1000
+
+/** Undefined unless an ordinary user started this process through sudo. */
+export function sudoUserOf({ uid, env }: Shell): UserIds | undefined {
+  const user = { uid: Number(env['SUDO_UID']), gid: Number(env['SUDO_GID']) }
+  return uid === 0 && user.uid > 0 && user.gid >= 0 ? user : undefined
+}
+
+/** sudo resets the environment, and its PATH lacks a Node that nvm or a similar tool installed. */
+export function sudoCommand(shell: Shell, args: readonly string[]): string {
+  const names = Object.keys(shell.env).filter((name) => preservedVariables.test(name))
+  const preserve = names.length > 0 ? [`--preserve-env=${names.sort().join(',')}`] : []
+  return ['sudo', ...preserve, ...[shell.nodePath, shell.entry, ...args].map(quoted)].join(' ')
+}
+
+/** The first of the canonical `path` and its ancestors whose entries a user other than root can replace. */
+export function untrustedAncestorOf(files: Files, path: string): string | undefined {
+  for (let ancestor = path; ancestor !== ''; ancestor = ancestor.slice(0, ancestor.lastIndexOf('/'))) {
+    const { uid = 0, mode = 0 } = files.stat(ancestor) ?? {}
+    if (uid !== 0 || (mode & writableByOthers && !(mode & sticky))) return ancestor
+  }
+  return undefined
+}
+
+/**
+ * A cluster's files name processes to kill, programs to run and paths to delete.
+ * @throws CliError under sudo, if anyone but root can write them
+ */
+export function requireTrustedDirectory(shell: Shell, files: Files, dir: string): void {
+  if (sudoUserOf(shell) === undefined) return
+  const untrusted = [dir, clusterPaths(dir).clusterFile, clusterPaths(dir).run].find((path) => {
+    const { uid = 0, mode = 0 } = files.stat(path) ?? {}
+    return uid !== 0 || mode & writableByOthers
+  })
+  if (untrusted === undefined) return
+  throw new CliError({
+    code: 'E_PERMISSION',
+    message: `refusing to use ${dir} under sudo`,
+    found: `users other than root can write to ${untrusted}`,
+    fixes: [
+      { command: `skedia ${shell.args.map(quoted).join(' ')}`, why: 'without sudo, for a cluster of your own' },
+      { command: `sudo chown root ${quoted(untrusted)} && sudo chmod go-w ${quoted(untrusted)}`, why: 'if you trust its contents' },
+    ],
+  })
+}

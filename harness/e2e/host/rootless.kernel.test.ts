@@ -1,0 +1,47 @@
+/** Real containers for an ordinary user. cgroup delegation needs systemd, so only the VM test covers it. */
+import t from 'tap'
+import { enterUserMachine, proxyPort, userId } from './user-machine.ts'
+import { checkWorkload, upFlags } from './workload.ts'
+
+const machine = await enterUserMachine(t)
+const { layout, sh, until } = machine
+const limits = { timeout: 300_000 }
+t.setTimeout(limits.timeout)
+
+await t.test('doctor starts a container, resolves a name and sends a packet', limits, async (t) => {
+  t.match(await sh('skedia doctor'), /✓ container .*\n ✓ DNS .*\n ✓ pod network/)
+  t.equal(await sh('ls .local/state/skedia'), '')
+})
+
+await t.test('up runs rootless containers and states what it cannot enforce', limits, async (t) => {
+  const banner = await sh(`skedia up ${upFlags}`)
+  t.match(banner, /real containers \(rootless runc\)/)
+  t.match(banner, /limits are not enforced/)
+  t.match(await sh('skedia status'), /limits are not enforced/)
+  t.match(await sh(`skedia image load ${layout}`), /loaded\.test\/app:1/)
+  await checkWorkload(t, machine)
+})
+
+await t.test('logs and port-forward reach a pod', limits, async (t) => {
+  t.match(await sh('kubectl logs server'), /listening on port 8080/)
+  const forward = 'kubectl port-forward server 8081:8080 > /dev/null & trap "kill $!" EXIT'
+  t.match(await sh(`${forward}; until busybox wget -qO- 127.0.0.1:8081; do [ $SECONDS -lt 30 ]; sleep .1; done`), /pod server/)
+})
+
+await t.test("pods reach the apiserver, but no other port of the host's loopback", limits, async (t) => {
+  const targets = `"kubernetes 443" "10.64.0.1 ${proxyPort}"`
+  const script = `for to in ${targets}; do nc -w 5 $to -e true 2>&-; echo $?; done`
+  t.equal(await sh(`kubectl exec client -- sh -c '${script}'`), '0\n1\n')
+})
+
+await t.test('pods stop gracefully, and a claim keeps its data across a restart', limits, async (t) => {
+  await sh('skedia down; skedia up --detach')
+  t.equal(await until('kubectl exec client -- cat /data/stopped /data/d/f'), 'kept\n')
+})
+
+await t.test('purge leaves no process and no file', limits, async (t) => {
+  await sh('skedia down --purge')
+  t.equal(await sh('ls .local/state/skedia'), '')
+  const running = (await sh(`exec ps -o state=,comm= -u ${userId},501233`)).split('\n').filter((line) => /^[^Z]/.test(line))
+  t.same(running, ['R ps'])
+})
