@@ -10,7 +10,7 @@ import { testWorld } from '../client/testing/world.ts'
 import type { Processes } from '../platform/processes.ts'
 import { cloudControllers, createLocalCloud } from './index.ts'
 import { chooseAddress, parseRoutes } from './local-cloud.ts'
-import { initialisation } from './node-controller.ts'
+import { initializationPatch } from './node-controller.ts'
 import { routesOf } from './route-controller.ts'
 import { balancedNodes, cleanupFinalizer, wantsLoadBalancer } from './service-controller.ts'
 
@@ -36,7 +36,7 @@ const nodeOf = (name: string, address: string, isReady = true, labels = {}): Nod
 const names = (all: readonly Node[]) => all.map(({ metadata }) => metadata.name)
 
 void t.test(
-  'a load balancer gets the lowest free address, keeps it, or has the one that it asks for',
+  'a load balancer gets the lowest free address or the requested one, and keeps it',
   async (t) => {
     const range = parseIpBlock('10.64.128.0/29')
     if (range === undefined) throw new Error('no range')
@@ -44,20 +44,20 @@ void t.test(
     t.equal(chooseAddress(range, serviceOf('new'), others), '10.64.128.3')
     t.equal(chooseAddress(range, serviceOf('old', {}, '10.64.128.6'), others), '10.64.128.6')
     t.equal(chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.5' }), others), '10.64.128.5')
-    t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others), /taken/)
+    t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others), /in use/)
     t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.0.0.1' }), others), /range/)
     const all = [3, 5, 6].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
-    t.throws(() => chooseAddress(range, serviceOf('new'), [...others, ...all]), /all addresses .* are taken/)
+    t.throws(() => chooseAddress(range, serviceOf('new'), [...others, ...all]), /all load balancer addresses are in use/)
   },
 )
 
-void t.test('only a Service that asks for one of no class gets a load balancer', async (t) => {
+void t.test('only a LoadBalancer Service without a class gets a load balancer', async (t) => {
   t.equal(wantsLoadBalancer(serviceOf('a')), true)
   t.equal(wantsLoadBalancer(serviceOf('a', { type: 'NodePort' })), false)
   t.equal(wantsLoadBalancer(serviceOf('a', { loadBalancerClass: 'example.com/metal' })), false)
 })
 
-void t.test('traffic goes to ready nodes, to others only when there is none', async (t) => {
+void t.test('traffic goes to unready nodes only if no node is ready', async (t) => {
   const excluded = { 'node.kubernetes.io/exclude-from-external-load-balancers': '' }
   const all = [
     nodeOf('a', '10.64.0.1'),
@@ -69,13 +69,13 @@ void t.test('traffic goes to ready nodes, to others only when there is none', as
   t.same(names(balancedNodes(all, serviceOf('s', { externalTrafficPolicy: 'Local' }))), ['a', 'b'])
 })
 
-void t.test('a Node learns its identity and loses the taint that waited for it', async (t) => {
+void t.test('a new Node gets its provider ID and loses the uninitialized taint', async (t) => {
   const taints = [
     { key: 'node.cloudprovider.kubernetes.io/uninitialized', effect: 'NoSchedule' },
     { key: 'a', effect: 'NoSchedule' },
   ]
   const node = { ...nodeOf('a', '10.64.0.1'), spec: { taints } }
-  t.match(initialisation(node, { providerId: 'x://a', addresses: [], zone: 'z1' }), {
+  t.match(initializationPatch(node, { providerId: 'x://a', addresses: [], zone: 'z1' }), {
     metadata: { labels: { 'topology.kubernetes.io/zone': 'z1' } },
     spec: { providerID: 'x://a', taints: [{ key: 'a' }] },
   })
@@ -86,7 +86,7 @@ void t.test('a Node learns its identity and loses the taint that waited for it',
 })
 
 void t.test(
-  'the address shows within a second, is routed to the nodes, and goes with the Service',
+  'the address appears within a second, is routed to the nodes, and is removed with the Service',
   async (t) => {
     const world = await testWorld(1n)
     const { process, client } = world.client('c1')

@@ -1,4 +1,4 @@
-/** What a cloud controller is handed by the manager that runs it, while it leads. */
+/** What the controller manager provides to a cloud controller while it is the leader. */
 import type { Resource } from '../api/kind.ts'
 import type { Persisted } from '../api/persisted.ts'
 import type {
@@ -14,20 +14,20 @@ export interface CloudContext {
   readonly client: ApiClient
   informer<T extends ApiObject>(resource: Resource<T>, scope?: InformerScope): Informer<Persisted<T>>
   recorder(component: string): EventRecorder
-  /** A queue whose workers begin once the caches are filled. A failed key comes again with back-off. */
+  /** A work queue whose workers start once the caches have synced. Failed keys are retried with backoff. */
   reconciler(
     name: string,
     reconciler: { readonly reconcile: (key: string, signal: AbortSignal) => Promise<void> },
   ): WorkQueue
-  /** Calls `task` every `periodMs`, first at once, once the caches are filled. */
+  /** Calls `task` as soon as the caches have synced, and then every `periodMs`. */
   every(name: string, periodMs: number, task: (signal: AbortSignal) => Promise<void>): void
-  /** As metav1.Time. */
+  /** Formatted as metav1.Time. */
   now(): string
 }
 
-/** Fits the controller manager's catalogue. */
+/** Compatible with the controller manager's catalog. */
 export interface CloudController {
-  /** Upstream's name, as `--controllers` takes it. */
+  /** The upstream name, as used in `--controllers`. */
   readonly name: string
   readonly start: (context: CloudContext) => void
 }

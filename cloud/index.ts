@@ -1,4 +1,4 @@
-/** The front door of the cloud: its controllers, and the machine as a provider. */
+/** The module's entry point: the cloud controllers and the local provider. */
 import type { CloudController } from './context.ts'
 import { cloudNodeController, cloudNodeLifecycleController } from './node-controller.ts'
 import type { CloudProvider } from './provider.ts'
@@ -9,7 +9,7 @@ export type { CloudContext, CloudController } from './context.ts'
 export { createLocalCloud, type LocalCloudConfig } from './local-cloud.ts'
 export type { CloudProvider } from './provider.ts'
 
-/** One controller per thing that the provider has. */
+/** The controllers for the interfaces that the provider implements. */
 export function cloudControllers(provider: CloudProvider): readonly CloudController[] {
   const { instances, routes, loadBalancers } = provider
   return [

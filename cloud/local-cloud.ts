@@ -1,14 +1,13 @@
 /**
- * The machine as a cloud, for clusters whose nodes are its network namespaces on one bridge.
+ * The cloud provider for clusters whose nodes are network namespaces on one bridge.
  *
- *     a client on the host ──▶ 10.64.128.1 ──route──▶ one of the nodes ──▶ its rules for Services ──▶ a pod
+ *     a client on the host ──▶ 10.64.128.1 ──route──▶ a node ──▶ its Service rules ──▶ a pod
  *
- * A load balancer is an address of the bridge's network with a route to the nodes that serve it; the kernel
- * chooses among them. Addresses in use are those in the Services' status: nothing else is remembered. With
- * `externalTrafficPolicy: Local` a node counts while its health port says that it has endpoints.
+ * A load balancer is an address in the bridge's subnet with a multipath route to the nodes. Allocated
+ * addresses are stored only in the Services' status. With `externalTrafficPolicy: Local`, a node receives
+ * traffic while its health check port reports endpoints.
  *
- * Without a bridge (pods that only pretend to run) addresses are given all the same, and nothing answers
- * there.
+ * Without a bridge (simulated pods, or rootless), addresses are allocated but the host cannot reach them.
  */
 import {
   formatIpAddress,
@@ -30,9 +29,9 @@ import type { CloudProvider, Instances, LoadBalancers, Route, Routes } from './p
 export interface LocalCloudConfig {
   /** Addresses for load balancers, such as 10.64.128.0/17. */
   readonly balancerRange: string
-  /** Undefined: no routes are made. */
+  /** If undefined, no routes are created. */
   readonly bridge?: string | undefined
-  /** Of the nodes' network namespaces, before the node's name. */
+  /** A node's network namespace is named by this prefix and the node's name. */
   readonly namespacePrefix?: string | undefined
 }
 
@@ -42,10 +41,10 @@ const timeoutMs = 10_000
 const healthPeriodMs = 1_000
 const healthTimeoutMs = 500
 
-/** @throws RangeError on a range that is none */
+/** @throws RangeError if the range is invalid */
 export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConfig): CloudProvider {
   const range = parseIpBlock(config.balancerRange)
-  if (range === undefined) throw new RangeError(`${config.balancerRange} is no range of IP addresses`)
+  if (range === undefined) throw new RangeError(`${config.balancerRange} is not a valid CIDR`)
   const { bridge, namespacePrefix } = config
   return {
     name: 'local',
@@ -56,7 +55,7 @@ export function createLocalCloud(platform: LocalPlatform, config: LocalCloudConf
 }
 
 /**
- * The lowest address that nobody has; the Service's own if it has one, or the one it asks for. Pure.
+ * Returns the requested address, the Service's current address, or the lowest free one. Pure.
  * @throws Error
  */
 export function chooseAddress(range: IpBlock, service: Service, all: readonly Unsaved<Service>[]): string {
@@ -70,16 +69,16 @@ export function chooseAddress(range: IpBlock, service: Service, all: readonly Un
   const requested = service.spec?.loadBalancerIP ?? ''
   if (requested !== '') {
     if (isFree(requested)) return requested
-    throw new Error(`${requested} is taken, or is not in the range of this cluster's load balancers`)
+    throw new Error(`${requested} is in use or outside this cluster's load balancer range`)
   }
   const own = addressesOf(service).find(isFree)
   if (own !== undefined) return own
-  // Neither the first nor the last of the range, which may mean all of it.
+  // Skip the network and broadcast addresses.
   for (let at = 1n; at < sizeOfBlock(range) - 1n; at += 1n) {
     const text = formatIpAddress({ family: range.family, value: range.first + at })
     if (!taken.has(text)) return text
   }
-  throw new Error('all addresses for load balancers are taken')
+  throw new Error('all load balancer addresses are in use')
 }
 
 function addressesOf({ status }: Unsaved<Service>): readonly string[] {
@@ -97,10 +96,10 @@ class LocalBalancers implements LoadBalancers {
   readonly #range: IpBlock
   readonly #bridge: string | undefined
   readonly #balancers = new Map<string, Balancer>()
-  /** What the kernel was told last, by address. */
+  /** The last route applied, by address. */
   readonly #routed = new Map<string, string>()
-  /** Given in this moment, and in no status yet. */
-  readonly #fresh = new Map<string, string>()
+  /** Addresses that were allocated but may not be in a Service's status yet. */
+  readonly #pending = new Map<string, string>()
   #allServices: () => readonly Unsaved<Service>[] = () => []
 
   constructor(platform: LocalPlatform, range: IpBlock, bridge: string | undefined) {
@@ -110,7 +109,7 @@ class LocalBalancers implements LoadBalancers {
   }
 
   initialize(context: CloudContext): void {
-    for (const known of [this.#balancers, this.#routed, this.#fresh]) known.clear()
+    for (const known of [this.#balancers, this.#routed, this.#pending]) known.clear()
     const informer = context.informer(services)
     this.#allServices = () => informer.list()
     if (this.#bridge === undefined) return
@@ -137,24 +136,24 @@ class LocalBalancers implements LoadBalancers {
     const uid = metadata.uid
     const address = this.#balancers.get(uid)?.address
     this.#balancers.delete(uid)
-    this.#fresh.delete(uid)
+    this.#pending.delete(uid)
     if (address === undefined || this.#bridge === undefined) return
     this.#routed.delete(address)
     await this.#ip(['route', 'del', `${address}/32`], true)
   }
 
   #addressFor(service: Service, uid: string): string {
-    const others = [...this.#fresh].filter(([owner]) => owner !== uid)
+    const others = [...this.#pending].filter(([owner]) => owner !== uid)
     const given = others.map(([owner, ip]): Unsaved<Service> => {
       const status = { loadBalancer: { ingress: [{ ip }] } }
       return { apiVersion: 'v1', kind: 'Service', metadata: { uid: owner }, status }
     })
     const address = chooseAddress(this.#range, service, [...this.#allServices(), ...given])
-    this.#fresh.set(uid, address)
+    this.#pending.set(uid, address)
     return address
   }
 
-  /** No node: who asks is told at once that nobody is there. */
+  /** With no healthy node, an unreachable route makes clients fail immediately. */
   async #route({ address, nodes, healthPort }: Balancer): Promise<void> {
     if (this.#bridge === undefined) return
     const answers = await Promise.all(nodes.map((node) => this.#isHealthy(node, healthPort)))
@@ -163,7 +162,7 @@ class LocalBalancers implements LoadBalancers {
     const route = hops.length === 0 ? ['unreachable', `${address}/32`] : [`${address}/32`, ...steps]
     const text = route.join(' ')
     if (this.#routed.get(address) === text) return
-    // A route of another type stands beside the one before instead of in its place.
+    // `route replace` does not replace a route of a different type.
     await this.#ip(['route', 'flush', 'exact', `${address}/32`], true)
     await this.#ip(['route', 'replace', ...route], false)
     this.#routed.set(address, text)
@@ -180,7 +179,7 @@ class LocalBalancers implements LoadBalancers {
       body.cancel()
       return status === 200
     } catch (error) {
-      this.#platform.log.debug('a node does not say whether it has endpoints', {
+      this.#platform.log.debug('the health check of a node failed', {
         node,
         error: messageOf(error),
       })
@@ -203,7 +202,7 @@ function internalAddress({ status }: Node): readonly string[] {
   return address ? [address.address] : []
 }
 
-/** Routes of the host to the pods, by way of the bridge. */
+/** The host's routes to pods through the bridge. */
 function localRoutes(processes: Processes, bridge: string): Routes {
   const run = (args: readonly string[], allowFailure = false) =>
     processes.run({ command: 'ip', args, timeoutMs, allowFailure })
@@ -221,7 +220,7 @@ function localRoutes(processes: Processes, bridge: string): Routes {
   }
 }
 
-/** Lines such as `10.244.1.0/24 via 10.64.0.11`. Pure. */
+/** Parses lines such as `10.244.1.0/24 via 10.64.0.11`. */
 export function parseRoutes(text: string): readonly Route[] {
   return text.split('\n').flatMap((line) => {
     const [, destinationCidr, nodeAddress] = /^(\S+\/\d+) via (\S+)/.exec(line) ?? []
@@ -231,7 +230,7 @@ export function parseRoutes(text: string): readonly Route[] {
   })
 }
 
-/** A node is a network namespace: it exists as long as that does. */
+/** An instance exists as long as its network namespace does. */
 function localInstances({ files }: LocalPlatform, prefix: string): Instances {
   const scheme = 'skedia://'
   const namespaceOf = (name: string) => `/run/netns/${prefix}${name}`

@@ -1,8 +1,8 @@
 /**
- * Nodes of the cloud learn from it who they are, and go when their machine has gone.
+ * Initializes Nodes with the provider's metadata, and deletes Nodes whose instance no longer exists.
  *
- * A kubelet that starts with the taint `node.cloudprovider.kubernetes.io/uninitialized` gets no pods until
- * that has happened. Source: k8s.io/cloud-provider controllers/node and controllers/nodelifecycle.
+ * A Node with the taint `node.cloudprovider.kubernetes.io/uninitialized` gets no pods until it is
+ * initialized. Source: k8s.io/cloud-provider controllers/node and controllers/nodelifecycle.
  */
 import { nodes } from '../api/core/node.ts'
 import { isNotFound } from '../api/meta/status.ts'
@@ -12,8 +12,8 @@ import { keyOf } from '../client/index.ts'
 import type { CloudContext, CloudController } from './context.ts'
 import type { InstanceMetadata, Instances } from './provider.ts'
 
-const newTaint = 'node.cloudprovider.kubernetes.io/uninitialized'
-const lookMs = 5_000
+const uninitializedTaint = 'node.cloudprovider.kubernetes.io/uninitialized'
+const checkMs = 5_000
 
 export function cloudNodeController(instances: Instances): CloudController {
   return {
@@ -22,10 +22,10 @@ export function cloudNodeController(instances: Instances): CloudController {
       const queue = context.reconciler('cloud-node', {
         reconcile: (key, signal) => initialise(context, instances, key, signal),
       })
-      const look = (node: Node) => {
+      const enqueue = (node: Node) => {
         if (isNew(node)) queue.add(keyOf(node))
       }
-      context.informer(nodes).onChange({ add: look, update: (_previous, next) => look(next) })
+      context.informer(nodes).onChange({ add: enqueue, update: (_previous, next) => enqueue(next) })
     },
   }
 }
@@ -35,7 +35,7 @@ export function cloudNodeLifecycleController(instances: Instances): CloudControl
     name: 'cloud-node-lifecycle-controller',
     start: (context) => {
       const events = context.recorder('cloud-node-lifecycle-controller')
-      context.every('cloud-node-lifecycle', lookMs, async (signal) => {
+      context.every('cloud-node-lifecycle', checkMs, async (signal) => {
         for (const node of context.informer(nodes).list()) {
           if (isReady(node) || (await instances.exists(node))) continue
           const { name, uid } = node.metadata
@@ -57,20 +57,20 @@ export function cloudNodeLifecycleController(instances: Instances): CloudControl
   }
 }
 
-/** What the cloud knows, as a merge patch of the Node. Pure. */
-export function initialisation(node: Node, metadata: InstanceMetadata): object {
+/** The instance's metadata as a merge patch for the Node. Pure. */
+export function initializationPatch(node: Node, metadata: InstanceMetadata): object {
   const { providerId, instanceType, zone, region } = metadata
   const labels = {
     ...(instanceType === undefined ? {} : { 'node.kubernetes.io/instance-type': instanceType }),
     ...(zone === undefined ? {} : { 'topology.kubernetes.io/zone': zone }),
     ...(region === undefined ? {} : { 'topology.kubernetes.io/region': region }),
   }
-  const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== newTaint)
+  const taints = (node.spec?.taints ?? []).filter(({ key }) => key !== uninitializedTaint)
   return { metadata: { labels }, spec: { providerID: providerId, taints } }
 }
 
 function isNew({ spec }: Node): boolean {
-  return (spec?.providerID ?? '') === '' || (spec?.taints ?? []).some(({ key }) => key === newTaint)
+  return (spec?.providerID ?? '') === '' || (spec?.taints ?? []).some(({ key }) => key === uninitializedTaint)
 }
 
 function isReady({ status }: Node): boolean {
@@ -89,8 +89,8 @@ async function initialise(
   if (metadata === undefined) return
   const client = context.client.resource(nodes)
   const { resourceVersion } = node.metadata
-  const patch = initialisation(node, metadata)
-  await client.patch(name, { ...patch, ...named(patch, resourceVersion) }, { type: 'merge', signal })
+  const patch = initializationPatch(node, metadata)
+  await client.patch(name, { ...patch, ...withResourceVersion(patch, resourceVersion) }, { type: 'merge', signal })
   if (!hasAddresses(node, metadata.addresses))
     await client.patch(
       name,
@@ -99,8 +99,8 @@ async function initialise(
     )
 }
 
-/** Refused when the Node has changed since: its taints are replaced as a whole. */
-function named(patch: object, resourceVersion: string | undefined): object {
+/** The patch replaces all taints, so it must conflict if the Node has changed. */
+function withResourceVersion(patch: object, resourceVersion: string | undefined): object {
   const metadata = 'metadata' in patch && typeof patch.metadata === 'object' ? patch.metadata : {}
   return { metadata: { ...metadata, resourceVersion } }
 }

@@ -1,14 +1,13 @@
 /**
- * What a cloud is to a cluster: machines, routes and load balancers, each of which it may lack. The shape of
- * Kubernetes' `cloudprovider.Interface`, so that a provider written for one fits the other.
- * Source: k8s.io/cloud-provider cloud.go.
+ * A cloud provider offers instances, routes and load balancers, each optional. It mirrors Kubernetes'
+ * `cloudprovider.Interface`. Source: k8s.io/cloud-provider cloud.go.
  */
 import type { Node, Service } from '../api/persisted.ts'
 import type { LoadBalancerStatus, NodeAddress } from '../api/types.ts'
 import type { CloudContext } from './context.ts'
 
 export interface CloudProvider {
-  /** As `--cloud-provider` names it. */
+  /** The value of `--cloud-provider`. */
   readonly name: string
   readonly instances?: Instances | undefined
   readonly routes?: Routes | undefined
@@ -17,9 +16,9 @@ export interface CloudProvider {
 
 /** `InstancesV2`. */
 export interface Instances {
-  /** False only when it is certain that the machine is gone for good: its Node is then deleted. */
+  /** Must return false only if the instance is permanently gone, because its Node is then deleted. */
   exists(node: Node): Promise<boolean>
-  /** Undefined for a machine that is not the cloud's. */
+  /** Undefined if the provider does not manage the node. */
   metadata(node: Node): Promise<InstanceMetadata | undefined>
 }
 
@@ -33,9 +32,9 @@ export interface InstanceMetadata {
 }
 
 export interface Route {
-  /** Where the pods of a node have their addresses. */
+  /** The node's pod CIDR. */
   readonly destinationCidr: string
-  /** The node's own address. */
+  /** The next hop. */
   readonly nodeAddress: string
 }
 
@@ -47,12 +46,11 @@ export interface Routes {
 
 export interface LoadBalancers {
   /**
-   * Called when a manager begins to lead: nothing remembered from before is true any more. Ends with the
-   * context.
+   * Called when a manager becomes the leader. Cached state from before is stale. Tasks end with the context.
    */
   initialize?(context: CloudContext): void
-  /** Makes it, or makes it as the Service now wants it. @throws Error whose message is told as an event */
+  /** Creates or updates the load balancer. @throws Error, whose message becomes an Event */
   ensure(service: Service, nodes: readonly Node[]): Promise<LoadBalancerStatus>
-  /** Nothing happens when there is none. */
+  /** Idempotent. */
   ensureDeleted(service: Service): Promise<void>
 }

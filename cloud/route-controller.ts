@@ -1,14 +1,13 @@
 /**
- * Each node's pods can be reached from outside of the nodes: one route per pod range, by way of the node.
- * Routes that lead elsewhere than to a node that was deleted are not this controller's.
- * Source: k8s.io/cloud-provider controllers/route.
+ * Maintains one route per pod CIDR through its node, so that pods are reachable from outside the nodes. Only
+ * routes to deleted nodes are removed. Source: k8s.io/cloud-provider controllers/route.
  */
 import { nodes } from '../api/core/node.ts'
 import type { Node } from '../api/persisted.ts'
 import type { CloudController } from './context.ts'
 import type { Route, Routes } from './provider.ts'
 
-const lookMs = 10_000
+const checkMs = 10_000
 
 export function routeController(routes: Routes): CloudController {
   return {
@@ -27,23 +26,23 @@ export function routeController(routes: Routes): CloudController {
           for (const route of wanted) if (!present.has(keyOf(route))) await routes.create(route)
         },
       })
-      const look = () => queue.add('all')
+      const enqueue = () => queue.add('all')
       ofNodes.onChange({
-        add: look,
+        add: enqueue,
         update: (previous, next) => {
-          if (routesOf(previous).map(keyOf).join() !== routesOf(next).map(keyOf).join()) look()
+          if (routesOf(previous).map(keyOf).join() !== routesOf(next).map(keyOf).join()) enqueue()
         },
         delete: (node) => {
           for (const route of routesOf(node)) gone.set(keyOf(route), route)
-          look()
+          enqueue()
         },
       })
-      context.every('node-route', lookMs, async () => look())
+      context.every('node-route', checkMs, async () => enqueue())
     },
   }
 }
 
-/** One per family of addresses that both the node and its pods have. Pure. */
+/** One route per IP family that both the node and its pods have. Pure. */
 export function routesOf({ spec, status }: Node): readonly Route[] {
   const addresses = (status?.addresses ?? []).filter(({ type }) => type === 'InternalIP')
   const ranges = spec?.podCIDRs ?? (spec?.podCIDR ? [spec.podCIDR] : [])

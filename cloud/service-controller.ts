@@ -1,8 +1,8 @@
 /**
- * Services of type LoadBalancer get one from the cloud. Those with a `loadBalancerClass` are somebody else's.
+ * Provisions a load balancer for each LoadBalancer Service that has no `loadBalancerClass`.
  *
- *     wants one ──▶ finalizer ──▶ ensure ──▶ status.loadBalancer
- *     does not any more, or is being deleted ──▶ ensureDeleted ──▶ no status, no finalizer
+ *     needs one ──▶ add finalizer ──▶ ensure ──▶ set status.loadBalancer
+ *     no longer needs one, or is deleted ──▶ ensureDeleted ──▶ clear status and finalizer
  *
  * Source: k8s.io/cloud-provider controllers/service.
  */
@@ -19,7 +19,7 @@ import type { LoadBalancers } from './provider.ts'
 
 export const cleanupFinalizer = 'service.kubernetes.io/load-balancer-cleanup'
 const excludedLabel = 'node.kubernetes.io/exclude-from-external-load-balancers'
-const goingTaint = 'ToBeDeletedByClusterAutoscaler'
+const deletionTaint = 'ToBeDeletedByClusterAutoscaler'
 
 export function serviceController(loadBalancers: LoadBalancers): CloudController {
   return {
@@ -31,23 +31,22 @@ export function serviceController(loadBalancers: LoadBalancers): CloudController
       const queue = context.reconciler('service-lb', {
         reconcile: (key, signal) => reconcile(context, loadBalancers, key, signal),
       })
-      const look = (service: Service) => {
+      const enqueue = (service: Service) => {
         if (wantsLoadBalancer(service) || isOurs(service)) queue.add(keyOf(service))
       }
-      ofServices.onChange({ add: look, update: (_previous, next) => look(next) })
-      const lookAtAll = () => ofServices.list().forEach(look)
+      ofServices.onChange({ add: enqueue, update: (_previous, next) => enqueue(next) })
+      const enqueueAll = () => ofServices.list().forEach(enqueue)
       ofNodes.onChange({
-        add: lookAtAll,
+        add: enqueueAll,
         update: (previous, next) => {
-          if (balancingFacts(previous) !== balancingFacts(next)) lookAtAll()
+          if (balancingKey(previous) !== balancingKey(next)) enqueueAll()
         },
-        delete: lookAtAll,
+        delete: enqueueAll,
       })
     },
   }
 }
 
-/** Pure. */
 export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
   return (
     spec?.type === 'LoadBalancer' &&
@@ -57,13 +56,13 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
 }
 
 /**
- * Nodes that traffic may be sent to; those that are not ready only when no other is, for the kernel of a node
- * passes traffic on without its agents. With the `Local` policy the health port tells. Pure.
+ * The nodes that may receive traffic. Unready nodes are used if none is ready, because their kernel rules
+ * still forward. With the `Local` policy the health check port decides. Pure.
  */
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
   const usable = all.filter(
     ({ metadata, spec }) =>
-      metadata.labels?.[excludedLabel] === undefined && !spec?.taints?.some(({ key }) => key === goingTaint),
+      metadata.labels?.[excludedLabel] === undefined && !spec?.taints?.some(({ key }) => key === deletionTaint),
   )
   if (service.spec?.externalTrafficPolicy === 'Local') return usable
   const ready = usable.filter(isReady)
@@ -78,7 +77,7 @@ function isReady({ status }: Node): boolean {
   return status?.conditions?.some(({ type, status: value }) => type === 'Ready' && value === 'True') ?? false
 }
 
-function balancingFacts(node: Node): string {
+function balancingKey(node: Node): string {
   const { metadata, spec, status } = node
   return JSON.stringify([isReady(node), metadata.labels?.[excludedLabel], spec?.taints, status?.addresses])
 }
@@ -147,7 +146,7 @@ async function writeStatus(
     .patch(name, patch, { type: 'merge', subresource: 'status', signal })
 }
 
-/** Named by resourceVersion: somebody else may change the list at the same time. */
+/** Conditional on the resourceVersion, because other controllers also edit the list. */
 async function writeFinalizers(
   context: CloudContext,
   service: Service,

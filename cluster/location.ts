@@ -1,4 +1,4 @@
-/** Where clusters lie on this machine, and which of them a verb means. */
+/** Where clusters are stored on this machine, and which one a command refers to. */
 import { canonicalPath } from '../platform/canonical-path.ts'
 import type { Files } from '../platform/files.ts'
 import { CliError } from './cli-error.ts'
@@ -9,7 +9,7 @@ import { requireTrustedDirectory, sudoCommand, sudoUserOf, untrustedAncestorOf }
 
 export const defaultName = 'skedia'
 
-/** A cluster's directory together with what it says. */
+/** A cluster's directory and its `cluster.json`. */
 export interface FoundCluster {
   readonly dir: string
   readonly cluster: ClusterFile
@@ -57,25 +57,25 @@ export function requireAccess(shell: Shell, files: Files, dir: string): void {
   })
 }
 
-/** Clusters that were made with `--dir`: a file each, by id, whose text is the directory. */
+/** The index of clusters created with `--dir`: one file per cluster id, containing the directory. */
 function elsewhere(shell: Shell, files: Files): string {
   return `${stateHome(shell, files)}/elsewhere`
 }
 
-/** Lets a cluster outside of the state directory be found by its name. */
+/** Lets commands find a cluster outside the state directory by name. */
 export function rememberCluster(shell: Shell, files: Files, { dir, cluster }: FoundCluster): void {
   if (dir === canonicalPath(files, `${stateHome(shell, files)}/${cluster.name}`)) return
   files.makeDirectory(elsewhere(shell, files))
   files.write(`${elsewhere(shell, files)}/${cluster.id}`, dir)
 }
 
-/** Takes back what `rememberCluster` did. */
+/** Reverts `rememberCluster`. */
 export function forgetCluster(shell: Shell, files: Files, { cluster }: FoundCluster): void {
   files.remove(`${elsewhere(shell, files)}/${cluster.id}`)
 }
 
 /**
- * The directory for `up`: that of the one cluster of this name, wherever it lies, or a new one.
+ * The directory for `up`: that of the only cluster with this name, or a new one.
  * @throws CliError
  */
 export function dirForUp(
@@ -116,8 +116,8 @@ function clusterDir(
 }
 
 /**
- * The cluster that the flags name; without flags the one called skedia, or the only one that there is.
- * @throws CliError E_NO_CLUSTER when there is none, or several have the name
+ * The cluster that the flags select. Without flags: the one named skedia, or else the only one.
+ * @throws CliError E_NO_CLUSTER if there is none or the name is ambiguous
  */
 export function findCluster(
   shell: Shell,
@@ -151,16 +151,16 @@ export function findCluster(
     fixes: [
       {
         command: 'skedia up',
-        why: 'makes and starts one',
+        why: 'create and start one',
       },
       ...(others.length > 0
-        ? [{ command: `… --name ${others[0]}`, why: `there is ${others.join(', ')}` }]
+        ? [{ command: `… --name ${others[0]}`, why: `existing clusters: ${others.join(', ')}` }]
         : []),
     ],
   })
 }
 
-/** Every cluster of this user, by name; a directory that cannot be read as one is left out. */
+/** All clusters of this user. Unreadable directories are skipped. */
 export function allClusters(shell: Shell, files: Files): readonly FoundCluster[] {
   const home = stateHome(shell, files)
   if (!files.exists(home)) return []
@@ -176,12 +176,12 @@ export function allClusters(shell: Shell, files: Files): readonly FoundCluster[]
       const cluster = readClusterFile(files, dir)
       return cluster === undefined ? [] : [{ dir, cluster }]
     } catch {
-      return [] // not ours, or of another version: `up` on it says which
+      return [] // not a cluster, or another format version; `up` reports which
     }
   })
 }
 
-/** A path as the user typed it, made absolute. */
+/** Resolves a path against the working directory. */
 export function absolute(shell: Shell, path: string): string {
   const joined = path.startsWith('/') ? path : `${shell.cwd}/${path}`
   return joined.length > 1 ? joined.replace(/\/+$/, '') : joined

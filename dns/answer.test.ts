@@ -39,7 +39,7 @@ names.put(
 
 const zone = { domain: 'cluster.local', serverAddress: '10.96.0.10' }
 
-/** The code, or the records as text. */
+/** Returns the response code, or the records as text. */
 function ask(name: string, type: RecordType = 'A'): string | readonly string[] {
   const reply = answerQuestion(zone, names, { name, type })
   if (reply === undefined) return 'others know'
@@ -50,17 +50,17 @@ function ask(name: string, type: RecordType = 'A'): string | readonly string[] {
   })
 }
 
-void t.test('a Service has its address, whatever the letters', async (t) => {
+void t.test('a Service name resolves case-insensitively', async (t) => {
   t.same(ask('web.default.svc.cluster.local'), ['A 10.96.3.4'])
   t.same(ask('WEB.Default.svc.Cluster.LOCAL.'), ['A 10.96.3.4'])
   t.same(ask('six.default.svc.cluster.local', 'AAAA'), ['AAAA fd00::6'])
 })
 
-void t.test('no such type is an empty answer, no such name an error', async (t) => {
+void t.test('a missing type is NODATA, and a missing name is NXDOMAIN', async (t) => {
   t.equal(ask('web.default.svc.cluster.local', 'AAAA'), 'NOERROR')
   t.equal(ask('web.default.svc.cluster.local', 'MX'), 'NOERROR')
   for (const name of ['default.svc', 'svc', 'pod', 'default.pod', '_tcp.web.default.svc'])
-    t.equal(ask(`${name}.cluster.local`), 'NOERROR', `${name} has names below it`)
+    t.equal(ask(`${name}.cluster.local`), 'NOERROR', `${name} is an empty non-terminal`)
   for (const name of [
     'nobody.default.svc',
     'web.other.svc',
@@ -72,7 +72,7 @@ void t.test('no such type is an empty answer, no such name an error', async (t) 
     t.equal(ask(`${name}.cluster.local`), 'NXDOMAIN', name)
 })
 
-void t.test('a headless Service has its ready endpoints, each with a name of its own', async (t) => {
+void t.test('a headless Service resolves to its ready endpoints, and each has its own name', async (t) => {
   t.same(ask('db.default.svc.cluster.local'), ['A 10.244.1.7', 'A 10.244.2.8'])
   t.same(ask('db-0.db.default.svc.cluster.local'), ['A 10.244.1.7'])
   t.same(ask('10-244-2-8.db.default.svc.cluster.local'), ['A 10.244.2.8'])
@@ -80,7 +80,7 @@ void t.test('a headless Service has its ready endpoints, each with a name of its
   t.equal(ask('empty.default.svc.cluster.local'), 'NXDOMAIN')
 })
 
-void t.test('named ports have SRV records that lead to the Service or to its endpoints', async (t) => {
+void t.test('named ports have SRV records that point to the Service or its endpoints', async (t) => {
   t.same(ask('_http._tcp.web.default.svc.cluster.local', 'SRV'), ['80 web.default.svc.cluster.local'])
   t.same(ask('_http._tcp.db.default.svc.cluster.local', 'SRV'), [
     '8080 db-0.db.default.svc.cluster.local',
@@ -90,7 +90,7 @@ void t.test('named ports have SRV records that lead to the Service or to its end
   t.equal(ask('_._udp.web.default.svc.cluster.local', 'SRV'), 'NXDOMAIN', 'a port without a name has none')
 })
 
-void t.test('an external name is an alias', async (t) => {
+void t.test('an ExternalName Service is a CNAME', async (t) => {
   t.same(ask('far.default.svc.cluster.local'), ['CNAME Example.ORG'])
   t.equal(
     answerQuestion(zone, names, { name: 'far.default.svc.cluster.local', type: 'A' })?.follow,
@@ -98,20 +98,20 @@ void t.test('an external name is an alias', async (t) => {
   )
 })
 
-void t.test('nslookup of busybox finds a Service by its short name', async (t) => {
+void t.test('busybox nslookup finds a Service by its short name', async (t) => {
   t.same(ask('web.default'), ['A 10.96.3.4'])
   t.same(ask('web.default.svc'), ['A 10.96.3.4'])
   for (const name of ['web', 'web.org', 'web.default.com', 'a.web.default.svc'])
     t.equal(ask(name), 'others know', name)
 })
 
-void t.test('pods have a name by their address', async (t) => {
+void t.test('a pod has a name derived from its address', async (t) => {
   t.same(ask('10-244-1-5.default.pod.cluster.local'), ['A 10.244.1.5'])
   t.same(ask('fd00--5.default.pod.cluster.local', 'AAAA'), ['AAAA fd00::5'])
   t.equal(ask('10-244-1.default.pod.cluster.local'), 'NXDOMAIN')
 })
 
-void t.test('addresses of the cluster lead back to names, others are left to others', async (t) => {
+void t.test('cluster addresses have PTR records, and other addresses are forwarded', async (t) => {
   t.same(ask('4.3.96.10.in-addr.arpa', 'PTR'), ['PTR web.default.svc.cluster.local'])
   t.same(ask('7.1.244.10.in-addr.arpa', 'PTR'), ['PTR db-0.db.default.svc.cluster.local'])
   t.same(ask(`6.${'0.'.repeat(27)}0.0.d.f.ip6.arpa`, 'PTR'), ['PTR six.default.svc.cluster.local'])
@@ -119,13 +119,13 @@ void t.test('addresses of the cluster lead back to names, others are left to oth
   t.equal(ask('example.org'), 'others know')
 })
 
-void t.test('the version of the schema and the server of the domain can be asked', async (t) => {
+void t.test('the schema version and the NS record can be queried', async (t) => {
   t.same(ask('dns-version.cluster.local', 'TXT'), ['TXT 1.1.0'])
   t.same(ask('cluster.local', 'NS'), ['NS ns.dns.cluster.local'])
   t.same(ask('ns.dns.cluster.local'), ['A 10.96.0.10'])
 })
 
-void t.test('a Service that is gone has no name left, its namespace neither', async (t) => {
+void t.test('the names of a deleted Service and of its empty namespace disappear', async (t) => {
   const table = new NameTable()
   table.put(serviceNames(serviceOf('a', { clusterIP: '10.96.0.7' }, 'x'), []))
   table.put(serviceNames(serviceOf('a', { clusterIP: '10.96.0.8' }, 'x'), []))

@@ -1,5 +1,5 @@
 /**
- * What the cluster says to a question: records of the cluster's domain and of its addresses. Pure.
+ * Answers queries for the cluster domain and for reverse names of cluster addresses. Pure.
  *
  *     <domain>                                   SOA, NS
  *     dns-version.<domain>                       TXT
@@ -7,22 +7,20 @@
  *     <endpoint>.<service>.<namespace>.svc.…     A, AAAA
  *     _<port>._<protocol>.<service>.….svc.…      SRV
  *     <a>-<b>-<c>-<d>.<namespace>.pod.<domain>   A
- *     <d>.<c>.<b>.<a>.in-addr.arpa               PTR, where the address has a name here
- *     <service>.<namespace>                      the same as with the domain, where there is such a Service
+ *     <d>.<c>.<b>.<a>.in-addr.arpa               PTR, for a Service or endpoint address
+ *     <service>.<namespace>                      the same as the full name, if the Service exists
  *
- * A name below which others are exists, even if it has no record of the wanted type: that answer is empty and
- * no error, and resolvers go on differently after the two. Source: kubernetes/dns docs/specification.md, RFC
- * 2308.
+ * An empty non-terminal gets NODATA rather than NXDOMAIN, because resolvers treat the two differently.
+ * Source: kubernetes/dns docs/specification.md, RFC 2308.
  */
 import type { Answer, Question } from 'dns-packet'
 import { formatIpAddress, parseIpAddress } from '../api/meta/ip-address.ts'
 import type { EndpointNames, Names, PortName, ServiceNames } from './names.ts'
 import { addressOfReverseName } from './reverse.ts'
 
-export interface ZoneFacts {
+export interface Zone {
   /** `cluster.local`, in lower case. */
   readonly domain: string
-  /** Where this server is reached. */
   readonly serverAddress: string
 }
 
@@ -30,11 +28,11 @@ export interface Reply {
   readonly code: 'NOERROR' | 'NXDOMAIN'
   readonly answers: readonly Answer[]
   readonly additionals: readonly Answer[]
-  /** The answer is a CNAME to this name, whose records belong to it too. */
+  /** The target of a CNAME, whose records must be appended to the answer. */
   readonly follow?: string | undefined
 }
 
-/** Records may be remembered for so long. Short: pods come and go. */
+/** Short, because endpoints change often. */
 const ttlSeconds = 5
 const schemaVersion = '1.1.0'
 const schemaTtlSeconds = 28_800
@@ -42,8 +40,8 @@ const schemaTtlSeconds = 28_800
 const empty: Reply = { code: 'NOERROR', answers: [], additionals: [] }
 const unknown: Reply = { ...empty, code: 'NXDOMAIN' }
 
-/** Undefined: the cluster has nothing to say about that name, others may. */
-export function answerQuestion(zone: ZoneFacts, names: Names, question: Question): Reply | undefined {
+/** Undefined if the cluster is not authoritative for the name. */
+export function answerQuestion(zone: Zone, names: Names, question: Question): Reply | undefined {
   const name = question.name.toLowerCase().replace(/\.$/, '')
   if (name === zone.domain) return apex(zone, question)
   if (name.endsWith(`.${zone.domain}`)) {
@@ -66,8 +64,8 @@ export function answerQuestion(zone: ZoneFacts, names: Names, question: Question
   )
 }
 
-/** Says how long "no" holds, and who says so. */
-export function authorityOf({ domain }: ZoneFacts): Answer {
+/** The SOA record, which sets the TTL of negative answers. */
+export function authorityOf({ domain }: Zone): Answer {
   return {
     type: 'SOA',
     name: domain,
@@ -85,8 +83,8 @@ export function authorityOf({ domain }: ZoneFacts): Answer {
 }
 
 /**
- * `kubernetes.default` without the domain. Resolvers of pods try the search list first and never get here;
- * nslookup of busybox does not for a name with a dot in it, and is what people type.
+ * Resolves `kubernetes.default` without the domain. Most resolvers apply the search list first, but the
+ * widely used busybox nslookup does not for a name that contains a dot.
  */
 function shortService(names: Names, name: string): ServiceNames | undefined {
   const [service = '', namespace, kind = 'svc', ...rest] = name.split('.')
@@ -95,15 +93,15 @@ function shortService(names: Names, name: string): ServiceNames | undefined {
     : names.service(namespace, service)
 }
 
-interface Asked {
-  readonly zone: ZoneFacts
+interface ZoneQuery {
+  readonly zone: Zone
   readonly names: Names
   readonly question: Question
-  /** Of the name before the domain, from left to right. */
+  /** The labels before the domain, from left to right. */
   readonly labels: readonly string[]
 }
 
-function apex(zone: ZoneFacts, { type }: Question): Reply {
+function apex(zone: Zone, { type }: Question): Reply {
   if (type === 'SOA') return found([authorityOf(zone)])
   if (type !== 'NS') return empty
   const server = `ns.dns.${zone.domain}`
@@ -113,7 +111,7 @@ function apex(zone: ZoneFacts, { type }: Question): Reply {
   }
 }
 
-function inZone(asked: Asked): Reply {
+function inZone(asked: ZoneQuery): Reply {
   const { zone, names, question, labels } = asked
   const kind = labels.at(-1)
   const namespace = labels.at(-2)
@@ -132,7 +130,7 @@ function inZone(asked: Asked): Reply {
   return namespace === undefined ? empty : withAddresses(question, [zone.serverAddress])
 }
 
-function ofService(asked: Asked, service: ServiceNames): Reply {
+function ofService(asked: ZoneQuery, service: ServiceNames): Reply {
   const { zone, question, labels } = asked
   const own = labels.slice(0, -3)
   if (service.externalName !== undefined) {
@@ -168,7 +166,7 @@ function ofService(asked: Asked, service: ServiceNames): Reply {
 }
 
 function ofPorts(
-  zone: ZoneFacts,
+  zone: Zone,
   question: Question,
   service: ServiceNames,
   isAsked: (port: PortName) => boolean,
@@ -200,16 +198,15 @@ function ofPorts(
 }
 
 /**
- * The address stands in the name itself: whether there is such a pod is not looked at, as with
- * `pods insecure`.
+ * The address is taken from the name without checking that the pod exists, like CoreDNS's `pods insecure`.
  */
-function ofPod({ question, labels }: Asked): Reply {
+function ofPod({ question, labels }: ZoneQuery): Reply {
   const [text = ''] = labels
   const address = parseIpAddress(text.replaceAll('-', '.')) ?? parseIpAddress(text.replaceAll('-', ':'))
   return labels.length === 3 && address ? withAddresses(question, [formatIpAddress(address)]) : unknown
 }
 
-/** Those of the asked family; none is no error. */
+/** Keeps the addresses of the queried family. An empty result is NODATA. */
 function withAddresses({ name, type }: Question, addresses: readonly string[]): Reply {
   return found(addressRecords(name, addresses).filter((record) => record.type === type))
 }

@@ -10,14 +10,14 @@ import { TaskGroup } from '../platform/tasks.ts'
 import { type Dns, startDns } from './dns.ts'
 import { startRelay } from './relay.ts'
 import { serviceOf, sliceOf } from './testing/objects.ts'
-import { lookUp, type Question, startOutside } from './testing/resolver.ts'
+import { lookUp, type Question, startUpstream } from './testing/resolver.ts'
 
 const address: Address = { host: 'n1', port: 53 }
 const stateFile = '/node/names.json'
 
 interface Setup {
   readonly world: TestWorld
-  readonly keeper: { readonly process: SimProcess; readonly dns: Dns }
+  readonly primary: { readonly process: SimProcess; readonly dns: Dns }
   readonly ask: (name: string, more?: Partial<Question>) => ReturnType<typeof lookUp>
   /** Another process of the same node. */
   readonly start: (
@@ -46,15 +46,15 @@ async function setup(seed: bigint, upstreams: readonly Address[] = []): Promise<
     informers?.start()
     return { process, dns }
   }
-  const keeper = start('p1', true)
+  const primary = start('p1', true)
   const ask: Setup['ask'] = (name, more = {}) =>
     world.settle(lookUp(pod.platform.network, { server: address, name, ...more }))
   world.cluster.set(services, serviceOf('web', { clusterIP: '10.96.3.4' }))
-  await world.until(() => keeper.dns.isServing(), 'the keeper')
-  return { world, keeper, ask, start }
+  await world.until(() => primary.dns.isServing(), 'the primary')
+  return { world, primary, ask, start }
 }
 
-void t.test('names follow the API, and "no" comes with its authority', async (t) => {
+void t.test('records follow the API, and a negative answer has an SOA record', async (t) => {
   const { world, ask } = await setup(1n)
   t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   t.match(await ask('db.default.svc.cluster.local'), { code: 'NXDOMAIN', authorities: ['SOA'] })
@@ -69,36 +69,36 @@ void t.test('names follow the API, and "no" comes with its authority', async (t)
   t.same(world.world.violations, [])
 })
 
-void t.test('names stay while the API is away, also for a process that starts then', async (t) => {
-  const { world, keeper, ask, start } = await setup(2n)
+void t.test('records are served while the API is unavailable, even after a restart', async (t) => {
+  const { world, primary, ask, start } = await setup(2n)
   await world.world.run(1_000)
   for (const server of world.servers) world.world.kill(server)
   t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
-  world.world.kill(keeper.process)
+  world.world.kill(primary.process)
   const next = start('p1-again', true)
-  await world.until(() => next.dns.isServing(), 'the next keeper')
+  await world.until(() => next.dns.isServing(), 'the next primary')
   t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
 })
 
-void t.test('when the keeper dies the standby answers at once, and gives way when it is back', async (t) => {
-  const { world, keeper, ask, start } = await setup(3n)
+void t.test('the standby takes over when the primary dies, and yields when it returns', async (t) => {
+  const { world, primary, ask, start } = await setup(3n)
   const standby = start('k1', false)
   await world.world.run(3_000)
-  t.same([keeper.dns.isServing(), standby.dns.isServing()], [true, false], 'the keeper has its place back')
-  world.world.kill(keeper.process)
+  t.same([primary.dns.isServing(), standby.dns.isServing()], [true, false], 'the primary serves again')
+  world.world.kill(primary.process)
   t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
   await world.until(() => standby.dns.isServing(), 'the standby over TCP', 2_000)
   t.same((await ask('web.default.svc.cluster.local', { transport: 'tcp' })).records, ['A 10.96.3.4'])
   const next = start('p1-again', true)
-  await world.until(() => next.dns.isServing() && !standby.dns.isServing(), 'the keeper', 3_000)
+  await world.until(() => next.dns.isServing() && !standby.dns.isServing(), 'the primary', 3_000)
   t.same(world.world.violations, [])
 })
 
-void t.test('a keeper that is stuck loses its datagrams to the standby', async (t) => {
-  const { world, keeper, ask, start } = await setup(4n)
+void t.test('the standby takes over UDP from a hung primary', async (t) => {
+  const { world, primary, ask, start } = await setup(4n)
   start('k1', false)
   await world.world.run(3_000)
-  world.world.pause(keeper.process)
+  world.world.pause(primary.process)
   await world.world.run(2_000)
   t.same((await ask('web.default.svc.cluster.local')).records, ['A 10.96.3.4'])
 })
@@ -113,22 +113,22 @@ const outsideRecords: Readonly<Record<string, readonly Answer[]>> = {
   })),
 }
 
-void t.test('other names are asked outside once, and what has no answer there has none here', async (t) => {
+void t.test('external names are forwarded once, including negative answers', async (t) => {
   const outsideAddress = { host: 'outside', port: 53 }
   const { world, ask } = await setup(5n, [{ host: 'silent', port: 53 }, outsideAddress])
   const { process } = world.client('outside')
-  const outside = await startOutside(process.platform.network, outsideAddress, outsideRecords)
+  const outside = await startUpstream(process.platform.network, outsideAddress, outsideRecords)
   t.same((await ask('example.org')).records, ['A 192.0.2.1'])
   t.same((await ask('EXAMPLE.org')).records, ['A 192.0.2.1'])
-  t.same(outside.asked, ['example.org'], 'it is remembered')
+  t.same(outside.asked, ['example.org'], 'the answer is cached')
   await world.world.run(21_000)
   t.same((await ask('example.org')).records, ['A 192.0.2.1'])
-  t.equal(outside.asked.length, 2, 'and forgotten in time')
+  t.equal(outside.asked.length, 2, 'the cache entry expires')
   t.equal((await ask('nobody.example.org')).code, 'NXDOMAIN')
   t.equal((await ask('nobody.default.svc.cluster.local')).code, 'NXDOMAIN')
   t.notOk(
     outside.asked.some((name) => name.endsWith('cluster.local')),
-    'the cluster keeps its names to itself',
+    'cluster names are never forwarded',
   )
   const big = await ask('big.example.org')
   t.equal(big.isTruncated, true)
@@ -138,24 +138,24 @@ void t.test('other names are asked outside once, and what has no answer there ha
   t.same((await ask('far.default.svc.cluster.local')).records, ['CNAME example.org', 'A 192.0.2.1'])
 })
 
-void t.test('when no server outside answers it says so before the client gives up', async (t) => {
+void t.test('without a responding upstream, SERVFAIL arrives before the client times out', async (t) => {
   const { world, ask } = await setup(6n, [{ host: 'silent', port: 53 }])
   const startMs = world.world.nowMs
   t.equal((await ask('example.org')).code, 'SERVFAIL')
   t.ok(world.world.nowMs - startMs < 4_000)
 })
 
-void t.test('a server that asks us what we ask it is refused: questions do not go round', async (t) => {
+void t.test('queries from an upstream are refused, which prevents loops', async (t) => {
   const { ask } = await setup(7n, [{ host: 'pod', port: 53 }])
   t.equal((await ask('example.org')).code, 'REFUSED')
 })
 
-void t.test('name servers that only the host’s loopback has are reached by way of the relay', async (t) => {
+void t.test('resolvers on the host’s loopback are reached through the relay', async (t) => {
   const world = await testWorld(8n)
   const { process: host } = world.client('host')
   host.platform.files.makeDirectory('/etc')
   host.platform.files.write('/etc/resolv.conf', 'nameserver 127.0.0.11\n')
-  await startOutside(host.platform.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
+  await startUpstream(host.platform.network, { host: '127.0.0.11', port: 53 }, outsideRecords)
   const relay = startRelay(host.platform, { host: 'bridge', port: 53 })
   const { process: node } = world.client('n1')
   node.platform.files.makeDirectory('/etc')

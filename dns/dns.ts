@@ -1,6 +1,6 @@
 /**
- * The cluster's name server on one node. The keeper follows the API and writes down what it knows; the
- * standby, in another process of the node, answers from that file when the keeper is gone (`seat.ts`).
+ * Cluster DNS on one node. The primary watches the API and saves its records to a file. The standby runs in
+ * another process and serves from that file while the primary is down (`failover-listener.ts`).
  */
 import type { Informers } from '../client/index.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -19,29 +19,28 @@ export interface DnsConfig {
   readonly address: Address
   /** `cluster.local` */
   readonly domain: string
-  /** Undefined: the machine's own, as its resolv.conf says. */
+  /** Defaults to the servers in the machine's resolv.conf. */
   readonly upstreams: readonly Address[] | undefined
-  /** Where `startRelay` listens, for machines whose name server is on their loopback. */
+  /** The address of `startRelay`, for hosts whose resolver is on the loopback. */
   readonly relay?: string | undefined
-  /** Where names are written down. */
+  /** Where the primary saves its records. */
   readonly stateFile: string | undefined
-  /** Undefined: this is the standby. Started by the caller. */
+  /** Undefined for the standby. The caller starts them. */
   readonly informers: Informers | undefined
 }
 
 export interface Dns extends Component {
-  /** Whether it answers at its address. */
   isServing(): boolean
 }
 
 export type DnsPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log'>
 
 const pollMs = 20
-/** Writing may take a fiftieth of the time. */
+/** Saving uses at most 1/50 of the time. */
 const writeShare = 50
 const writeIntervalMinMs = 500
 
-/** Opens its address in the background: it may not be there yet. */
+/** Binds in the background, because the address may not be assigned yet. */
 export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
   const { clock, files } = platform
   const watched = config.informers && watchNames(config.informers)
@@ -64,25 +63,25 @@ export function startDns(platform: DnsPlatform, config: DnsConfig): Dns {
       }
     },
   })
-  const seat = new FailoverListener(platform, {
+  const failover = new FailoverListener(platform, {
     address: config.address,
-    isKeeper: watched !== undefined,
+    isPrimary: watched !== undefined,
     identity,
     respond: (bytes, from, transport) => server.respond(bytes, from, transport),
   })
-  const tasks = new TaskGroup((error) => platform.log.warn('names are no longer written down', { error }))
-  if (watched && written) tasks.run('writing', (signal) => keepWritten(platform, watched, written, signal))
-  seat.start()
+  const tasks = new TaskGroup((error) => platform.log.warn('stopped saving DNS records', { error }))
+  if (watched && written) tasks.run('writing', (signal) => saveOnChange(platform, watched, written, signal))
+  failover.start()
   return {
-    isServing: () => seat.isServing,
+    isServing: () => failover.isServing,
     close: async () => {
-      await Promise.all([tasks.close(), seat.close()])
+      await Promise.all([tasks.close(), failover.close()])
     },
   }
 }
 
-/** After every change, but not all the time. */
-async function keepWritten(
+/** Saves after each change, rate-limited. */
+async function saveOnChange(
   platform: DnsPlatform,
   watched: WatchedNames,
   written: LastKnownNames,
@@ -98,7 +97,7 @@ async function keepWritten(
         written.write(watched.table().all())
       } catch (error) {
         version = -1
-        log.warn('names could not be written down: they are lost if this process ends', {
+        log.warn('cannot save DNS records; the standby will serve stale ones', {
           error: messageOf(error),
         })
       }

@@ -1,14 +1,12 @@
 /**
- * One address that two processes serve, so that either may die. The *keeper* knows the latest names, the
- * *standby* those that were written down last.
+ * Lets two processes serve one address, so that either may crash. The primary has current records; the
+ * standby has the last saved ones.
  *
- *     UDP   both hold it; the kernel gives everything to the one that came last, and to the other once that
- *           is gone
- *     TCP   only one can listen: whoever gets the datagrams
+ *     UDP   both bind it; the kernel delivers to the socket bound last, and to the other once that closes
+ *     TCP   only the process that receives UDP listens
  *
- * Every second each asks the address who answers there (`id.server`, RFC 4892). The keeper takes its place
- * back when it is not itself; either does when nobody answers, for then the other holds the address and is
- * stuck.
+ * Every second, each queries `id.server` (RFC 4892) at the address. The primary rebinds if the standby
+ * responds. Either rebinds if there is no response, because the other process is then hung.
  */
 import { messageOf } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
@@ -27,9 +25,9 @@ import { framed, readFrames } from './stream.ts'
 
 export interface FailoverListenerOptions {
   readonly address: Address
-  readonly isKeeper: boolean
+  readonly isPrimary: boolean
   readonly identity: string
-  /** Undefined: no answer. */
+  /** Returns undefined to send no response. */
   readonly respond: (
     bytes: Uint8Array,
     from: Address,
@@ -37,20 +35,20 @@ export interface FailoverListenerOptions {
   ) => Promise<Uint8Array | undefined>
 }
 
-type SeatPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log'>
+type ListenerPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'log'>
 
-const lookMs = 1_000
-/** While the address is not there yet. */
-const firstLookMs = 25
+const checkMs = 1_000
+/** The interval while the address is not yet assigned. */
+const firstCheckMs = 25
 const answerTimeoutMs = 500
 const idleTimeoutMs = 10_000
-/** Beyond it new connections are closed at once. */
+/** Further connections are closed immediately. */
 const connectionsMax = 256
-/** Questions of one connection that wait for their answers. */
+/** Queries in flight per connection. */
 const pipelinedMax = 100
 
 export class FailoverListener {
-  readonly #platform: SeatPlatform
+  readonly #platform: ListenerPlatform
   readonly #options: FailoverListenerOptions
   readonly #tasks: TaskGroup
   #port: DatagramPort | undefined
@@ -58,23 +56,23 @@ export class FailoverListener {
   #connections = 0
   #problem = ''
 
-  constructor(platform: SeatPlatform, options: FailoverListenerOptions) {
+  constructor(platform: ListenerPlatform, options: FailoverListenerOptions) {
     this.#platform = platform
     this.#options = options
     this.#tasks = new TaskGroup((error, name) => platform.log.warn(`dns: ${name} ended`, { error }))
   }
 
-  /** Whether this process answers at the address, as far as it knows. */
+  /** Whether this process served the address at the last check. */
   get isServing(): boolean {
     return this.#listener !== undefined
   }
 
   start(): void {
     this.#tasks.run('seat', async (signal) => {
-      for (let waitMs = firstLookMs; ; waitMs = Math.min(2 * waitMs, lookMs)) {
-        await this.#look()
-        const isSettled = this.isServing || !this.#options.isKeeper
-        await sleep(this.#platform.clock, isSettled ? lookMs : waitMs, signal)
+      for (let waitMs = firstCheckMs; ; waitMs = Math.min(2 * waitMs, checkMs)) {
+        await this.#check()
+        const isSettled = this.isServing || !this.#options.isPrimary
+        await sleep(this.#platform.clock, isSettled ? checkMs : waitMs, signal)
       }
     })
   }
@@ -84,29 +82,27 @@ export class FailoverListener {
     await Promise.all([this.#port?.close(), this.#listener?.close()])
   }
 
-  async #look(): Promise<void> {
-    const { identity, isKeeper } = this.#options
+  async #check(): Promise<void> {
+    const { identity, isPrimary } = this.#options
     try {
       if (this.#port === undefined) await this.#bindAddress()
-      let holder = await this.#askWhoAnswers()
-      if (holder === undefined || (holder !== identity && isKeeper)) {
+      let holder = await this.#queryIdentity()
+      if (holder === undefined || (holder !== identity && isPrimary)) {
         await this.#bindAddress()
-        holder = await this.#askWhoAnswers()
+        holder = await this.#queryIdentity()
       }
       if (holder === identity) await this.#listen()
       else await this.#stopListening()
       this.#problem = ''
     } catch (error) {
-      // The standby cannot have what the keeper has, and that is as it should be.
-      const problem = isKeeper ? messageOf(error) : ''
-      if (problem !== this.#problem) this.#platform.log.warn('cannot serve names yet', { found: problem })
+      // The standby is expected to fail while the primary holds the port.
+      const problem = isPrimary ? messageOf(error) : ''
+      if (problem !== this.#problem) this.#platform.log.warn('cannot serve DNS yet', { found: problem })
       this.#problem = problem
     }
   }
 
-  /**
-   * Takes the datagrams from whoever had them. What the old port has not read yet is lost, and asked again.
-   */
+  /** Takes over UDP. Datagrams queued on the old socket are lost, and clients retry them. */
   async #bindAddress(): Promise<void> {
     const before = this.#port
     this.#port = await this.#platform.network.openDatagrams({
@@ -122,7 +118,7 @@ export class FailoverListener {
     if (reply) this.#port?.send(reply, from)
   }
 
-  async #askWhoAnswers(): Promise<string | undefined> {
+  async #queryIdentity(): Promise<string | undefined> {
     const { clock, network, random } = this.#platform
     const { address } = this.#options
     const asked = queryFor('id.server', 'TXT', 'CH')
@@ -184,7 +180,7 @@ export class FailoverListener {
       }
       await Promise.all(answering)
     } catch {
-      // the client has gone, which is how most connections end
+      // the client disconnected, which is normal
     } finally {
       timer.cancel()
       connection.cancel()

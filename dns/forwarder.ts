@@ -1,11 +1,11 @@
 /**
- * Asks the name servers of the outside world what the cluster does not know, and remembers what they said.
+ * Forwards external queries to upstream servers and caches the responses.
  *
- * Each question travels from a port and with an id of its own, so that nobody can guess an answer. Servers
- * are tried in their order; one that kept silent comes last for a while. The same question asked twice at a
- * time is one question: so a server that sends us our own questions back makes one wait, not a storm.
+ * Each query uses its own source port and id, to prevent spoofing. Servers are tried in order; one that timed
+ * out is tried last for a while. Identical concurrent queries are merged, so a forwarding loop cannot
+ * amplify.
  *
- * Limits: `inFlightMax` questions at a time (then SERVFAIL), `rememberedMax` answers (the oldest go).
+ * Limits: `inFlightMax` concurrent queries (then SERVFAIL), and `cacheEntriesMax` responses (oldest evicted).
  */
 import { type Clock, sleep } from '../platform/clock.ts'
 import { type Address, type ByteConnection, formatAddress, type Network } from '../platform/network.ts'
@@ -15,7 +15,7 @@ import { framed, readFrames } from './stream.ts'
 import { aged, lifetimeSeconds, viewOf } from './wire.ts'
 
 export interface ForwarderOptions {
-  /** The servers of this moment, in the order in which they are to be asked. */
+  /** The current servers, in order of preference. */
   readonly upstreams: () => readonly Address[]
 }
 
@@ -25,18 +25,18 @@ export type ForwarderPlatform = {
   readonly network: Pick<Network, 'openDatagrams' | 'dialBytes'>
 }
 
-/** A server that says nothing for so long is asked no further. */
+/** The timeout per server. */
 const waitMsMax = 1_000
 /** Clients give up after five seconds. */
 const roundsMax = 2
 const avoidMs = 10_000
 const inFlightMax = 1_000
-const rememberedMax = 10_000
-/** Nothing is remembered for longer, whatever its owner says. */
+const cacheEntriesMax = 10_000
+/** Caps the TTL of cached responses. */
 const lifetimeMaxSeconds = 30
 const serverFailure = 2
 
-interface Remembered {
+interface CacheEntry {
   readonly reply: Uint8Array
   readonly atMs: number
   readonly lifetimeMs: number
@@ -45,67 +45,67 @@ interface Remembered {
 export class Forwarder {
   readonly #platform: ForwarderPlatform
   readonly #options: ForwarderOptions
-  readonly #remembered = new Map<string, Remembered>()
+  readonly #cached = new Map<string, CacheEntry>()
   readonly #inFlight = new Map<string, Promise<Uint8Array | undefined>>()
-  /** When a server last kept silent. */
-  readonly #silentMs = new Map<string, number>()
+  /** When each server last timed out. */
+  readonly #timedOutMs = new Map<string, number>()
 
   constructor(platform: ForwarderPlatform, options: ForwarderOptions) {
     this.#platform = platform
     this.#options = options
   }
 
-  /** A reply to `query` with all of its records; undefined when nobody answers. Never throws. */
+  /** Returns the full response, or undefined if no server responds. Never throws. */
   async ask(query: Query): Promise<Uint8Array | undefined> {
     const key = questionKey(query)
-    const known = this.#recall(key)
+    const known = this.#lookUp(key)
     if (known !== undefined) return readdressed(known, query)
     let asking = this.#inFlight.get(key)
     if (asking === undefined) {
       if (this.#inFlight.size >= inFlightMax) return undefined
-      asking = this.#askAll(query).finally(() => this.#inFlight.delete(key))
+      asking = this.#queryAll(query).finally(() => this.#inFlight.delete(key))
       this.#inFlight.set(key, asking)
     }
     const reply = await asking
     if (reply === undefined) return undefined
-    this.#remember(key, reply)
+    this.#store(key, reply)
     return readdressed(reply, query)
   }
 
-  /** Whether it is one of those that we ask: its questions about the outside would come back to it. */
+  /** Forwarding an upstream's own queries would create a loop. */
   isUpstream(host: string): boolean {
     return this.#options.upstreams().some((server) => server.host === host)
   }
 
-  #recall(key: string): Uint8Array | undefined {
-    const found = this.#remembered.get(key)
+  #lookUp(key: string): Uint8Array | undefined {
+    const found = this.#cached.get(key)
     if (found === undefined) return undefined
     const ageMs = this.#platform.clock.monotonicMs() - found.atMs
     if (ageMs < found.lifetimeMs) return aged(found.reply, Math.floor(ageMs / 1000))
-    this.#remembered.delete(key)
+    this.#cached.delete(key)
     return undefined
   }
 
-  #remember(key: string, reply: Uint8Array): void {
+  #store(key: string, reply: Uint8Array): void {
     if ((viewOf(reply).getUint16(2) & 15) === serverFailure) return
     const lifetimeMs = Math.min(lifetimeMaxSeconds, lifetimeSeconds(reply)) * 1000
-    if (lifetimeMs === 0 || this.#remembered.has(key)) return
-    const [oldest] = this.#remembered.keys()
-    if (this.#remembered.size >= rememberedMax && oldest !== undefined) this.#remembered.delete(oldest)
-    this.#remembered.set(key, { reply, atMs: this.#platform.clock.monotonicMs(), lifetimeMs })
+    if (lifetimeMs === 0 || this.#cached.has(key)) return
+    const [oldest] = this.#cached.keys()
+    if (this.#cached.size >= cacheEntriesMax && oldest !== undefined) this.#cached.delete(oldest)
+    this.#cached.set(key, { reply, atMs: this.#platform.clock.monotonicMs(), lifetimeMs })
   }
 
-  async #askAll(query: Query): Promise<Uint8Array | undefined> {
+  async #queryAll(query: Query): Promise<Uint8Array | undefined> {
     let failure: Uint8Array | undefined
     for (let round = 0; round < roundsMax; round += 1) {
       for (const server of this.#inOrder()) {
-        const reply = await this.#askOne(server, query)
+        const reply = await this.#queryOne(server, query)
         if (reply === undefined) {
-          this.#silentMs.set(formatAddress(server), this.#platform.clock.monotonicMs())
+          this.#timedOutMs.set(formatAddress(server), this.#platform.clock.monotonicMs())
           continue
         }
         if ((viewOf(reply).getUint16(2) & 15) !== serverFailure) return reply
-        failure = reply // another one may know more
+        failure = reply // another server may succeed
       }
       if (failure !== undefined) return failure
     }
@@ -114,26 +114,26 @@ export class Forwarder {
 
   #inOrder(): readonly Address[] {
     const nowMs = this.#platform.clock.monotonicMs()
-    const isSilent = (server: Address) => {
-      const sinceMs = this.#silentMs.get(formatAddress(server))
+    const isUnresponsive = (server: Address) => {
+      const sinceMs = this.#timedOutMs.get(formatAddress(server))
       return sinceMs !== undefined && nowMs - sinceMs < avoidMs
     }
     const servers = this.#options.upstreams()
-    return [...servers.filter((server) => !isSilent(server)), ...servers.filter(isSilent)]
+    return [...servers.filter((server) => !isUnresponsive(server)), ...servers.filter(isUnresponsive)]
   }
 
-  async #askOne(server: Address, query: Query): Promise<Uint8Array | undefined> {
+  async #queryOne(server: Address, query: Query): Promise<Uint8Array | undefined> {
     const id = this.#platform.random.int(0x10000)
     try {
-      const reply = await this.#overDatagrams(server, query, id)
+      const reply = await this.#overUdp(server, query, id)
       if (reply === undefined || !isTruncated(reply)) return checked(reply)
-      return checked((await this.#overStream(server, query, id)) ?? reply)
+      return checked((await this.#overTcp(server, query, id)) ?? reply)
     } catch {
-      return undefined // unreachable, or what came is no DNS message
+      return undefined // unreachable, or the response is malformed
     }
   }
 
-  async #overDatagrams(server: Address, query: Query, id: number): Promise<Uint8Array | undefined> {
+  async #overUdp(server: Address, query: Query, id: number): Promise<Uint8Array | undefined> {
     let settle: (reply: Uint8Array | undefined) => void = () => {}
     const answered = new Promise<Uint8Array | undefined>((resolve) => {
       settle = resolve
@@ -155,23 +155,23 @@ export class Forwarder {
     }
   }
 
-  async #overStream(server: Address, query: Query, id: number): Promise<Uint8Array | undefined> {
+  async #overTcp(server: Address, query: Query, id: number): Promise<Uint8Array | undefined> {
     const { clock, network } = this.#platform
     const connection = await network.dialBytes({ address: server, timeoutMs: waitMsMax })
     const late = new AbortController()
     try {
       const reply = firstReply(connection, query, id)
-      reply.catch(() => {}) // the time may be over first
+      reply.catch(() => {}) // the timeout may win the race
       await connection.write(framed(writeQuery(query, id)))
       return await Promise.race([reply, sleep(clock, waitMsMax, late.signal).then(() => undefined)])
     } finally {
-      late.abort(new Error('the other server has answered'))
+      late.abort(new Error('the upstream has responded'))
       connection.cancel()
     }
   }
 }
 
-/** @throws WireError when the records cannot be walked */
+/** @throws WireError if the records are malformed */
 function checked(reply: Uint8Array | undefined): Uint8Array | undefined {
   if (reply !== undefined) lifetimeSeconds(reply)
   return reply

@@ -1,3 +1,3 @@
-/** The front door of the cluster's name server. */
+/** The entry point of cluster DNS. */
 export { startRelay } from './relay.ts'
 export { type Dns, type DnsConfig, type DnsPlatform, startDns } from './dns.ts'

@@ -1,9 +1,6 @@
-/**
- * Queries and replies between their bytes and what they mean; records are read and written by dns-packet.
- * Pure.
- */
+/** Parses and serializes DNS queries and responses. dns-packet encodes the records. Pure. */
 import { type Answer, decode, encode, type Question, type RecordType } from 'dns-packet'
-import { endOfName, endOfQuestion, fitted, headerBytes, viewOf, WireError } from './wire.ts'
+import { endOfName, endOfQuestion, truncatedTo, headerBytes, viewOf, WireError } from './wire.ts'
 
 export type ReplyCode = 'NOERROR' | 'FORMERR' | 'SERVFAIL' | 'NXDOMAIN' | 'NOTIMP' | 'REFUSED'
 
@@ -16,7 +13,7 @@ const codeNumbers: Readonly<Record<ReplyCode, number>> = {
   REFUSED: 5,
 }
 
-/** Without EDNS; and what we take and give with it: larger datagrams get lost in pieces. */
+/** UDP payload limits without and with EDNS. Larger datagrams would be fragmented. */
 const plainSizeMax = 512
 const ednsSizeMax = 1232
 const streamSizeMax = 65_535
@@ -30,15 +27,15 @@ const dnssecOk = 0x8000
 export interface Query {
   readonly id: number
   readonly question: Question
-  /** As they came: some clients want to see the letters as they wrote them. */
+  /** Verbatim, because some clients check that the case is preserved. */
   readonly questionBytes: Uint8Array
   readonly isRecursionDesired: boolean
   readonly isCheckingDisabled: boolean
-  /** Undefined: the client speaks no EDNS. */
+  /** Undefined if the client does not use EDNS. */
   readonly edns: { readonly sizeMax: number; readonly isDnssecOk: boolean } | undefined
 }
 
-/** A query; a code to refuse it with; or undefined for what deserves no answer at all. */
+/** Returns the query, an error code to respond with, or undefined if the message must be ignored. */
 export function readQuery(bytes: Uint8Array): Query | ReplyCode | undefined {
   if (bytes.length < headerBytes) return undefined
   const view = viewOf(bytes)
@@ -70,7 +67,7 @@ export function replySizeMax(query: Query, transport: 'udp' | 'tcp'): number {
   return Math.min(ednsSizeMax, Math.max(plainSizeMax, query.edns?.sizeMax ?? 0))
 }
 
-/** A query of our own: for a name that an answer leads to. */
+/** Builds a query, for example for the target of a CNAME. */
 export function queryFor(name: string, type: RecordType, recordClass: 'IN' | 'CH' = 'IN'): Query {
   const question: Question = { name, type, class: recordClass }
   return {
@@ -83,7 +80,7 @@ export function queryFor(name: string, type: RecordType, recordClass: 'IN' | 'CH
   }
 }
 
-/** The bytes that ask another server the same. */
+/** Serializes a query for an upstream server. */
 export function writeQuery(query: Query, id: number): Uint8Array {
   const flags =
     (query.isRecursionDesired ? recursionDesired : 0) | (query.isCheckingDisabled ? checkingDisabled : 0)
@@ -92,7 +89,7 @@ export function writeQuery(query: Query, id: number): Uint8Array {
 
 export interface ReplyRecords {
   readonly code: ReplyCode
-  /** It is our own word, not another server's. */
+  /** The AA bit. */
   readonly isAuthoritative: boolean
   readonly answers?: readonly Answer[]
   readonly authorities?: readonly Answer[]
@@ -109,10 +106,10 @@ export function writeReply(query: Query, reply: ReplyRecords, sizeMax: number): 
   const sections = [reply.answers, reply.authorities, reply.additionals].map((records = []) =>
     records.map((record) => recordBytes(record, query.question.name)),
   )
-  return fitted(assemble({ id: query.id, flags, query, sections }), sizeMax)
+  return truncatedTo(assemble({ id: query.id, flags, query, sections }), sizeMax)
 }
 
-/** A refusal of what could not be read as a query: its header and nothing else. */
+/** A header-only error response to a malformed query. */
 export function writeRefusal(bytes: Uint8Array, code: ReplyCode): Uint8Array {
   const reply = new Uint8Array(headerBytes)
   const view = viewOf(reply)
@@ -121,7 +118,7 @@ export function writeRefusal(bytes: Uint8Array, code: ReplyCode): Uint8Array {
   return reply
 }
 
-/** Another server's reply, as an answer to `query`, which asks the same. */
+/** Adapts an upstream response to `query`, which has the same question. */
 export function readdressed(reply: Uint8Array, query: Query): Uint8Array {
   const copy = reply.slice()
   viewOf(copy).setUint16(0, query.id)
@@ -129,7 +126,7 @@ export function readdressed(reply: Uint8Array, query: Query): Uint8Array {
   return copy
 }
 
-/** Whether `reply` answers the question of `query` as `id`. */
+/** Whether `reply` has this id and the question of `query`. */
 export function isReplyTo(reply: Uint8Array, query: Query, id: number): boolean {
   if (reply.length < headerBytes + query.questionBytes.length) return false
   const view = viewOf(reply)
@@ -142,7 +139,7 @@ export function isTruncated(reply: Uint8Array): boolean {
   return (viewOf(reply).getUint16(2) & 0x0200) !== 0
 }
 
-/** What another server said. @throws WireError */
+/** Parses an upstream response. @throws WireError */
 export function readReply(reply: Uint8Array): {
   readonly isNameError: boolean
   readonly answers: readonly Answer[]
@@ -155,12 +152,12 @@ export function readReply(reply: Uint8Array): {
   }
 }
 
-/** The same for the same question, whatever its letters. */
+/** A case-insensitive cache key. */
 export function questionKey({ questionBytes, edns, isCheckingDisabled }: Query): string {
   return `${textOf(questionBytes)}${edns ? (edns.isDnssecOk ? 'd' : 'e') : 'p'}${isCheckingDisabled ? 'c' : ''}`
 }
 
-/** The letters of a question's name do not matter; the four bytes of type and class behind it do. */
+/** Lower-cases the name, but not the four bytes of type and class that follow it. */
 function textOf(question: Uint8Array): string {
   const text = String.fromCharCode(...question)
   return text.slice(0, -4).toLowerCase() + text.slice(-4)
@@ -170,10 +167,7 @@ function bufferOf(bytes: Uint8Array): Buffer {
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/**
- * A record, with a pointer in place of its owner's name where that is the question's: an answer has many of
- * them.
- */
+/** Encodes a record. An owner name equal to the question's is compressed to a pointer. */
 function recordBytes(record: Answer, questionName: string): Uint8Array {
   const whole = encode({ type: 'response', answers: [record] }).subarray(headerBytes)
   if (record.name.toLowerCase() !== questionName.toLowerCase()) return whole

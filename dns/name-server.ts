@@ -1,11 +1,11 @@
 /**
- * From the bytes of a question to the bytes of its answer: the cluster's own names by `answerQuestion`, all
- * others by the forwarder. A name of the cluster's domain is never asked elsewhere.
+ * Turns a query into a response: cluster names through `answerQuestion`, all others through the forwarder.
+ * Names in the cluster domain are never forwarded.
  */
 import type { Answer, RecordType } from 'dns-packet'
 import { withDeadline } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
-import { answerQuestion, authorityOf, type Reply, type ZoneFacts } from './answer.ts'
+import { answerQuestion, authorityOf, type Reply, type Zone } from './answer.ts'
 import { Forwarder, type ForwarderOptions, type ForwarderPlatform } from './forwarder.ts'
 import {
   type Query,
@@ -18,23 +18,23 @@ import {
   writeReply,
 } from './message.ts'
 import type { Names } from './names.ts'
-import { fitted } from './wire.ts'
+import { truncatedTo } from './wire.ts'
 
 export type Transport = 'udp' | 'tcp'
 
 export interface NameServerOptions extends ForwarderOptions {
-  /** Undefined: it has no names of its own. */
-  readonly zone: ZoneFacts | undefined
-  /** Resolves once there are names; what it then gives is always the latest. */
+  /** Undefined for a server that only forwards. */
+  readonly zone: Zone | undefined
+  /** Waits until records are available, and returns the latest. */
   readonly names: (signal: AbortSignal) => Promise<Names>
-  /** What it answers to `id.server. CH TXT`: which of several processes has the address. */
+  /** The response to `id.server. CH TXT`, which identifies the serving process. */
   readonly identity: string
 }
 
-/** Clients ask again after five seconds. */
+/** Clients retry after five seconds. */
 const namesTimeoutMs = 4_000
-/** Names that lead to names that lead to names. */
-const followsMax = 8
+/** The longest CNAME chain. */
+const cnameChainMax = 8
 
 export class NameServer {
   readonly #platform: ForwarderPlatform
@@ -47,14 +47,14 @@ export class NameServer {
     this.#forwarder = new Forwarder(platform, options)
   }
 
-  /** Undefined for what deserves no answer. */
+  /** Undefined if the message must be ignored. */
   async respond(bytes: Uint8Array, from: Address, transport: Transport): Promise<Uint8Array | undefined> {
     const query = readQuery(bytes)
     if (query === undefined) return undefined
     if (typeof query === 'string') return writeRefusal(bytes, query)
     const sizeMax = replySizeMax(query, transport)
     const reply = await this.#answer(query, from)
-    return reply instanceof Uint8Array ? fitted(reply, sizeMax) : writeReply(query, reply, sizeMax)
+    return reply instanceof Uint8Array ? truncatedTo(reply, sizeMax) : writeReply(query, reply, sizeMax)
   }
 
   async #answer(query: Query, from: Address): Promise<ReplyRecords | Uint8Array> {
@@ -87,21 +87,21 @@ export class NameServer {
         this.#options.names,
       )
     } catch {
-      return undefined // the API has not answered since the start, and nothing was remembered
+      return undefined // the informers have not synced, and there is no state file
     }
   }
 
-  /** Adds what an alias leads to, mixes equal answers, and says who says no. */
+  /** Follows CNAMEs, shuffles the records, and adds the SOA record to negative answers. */
   async #complete(found: {
-    readonly zone: ZoneFacts
+    readonly zone: Zone
     readonly names: Names
     readonly reply: Reply
     readonly type: RecordType
   }): Promise<ReplyRecords> {
     const { zone, names, reply, type } = found
-    const answers = [...this.#mixed(reply.answers)]
+    const answers = [...this.#shuffled(reply.answers)]
     let { code, follow } = reply
-    for (let count = 0; follow !== undefined && count < followsMax; count += 1) {
+    for (let count = 0; follow !== undefined && count < cnameChainMax; count += 1) {
       const question = { name: follow, type, class: 'IN' } as const
       const next = answerQuestion(zone, names, question)
       if (next === undefined) {
@@ -111,7 +111,7 @@ export class NameServer {
         answers.push(...read.answers)
         code = read.isNameError ? 'NXDOMAIN' : 'NOERROR'
       } else {
-        answers.push(...this.#mixed(next.answers))
+        answers.push(...this.#shuffled(next.answers))
         code = next.code
       }
       follow = next?.follow
@@ -120,8 +120,8 @@ export class NameServer {
     return { code, isAuthoritative: true, answers, authorities, additionals: reply.additionals }
   }
 
-  /** Many clients take the first of several addresses: each is to be the first now and then. */
-  #mixed(answers: readonly Answer[]): readonly Answer[] {
+  /** Many clients use only the first address, so shuffling balances the load. */
+  #shuffled(answers: readonly Answer[]): readonly Answer[] {
     if (answers.length < 2) return answers
     const start = this.#platform.random.int(answers.length)
     return [...answers.slice(start), ...answers.slice(0, start)]

@@ -1,6 +1,6 @@
 /**
- * Where names come from. `watchNames` follows Services and EndpointSlices; `LastKnownNames` is the file in
- * which they are written down, for a start while the API is away and for the process that stands by.
+ * The sources of DNS records. `watchNames` watches Services and EndpointSlices. `LastKnownNames` is the state
+ * file, used by the standby and at startup while the API is unavailable.
  */
 import { services } from '../api/core/service.ts'
 import { endpointSlices } from '../api/discovery/endpoint-slice.ts'
@@ -12,17 +12,16 @@ import { type Names, NameTable, type ServiceNames } from './names.ts'
 import { serviceNameLabel, serviceNames } from './service-names.ts'
 
 export interface WatchedNames {
-  /** True once the API has told all of them. */
   hasSynced(): boolean
-  /** The latest; costs as much as has changed since the last call. */
+  /** The cost is proportional to the changes since the last call. */
   table(): NameTable
-  /** Counts changes. */
+  /** Increases with each change. */
   version(): number
 }
 
 const byService = 'dns-service'
 
-/** Only notes what changes: names are made when somebody asks. */
+/** Only tracks which Services changed. Their records are rebuilt lazily. */
 export function watchNames(informers: Informers): WatchedNames {
   const table = new NameTable()
   const changed = new Set<string>()
@@ -65,7 +64,7 @@ export function watchNames(informers: Informers): WatchedNames {
 
 const formatVersion = 1
 
-/** The names in a file, read again when it has changed. */
+/** The state file, reloaded when it changes. */
 export class LastKnownNames {
   readonly #files: Files
   readonly #path: string
@@ -77,7 +76,7 @@ export class LastKnownNames {
     this.#path = path
   }
 
-  /** Undefined while there is no file that can be read. */
+  /** Undefined if the file is missing or unreadable. */
   read(): Names | undefined {
     const stat = this.#files.stat(this.#path)
     const now = stat === undefined ? '' : `${stat.inode} ${stat.modifiedMs} ${stat.sizeBytes}`
@@ -104,7 +103,7 @@ export class LastKnownNames {
       for (const service of parsed.services) table.put(trusted<ServiceNames>(service))
       return table
     } catch {
-      return undefined // not there, or torn: the API will tell
+      return undefined // missing or truncated; the API will supply the records
     }
   }
 }

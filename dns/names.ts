@@ -1,10 +1,10 @@
 /**
- * What the cluster's names are made of: per Service its addresses, ports and endpoints, found by name and by
- * address. One Service is replaced at a time, so that a change costs the same among ten thousand.
+ * The addresses, ports and endpoints of each Service, indexed by name and by address. An update replaces one
+ * Service, so its cost does not depend on the number of Services.
  */
 
 export interface PortName {
-  /** '' when the port has none: then it has no SRV record of its own. */
+  /** '' for an unnamed port, which has no SRV record of its own. */
   readonly name: string
   /** `tcp`, `udp`, `sctp`. */
   readonly protocol: string
@@ -12,31 +12,31 @@ export interface PortName {
 }
 
 export interface EndpointNames {
-  /** Its own, or its address with dashes. */
+  /** The endpoint's hostname, or its address with dashes. */
   readonly hostname: string
   readonly address: string
   readonly ports: readonly PortName[]
 }
 
-/** One Service, in the words of DNS. */
+/** The DNS data of one Service. */
 export interface ServiceNames {
   readonly namespace: string
   readonly name: string
   /** Cluster IPs; none for headless Services. */
   readonly addresses: readonly string[]
-  /** Where the name leads instead: then there is nothing else. */
+  /** The CNAME target. If set, there are no other records. */
   readonly externalName?: string | undefined
   readonly ports: readonly PortName[]
-  /** Those that are ready. */
+  /** Ready endpoints only. */
   readonly endpoints: readonly EndpointNames[]
 }
 
-/** What answers are made from. Names are in lower case. */
+/** Read access to the records. Names are in lower case. */
 export interface Names {
   service(namespace: string, name: string): ServiceNames | undefined
-  /** Whether a Service is in it. */
+  /** Whether the namespace contains a Service. */
   hasNamespace(namespace: string): boolean
-  /** Names below `svc.<domain>` of a Service address or an endpoint: `web.default`, `web-0.web.default`. */
+  /** The names of a Service or endpoint address, relative to `svc.<domain>`: `web-0.web.default`. */
   namesOf(address: string): readonly string[]
 }
 
@@ -44,12 +44,11 @@ function serviceKey(namespace: string, name: string): string {
   return `${namespace}/${name}`.toLowerCase()
 }
 
-/** `10-244-1-5`, `fd00--5`: the name of an endpoint or pod that has no other. */
+/** `10-244-1-5`, `fd00--5`: the label of an endpoint or pod without a hostname. */
 export function dashed(address: string): string {
   return address.replace(/[.:]/g, '-')
 }
 
-/** `Names` that can be changed. */
 export class NameTable implements Names {
   readonly #services = new Map<string, ServiceNames>()
   readonly #sizeOf = new Map<string, number>()
@@ -89,7 +88,7 @@ export class NameTable implements Names {
     return this.#sizeOf.has(namespace)
   }
 
-  /** A Service's own address has the Service's name alone. */
+  /** A cluster IP has only its Service's name. */
   namesOf(address: string): readonly string[] {
     return [...(this.#byAddress.get(address) ?? [])]
   }

@@ -1,7 +1,7 @@
 /**
- * Passes questions on to name servers that only the host's loopback has: dnsmasq, unbound, the one that
- * Docker gives to its containers. It runs on the host and listens where the nodes reach it. A resolver of the
- * host that listens on every address is there already: then nothing is opened, and the nodes ask that one.
+ * Forwards queries to resolvers on the host's loopback, such as systemd-resolved, dnsmasq or Docker's
+ * embedded server. It runs on the host and listens on an address that nodes can reach. If the resolver
+ * already listens on all addresses, nodes query it directly.
  */
 import { sleep } from '../platform/clock.ts'
 import type { Address } from '../platform/network.ts'
@@ -15,17 +15,17 @@ import { FailoverListener } from './failover-listener.ts'
 
 type RelayPlatform = Pick<Platform, 'clock' | 'random' | 'network' | 'files' | 'log'>
 
-const lookMs = 5_000
+const checkMs = 5_000
 const dnsPort = 53
 
-/** Opens `address` once the machine's resolv.conf names nobody else; the address may appear later. */
+/** Binds `address` once resolv.conf lists only loopback servers. The address may be assigned later. */
 export function startRelay(platform: RelayPlatform, address: Address): Component {
   const tasks = new TaskGroup((error) =>
-    platform.log.warn('the name servers of the loopback are out of reach', { error }),
+    platform.log.warn('the DNS relay stopped', { error }),
   )
-  let seat: FailoverListener | undefined
+  let failover: FailoverListener | undefined
   tasks.run('relay', async (signal) => {
-    while (stubResolvers(platform.files).length === 0) await sleep(platform.clock, lookMs, signal)
+    while (stubResolvers(platform.files).length === 0) await sleep(platform.clock, checkMs, signal)
     const identity = uuid(platform.random)
     const server = new NameServer(platform, {
       zone: undefined,
@@ -34,13 +34,13 @@ export function startRelay(platform: RelayPlatform, address: Address): Component
       upstreams: () => stubResolvers(platform.files).map((host) => ({ host, port: dnsPort })),
     })
     const respond = server.respond.bind(server)
-    seat = new FailoverListener(platform, { address, isKeeper: true, identity, respond })
-    seat.start()
+    failover = new FailoverListener(platform, { address, isPrimary: true, identity, respond })
+    failover.start()
   })
   return {
     close: async () => {
       await tasks.close()
-      await seat?.close()
+      await failover?.close()
     },
   }
 }

@@ -1,13 +1,12 @@
 /**
- * From a Service and its EndpointSlices to what DNS says of it. Pure.
+ * Derives DNS data from a Service and its EndpointSlices. Pure.
  *
- * An endpoint counts while it is ready; a Service that publishes endpoints before they are has them marked so
- * by the endpoints controller. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
+ * Only ready endpoints count. With `publishNotReadyAddresses`, the endpoints controller marks all of them
+ * ready. Source: kubernetes/dns docs/specification.md 2.3 to 2.5.
  */
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { dashed, type EndpointNames, type PortName, type ServiceNames } from './names.ts'
 
-/** The label of a slice that names its Service. */
 export const serviceNameLabel = 'kubernetes.io/service-name'
 
 export function serviceNames(service: Service, slices: readonly EndpointSlice[]): ServiceNames {

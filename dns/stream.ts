@@ -1,4 +1,4 @@
-/** DNS over TCP: each message after its length in two bytes. Source: RFC 1035 4.2.2, RFC 7766. */
+/** DNS over TCP: each message has a two-byte length prefix. Source: RFC 1035 4.2.2, RFC 7766. */
 import type { ByteSource } from '../platform/network.ts'
 
 export function framed(message: Uint8Array): Uint8Array {
@@ -9,7 +9,7 @@ export function framed(message: Uint8Array): Uint8Array {
 }
 
 /**
- * Whole messages until the stream ends; what is left of one that was cut off is dropped.
+ * Yields messages until the stream ends. A trailing partial message is dropped.
  * @throws NetworkError
  */
 export async function* readFrames(source: ByteSource): AsyncGenerator<Uint8Array> {

@@ -1,23 +1,20 @@
-/**
- * Who is asked for names outside of the cluster: those that a flag names, or the machine's own as they are
- * now.
- */
+/** The upstream DNS servers: those given by a flag, or the machine's current ones. */
 import type { Clock } from '../platform/clock.ts'
 import type { Files } from '../platform/files.ts'
 import type { Log } from '../platform/log.ts'
 import type { Address } from '../platform/network.ts'
 import { isLoopback, nameServersIn, resolverText } from '../platform/resolver-file.ts'
 
-/** A laptop changes its network: the file is read again that often. */
+/** resolv.conf changes when a laptop switches networks. */
 const rereadMs = 5_000
 const dnsPort = 53
 
-/** The servers of this moment. `ownAddress` is never among them: that would be a question to itself. */
+/** Returns a getter for the current servers. `ownAddress` is excluded to prevent a loop. */
 export function followUpstreams(
   platform: { readonly clock: Clock; readonly files: Files; readonly log: Log },
   options: {
     readonly named: readonly Address[] | undefined
-    /** Reaches servers that only the host's loopback has. */
+    /** Forwards to resolvers on the host's loopback. */
     readonly relay: string | undefined
     readonly ownAddress: string
   },
@@ -37,7 +34,7 @@ export function followUpstreams(
       .map((host) => ({ host, port: dnsPort }))
     if (known.length === 0 && !hasWarned) {
       hasWarned = true
-      platform.log.warn('names outside of the cluster cannot be found: no name server that pods can reach', {
+      platform.log.warn('cannot resolve external names: no upstream DNS server is reachable from pods', {
         found: listed.join(' ') || 'an empty resolv.conf',
         fix: 'skedia up --dns-upstream <ip>',
       })

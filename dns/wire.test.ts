@@ -1,7 +1,7 @@
 import { type Answer, decode, encode } from 'dns-packet'
 import t from 'tap'
 import { isReplyTo, queryFor, readQuery, replySizeMax, writeQuery, writeReply } from './message.ts'
-import { aged, fitted, lifetimeSeconds } from './wire.ts'
+import { aged, truncatedTo, lifetimeSeconds } from './wire.ts'
 
 const name = 'db.default.svc.cluster.local'
 const many = Array.from(
@@ -18,7 +18,7 @@ function plainQuery(text = name) {
 }
 
 void t.test(
-  'an answer that is too long keeps what there is room for and says that it is not all',
+  'an oversized response keeps the answers that fit and sets the TC bit',
   async (t) => {
     const query = plainQuery()
     const bytes = writeReply(
@@ -29,7 +29,7 @@ void t.test(
     const reply = decode(Buffer.from(bytes))
     t.ok(bytes.length <= 512)
     t.equal(reply.flag_tc, true)
-    t.equal(reply.answers?.length, 29, 'names are written once')
+    t.equal(reply.answers?.length, 29, 'names are compressed')
     const whole = decode(
       Buffer.from(
         writeReply(
@@ -43,7 +43,7 @@ void t.test(
   },
 )
 
-void t.test('records that only come along may go without a word; EDNS stays', async (t) => {
+void t.test('additional records are dropped without the TC bit, but the OPT record stays', async (t) => {
   const query = queryFor(name, 'A')
   const answers = many.slice(0, 2)
   const reply = writeReply(query, { code: 'NOERROR', isAuthoritative: true, answers, additionals: many }, 512)
@@ -51,7 +51,7 @@ void t.test('records that only come along may go without a word; EDNS stays', as
   t.same([flag_tc, additionals?.map(({ type }) => type)], [false, ['OPT']])
 })
 
-void t.test('what is remembered grows older, and "no" holds as long as its authority says', async (t) => {
+void t.test('cached TTLs decrease, and the SOA record sets the negative TTL', async (t) => {
   const query = plainQuery()
   const yes = writeReply(query, { code: 'NOERROR', isAuthoritative: false, answers: many.slice(0, 1) }, 512)
   t.equal(lifetimeSeconds(yes), 30)
@@ -67,17 +67,17 @@ void t.test('what is remembered grows older, and "no" holds as long as its autho
   t.equal(lifetimeSeconds(no), 60)
 })
 
-void t.test('a reply belongs to its question by id and name, whatever the letters', async (t) => {
+void t.test('a response matches its query by id and case-insensitive name', async (t) => {
   const query = plainQuery('WWW.example.org')
   const reply = writeReply(plainQuery('www.Example.org'), { code: 'NOERROR', isAuthoritative: false }, 512)
   t.equal(isReplyTo(reply, query, 5), true)
   t.equal(isReplyTo(reply, query, 6), false)
   t.equal(isReplyTo(reply, plainQuery('www.example.com'), 5), false)
-  t.equal(isReplyTo(writeQuery(query, 5), query, 5), false, 'a query is no reply')
+  t.equal(isReplyTo(writeQuery(query, 5), query, 5), false, 'a query is not a response')
 })
 
 void t.test(
-  'bytes that are no query are refused or not answered, and never read beyond their end',
+  'malformed queries are refused or ignored without reading out of bounds',
   async (t) => {
     const good = encode({ type: 'query', id: 5, questions: [{ type: 'A', name }] })
     t.equal(readQuery(encode({ type: 'response', id: 5, questions: [{ type: 'A', name }] })), undefined)
@@ -87,6 +87,6 @@ void t.test(
     const update = Buffer.from(good)
     update[2] = 5 << 3
     t.equal(readQuery(update), 'NOTIMP')
-    t.throws(() => fitted(new Uint8Array(600), 512), /malformed/)
+    t.throws(() => truncatedTo(new Uint8Array(600), 512), /malformed/)
   },
 )

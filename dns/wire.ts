@@ -1,8 +1,8 @@
 /**
- * DNS messages as bytes: where their records lie, so that an answer can be passed on, remembered and
- * shortened without being understood. Pure. Source: RFC 1035 4.1, RFC 2181 9, RFC 6891 6.1.
+ * Locates the records in a DNS message, so that it can be forwarded, cached and truncated without decoding
+ * them. Pure. Source: RFC 1035 4.1, RFC 2181 9, RFC 6891 6.1.
  *
- *     header 12 │ question │ answers │ authorities │ additionals (the OPT record among them)
+ *     header 12 │ question │ answers │ authorities │ additionals (including the OPT record)
  */
 
 export const headerBytes = 12
@@ -16,11 +16,11 @@ interface RecordOffset {
   readonly type: number
   readonly start: number
   readonly end: number
-  /** Of its time to live, four bytes. */
+  /** The offset of the four-byte TTL. */
   readonly ttlAt: number
 }
 
-/** A message that is not what RFC 1035 says. */
+/** A malformed message. */
 export class WireError extends Error {
   readonly code = 'E_MALFORMED'
   constructor(found: string) {
@@ -34,59 +34,59 @@ export function viewOf(bytes: Uint8Array): DataView {
 }
 
 /**
- * Where the name at `start` ends in the message; what a pointer refers to lies elsewhere.
+ * Returns the offset after the name at `start`, without following compression pointers.
  * @throws WireError
  */
 export function endOfName(bytes: Uint8Array, start: number): number {
   let at = start
   for (;;) {
     const length = bytes[at]
-    if (length === undefined) throw new WireError('a name runs out of it')
+    if (length === undefined) throw new WireError('truncated name')
     if (length >= 0xc0) return at + 2
     at += 1 + length
     if (length === 0) return at
   }
 }
 
-/** Where the only question ends. @throws WireError when there is not exactly one */
+/** Returns the offset after the question. @throws WireError unless there is exactly one */
 export function endOfQuestion(bytes: Uint8Array): number {
-  if (bytes.length < headerBytes) throw new WireError(`${bytes.length} bytes are no header`)
+  if (bytes.length < headerBytes) throw new WireError(`truncated header of ${bytes.length} bytes`)
   const count = viewOf(bytes).getUint16(4)
   if (count !== 1) throw new WireError(`${count} questions`)
   const end = endOfName(bytes, headerBytes) + 4
-  if (end > bytes.length) throw new WireError('the question runs out of it')
+  if (end > bytes.length) throw new WireError('truncated question')
   return end
 }
 
 /** All records, in order. @throws WireError */
 function recordOffsets(bytes: Uint8Array): readonly RecordOffset[] {
   const view = viewOf(bytes)
-  const places: RecordOffset[] = []
+  const offsets: RecordOffset[] = []
   let at = endOfQuestion(bytes)
   for (let section = 0; section < 3; section += 1) {
     for (let left = view.getUint16(6 + 2 * section); left > 0; left -= 1) {
       const fixed = endOfName(bytes, at)
-      if (fixed + 10 > bytes.length) throw new WireError('a record runs out of it')
+      if (fixed + 10 > bytes.length) throw new WireError('truncated record')
       const end = fixed + 10 + view.getUint16(fixed + 8)
-      if (end > bytes.length) throw new WireError('a record runs out of it')
-      places.push({ section, type: view.getUint16(fixed), start: at, end, ttlAt: fixed + 4 })
+      if (end > bytes.length) throw new WireError('truncated record')
+      offsets.push({ section, type: view.getUint16(fixed), start: at, end, ttlAt: fixed + 4 })
       at = end
     }
   }
-  return places
+  return offsets
 }
 
 /**
- * The message, or as many of its answers as there is room for. Without all answers it is marked as truncated,
- * and who asked comes again over TCP; records that only come along may be missing without a word.
+ * Shortens a message to `sizeMax`. Dropping answers sets the TC bit, so that the client retries over TCP.
+ * Other records are dropped silently.
  */
-export function fitted(bytes: Uint8Array, sizeMax: number): Uint8Array {
+export function truncatedTo(bytes: Uint8Array, sizeMax: number): Uint8Array {
   if (bytes.length <= sizeMax) return bytes
-  const places = recordOffsets(bytes)
-  const opt = places.find(({ type, section }) => type === optType && section === 2)
-  const room = sizeMax - (opt ? opt.end - opt.start : 0)
-  const answers = places.filter(({ section }) => section === 0)
-  const kept = answers.filter(({ end }) => end <= room)
+  const offsets = recordOffsets(bytes)
+  const opt = offsets.find(({ type, section }) => type === optType && section === 2)
+  const spaceBytes = sizeMax - (opt ? opt.end - opt.start : 0)
+  const answers = offsets.filter(({ section }) => section === 0)
+  const kept = answers.filter(({ end }) => end <= spaceBytes)
   const end = kept.at(-1)?.end ?? endOfQuestion(bytes)
   const tail = opt ? bytes.subarray(opt.start, opt.end) : new Uint8Array()
   const short = new Uint8Array(end + tail.length)
@@ -100,18 +100,18 @@ export function fitted(bytes: Uint8Array, sizeMax: number): Uint8Array {
   return short
 }
 
-/** For how many seconds the answer holds: that of its shortest record; for "no", as RFC 2308 says. */
+/** The lowest TTL of the answers, or the negative TTL of RFC 2308. */
 export function lifetimeSeconds(bytes: Uint8Array): number {
   const view = viewOf(bytes)
-  const places = recordOffsets(bytes).filter(({ type }) => type !== optType)
-  const answers = places.filter(({ section }) => section === 0)
+  const offsets = recordOffsets(bytes).filter(({ type }) => type !== optType)
+  const answers = offsets.filter(({ section }) => section === 0)
   if (answers.length > 0) return Math.min(...answers.map(({ ttlAt }) => view.getUint32(ttlAt)))
-  const authority = places.find(({ type, section }) => type === soaType && section === 1)
-  // The last field of an SOA record is the lifetime of a "no".
+  const authority = offsets.find(({ type, section }) => type === soaType && section === 1)
+  // The last field of an SOA record is the negative TTL.
   return authority ? Math.min(view.getUint32(authority.ttlAt), view.getUint32(authority.end - 4)) : 0
 }
 
-/** A copy whose records have `seconds` less to live. */
+/** Returns a copy with each TTL reduced by `seconds`. */
 export function aged(bytes: Uint8Array, seconds: number): Uint8Array {
   const copy = bytes.slice()
   const view = viewOf(copy)

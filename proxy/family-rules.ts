@@ -1,12 +1,12 @@
 /**
- * The rules of one IP family: from Services to the kernel, and the flows that a change made stale. IPv6 is
- * prepared with the first Service that has such an address.
+ * Applies the Service rules of one IP family and deletes stale conntrack entries. IPv6 is set up only when
+ * the first Service has an IPv6 address.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { EndpointSlice, Node, Service } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
 import type { Log } from '../platform/log.ts'
-import type { Dialect } from './dialects.ts'
+import type { Backend } from './backends.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { isRangeOf, type VirtualService, virtualServices } from './rules.ts'
 import { staleFlows } from './stale-flows.ts'
@@ -14,22 +14,22 @@ import { staleFlows } from './stale-flows.ts'
 export interface FamilyOptions {
   readonly log: Log
   readonly family: IpFamily
-  /** Undefined: this kernel cannot, or the mode has no rules for that family. */
-  readonly dialect: Dialect | undefined
+  /** Undefined if the kernel or the mode does not support the family. */
+  readonly backend: Backend | undefined
   readonly kernel: KernelRules
 }
 
-/** What all families are made from. */
-export interface ProxyFacts {
+/** The input of a sync, shared by both families. */
+export interface SyncInput {
   readonly nodeName: string
   readonly node: Node | undefined
   readonly services: readonly Service[]
   readonly slices: readonly EndpointSlice[]
-  /** Where pods have their addresses, one range per family, with a comma; '' when not known. */
+  /** Comma-separated pod CIDRs, one per family; '' if unknown. */
   readonly clusterCidr: string
   readonly ownAddresses: readonly string[]
-  /** Nothing has changed: look whether the rules are still there. */
-  readonly isRegular: boolean
+  /** Nothing changed; verify that the rules still exist. */
+  readonly isPeriodic: boolean
 }
 
 export class FamilyRules {
@@ -44,26 +44,26 @@ export class FamilyRules {
   }
 
   /** @throws ProcessError */
-  async apply(facts: ProxyFacts): Promise<void> {
-    const { family, dialect } = this.#options
+  async apply(facts: SyncInput): Promise<void> {
+    const { family, backend } = this.#options
     const { nodeName, node, clusterCidr, ownAddresses } = facts
     const zone = zoneOf(node)
     const next = virtualServices(facts.services, facts.slices, { family, name: nodeName, zone, ownAddresses })
     const isIdle = family === 'IPv6' && next.length === 0 && !this.#isPrepared
     if (isIdle) return
-    if (dialect === undefined) {
+    if (backend === undefined) {
       this.#warn()
       return
     }
     if (!this.#isPrepared) await this.#prepare()
     const own = podRangeOf(node, family)
-    if (facts.isRegular) await dialect.verify()
-    await dialect.apply(next, {
+    if (facts.isPeriodic) await backend.verify()
+    await backend.apply(next, {
       family,
       clusterCidr: clusterCidr.split(',').find((range) => isRangeOf(family, range)) ?? '',
       unfilteredBridgeCidr: this.#bridgesAreFiltered ? undefined : own,
     })
-    await this.#endFlows(next)
+    await this.#deleteFlows(next)
   }
 
   async #prepare(): Promise<void> {
@@ -71,17 +71,17 @@ export class FamilyRules {
     this.#bridgesAreFiltered = await kernel.filterBridges(family).catch(() => false)
     const isForwarding = await kernel.forwardPackets(family).catch(() => false)
     if (!isForwarding)
-      log.warn('this node does not forward packets: pods reach nothing beyond it', { family })
+      log.warn('cannot enable IP forwarding: pods cannot reach anything outside this node', { family })
     this.#isPrepared = true
   }
 
-  async #endFlows(next: readonly VirtualService[]): Promise<void> {
+  async #deleteFlows(next: readonly VirtualService[]): Promise<void> {
     const { kernel, family, log } = this.#options
     const flows = staleFlows(this.#applied, next)
     this.#applied = next
     for (const flow of flows) {
       await kernel.deleteFlow(flow, family).catch((error: unknown) => {
-        log.warn('could not end stale UDP flows', { ...flow, error: messageOf(error) })
+        log.warn('cannot delete stale UDP conntrack entries', { ...flow, error: messageOf(error) })
       })
     }
   }
@@ -91,7 +91,7 @@ export class FamilyRules {
     this.#hasWarned = true
     const { family, log } = this.#options
     log.warn(
-      `Services cannot be reached at their ${family} addresses: that needs nftables, and a kernel with it`,
+      `Services are unreachable at their ${family} addresses: that requires the nftables mode and kernel support`,
     )
   }
 }

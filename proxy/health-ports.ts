@@ -1,7 +1,6 @@
 /**
- * Tells load balancers which Services have endpoints on this node: one HTTP port for each Service whose
- * external traffic stays on its node. Answers 200 with endpoints and 503 without, as upstream's.
- * Source: `pkg/proxy/healthcheck/service_health.go`.
+ * Serves the `healthCheckNodePort` of each Service with `externalTrafficPolicy: Local`: 200 if this node has
+ * endpoints, otherwise 503. Source: `pkg/proxy/healthcheck/service_health.go`.
  */
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { messageOf } from '../platform/assert.ts'
@@ -13,11 +12,11 @@ export interface HealthPort {
   readonly port: number
   readonly namespace: string
   readonly name: string
-  /** Ready ones on this node. */
+  /** The number of ready endpoints on this node. */
   readonly localEndpoints: number
 }
 
-/** Which ports are to answer, and what. Pure. */
+/** The ports to serve and their responses. Pure. */
 export function healthPorts(
   services: readonly Service[],
   slices: readonly EndpointSlice[],
@@ -42,12 +41,11 @@ export function healthPorts(
 }
 
 interface Open {
-  /** What it answers now. */
   state: HealthPort
   readonly listener: Listener
 }
 
-/** Keeps those ports open. */
+/** Opens and closes listeners to match `healthPorts`. */
 export class HealthPorts {
   readonly #platform: Pick<Platform, 'network' | 'log'>
   readonly #host: string
@@ -87,7 +85,7 @@ export class HealthPorts {
     } catch (error) {
       const { namespace, name, port } = state
       const found = messageOf(error)
-      this.#platform.log.warn('load balancers cannot ask for a Service here', {
+      this.#platform.log.warn('cannot listen on a health check node port', {
         namespace,
         name,
         port,

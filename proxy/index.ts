@@ -1,4 +1,4 @@
-/** The front door of the proxy. */
+/** The proxy's entry point. */
 export { createFakeKernelRules, type FakeKernelRules, type KernelRules } from './kernel-rules.ts'
 export { createKernelRules } from './node-kernel-rules.ts'
 export { type NetworkPoliciesConfig, startNetworkPolicies } from './network-policies.ts'

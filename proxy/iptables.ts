@@ -1,26 +1,23 @@
 /**
- * Virtual services as input for `iptables-restore --noflush`: for kernels on which nftables' nat does not
- * work. Pure. Every chain that is named in the input is emptied and filled anew in one step; other people's
- * chains are not touched. The cost grows with the number of Services, which is why it is only the fallback.
+ * Renders virtual services for `iptables-restore --noflush`, the fallback for kernels without nftables NAT.
+ * Pure. Each named chain is replaced atomically, and other chains are untouched. The cost grows with the
+ * number of Services.
  *
  *   PREROUTING, OUTPUT ─▶ KUBE-SERVICES ─┬▶ KUBE-SVC-… ─▶ KUBE-SEP-… (DNAT)
  *                                        ├▶ KUBE-EXT-… ─▶ KUBE-SVC-…, KUBE-SVL-…
  *                                        └▶ KUBE-NODEPORTS ─▶ KUBE-EXT-…
- *   POSTROUTING ─▶ KUBE-POSTROUTING (masquerade what KUBE-MARK-MASQ marked)
+ *   POSTROUTING ─▶ KUBE-POSTROUTING (masquerades packets marked by KUBE-MARK-MASQ)
  *   INPUT, FORWARD, OUTPUT ─▶ KUBE-PROXY-CHECK (reject, drop)
  *
  * Source: `pkg/proxy/iptables/proxier.go`.
  */
-import type { NetworkFacts } from './nftables.ts'
+import type { NetworkConfig } from './nftables.ts'
 import type { Target, VirtualService } from './rules.ts'
 
 export interface IptablesInput {
-  /** What to give to `iptables-restore --noflush`. */
+  /** The input of `iptables-restore --noflush`. */
   readonly text: string
-  /**
-   * Names of the chains in the nat table that belong to single services, to be deleted when they are no
-   * longer made.
-   */
+  /** The per-Service chains in the nat table, which must be deleted once they are unused. */
   readonly serviceChains: ReadonlySet<string>
 }
 
@@ -28,7 +25,7 @@ const mark = '0x4000/0x4000'
 const natChains = ['KUBE-SERVICES', 'KUBE-NODEPORTS', 'KUBE-MARK-MASQ', 'KUBE-POSTROUTING']
 const filterChains = ['KUBE-PROXY-CHECK', 'KUBE-PROXY-FIREWALL']
 
-/** The jumps from the kernel's own chains, which must exist once: table, chain, rule. */
+/** The jumps from built-in chains. Each must exist exactly once. */
 export const iptablesJumps: readonly {
   readonly table: 'nat' | 'filter'
   readonly chain: string
@@ -43,13 +40,13 @@ export const iptablesJumps: readonly {
   { table: 'filter', chain: 'FORWARD', rule: '-j KUBE-PROXY-FIREWALL' },
 ]
 
-/** Chains that `iptables-save` shows of an earlier life. */
+/** The per-Service chains in `iptables-save` output. */
 export function serviceChainsIn(saved: string): ReadonlySet<string> {
   const names = saved.matchAll(/^:(KUBE-(?:SVC|SVL|EXT|SEP|CLU)-[A-Z0-9]+)/gm)
   return new Set(Array.from(names, ([, name = '']) => name))
 }
 
-/** Jumps that `iptables-save` does not show yet. */
+/** The jumps that are missing from `iptables-save` output. */
 export function missingJumps(saved: string): typeof iptablesJumps {
   return iptablesJumps.filter(({ chain, rule }) => {
     const target = rule.slice(rule.indexOf('-j '))
@@ -57,10 +54,10 @@ export function missingJumps(saved: string): typeof iptablesJumps {
   })
 }
 
-/** `stale`: service chains of before, which are deleted unless they are made again. */
+/** Chains in `stale` are deleted unless they are still needed. */
 export function iptablesInput(options: {
   readonly services: readonly VirtualService[]
-  readonly network: NetworkFacts
+  readonly network: NetworkConfig
   readonly digest: (text: string) => string
   readonly stale: ReadonlySet<string>
   readonly jumps: typeof iptablesJumps
@@ -70,7 +67,7 @@ export function iptablesInput(options: {
   return builder.build(options.stale, options.jumps)
 }
 
-/** What `cleanup` gives to `iptables-restore --noflush`: everything of ours goes. */
+/** Input for `iptables-restore --noflush` that removes all of the proxy's rules. */
 export function iptablesRemoval(saved: string): string {
   const present = iptablesJumps.filter((jump) => !missingJumps(saved).includes(jump))
   const of = (table: string, chains: readonly string[]) => {
@@ -84,7 +81,7 @@ export function iptablesRemoval(saved: string): string {
 }
 
 class InputBuilder {
-  readonly #network: NetworkFacts
+  readonly #network: NetworkConfig
   readonly #digest: (text: string) => string
   readonly #serviceChains = new Set<string>()
   readonly #nat: string[] = []
@@ -93,7 +90,7 @@ class InputBuilder {
   readonly #checks: string[] = []
   readonly #firewall: string[] = []
 
-  constructor(network: NetworkFacts, digest: (text: string) => string) {
+  constructor(network: NetworkConfig, digest: (text: string) => string) {
     this.#network = network
     this.#digest = digest
   }
@@ -111,16 +108,16 @@ class InputBuilder {
     } else this.#checks.push(`-A KUBE-PROXY-CHECK ${to(clusterIp)} ${verdict(service)}`)
     if (externalIps.length === 0 && nodePort === undefined) return
     const external = this.#external(service)
-    const isBarren = service.external.length === 0
+    const hasNoEndpoints = service.external.length === 0
     for (const ip of externalIps) {
       if (external) this.#services.push(`-A KUBE-SERVICES ${to(ip)} -j ${external}`)
-      if (isBarren) this.#checks.push(`-A KUBE-PROXY-CHECK ${to(ip)} ${verdict(service)}`)
+      if (hasNoEndpoints) this.#checks.push(`-A KUBE-PROXY-CHECK ${to(ip)} ${verdict(service)}`)
     }
     this.#guard(service)
     if (nodePort === undefined) return
     const toNode = `-p ${protocol} -m ${protocol} --dport ${nodePort} -m comment --comment "${id}"`
     if (external) this.#nodePorts.push(`-A KUBE-NODEPORTS ${toNode} -j ${external}`)
-    if (isBarren)
+    if (hasNoEndpoints)
       this.#checks.push(`-A KUBE-PROXY-CHECK -m addrtype --dst-type LOCAL ${toNode} ${verdict(service)}`)
   }
 
@@ -182,7 +179,7 @@ class InputBuilder {
     return chain
   }
 
-  /** The n-th of N rules is taken with probability 1/(N−n), so that each endpoint is with 1/N. */
+  /** Rule n of N matches with probability 1/(N−n), which gives each endpoint 1/N. */
   #choice(
     kind: 'SVC' | 'SVL' | 'CLU',
     service: VirtualService,
@@ -223,7 +220,7 @@ class InputBuilder {
   #guard({ guardedIps, sourceRanges, protocol, port }: VirtualService): void {
     if (sourceRanges.length === 0) return
     for (const ip of guardedIps) {
-      // The firewall sees packets after translation: it goes by the original destination, one way only.
+      // The filter table sees packets after DNAT, so match the original destination and direction.
       const to = `-p ${protocol} -m conntrack --ctdir ORIGINAL --ctorigdst ${ip} --ctorigdstport ${port}`
       for (const range of sourceRanges)
         this.#firewall.push(`-A KUBE-PROXY-FIREWALL -s ${range} ${to} -j RETURN`)

@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { EndpointSlice, Service } from '../api/types.ts'
-import { ipvsDialect } from './dialects.ts'
+import { ipvsBackend } from './backends.ts'
 import { ipvsFirewall, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { createFakeKernelRules } from './kernel-rules.ts'
 import { virtualServices } from './rules.ts'
@@ -46,12 +46,12 @@ void t.test('a change touches only what differs', async (t) => {
   t.same(
     ipvsScripts(before, tableOf([web, other])).ipvsadm,
     ['-D -t 10.96.0.10:80'],
-    'without endpoints nobody listens',
+    'a Service without endpoints has no virtual server',
   )
   t.same(ipvsScripts(before, before), { ip: [], ipvsadm: [] })
 })
 
-void t.test('traffic from outside is masqueraded, but not where its address is to be kept', async (t) => {
+void t.test('external traffic is masqueraded unless its source address must be preserved', async (t) => {
   const spec = {
     type: 'LoadBalancer',
     externalTrafficPolicy: 'Local',
@@ -76,22 +76,22 @@ void t.test('traffic from outside is masqueraded, but not where its address is t
   )
 })
 
-void t.test('after a failure everything is written anew', async (t) => {
+void t.test('everything is rewritten after a failure', async (t) => {
   const kernel = createFakeKernelRules()
-  const dialect = ipvsDialect(kernel, () => [])
+  const backend = ipvsBackend(kernel, () => [])
   const services = virtual([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.244.0.2' }])])
-  await dialect.apply(services, network)
+  await backend.apply(services, network)
   const { length } = kernel.ipvsLines
-  await dialect.apply(services, network)
+  await backend.apply(services, network)
   t.equal(kernel.ipvsLines.length, length, 'nothing changed, nothing to do')
   kernel.failure = new Error('ipvsadm: Memory allocation problem')
-  await t.rejects(dialect.apply([], network))
+  await t.rejects(backend.apply([], network))
   kernel.failure = undefined
-  await dialect.apply([], network)
+  await backend.apply([], network)
   t.same(kernel.ipvsLines.slice(length), ['link del kube-ipvs0', 'link add kube-ipvs0 type dummy', '-C'])
 })
 
-void t.test("a node port keeps its client's address with the Local policy alone", async (t) => {
+void t.test('a node port preserves the client address only with the Local policy', async (t) => {
   for (const [externalTrafficPolicy, target] of [
     ['Local', 'RETURN'],
     ['Cluster', 'MASQUERADE'],
@@ -104,11 +104,11 @@ void t.test("a node port keeps its client's address with the Local policy alone"
   }
 })
 
-void t.test('chains that somebody has removed are written again', async (t) => {
+void t.test('externally removed chains are restored', async (t) => {
   const kernel = createFakeKernelRules()
-  const dialect = ipvsDialect(kernel, () => [])
-  await dialect.apply([], network)
-  await dialect.verify()
-  await dialect.apply([], network)
+  const backend = ipvsBackend(kernel, () => [])
+  await backend.apply([], network)
+  await backend.verify()
+  await backend.apply([], network)
   t.equal(kernel.iptablesInputs.filter((input) => input.includes(':KUBE-IPVS-MASQ')).length, 2)
 })

@@ -1,22 +1,20 @@
 /**
- * Virtual services for the kernel's load balancer, IPVS: for clusters that were built on kube-proxy's ipvs
- * mode. Pure.
+ * Renders virtual services for IPVS, like kube-proxy's ipvs mode. Pure.
  *
- *     an address of kube-ipvs0 ─▶ virtual server 10.96.0.1:443 ─▶ round robin ─▶ endpoint
+ *     an address on kube-ipvs0 ─▶ virtual server 10.96.0.1:443 ─▶ round robin ─▶ endpoint
  *
- * Every Service address is an address of the node, so that the kernel takes the packets; iptables only
- * masquerades and guards. A Service without endpoints has no virtual server: nobody listens at its address,
- * and the kernel says so.
+ * Each Service address is assigned to the node, so that its packets are delivered locally. iptables only
+ * masquerades and filters. A Service without endpoints has no virtual server, so connections are refused.
  * Source: `pkg/proxy/ipvs/README.md`, ipvsadm(8).
  */
-import type { NetworkFacts } from './nftables.ts'
+import type { NetworkConfig } from './nftables.ts'
 import type { Target, VirtualService } from './rules.ts'
 
 export const ipvsDevice = 'kube-ipvs0'
 
-/** What a virtual server is, by `-t 10.96.0.1:443`. */
+/** Keyed by its ipvsadm address, such as `-t 10.96.0.1:443`. */
 export interface VirtualServer {
-  /** `-s rr`, with `-p <seconds>` where clients stay with their endpoint. */
+  /** `-s rr`, plus `-p <seconds>` for session affinity. */
   readonly options: string
   /** `10.244.1.5:8080`, sorted. */
   readonly targets: readonly string[]
@@ -27,7 +25,7 @@ export interface IpvsTable {
   readonly servers: ReadonlyMap<string, VirtualServer>
 }
 
-/** `nodeAddresses`: where node ports are served. */
+/** Node ports are served on `nodeAddresses`. */
 export function ipvsTable(services: readonly VirtualService[], nodeAddresses: readonly string[]): IpvsTable {
   const addresses = new Set<string>()
   const servers = new Map<string, VirtualServer>()
@@ -46,9 +44,7 @@ export function ipvsTable(services: readonly VirtualService[], nodeAddresses: re
   return { addresses, servers }
 }
 
-/**
- * Lines for `ip -batch -` and for `ipvsadm --restore`. `previous` undefined: whatever there is goes first.
- */
+/** Lines for `ip -batch -` and `ipvsadm --restore`. Without `previous`, existing state is cleared first. */
 export function ipvsScripts(
   previous: IpvsTable | undefined,
   next: IpvsTable,
@@ -69,15 +65,14 @@ export function ipvsScripts(
   }
 }
 
-/** Input for `iptables-restore --noflush`: two chains of our own, replaced as a whole. */
+/** Input for `iptables-restore --noflush` that replaces this mode's two chains. */
 export function ipvsFirewall(
   services: readonly VirtualService[],
-  { clusterCidr }: NetworkFacts,
+  { clusterCidr }: NetworkConfig,
   nodeAddresses: readonly string[],
 ): string {
   const endpoints = new Set(services.flatMap(({ cluster }) => cluster.map(({ ip }) => ip)))
-  // With the Cluster policy the endpoint may be on another node, and its answer must come back through this
-  // one.
+  // With the Cluster policy the endpoint may be on another node, and replies must return through this one.
   const external = services.flatMap(({ externalPolicy, externalIps, port, nodePort, protocol }) => {
     const servers = [
       ...externalIps.map((ip) => `${ip}/32 --vport ${port}`),
@@ -103,7 +98,7 @@ export function ipvsFirewall(
     'COMMIT',
     '*nat',
     ':KUBE-IPVS-MASQ - [0:0]',
-    // An endpoint that speaks to itself.
+    // Hairpin traffic.
     ...[...endpoints].map((ip) => `-A KUBE-IPVS-MASQ -s ${ip}/32 -d ${ip}/32 -m ipvs --ipvs -j MASQUERADE`),
     ...external,
     ...(clusterCidr === '' ? [] : [`-A KUBE-IPVS-MASQ ! -s ${clusterCidr} -m ipvs --ipvs -j MASQUERADE`]),
@@ -112,7 +107,7 @@ export function ipvsFirewall(
   return `${lines.join('\n')}\n`
 }
 
-/** The jumps from the kernel's own chains, which must exist once. */
+/** The jumps from built-in chains. Each must exist exactly once. */
 export const ipvsJumps = [
   { table: 'filter', rule: 'INPUT -j KUBE-IPVS-GUARD' },
   { table: 'nat', rule: 'POSTROUTING -j KUBE-IPVS-MASQ' },

@@ -1,6 +1,6 @@
 /**
- * The kernel's rules, as a power: the few commands that a proxy runs. The node's body runs them in the
- * network namespace of this process; a fake remembers them.
+ * The commands with which the proxy programs the kernel. `node-kernel-rules.ts` runs them; the fake records
+ * them.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { StaleFlow } from './stale-flows.ts'
@@ -13,19 +13,19 @@ export interface KernelRules {
   /** The nat and filter tables as `iptables-save` shows them. @throws ProcessError */
   iptablesSave(): Promise<string>
   /**
-   * Lines for `ip -batch` (those that find their work done are fine) and for `ipvsadm --restore`.
+   * Runs `ip -batch`, ignoring its errors, and then `ipvsadm --restore`.
    * @throws ProcessError
    */
   ipvs(scripts: { readonly ip: readonly string[]; readonly ipvsadm: readonly string[] }): Promise<void>
-  /** Makes the kernel forget connections; forgetting what it does not know is fine. @throws ProcessError */
+  /** Deletes matching conntrack entries, if any. @throws ProcessError */
   deleteFlow(flow: StaleFlow, family?: IpFamily): Promise<void>
-  /** Lets traffic between ports of one bridge pass the rules; false when this kernel cannot. */
+  /** Sends bridged traffic through netfilter. False if the kernel cannot. */
   filterBridges(family?: IpFamily): Promise<boolean>
-  /** Lets the kernel pass packets on between interfaces; false when it may not be changed. */
+  /** Enables IP forwarding. False if it cannot be enabled. */
   forwardPackets(family?: IpFamily): Promise<boolean>
 }
 
-/** What a fake was told, in order. */
+/** Records the calls in order. */
 export interface FakeKernelRules extends KernelRules {
   readonly nftScripts: readonly string[]
   readonly iptablesInputs: readonly string[]
@@ -33,11 +33,11 @@ export interface FakeKernelRules extends KernelRules {
   readonly deletedFlows: readonly StaleFlow[]
   /** When set, `nft` (and then `iptablesRestore`) fail with it. */
   failure: Error | undefined
-  /** nft does not work at all. */
+  /** If false, every `nft` call fails. */
   hasNft: boolean
 }
 
-/** A kernel that accepts everything: for nodes without root, and for tests. */
+/** Accepts everything. For simulated nodes and tests. */
 export function createFakeKernelRules(): FakeKernelRules {
   const nftScripts: string[] = []
   const iptablesInputs: string[] = []

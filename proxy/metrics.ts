@@ -1,7 +1,7 @@
 /** The proxy's metrics, under kube-proxy's names. */
 import type { Platform } from '../platform/platform.ts'
 
-type Sync = (isRegular: boolean) => Promise<void>
+type Sync = (isPeriodic: boolean) => Promise<void>
 
 export function measuredSync({ clock, metrics }: Pick<Platform, 'clock' | 'metrics'>, sync: Sync): Sync {
   const syncSeconds = metrics.histogram({
@@ -13,9 +13,9 @@ export function measuredSync({ clock, metrics }: Pick<Platform, 'clock' | 'metri
     name: 'kubeproxy_sync_proxy_rules_last_timestamp_seconds',
     help: 'Time of the last successful rule sync.',
   })
-  return async (isRegular) => {
+  return async (isPeriodic) => {
     const startMs = clock.monotonicMs()
-    await sync(isRegular)
+    await sync(isPeriodic)
     syncSeconds.observe((clock.monotonicMs() - startMs) / 1000)
     lastSync.set(clock.wallMs() / 1000)
   }

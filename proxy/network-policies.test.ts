@@ -49,27 +49,27 @@ async function setup(seed: bigint) {
   const kernel = createFakeKernelRules()
   startNetworkPolicies(process.platform, { nodeName: 'n1', informers, kernel, dnsAddress: '10.96.0.10' })
   informers.start()
-  const told = (text: string, what: string) =>
+  const recorded = (text: string, what: string) =>
     world.until(() => kernel.nftScripts.join('\n').includes(text), what, 1_000)
-  return { world, kernel, told }
+  return { world, kernel, recorded }
 }
 
-void t.test('rules follow policies and pods, and are gone with the last policy', async (t) => {
-  const { world, kernel, told } = await setup(1n)
+void t.test('rules follow policies and pods, and are removed with the last policy', async (t) => {
+  const { world, kernel, recorded } = await setup(1n)
   await world.world.run(1_000)
   t.notMatch(kernel.nftScripts.join('\n'), /add chain/, 'without a policy there is no rule')
   world.cluster.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Ingress'] }))
-  await told('add element ip kube-network-policies ingress-pods { 10.244.1.5 : goto', 'the first pod')
+  await recorded('add element ip kube-network-policies ingress-pods { 10.244.1.5 : goto', 'the first pod')
   world.cluster.set(pods, podOf('db', '10.244.1.6'))
-  await told('add element ip kube-network-policies ingress-pods { 10.244.1.6 : goto', 'a later pod')
+  await recorded('add element ip kube-network-policies ingress-pods { 10.244.1.6 : goto', 'a later pod')
   world.cluster.remove(networkPolicies, 'default', 'p')
   const removal = 'add table ip kube-network-policies\ndelete table ip kube-network-policies\n'
   await world.until(() => kernel.nftScripts.at(-1) === removal, 'the end', 1_000)
   t.same(world.world.violations, [])
 })
 
-void t.test('who may ask the DNS pods may ask the name server of the node', async (t) => {
-  const { world, told } = await setup(2n)
+void t.test('egress to the kube-dns pods also allows the node’s DNS server', async (t) => {
+  const { world, recorded } = await setup(2n)
   const to = [
     {
       namespaceSelector: { matchLabels: { 'kubernetes.io/metadata.name': 'kube-system' } },
@@ -77,6 +77,6 @@ void t.test('who may ask the DNS pods may ask the name server of the node', asyn
     },
   ]
   world.cluster.set(networkPolicies, policyOf({ podSelector: {}, policyTypes: ['Egress'], egress: [{ to }] }))
-  await told('/0/peers { 10.96.0.10 }', 'the name server')
+  await recorded('/0/peers { 10.96.0.10 }', 'the name server')
   t.same(world.world.violations, [])
 })

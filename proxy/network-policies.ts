@@ -1,6 +1,5 @@
 /**
- * Keeps the gates of this node's pods in step with NetworkPolicies. Pods and namespaces are followed only
- * from the first policy on: a cluster without any pays nothing.
+ * Enforces NetworkPolicies for this node's pods. Pods and namespaces are watched only once a policy exists.
  */
 import { namespaces } from '../api/core/namespace.ts'
 import { nodes } from '../api/core/node.ts'
@@ -16,7 +15,7 @@ import { TaskGroup } from '../platform/tasks.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { type NftTableId, nftScripts, removalScript } from './nft-script.ts'
 import type { NftTable } from './nftables.ts'
-import { type Gate, gatesOf, type PolicyPod, policyPodOf } from './policies.ts'
+import { type ResolvedPolicy, resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
 import { policyTable } from './policy-nftables.ts'
 import { digestWith } from './proxy.ts'
 import { isRangeOf } from './rules.ts'
@@ -26,7 +25,7 @@ export interface NetworkPoliciesConfig {
   readonly nodeName: string
   readonly informers: Informers
   readonly kernel: KernelRules
-  /** Where this node serves names; policies that let pods ask `k8s-app: kube-dns` mean it too. */
+  /** The node's DNS address. Policies that allow egress to `k8s-app: kube-dns` also allow it. */
   readonly dnsAddress: string | undefined
 }
 
@@ -36,23 +35,23 @@ const minSyncMs = 50
 const maxSyncMs = 30_000
 const pollMs = 20
 
-const comment = 'who may talk to the pods of this node'
+const comment = 'NetworkPolicy rules for the pods of this node'
 
-/** One table per IP family; that of IPv6 appears with the first pod that has such an address. */
+/** One table per IP family. The IPv6 table is created when the first pod has an IPv6 address. */
 export const policyTables: Readonly<Record<IpFamily, NftTableId>> = {
   IPv4: { table: 'ip kube-network-policies', comment },
   IPv6: { table: 'ip6 kube-network-policies', comment },
 }
 const allFamilies: readonly IpFamily[] = ['IPv4', 'IPv6']
 
-/** Begins to watch; rules follow within a moment of each change. */
+/** Starts watching, and updates the rules after each change. */
 export function startNetworkPolicies(platform: PolicyPlatform, config: NetworkPoliciesConfig): Component {
   const worker = new PolicyWorker(platform, config)
   worker.start()
   return { close: () => worker.close() }
 }
 
-interface Followed {
+interface Watches {
   readonly pods: Informer<Pod>
   readonly namespaces: Informer<Namespace>
 }
@@ -65,9 +64,9 @@ class PolicyWorker {
   readonly #policies: Informer<NetworkPolicy>
   readonly #node: Informer<Node>
   readonly #digest: (text: string) => string
-  #followed: Followed | undefined
+  #watches: Watches | undefined
   readonly #applied = new Map<IpFamily, NftTable>()
-  /** An earlier life may have left some. */
+  /** An earlier process may have left tables. */
   readonly #tables = new Set<IpFamily>(allFamilies)
   #hasWarned = false
 
@@ -83,9 +82,9 @@ class PolicyWorker {
       clock: platform.clock,
       minIntervalMs: minSyncMs,
       maxIntervalMs: maxSyncMs,
-      sync: (isRegular) => this.#sync(isRegular),
+      sync: (isPeriodic) => this.#sync(isPeriodic),
       onFailure: (error, failures, retryMs) =>
-        platform.log.error('network policies are not in effect', {
+        platform.log.error('cannot enforce NetworkPolicies', {
           error: messageOf(error),
           failures,
           retryMs,
@@ -107,16 +106,16 @@ class PolicyWorker {
     return this.#tasks.close()
   }
 
-  async #sync(isRegular: boolean): Promise<void> {
+  async #sync(isPeriodic: boolean): Promise<void> {
     const policies = this.#policies.list()
-    if (policies.length > 0) this.#followed ??= await this.#follow()
-    const pods = (this.#followed?.pods.list() ?? []).map(policyPodOf).filter((pod) => pod !== undefined)
+    if (policies.length > 0) this.#watches ??= await this.#startWatches()
+    const pods = (this.#watches?.pods.list() ?? []).map(policyPodOf).filter((pod) => pod !== undefined)
     for (const family of allFamilies) {
       const isNeeded =
         family === 'IPv4' || pods.some(({ addresses }) => addresses.some((one) => one.includes(':')))
       if (policies.length === 0 || !isNeeded) await this.#removeTable(family)
       else {
-        if (isRegular) await this.#verify(family)
+        if (isPeriodic) await this.#verify(family)
         await this.#apply(family, this.#tableFor(family, policies, pods))
       }
     }
@@ -137,24 +136,24 @@ class PolicyWorker {
     try {
       await this.#config.kernel.nft(removalScript(policyTables[family]))
     } catch (error) {
-      if (isOurs) throw error // else nft does not work here, and there was nothing to remove
+      if (isOurs) throw error // otherwise nft is unavailable, and there was nothing to remove
     }
     this.#tables.delete(family)
   }
 
-  /** With the first policy: pods, namespaces, and packets between pods of one bridge. */
-  async #follow(): Promise<Followed> {
+  /** Starts watching pods and namespaces, and enables filtering of bridged traffic. */
+  async #startWatches(): Promise<Watches> {
     const { informers, kernel } = this.#config
-    const followed = { pods: informers.for(pods), namespaces: informers.for(namespaces) }
+    const watches = { pods: informers.for(pods), namespaces: informers.for(namespaces) }
     const touch = () => this.#loop.touch()
-    followed.pods.onChange({
+    watches.pods.onChange({
       add: touch,
       update: (previous, next) => {
-        if (isOtherForPolicies(previous, next)) touch()
+        if (affectsPolicies(previous, next)) touch()
       },
       delete: touch,
     })
-    followed.namespaces.onChange({ add: touch, update: touch, delete: touch })
+    watches.namespaces.onChange({ add: touch, update: touch, delete: touch })
     await informers.waitForSync(this.#tasks.signal)
     const filtered = await Promise.all(
       allFamilies.map((family) => kernel.filterBridges(family).catch(() => false)),
@@ -162,20 +161,20 @@ class PolicyWorker {
     const isFiltered = filtered.every((one) => one)
     if (!isFiltered && !this.#hasWarned) {
       this.#hasWarned = true
-      this.#platform.log.warn('network policies do not hold between pods of this node', {
-        found: 'bridged packets do not pass netfilter: the kernel lacks br_netfilter',
+      this.#platform.log.warn('NetworkPolicies are not enforced between pods of this node', {
+        found: 'bridged packets bypass netfilter; run `modprobe br_netfilter`',
       })
     }
-    return followed
+    return watches
   }
 
   #tableFor(family: IpFamily, policies: readonly NetworkPolicy[], found: readonly PolicyPod[]): NftTable {
     const { nodeName } = this.#config
-    const gates: readonly Gate[] = gatesOf({
+    const resolvedPolicies: readonly ResolvedPolicy[] = resolvePolicies({
       policies,
       pods: [...found, ...this.#nameServer()],
       namespaces: new Map(
-        (this.#followed?.namespaces.list() ?? []).map(({ metadata }) => [
+        (this.#watches?.namespaces.list() ?? []).map(({ metadata }) => [
           metadata.name ?? '',
           metadata.labels ?? {},
         ]),
@@ -185,10 +184,10 @@ class PolicyWorker {
     const localPods = found.filter((pod) => pod.nodeName === nodeName).flatMap(({ addresses }) => addresses)
     const spec = this.#node.get(undefined, nodeName)?.spec
     const podCidr = (spec?.podCIDRs ?? [spec?.podCIDR ?? '']).find((range) => isRangeOf(family, range))
-    return policyTable(gates, { family, localPods: localPods.sort(), podCidr }, this.#digest)
+    return policyTable(resolvedPolicies, { family, localPods: localPods.sort(), podCidr }, this.#digest)
   }
 
-  /** The node's own name server, as the pods that it stands for. */
+  /** Represents the node's DNS server as a kube-dns pod. */
   #nameServer(): readonly PolicyPod[] {
     const { dnsAddress } = this.#config
     if (dnsAddress === undefined) return []
@@ -209,8 +208,8 @@ class PolicyWorker {
   }
 }
 
-/** Pods change all the time; only this matters. */
-function isOtherForPolicies(previous: Pod, next: Pod): boolean {
+/** Most pod updates do not affect policies. */
+function affectsPolicies(previous: Pod, next: Pod): boolean {
   const facts = (pod: Pod) => JSON.stringify([policyPodOf(pod), pod.spec?.nodeName])
   return facts(previous) !== facts(next)
 }

@@ -9,8 +9,8 @@ import { serviceOf, sliceOf } from './testing/objects.ts'
 const network = { family: 'IPv4', clusterCidr: '10.244.0.0/16', unfilteredBridgeCidr: undefined } as const
 const digest = (text: string) => String(text.length).padStart(8, '0')
 
-/** A kernel that knows as much of nft as the scripts need, and refuses what a real one refuses. */
-class ToyKernel {
+/** Models the subset of nft that the scripts use, and rejects what the kernel rejects. */
+class NftModel {
   chains = new Map<string, string[]>()
   elements = new Map<string, Set<string>>()
 
@@ -25,7 +25,6 @@ class ToyKernel {
     }
   }
 
-  /** What is in it, in comparable form. */
   contents(): unknown {
     const sorted = <T>(map: ReadonlyMap<string, T>, value: (item: T) => unknown) =>
       Array.from(map, ([key, item]) => [key, value(item)]).sort((a, b) =>
@@ -109,10 +108,10 @@ function tableOf(services: typeof shape extends fc.Arbitrary<infer T> ? T : neve
 }
 
 void t.test(
-  'step by step leads to the same table as all at once, and never refers to what is not there',
+  'incremental updates give the same table as a full sync, with no dangling references',
   (t) => {
     const property = fc.property(fc.array(shape, { minLength: 1, maxLength: 6 }), (steps) => {
-      const kernel = new ToyKernel()
+      const kernel = new NftModel()
       let previous: NftTable | undefined
       for (const step of steps) {
         const next = tableOf(step)
@@ -120,7 +119,7 @@ void t.test(
         kernel.run(apply)
         kernel.run(cleanUp)
         previous = next
-        const fresh = new ToyKernel()
+        const fresh = new NftModel()
         fresh.run(nftScripts(undefined, next).apply)
         if (JSON.stringify(kernel.contents()) !== JSON.stringify(fresh.contents())) {
           throw new Error(
@@ -140,7 +139,7 @@ void t.test('nothing changed, nothing to do', (t) => {
   t.end()
 })
 
-void t.test('a change of one endpoint touches neither other Services nor affinity sets that stay', (t) => {
+void t.test('changing one endpoint affects neither other Services nor the remaining affinity sets', (t) => {
   const service = { nodePort: undefined, isLocal: false, hasAffinity: true }
   const before = tableOf([
     { ...service, name: 'a', endpoints: [1, 2] },

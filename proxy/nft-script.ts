@@ -1,14 +1,14 @@
 /**
- * From one table to the next, as commands for `nft -f -`, which carries them all out or none. Pure.
+ * Computes the `nft -f -` transaction that turns one table into another. Pure.
  *
- * Only what differs is touched, so that a change of one Service costs the same among ten thousand, and sets
- * that the kernel fills (session affinity) keep what they know. What is no longer referred to is removed by a
- * second script: a kernel may refuse to delete a chain in the transaction that removes the last reference.
+ * Only differences are sent, so an update does not get slower with more Services, and session affinity sets
+ * keep their contents. A second script deletes unreferenced objects, because some kernels refuse to delete a
+ * chain in the transaction that removes its last reference.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { NftChain, NftTable } from './nftables.ts'
 
-/** Family and name, and what `nft list ruleset` says it is for. */
+/** A table's family and name, and its comment. */
 export interface NftTableId {
   readonly table: string
   readonly comment: string
@@ -16,35 +16,35 @@ export interface NftTableId {
 
 const comment = 'rules for Services, kept by kube-proxy'
 
-/** As upstream names them. */
+/** The same names as upstream's. */
 export const serviceTables: Readonly<Record<IpFamily, NftTableId>> = {
   IPv4: { table: 'ip kube-proxy', comment },
   IPv6: { table: 'ip6 kube-proxy', comment },
 }
 
 export interface NftScripts {
-  /** Empty when nothing is to be done. */
+  /** Empty if nothing changed. */
   readonly apply: string
-  /** To be run after `apply` has succeeded; empty when nothing is left over. */
+  /** Run it after `apply` has succeeded. Empty if nothing is unreferenced. */
   readonly cleanUp: string
 }
 
-/** Removes the table, whether it is there or not. */
+/** Deletes the table if it exists. */
 export function removalScript({ table }: NftTableId): string {
   return `add table ${table}\ndelete table ${table}\n`
 }
 
-/** `previous` undefined: whatever there is of the table is replaced. */
+/** Without `previous`, the whole table is replaced. */
 export function nftScripts(
   previous: NftTable | undefined,
   next: NftTable,
-  place: NftTableId = serviceTables.IPv4,
+  tableId: NftTableId = serviceTables.IPv4,
 ): NftScripts {
-  const { table } = place
+  const { table } = tableId
   const lines: string[] = []
   if (previous === undefined) {
     lines.push(`add table ${table}`, `delete table ${table}`)
-    lines.push(`add table ${table} { comment "${place.comment}" ; }`)
+    lines.push(`add table ${table} { comment "${tableId.comment}" ; }`)
   }
   const known = previous ?? emptyTable
   for (const [name, chain] of next.chains)
@@ -68,7 +68,7 @@ export function nftScripts(
       ...changeElements(table, name, asElements(known.maps.get(name)?.verdicts), asElements(verdicts)),
     )
   }
-  return { apply: joined(lines), cleanUp: joined(leftOvers(table, known, next)) }
+  return { apply: joined(lines), cleanUp: joined(unreferenced(table, known, next)) }
 }
 
 const emptyTable: NftTable = { chains: new Map(), sets: new Map(), maps: new Map() }
@@ -92,7 +92,7 @@ function changeRules(
   return previous === undefined ? rules : [`flush chain ${table} ${name}`, ...rules]
 }
 
-/** Removals first, so that a key may come back with another verdict. */
+/** Deletions come first, so that a key can be added again with another verdict. */
 function changeElements(
   table: string,
   name: string,
@@ -109,8 +109,8 @@ function changeElements(
   return lines
 }
 
-/** Chains first lose their rules, which refer to one another and to sets, and then all go. */
-function leftOvers(table: string, previous: NftTable, next: NftTable): readonly string[] {
+/** Chains are flushed before deletion, because their rules refer to other chains and to sets. */
+function unreferenced(table: string, previous: NftTable, next: NftTable): readonly string[] {
   const chains = Array.from(previous.chains.keys()).filter((name) => !next.chains.has(name))
   const sets = Array.from(previous.sets.keys()).filter((name) => !next.sets.has(name))
   return [

@@ -1,17 +1,16 @@
 /**
- * Virtual services as an nftables table. Pure: services in, a table as data out; `nft-script.ts` turns two
- * such tables into the commands that lead from one to the other.
+ * Renders virtual services as an nftables table. Pure. `nft-script.ts` computes the commands from the
+ * difference between two tables.
  *
  *   nat-prerouting, nat-output ─▶ services ─▶ @service-ips ─────▶ service-… ─▶ endpoint-… (dnat)
  *                                    │                    └──▶ external-… ─┬▶ service-…
  *                                    └─▶ @service-nodeports ──▶ external-… └▶ local-… ─▶ endpoint-…
- *   nat-postrouting ─▶ masquerading (what was marked)
+ *   nat-postrouting ─▶ masquerading (marked packets)
  *   filter-* ─▶ @no-endpoint-services, @no-endpoint-nodeports (reject, drop), @cluster-ips (reject), @firewall-ips
  *
- * A lookup costs the same with one Service and with ten thousand: maps, not lists of rules. Of several
- * endpoints a random number chooses one. Traffic that must come back through this node is marked and
- * masqueraded: traffic to cluster IPs from outside the cluster, external traffic (unless the policy is
- * Local), and an endpoint that speaks to itself (hairpin).
+ * Verdict maps make a lookup independent of the number of Services. Endpoints are chosen at random. Traffic
+ * whose replies must return through this node is masqueraded: off-cluster traffic to cluster IPs, external
+ * traffic (unless the policy is Local), and hairpin traffic.
  *
  * Source: `pkg/proxy/nftables` (README and proxier.go), KEP-3866.
  */
@@ -19,7 +18,7 @@ import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { Target, VirtualService } from './rules.ts'
 
 export interface NftChain {
-  /** `type nat hook prerouting priority dstnat` for a chain that the kernel enters by itself. */
+  /** Set for a base chain: `type nat hook prerouting priority dstnat`. */
   readonly hook?: string
   readonly rules: readonly string[]
 }
@@ -27,11 +26,11 @@ export interface NftChain {
 export interface NftSet {
   /** The whole declaration: `type …; flags …`. */
   readonly declaration: string
-  /** Undefined: filled by the kernel and not ours to change. */
+  /** Undefined for a dynamic set, which the kernel fills. */
   readonly elements?: readonly string[]
 }
 
-/** A table: names to contents. `maps` by key, giving a verdict. */
+/** Chains, sets and verdict maps by name. */
 export interface NftTable {
   readonly chains: ReadonlyMap<string, NftChain>
   readonly sets: ReadonlyMap<string, NftSet>
@@ -41,32 +40,32 @@ export interface NftTable {
   >
 }
 
-export interface NetworkFacts {
+export interface NetworkConfig {
   /** A table holds one family: `ip kube-proxy` or `ip6 kube-proxy`. */
   readonly family: IpFamily
-  /** Where pods have their addresses; '' when it is not known, then nothing counts as outside. */
+  /** The pod CIDR. If it is '', no traffic counts as off-cluster. */
   readonly clusterCidr: string
   /**
-   * This node's own pod range, where bridged traffic does not pass netfilter: then an answer from one pod to
-   * another on the same bridge would not find its way back through the translation, so it is masqueraded.
+   * This node's pod CIDR, if bridged traffic bypasses netfilter. Replies between its pods would then miss the
+   * reverse NAT, so that traffic is masqueraded.
    */
   readonly unfilteredBridgeCidr: string | undefined
 }
 
-/** Upstream's mark for packets that are to be masqueraded. */
+/** The same mark as upstream's. */
 const masqueradeMark = '0x4000'
 const reject = 'goto reject-chain'
 
-/** How nft writes each family. */
-const words = {
+/** The nft syntax of each family. */
+const syntax = {
   IPv4: { ip: 'ip', type: 'ipv4_addr', loopback: '127.0.0.0/8' },
   IPv6: { ip: 'ip6', type: 'ipv6_addr', loopback: '::1' },
 } as const
 
-/** The table for these services. `digest` shortens long names, the same way for the same name. */
+/** `digest` shortens long names deterministically. */
 export function nftTable(
   services: readonly VirtualService[],
-  network: NetworkFacts,
+  network: NetworkConfig,
   digest: (text: string) => string,
 ): NftTable {
   const builder = new TableBuilder(network, digest)
@@ -83,14 +82,14 @@ class TableBuilder {
   readonly #noEndpointNodePorts = new Map<string, string>()
   readonly #firewallIps = new Map<string, string>()
   readonly #clusterIps = new Set<string>()
-  readonly #network: NetworkFacts
+  readonly #network: NetworkConfig
   readonly #digest: (text: string) => string
   readonly #ip: 'ip' | 'ip6'
   readonly #type: string
 
-  constructor(network: NetworkFacts, digest: (text: string) => string) {
-    this.#ip = words[network.family].ip
-    this.#type = words[network.family].type
+  constructor(network: NetworkConfig, digest: (text: string) => string) {
+    this.#ip = syntax[network.family].ip
+    this.#type = syntax[network.family].type
     this.#network = network
     this.#digest = digest
   }
@@ -142,7 +141,7 @@ class TableBuilder {
     if (service.external.length === 0) this.#noEndpointNodePorts.set(key, verdictWithoutTargets(service))
   }
 
-  /** Undefined when nobody could use it. */
+  /** Undefined if the chain would be unused. */
   #externalChain(service: VirtualService): string | undefined {
     const name = this.#name('external', service.id)
     if (service.externalPolicy === 'Cluster') {
@@ -195,7 +194,7 @@ class TableBuilder {
     service: VirtualService,
     { ip, port }: Target,
   ): { readonly chain: string; readonly affinity: string } {
-    // A chain's name takes no colons.
+    // Chain names cannot contain colons.
     const id = `${service.id}__${ip.replaceAll(':', '.')}/${port}`
     const chain = this.#name('endpoint', id)
     const affinity = this.#affinityName(service, id)
@@ -220,12 +219,12 @@ class TableBuilder {
     for (const ip of guardedIps) this.#firewallIps.set(`${ip} . ${protocol} . ${port}`, `goto ${name}`)
   }
 
-  /** With the time in it: a set that exists cannot be given another. */
+  /** The name includes the timeout, which cannot be changed on an existing set. */
   #affinityName({ affinitySeconds }: VirtualService, id: string): string {
     return affinitySeconds === undefined ? '' : this.#name(`affinity-${affinitySeconds}s`, id)
   }
 
-  /** Names of chains may hold letters, digits, `/`, `.`, `-`, `_`, and 128 characters at most here. */
+  /** Chain names are limited to 128 letters, digits, `/`, `.`, `-` and `_`. */
   #name(kind: string, id: string): string {
     const name = `${kind}-${this.#digest(id)}-${id}`
     return name.length <= nameLengthMax ? name : name.slice(0, nameLengthMax)
@@ -234,7 +233,7 @@ class TableBuilder {
 
 const nameLengthMax = 120
 
-/** Nobody serves it: say so at once. Somebody elsewhere does, but the policy says Local: keep silent. */
+/** Rejects if there are no endpoints at all, and drops if the Local policy excludes all of them. */
 function verdictWithoutTargets({ hasTargetsSomewhere }: VirtualService): string {
   return hasTargetsSomewhere ? 'drop' : reject
 }
@@ -242,8 +241,8 @@ function verdictWithoutTargets({ hasTargetsSomewhere }: VirtualService): string 
 function baseChains({
   family,
   unfilteredBridgeCidr,
-}: NetworkFacts): readonly (readonly [string, NftChain])[] {
-  const { ip, loopback } = words[family]
+}: NetworkConfig): readonly (readonly [string, NftChain])[] {
+  const { ip, loopback } = syntax[family]
   const checkEndpoints = [
     `ct state new ${ip} daddr . meta l4proto . th dport vmap @no-endpoint-services`,
     `ct state new fib daddr type local ${ip} daddr != ${loopback} meta l4proto . th dport vmap @no-endpoint-nodeports`,
@@ -272,7 +271,7 @@ function baseChains({
       },
     ],
     ['endpoints-check', { rules: checkEndpoints }],
-    // Whatever still goes to a cluster IP here found no port of its Service.
+    // A packet that is still addressed to a cluster IP matched no port of its Service.
     ['cluster-ips-check', { rules: [`ct state new ${ip} daddr @cluster-ips reject`] }],
     ['firewall-check', { rules: [`${ip} daddr . meta l4proto . th dport vmap @firewall-ips`] }],
     ['nat-prerouting', { hook: 'type nat hook prerouting priority dstnat', rules: ['jump services'] }],

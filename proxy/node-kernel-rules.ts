@@ -4,20 +4,20 @@ import type { KernelRules } from './kernel-rules.ts'
 import type { StaleFlow } from './stale-flows.ts'
 
 const timeoutMs = 30_000
-const bridgeSwitches = {
+const bridgeSysctls = {
   IPv4: '/proc/sys/net/bridge/bridge-nf-call-iptables',
   IPv6: '/proc/sys/net/bridge/bridge-nf-call-ip6tables',
 } as const
-const forwardSwitches = {
+const forwardSysctls = {
   IPv4: '/proc/sys/net/ipv4/ip_forward',
   IPv6: '/proc/sys/net/ipv6/conf/all/forwarding',
 } as const
-/** IPVS flows are masqueraded only with conntrack; flows and affinities must end when their endpoint goes. */
-const ipvsSwitches = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_template'].map(
+/** Masquerading IPVS flows needs conntrack. Flows and affinity must expire when their endpoint is removed. */
+const ipvsSysctls = ['conntrack', 'expire_nodest_conn', 'expire_quiescent_template'].map(
   (name) => `/proc/sys/net/ipv4/vs/${name}`,
 )
 
-/** `namespace`: a file such as /run/netns/x to work in instead of the process's own namespace. */
+/** `namespace` is a path such as /run/netns/x. The default is this process's network namespace. */
 export function createKernelRules(
   processes: Processes,
   options: { readonly namespace?: string } = {},
@@ -55,16 +55,16 @@ export function createKernelRules(
     async ipvs({ ip, ipvsadm }) {
       if (ip.length > 0) await run('ip', ['-force', '-batch', '-'], `${ip.join('\n')}\n`, true)
       await run('ipvsadm', ['--restore'], `${ipvsadm.join('\n')}\n`)
-      // After ipvsadm, which loads the module that has these switches.
-      for (const path of ipvsSwitches)
+      // These sysctls exist only after ipvsadm has loaded the module.
+      for (const path of ipvsSysctls)
         if (!(await turnOn(path))) throw new Error(`IPVS needs ${path} to be 1, and it cannot be set`)
     },
     async deleteFlow(flow, family = 'IPv4') {
       // Exits with 1 when there was nothing to delete.
       await run('conntrack', [...conntrackArgs(flow), '-f', family.toLowerCase()], undefined, true)
     },
-    filterBridges: (family = 'IPv4') => turnOn(bridgeSwitches[family]),
-    forwardPackets: (family = 'IPv4') => turnOn(forwardSwitches[family]),
+    filterBridges: (family = 'IPv4') => turnOn(bridgeSysctls[family]),
+    forwardPackets: (family = 'IPv4') => turnOn(forwardSysctls[family]),
   }
 }
 

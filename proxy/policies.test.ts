@@ -1,6 +1,6 @@
 import t from 'tap'
 import type { NetworkPolicy, NetworkPolicySpec } from '../api/types.ts'
-import { gatesOf, type PolicyPod, policyPodOf } from './policies.ts'
+import { resolvePolicies, type PolicyPod, policyPodOf } from './policies.ts'
 import { policyTable } from './policy-nftables.ts'
 
 const podOf = (name: string, address: string, more: Partial<PolicyPod> = {}): PolicyPod => ({
@@ -35,15 +35,15 @@ const facts = {
   nodeName: 'n1',
 }
 
-/** Chains and sets of what these policies make, a line each. */
+/** The resulting chains and sets, one per line. */
 function rulesOf(...policies: readonly NetworkPolicy[]): readonly string[] {
-  const gates = gatesOf({ ...facts, policies })
+  const resolvedPolicies = resolvePolicies({ ...facts, policies })
   const network = {
     family: 'IPv4',
     localPods: ['10.244.1.1', '10.244.1.2'],
     podCidr: '10.244.1.0/24',
   } as const
-  const table = policyTable(gates, network, () => 'x')
+  const table = policyTable(resolvedPolicies, network, () => 'x')
   return [
     ...[...table.maps].flatMap(([name, { verdicts }]) =>
       [...verdicts].map(([key, verdict]) => `${name}: ${key} ${verdict}`),
@@ -57,7 +57,7 @@ function rulesOf(...policies: readonly NetworkPolicy[]): readonly string[] {
   ]
 }
 
-void t.test('a policy without rules closes the pods of its node that it selects', async (t) => {
+void t.test('a policy without rules isolates the local pods that it selects', async (t) => {
   t.same(rulesOf(policyOf('deny', { podSelector: {}, policyTypes: ['Ingress'] })), [
     'ingress-pods: 10.244.1.1 goto pods-ingress-x',
     'ingress-pods: 10.244.1.2 goto pods-ingress-x',
@@ -68,7 +68,7 @@ void t.test('a policy without rules closes the pods of its node that it selects'
 })
 
 void t.test(
-  'peers are found in the own namespace, in others by their labels, and by blocks with holes',
+  'peers are selected in the same namespace, by namespace labels, and by IP blocks with exceptions',
   async (t) => {
     const db = { matchLabels: { app: 'db' } }
     const from = (...peers: NonNullable<NonNullable<NetworkPolicySpec['ingress']>[number]['from']>) =>
@@ -94,12 +94,12 @@ void t.test(
     t.same(
       from({ podSelector: { matchLabels: { app: 'nobody' } } }),
       [],
-      'peers that match nobody let nobody in',
+      'peers that match no pod allow no traffic',
     )
   },
 )
 
-void t.test('ports are numbers, ranges and names, those of whoever is spoken to', async (t) => {
+void t.test('ports are numbers, ranges, or names that are resolved at the destination', async (t) => {
   const ingress = policyOf('in', {
     podSelector: {},
     policyTypes: ['Ingress'],
@@ -133,11 +133,11 @@ void t.test('ports are numbers, ranges and names, those of whoever is spoken to'
   })
   t.ok(
     rulesOf(egress).includes('egress-x-shop/out/0/ports: 10.244.1.2 . tcp . 5432, 10.244.2.2 . tcp . 5433'),
-    'each receiver has its own number',
+    'each destination has its own port number',
   )
 })
 
-void t.test('a pod that several policies select is open for what any of them allows', async (t) => {
+void t.test('the policies that select a pod are additive', async (t) => {
   const selector = { podSelector: { matchLabels: { app: 'web' } }, policyTypes: ['Ingress'] }
   const rules = rulesOf(
     policyOf('a', selector),
@@ -153,7 +153,7 @@ void t.test('a pod that several policies select is open for what any of them all
   )
 })
 
-void t.test('pods that have ended, have no address yet or use the node’s network are nobody', async (t) => {
+void t.test('terminated pods, pods without an address and hostNetwork pods are ignored', async (t) => {
   const pod = (spec: object, status: object) =>
     policyPodOf({
       apiVersion: 'v1',

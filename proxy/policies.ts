@@ -1,17 +1,16 @@
 /**
- * From NetworkPolicies to gates: which pods of this node are closed, and who may come in or go out all the
- * same. Pure, and in no kernel's words.
+ * Resolves NetworkPolicies to addresses and ports: which local pods are isolated, and which traffic is
+ * allowed. Pure, and independent of the backend.
  *
- * A pod that no policy selects is open. One that some select is open for what any of them allows. Pods on the
- * node's own network are neither closed nor found by selectors: their address is the node's.
- * Source: networking.k8s.io/v1 NetworkPolicy, pkg/apis/networking/types.go.
+ * A pod that no policy selects is not isolated. Policies are additive. hostNetwork pods are neither isolated
+ * nor matched by selectors, because they have the node's address. Source: networking.k8s.io/v1 NetworkPolicy.
  */
 import { matchesLabels, type Selector, tryLabelSelectorFrom } from '../api/meta/selector.ts'
 import type { LabelSelector, NetworkPolicy, NetworkPolicyPeer, NetworkPolicyPort, Pod } from '../api/types.ts'
 
 export type Direction = 'ingress' | 'egress'
 
-/** A pod as policies see it. */
+/** The fields of a pod that policies use. */
 export interface PolicyPod {
   readonly namespace: string
   readonly labels: Readonly<Record<string, string>>
@@ -20,7 +19,7 @@ export interface PolicyPod {
   readonly ports: readonly { readonly name: string; readonly protocol: string; readonly port: number }[]
 }
 
-export interface PolicyFacts {
+export interface PolicyInput {
   readonly policies: readonly NetworkPolicy[]
   readonly pods: readonly PolicyPod[]
   /** Labels by namespace. */
@@ -33,7 +32,7 @@ export interface Block {
   readonly except: readonly string[]
 }
 
-/** Half of what a rule says: to or from whom. */
+/** The sources or destinations of a rule. */
 export interface Peers {
   readonly addresses: readonly string[]
   readonly blocks: readonly Block[]
@@ -42,46 +41,46 @@ export interface Peers {
 export interface PortRange {
   readonly protocol: string
   readonly first: number
-  /** Included. */
+  /** Inclusive. */
   readonly last: number
 }
 
-/** The port of a name, at an address that has it. */
+/** A named port, resolved for one address. */
 export interface NamedPort {
   readonly address: string
   readonly protocol: string
   readonly port: number
 }
 
-/** What may pass: it must fit `peers` and one of the ports. */
-export interface Opening {
-  /** Undefined: everyone. */
+/** Allows traffic that matches `peers` and one of the ports. */
+export interface AllowRule {
+  /** Undefined matches all peers. */
   readonly peers: Peers | undefined
-  /** Undefined: every port. */
+  /** Undefined matches all ports. */
   readonly ports: { readonly ranges: readonly PortRange[]; readonly named: readonly NamedPort[] } | undefined
 }
 
 /** One direction of one policy. */
-export interface Gate {
+export interface ResolvedPolicy {
   /** `namespace/name` */
   readonly policy: string
   readonly direction: Direction
-  /** Addresses of this node's pods that it selects. */
+  /** The addresses of the selected local pods. */
   readonly pods: readonly string[]
-  readonly openings: readonly Opening[]
+  readonly allowRules: readonly AllowRule[]
 }
 
-/** The gates of this node, sorted; those that close no pod are left out. */
-export function gatesOf(facts: PolicyFacts): readonly Gate[] {
+/** Sorted. Policies that select no local pod are omitted. */
+export function resolvePolicies(facts: PolicyInput): readonly ResolvedPolicy[] {
   return facts.policies
     .flatMap((policy) =>
-      (['ingress', 'egress'] as const).map((direction) => gateOf(facts, policy, direction)),
+      (['ingress', 'egress'] as const).map((direction) => resolvePolicy(facts, policy, direction)),
     )
-    .filter((gate) => gate !== undefined)
+    .filter((resolvedPolicy) => resolvedPolicy !== undefined)
     .sort((a, b) => (a.policy === b.policy ? 0 : a.policy < b.policy ? -1 : 1))
 }
 
-/** Undefined for pods that policies do not see. */
+/** Undefined for pods that policies ignore. */
 export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefined {
   const addresses = (status?.podIPs ?? [{ ip: status?.podIP ?? '' }])
     .map(({ ip }) => ip)
@@ -101,7 +100,7 @@ export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefi
   }
 }
 
-function gateOf(facts: PolicyFacts, policy: NetworkPolicy, direction: Direction): Gate | undefined {
+function resolvePolicy(facts: PolicyInput, policy: NetworkPolicy, direction: Direction): ResolvedPolicy | undefined {
   const { metadata, spec } = policy
   const type = direction === 'ingress' ? 'Ingress' : 'Egress'
   if (!(spec?.policyTypes ?? ['Ingress']).includes(type)) return undefined
@@ -119,23 +118,23 @@ function gateOf(facts: PolicyFacts, policy: NetworkPolicy, direction: Direction)
     policy: `${namespace}/${metadata.name}`,
     direction,
     pods: addressesOf(selected),
-    openings: rules.map((rule) => openingOf({ facts, namespace, selected, direction, ...rule })),
+    allowRules: rules.map((rule) => allowRuleOf({ facts, namespace, selected, direction, ...rule })),
   }
 }
 
-function openingOf(rule: {
-  readonly facts: PolicyFacts
+function allowRuleOf(rule: {
+  readonly facts: PolicyInput
   readonly namespace: string
   readonly selected: readonly PolicyPod[]
   readonly direction: Direction
   readonly peers: readonly NetworkPolicyPeer[] | undefined
   readonly ports: readonly NetworkPolicyPort[] | undefined
-}): Opening {
+}): AllowRule {
   const { facts, namespace, selected, direction, peers = [], ports = [] } = rule
   const matches = peers.map((peer) => podsOf(facts, namespace, peer))
   const pods = facts.pods.filter((pod) => matches.some((isMeant) => isMeant(pod)))
-  // A port's name means that of whoever is spoken to.
-  const receivers = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
+  // A named port refers to the destination pod.
+  const destinations = direction === 'ingress' ? selected : peers.length === 0 ? facts.pods : pods
   return {
     peers:
       peers.length === 0
@@ -149,12 +148,12 @@ function openingOf(rule: {
     ports:
       ports.length === 0
         ? undefined
-        : { ranges: ports.flatMap(rangeOf), named: ports.flatMap((port) => namedPorts(port, receivers)) },
+        : { ranges: ports.flatMap(rangeOf), named: ports.flatMap((port) => namedPorts(port, destinations)) },
   }
 }
 
 function podsOf(
-  { namespaces }: PolicyFacts,
+  { namespaces }: PolicyInput,
   namespace: string,
   { ipBlock, namespaceSelector, podSelector }: NetworkPolicyPeer,
 ): (pod: PolicyPod) => boolean {
@@ -177,10 +176,10 @@ function rangeOf({ protocol = 'TCP', port, endPort }: NetworkPolicyPort): readon
 
 function namedPorts(
   { protocol = 'TCP', port }: NetworkPolicyPort,
-  receivers: readonly PolicyPod[],
+  destinations: readonly PolicyPod[],
 ): readonly NamedPort[] {
   if (typeof port !== 'string') return []
-  return receivers.flatMap((pod) =>
+  return destinations.flatMap((pod) =>
     pod.ports
       .filter((own) => own.name === port && own.protocol === protocol)
       .flatMap((own) => pod.addresses.map((address) => ({ address, protocol, port: own.port }))),

@@ -1,27 +1,26 @@
 /**
- * Gates as an nftables table. Pure.
+ * Renders resolved policies as an nftables table. Pure.
  *
  *     a pod sends     egress-forward,  ─▶ @egress-pods  ─▶ pods-… ─▶ egress-<policy>  (accept) … else drop
  *                     egress-input
  *     a pod receives  ingress-forward  ─▶ @ingress-pods ─▶ pods-… ─▶ ingress-<policy> (accept) … else drop
  *
- * Each direction has base chains of its own, for what one accepts the other must still see. Both stand behind
- * the translation of Service addresses: they see the pods that speak. What this node itself sends passes
- * neither, so its probes always arrive. Packets of connections that were let through once are not looked at
- * again.
+ * Each direction has its own base chains, because a packet must pass both. They run after Service DNAT, so
+ * they see pod addresses. Traffic from the node passes neither, so probes always work. Established
+ * connections are not checked again.
  *
- * A new pod has its address before this node hears of it: until then nobody may come in, if there are gates
- * at all.
+ * A new pod has its address before the proxy learns of it. If any policy applies on the node, ingress to
+ * unknown pod addresses is dropped.
  */
 import { parseIpAddress, parseIpBlock, type IpFamily } from '../api/meta/ip-address.ts'
 import type { NftChain, NftSet, NftTable } from './nftables.ts'
-import type { Direction, Gate, Opening, PortRange } from './policies.ts'
+import type { Direction, ResolvedPolicy, AllowRule, PortRange } from './policies.ts'
 
 export interface PolicyNetwork {
   readonly family: IpFamily
-  /** Addresses of this node's pods, closed or not. */
+  /** The addresses of all local pods, isolated or not. */
   readonly localPods: readonly string[]
-  /** Where this node's pods have their addresses; undefined when that is not known. */
+  /** This node's pod CIDR, if known. */
   readonly podCidr: string | undefined
 }
 
@@ -29,13 +28,13 @@ const neighbourTypes = 'nd-router-solicit, nd-router-advert, nd-neighbor-solicit
 const priorities: Readonly<Record<Direction, number>> = { egress: -10, ingress: -9 }
 const nameLengthMax = 110
 
-/** `digest` shortens long names, the same way for the same name. */
+/** `digest` shortens long names deterministically. */
 export function policyTable(
-  gates: readonly Gate[],
+  resolvedPolicies: readonly ResolvedPolicy[],
   network: PolicyNetwork,
   digest: (text: string) => string,
 ): NftTable {
-  return new PolicyTableBuilder(network, digest).build(gates)
+  return new PolicyTableBuilder(network, digest).build(resolvedPolicies)
 }
 
 class PolicyTableBuilder {
@@ -53,20 +52,20 @@ class PolicyTableBuilder {
     this.#type = network.family === 'IPv4' ? 'ipv4_addr' : 'ipv6_addr'
   }
 
-  build(gates: readonly Gate[]): NftTable {
+  build(resolvedPolicies: readonly ResolvedPolicy[]): NftTable {
     const pods = this.#own(this.#network.localPods)
     this.#sets.set('pods', { declaration: `type ${this.#type}`, elements: pods })
-    // A pod that reaches itself by way of a Service is never kept from it.
-    const selves = pods.map((pod) => `${pod} . ${pod}`)
-    this.#sets.set('selves', { declaration: `type ${this.#type} . ${this.#type}`, elements: selves })
+    // Hairpin traffic is always allowed.
+    const hairpins = pods.map((pod) => `${pod} . ${pod}`)
+    this.#sets.set('selves', { declaration: `type ${this.#type} . ${this.#type}`, elements: hairpins })
     const type = `${this.#type} : verdict`
     const maps = new Map(
       (['egress', 'ingress'] as const).map((direction) => [
         `${direction}-pods`,
-        { type, verdicts: this.#verdicts(direction, gates) },
+        { type, verdicts: this.#verdicts(direction, resolvedPolicies) },
       ]),
     )
-    const hasIngress = gates.some(({ direction }) => direction === 'ingress')
+    const hasIngress = resolvedPolicies.some(({ direction }) => direction === 'ingress')
     this.#addBase('egress', 'forward', [`${this.#ip} saddr vmap @egress-pods`])
     this.#addBase('egress', 'input', [`${this.#ip} saddr vmap @egress-pods`])
     this.#addBase('ingress', 'forward', [...this.#guard(hasIngress), `${this.#ip} daddr vmap @ingress-pods`])
@@ -79,7 +78,7 @@ class PolicyTableBuilder {
       rules: [
         'ct state established,related accept',
         `${this.#ip} saddr . ${this.#ip} daddr @selves accept`,
-        // How neighbours on a bridge find one another; ARP is no IP, but this is.
+        // Neighbor discovery is IP traffic, unlike ARP, so it must be allowed explicitly.
         ...(this.#network.family === 'IPv6' ? [`icmpv6 type { ${neighbourTypes} } accept`] : []),
         ...rules,
       ],
@@ -92,13 +91,13 @@ class PolicyTableBuilder {
     return [`${this.#ip} daddr ${this.#network.podCidr} ${this.#ip} daddr != @pods drop`]
   }
 
-  /** Per closed pod the chain of all policies that select it; pods with the same policies share one. */
-  #verdicts(direction: Direction, gates: readonly Gate[]): ReadonlyMap<string, string> {
+  /** Maps each isolated pod to the chain of its policies. Pods with the same policies share a chain. */
+  #verdicts(direction: Direction, resolvedPolicies: readonly ResolvedPolicy[]): ReadonlyMap<string, string> {
     const policiesOf = new Map<string, string[]>()
-    for (const gate of gates) {
-      if (gate.direction !== direction) continue
-      const chain = this.#gateChain(gate)
-      for (const pod of this.#own(gate.pods)) policiesOf.set(pod, [...(policiesOf.get(pod) ?? []), chain])
+    for (const resolvedPolicy of resolvedPolicies) {
+      if (resolvedPolicy.direction !== direction) continue
+      const chain = this.#policyChain(resolvedPolicy)
+      for (const pod of this.#own(resolvedPolicy.pods)) policiesOf.set(pod, [...(policiesOf.get(pod) ?? []), chain])
     }
     const verdicts = new Map<string, string>()
     for (const [pod, chains] of policiesOf) {
@@ -109,16 +108,16 @@ class PolicyTableBuilder {
     return verdicts
   }
 
-  #gateChain({ policy, direction, openings }: Gate): string {
+  #policyChain({ policy, direction, allowRules }: ResolvedPolicy): string {
     const name = `${direction}-${this.#digest(policy)}-${policy}`.slice(0, nameLengthMax)
-    const rules = openings.flatMap((opening, index) =>
-      this.#openingRules(`${name}/${index}`, direction, opening),
+    const rules = allowRules.flatMap((allowRule, index) =>
+      this.#acceptRules(`${name}/${index}`, direction, allowRule),
     )
     this.#chains.set(name, { rules })
     return name
   }
 
-  #openingRules(name: string, direction: Direction, { peers, ports }: Opening): readonly string[] {
+  #acceptRules(name: string, direction: Direction, { peers, ports }: AllowRule): readonly string[] {
     const side = direction === 'ingress' ? 'saddr' : 'daddr'
     const from = peers === undefined ? [''] : this.#peerMatches(`${name}/peers`, side, peers)
     const to = ports === undefined ? [''] : this.#portMatches(`${name}/ports`, ports)
@@ -127,21 +126,21 @@ class PolicyTableBuilder {
     )
   }
 
-  #peerMatches(name: string, side: string, peers: NonNullable<Opening['peers']>): readonly string[] {
+  #peerMatches(name: string, side: string, peers: NonNullable<AllowRule['peers']>): readonly string[] {
     const { family } = this.#network
     const address = `${this.#ip} ${side}`
     const blocks = peers.blocks
       .filter(({ cidr }) => parseIpBlock(cidr)?.family === family)
       .map(({ cidr, except }) => {
-        const holes = except.filter((hole) => parseIpBlock(hole)?.family === family)
-        return [`${address} ${cidr}`, ...holes.map((hole) => `${address} != ${hole}`)].join(' ')
+        const exceptions = except.filter((hole) => parseIpBlock(hole)?.family === family)
+        return [`${address} ${cidr}`, ...exceptions.map((hole) => `${address} != ${hole}`)].join(' ')
       })
     if (peers.addresses.length === 0) return blocks
     this.#sets.set(name, { declaration: `type ${this.#type}`, elements: this.#own(peers.addresses) })
     return [`${address} @${name}`, ...blocks]
   }
 
-  #portMatches(name: string, { ranges, named }: NonNullable<Opening['ports']>): readonly string[] {
+  #portMatches(name: string, { ranges, named }: NonNullable<AllowRule['ports']>): readonly string[] {
     const matches = [...new Set(ranges.map(({ protocol }) => protocol))].map((protocol) => {
       const merged = mergedRanges(ranges.filter((range) => range.protocol === protocol))
       const isAll = merged.some(({ first, last }) => first === 0 && last === 65_535)
@@ -162,13 +161,13 @@ class PolicyTableBuilder {
     return [...matches, `${this.#ip} daddr . meta l4proto . th dport @${name}`]
   }
 
-  /** Those of this table's family; also what keeps foreign text out of the ruleset. */
+  /** Keeps the addresses of this table's family, which also prevents injection into the ruleset. */
   #own(addresses: readonly string[]): readonly string[] {
     return addresses.filter((address) => parseIpAddress(address)?.family === this.#network.family)
   }
 }
 
-/** The kernel takes no ranges that overlap. */
+/** nft rejects overlapping ranges. */
 function mergedRanges(ranges: readonly PortRange[]): readonly PortRange[] {
   const merged: PortRange[] = []
   for (const range of ranges.toSorted((a, b) => a.first - b.first)) {

@@ -137,14 +137,14 @@ void t.test('health is served over HTTP, 503 until the first success', async (t)
   const { world } = await setup(7n, { healthz: { host: 'p1', port: 10256 } }, kernel)
   const { process } = world.client('curl')
   const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
-  const ask = async () => {
+  const responderAt = async () => {
     const response = await http.request({ method: 'GET', url: 'http://p1:10256/healthz' })
     await readAll(response.body, { sizeBytesMax: 4096, signal: new AbortController().signal })
     return response.status
   }
-  t.equal(await world.settle(ask()), 503)
+  t.equal(await world.settle(responderAt()), 503)
   await world.until(() => kernel.nftScripts.length > 1, 'the first sync')
-  t.equal(await world.settle(ask()), 200)
+  t.equal(await world.settle(responderAt()), 200)
 })
 
 void t.test('clean-up asks for the removal of everything in both dialects', async (t) => {
@@ -161,7 +161,7 @@ void t.test('a load balancer learns at the health port whether this node has end
   world.cluster.set(services, serviceOf({ name: 'web', spec }))
   const { process } = world.client('balancer')
   const http = process.platform.network.httpClient({ connectTimeoutMs: 1000 })
-  const ask = async () => {
+  const responderAt = async () => {
     const { status, headers, body } = await http.request({
       method: 'GET',
       url: 'http://0.0.0.0:31000/healthz',
@@ -170,16 +170,16 @@ void t.test('a load balancer learns at the health port whether this node has end
     return [status, headers['x-load-balancing-endpoint-weight']]
   }
   await world.world.run(500)
-  t.same(await world.settle(ask()), [503, '0'])
+  t.same(await world.settle(responderAt()), [503, '0'])
   world.cluster.set(
     endpointSlices,
     sliceOf('web', [{ ip: '10.244.1.5' }, { ip: '10.244.2.6', nodeName: 'n2' }]),
   )
   await world.world.run(500)
-  t.same(await world.settle(ask()), [200, '1'])
+  t.same(await world.settle(responderAt()), [200, '1'])
   world.cluster.remove(services, 'default', 'web')
   await world.world.run(500)
-  await t.rejects(world.settle(ask()), /refused/)
+  await t.rejects(world.settle(responderAt()), /refused/)
 })
 
 void t.test('a Service on two families has rules in both, and IPv6 costs nothing before', async (t) => {
@@ -195,12 +195,12 @@ void t.test('a Service on two families has rules in both, and IPv6 costs nothing
     metadata: { ...metadata, name: 'web-6' },
     addressType: 'IPv6',
   })
-  const told = (text: string) => kernel.nftScripts.join().includes(text)
+  const recorded = (text: string) => kernel.nftScripts.join().includes(text)
   await world.until(
-    () => told('dnat to 10.244.1.5:8080') && told('dnat to [fd00:244::5]:8080'),
+    () => recorded('dnat to 10.244.1.5:8080') && recorded('dnat to [fd00:244::5]:8080'),
     'both',
     1_000,
   )
-  t.ok(told('add element ip6 kube-proxy service-ips { fd00:96::10 . tcp . 80 :'))
+  t.ok(recorded('add element ip6 kube-proxy service-ips { fd00:96::10 . tcp . 80 :'))
   t.same(world.world.violations, [])
 })

@@ -15,7 +15,7 @@ import type { Crypto } from '../platform/crypto.ts'
 import type { Address, HttpResponse, Listener } from '../platform/network.ts'
 import type { Component, Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'
-import { type Dialect, type Digest, iptablesDialect, ipvsDialect, nftablesDialect } from './dialects.ts'
+import { type Backend, type Digest, iptablesBackend, ipvsBackend, nftablesBackend } from './backends.ts'
 import { FamilyRules, zoneOf } from './family-rules.ts'
 import { HealthPorts, healthPorts } from './health-ports.ts'
 import type { KernelRules } from './kernel-rules.ts'
@@ -75,10 +75,10 @@ const defaultMaxSyncMs = 30_000
  * @throws when neither nftables nor iptables work here, with both answers
  */
 export async function startProxy(platform: ProxyPlatform, config: ProxyConfig): Promise<Proxy> {
-  const dialect = await chooseDialect(platform, config)
+  const backend = await chooseBackend(platform, config)
   const worker = new ProxyWorker(platform, config, {
-    IPv4: dialect,
-    IPv6: await ipv6Dialect(platform, config, dialect),
+    IPv4: backend,
+    IPv6: await ipv6Backend(platform, config, backend),
   })
   const listener = config.healthz && (await serveHealth(platform, config.healthz, () => worker.health()))
   worker.start()
@@ -99,38 +99,38 @@ export async function removeProxyRules(
   kernel: KernelRules,
 ): Promise<void> {
   const digest = digestWith(platform.crypto)
-  const families = (['IPv4', 'IPv6'] as const).map((family) => nftablesDialect(kernel, digest, family))
-  for (const dialect of [...families, iptablesDialect(kernel, digest)]) {
+  const families = (['IPv4', 'IPv6'] as const).map((family) => nftablesBackend(kernel, digest, family))
+  for (const backend of [...families, iptablesBackend(kernel, digest)]) {
     try {
-      await dialect.cleanup()
+      await backend.cleanup()
     } catch (error) {
-      platform.log.debug(`${dialect.name}: nothing cleaned up`, { error: messageOf(error) })
+      platform.log.debug(`${backend.name}: nothing cleaned up`, { error: messageOf(error) })
     }
   }
 }
 
-async function chooseDialect(platform: ProxyPlatform, config: ProxyConfig): Promise<Dialect | undefined> {
+async function chooseBackend(platform: ProxyPlatform, config: ProxyConfig): Promise<Backend | undefined> {
   if (config.mode === 'none') return undefined
   const digest = digestWith(platform.crypto)
-  const nft = nftablesDialect(config.kernel, digest)
-  const iptables = iptablesDialect(config.kernel, digest)
+  const nft = nftablesBackend(config.kernel, digest)
+  const iptables = iptablesBackend(config.kernel, digest)
   const failures: string[] = []
   const choices = {
     nftables: [nft, iptables],
     iptables: [iptables],
-    ipvs: [ipvsDialect(config.kernel, () => nodeAddresses(config))],
+    ipvs: [ipvsBackend(config.kernel, () => nodeAddresses(config))],
   }
-  for (const dialect of choices[config.mode]) {
+  for (const backend of choices[config.mode]) {
     try {
-      await dialect.probe()
+      await backend.probe()
       if (failures.length > 0) {
         platform.log.warn('nftables does not work on this kernel: using iptables instead', {
           found: failures.join('; '),
         })
       }
-      return dialect
+      return backend
     } catch (error) {
-      failures.push(`${dialect.name}: ${messageOf(error)}`)
+      failures.push(`${backend.name}: ${messageOf(error)}`)
     }
   }
   throw new Error(
@@ -147,16 +147,16 @@ function nodeAddresses({ informers, nodeName }: ProxyConfig): readonly string[] 
 }
 
 /** Only nftables does IPv6 here. */
-async function ipv6Dialect(
+async function ipv6Backend(
   platform: ProxyPlatform,
   config: ProxyConfig,
-  chosen: Dialect | undefined,
-): Promise<Dialect | undefined> {
+  chosen: Backend | undefined,
+): Promise<Backend | undefined> {
   if (chosen?.name !== 'nftables') return undefined
-  const dialect = nftablesDialect(config.kernel, digestWith(platform.crypto), 'IPv6')
+  const backend = nftablesBackend(config.kernel, digestWith(platform.crypto), 'IPv6')
   try {
-    await dialect.cleanup()
-    return dialect
+    await backend.cleanup()
+    return backend
   } catch (error) {
     platform.log.debug('this kernel has no rules for IPv6', { error: messageOf(error) })
     return undefined
@@ -176,15 +176,15 @@ class ProxyWorker {
   constructor(
     platform: ProxyPlatform,
     config: ProxyConfig,
-    dialects: Readonly<Record<IpFamily, Dialect | undefined>>,
+    backends: Readonly<Record<IpFamily, Backend | undefined>>,
   ) {
     this.#platform = platform
     this.#config = config
-    this.mode = dialects.IPv4?.name ?? 'none'
+    this.mode = backends.IPv4?.name ?? 'none'
     const families: readonly IpFamily[] = this.mode === 'none' ? [] : ['IPv4', 'IPv6']
     this.#families = families.map(
       (family) =>
-        new FamilyRules({ log: platform.log, kernel: config.kernel, family, dialect: dialects[family] }),
+        new FamilyRules({ log: platform.log, kernel: config.kernel, family, backend: backends[family] }),
     )
     this.#tasks = new TaskGroup((error) => platform.fatal(error))
     this.#maxSyncMs = config.maxSyncMs ?? defaultMaxSyncMs
@@ -193,7 +193,7 @@ class ProxyWorker {
       clock: platform.clock,
       minIntervalMs: config.minSyncMs ?? defaultMinSyncMs,
       maxIntervalMs: this.#maxSyncMs,
-      sync: measuredSync(platform, (isRegular) => this.#sync(isRegular)),
+      sync: measuredSync(platform, (isPeriodic) => this.#sync(isPeriodic)),
       onFailure: (error, failures, retryMs) =>
         platform.log.error('could not change the rules', { error: messageOf(error), failures, retryMs }),
     })
@@ -249,13 +249,13 @@ class ProxyWorker {
     await this.#healthPorts.close()
   }
 
-  async #sync(isRegular: boolean): Promise<void> {
+  async #sync(isPeriodic: boolean): Promise<void> {
     if (this.#sources === undefined || this.#families.length === 0) return
     const { nodeName, clusterCidr, ownAddresses = [] } = this.#config
     const [all, slices] = [this.#sources.services.list(), this.#sources.slices.list()]
     const node = this.#sources.node.get(undefined, nodeName)
     for (const family of this.#families) {
-      await family.apply({ nodeName, node, services: all, slices, clusterCidr, ownAddresses, isRegular })
+      await family.apply({ nodeName, node, services: all, slices, clusterCidr, ownAddresses, isPeriodic })
     }
     await this.#healthPorts.apply(healthPorts(all, slices, nodeName))
   }

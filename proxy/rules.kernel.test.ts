@@ -2,7 +2,7 @@ import t from 'tap'
 import type { EndpointSlice, Service } from '../api/types.ts'
 import { createNodeCrypto } from '../platform/node/crypto.ts'
 import { createNodeProcesses } from '../platform/node/processes.ts'
-import { type Dialect, iptablesDialect, nftablesDialect } from './dialects.ts'
+import { type Backend, iptablesBackend, nftablesBackend } from './backends.ts'
 import { createKernelRules } from './node-kernel-rules.ts'
 import { digestWith } from './proxy.ts'
 import { virtualServices } from './rules.ts'
@@ -19,7 +19,7 @@ t.before(() => node.open(3))
 t.teardown(() => node.close())
 
 async function applyTo(
-  dialect: Dialect,
+  backend: Backend,
   services: readonly Service[],
   slices: readonly EndpointSlice[],
   bridged = false,
@@ -29,7 +29,7 @@ async function applyTo(
     clusterCidr: podCidr,
     unfilteredBridgeCidr: bridged ? podCidr : undefined,
   } as const
-  await dialect.apply(
+  await backend.apply(
     virtualServices(services, slices, { family: 'IPv4', name: 'n1', zone: '', ownAddresses: [] }),
     network,
   )
@@ -42,106 +42,106 @@ function endpoints(...indexes: number[]) {
   )
 }
 
-for (const dialect of [nftablesDialect(kernel, digest), iptablesDialect(kernel, digest)]) {
-  void t.test(`${dialect.name} on the real kernel`, async (t) => {
-    t.teardown(() => dialect.cleanup())
+for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, digest)]) {
+  void t.test(`${backend.name} on the real kernel`, async (t) => {
+    t.teardown(() => backend.cleanup())
     await kernel.filterBridges()
     // A request to a deleted Service leaves an untranslated conntrack entry for two minutes. A later request
     // that draws the same source port would match that entry and never meet the new rules.
     await node.sh('node', 'conntrack -F')
 
     await t.test('the probe passes and leaves nothing', async (t) => {
-      await dialect.probe()
+      await backend.probe()
       t.notMatch(await node.sh('node', 'nft list tables'), /probe/)
     })
 
-    await t.test('a cluster IP spreads over all endpoints, from a pod and from outside', async (t) => {
-      await applyTo(dialect, [serviceOf({ name: 'web' })], [endpoints(1, 2, 3)])
+    await t.test('a cluster IP balances over all endpoints, from a pod and from outside', async (t) => {
+      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(1, 2, 3)])
       for (const from of ['pod1', 'client', 'node']) {
-        const counts = await node.askOften(from, clusterIp, 40)
-        t.same([...counts.keys()].sort(), ['pod1', 'pod2', 'pod3'], `asked from ${from}`)
+        const counts = await node.countResponses(from, clusterIp, 40)
+        t.same([...counts.keys()].sort(), ['pod1', 'pod2', 'pod3'], `requested from ${from}`)
       }
     })
 
-    await t.test('an endpoint that is gone gets nothing any more', async (t) => {
-      await applyTo(dialect, [serviceOf({ name: 'web' })], [endpoints(2)])
-      t.same([...(await node.askOften('client', clusterIp, 15)).keys()], ['pod2'])
+    await t.test('a removed endpoint receives no more traffic', async (t) => {
+      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      t.same([...(await node.countResponses('client', clusterIp, 15)).keys()], ['pod2'])
     })
 
     await t.test('a pod reaches itself through its own Service', async (t) => {
-      await applyTo(dialect, [serviceOf({ name: 'web' })], [endpoints(2)])
-      t.equal(await node.ask('pod2', clusterIp), 'pod2')
+      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)])
+      t.equal(await node.responderAt('pod2', clusterIp), 'pod2')
     })
 
-    await t.test('a Service without endpoints refuses at once rather than hang', async (t) => {
-      await applyTo(dialect, [serviceOf({ name: 'web' })], [])
-      t.match(await node.complaint('pod1', clusterIp), /refused/i)
-      t.match(await node.complaint('client', clusterIp), /refused/i)
+    await t.test('a Service without endpoints refuses connections immediately', async (t) => {
+      await applyTo(backend, [serviceOf({ name: 'web' })], [])
+      t.match(await node.connectError('pod1', clusterIp), /refused/i)
+      t.match(await node.connectError('client', clusterIp), /refused/i)
     })
 
-    await t.test('a node port serves clients outside, and another port of the node does not', async (t) => {
-      await applyTo(dialect, [serviceOf({ name: 'web', nodePort: 30080 })], [endpoints(1, 2, 3)])
-      const counts = await node.askOften('client', `${nodeIp}:30080`, 30)
+    await t.test('a node port serves external clients, and other ports of the node do not', async (t) => {
+      await applyTo(backend, [serviceOf({ name: 'web', nodePort: 30080 })], [endpoints(1, 2, 3)])
+      const counts = await node.countResponses('client', `${nodeIp}:30080`, 30)
       t.same([...counts.keys()].sort(), ['pod1', 'pod2', 'pod3'])
-      t.equal(await node.ask('client', `${nodeIp}:30081`), '')
+      t.equal(await node.responderAt('client', `${nodeIp}:30081`), '')
     })
 
-    await t.test('with the Local policy only endpoints of this node answer', async (t) => {
+    await t.test('with the Local policy only local endpoints respond', async (t) => {
       const service = serviceOf({ name: 'web', nodePort: 30080, spec: { externalTrafficPolicy: 'Local' } })
       const slice = sliceOf('web', [{ ip: node.podIp(1), nodeName: 'n2' }, { ip: node.podIp(3) }])
-      await applyTo(dialect, [service], [slice])
-      t.same([...(await node.askOften('client', `${nodeIp}:30080`, 12)).keys()], ['pod3'])
-      t.same([...(await node.askOften('pod2', `${nodeIp}:30080`, 20)).keys()].sort(), ['pod1', 'pod3'])
+      await applyTo(backend, [service], [slice])
+      t.same([...(await node.countResponses('client', `${nodeIp}:30080`, 12)).keys()], ['pod3'])
+      t.same([...(await node.countResponses('pod2', `${nodeIp}:30080`, 20)).keys()].sort(), ['pod1', 'pod3'])
     })
 
     await t.test(
-      'session affinity keeps a client at one endpoint, also over a change of the others',
+      'session affinity survives changes to other endpoints',
       async (t) => {
         const service = serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } })
-        await applyTo(dialect, [service], [endpoints(1, 2)])
-        const first = [...(await node.askOften('client', clusterIp, 12)).keys()]
+        await applyTo(backend, [service], [endpoints(1, 2)])
+        const first = [...(await node.countResponses('client', clusterIp, 12)).keys()]
         t.equal(first.length, 1)
-        await applyTo(dialect, [service], [endpoints(1, 2, 3)])
-        t.same([...(await node.askOften('client', clusterIp, 12)).keys()], first)
+        await applyTo(backend, [service], [endpoints(1, 2, 3)])
+        t.same([...(await node.countResponses('client', clusterIp, 12)).keys()], first)
       },
     )
 
     await t.test('an external IP that points at the node works', async (t) => {
       const service = serviceOf({ name: 'web', spec: { externalIPs: ['10.213.9.9'] } })
-      await applyTo(dialect, [service], [endpoints(1)])
-      t.equal(await node.ask('client', '10.213.9.9'), 'pod1')
+      await applyTo(backend, [service], [endpoints(1)])
+      t.equal(await node.responderAt('client', '10.213.9.9'), 'pod1')
     })
 
-    await t.test('pods of one bridge reach each other also where bridges are not filtered', async (t) => {
+    await t.test('pods on one bridge reach each other without bridge netfilter', async (t) => {
       await node.sh('node', 'echo 0 > /proc/sys/net/bridge/bridge-nf-call-iptables')
-      await applyTo(dialect, [serviceOf({ name: 'web' })], [endpoints(2)], true)
-      t.equal(await node.ask('pod1', clusterIp), 'pod2')
+      await applyTo(backend, [serviceOf({ name: 'web' })], [endpoints(2)], true)
+      t.equal(await node.responderAt('pod1', clusterIp), 'pod2')
       await kernel.filterBridges()
     })
 
-    await t.test('a load balancer address serves only the ranges that may use it', async (t) => {
+    await t.test('a load balancer address serves only its source ranges', async (t) => {
       const guarded = (range: string): Service => ({
         ...serviceOf({ name: 'web', spec: { type: 'LoadBalancer', loadBalancerSourceRanges: [range] } }),
         status: { loadBalancer: { ingress: [{ ip: '10.213.9.8' }] } },
       })
-      await applyTo(dialect, [guarded('198.51.100.0/24')], [endpoints(1)])
-      t.equal(await node.ask('client', '10.213.9.8'), '')
-      await applyTo(dialect, [guarded(`${clientIp}/32`)], [endpoints(1)])
-      t.equal(await node.ask('client', '10.213.9.8'), 'pod1')
+      await applyTo(backend, [guarded('198.51.100.0/24')], [endpoints(1)])
+      t.equal(await node.responderAt('client', '10.213.9.8'), '')
+      await applyTo(backend, [guarded(`${clientIp}/32`)], [endpoints(1)])
+      t.equal(await node.responderAt('client', '10.213.9.8'), 'pod1')
     })
 
-    await t.test('a deleted Service is gone, and cleanup leaves no rule of ours', async (t) => {
-      await applyTo(dialect, [], [])
-      t.equal(await node.ask('client', clusterIp), '')
-      await dialect.cleanup()
+    await t.test('a deleted Service is unreachable, and cleanup removes all rules', async (t) => {
+      await applyTo(backend, [], [])
+      t.equal(await node.responderAt('client', clusterIp), '')
+      await backend.cleanup()
       t.notMatch(await node.sh('node', 'nft list ruleset'), /kube-proxy|KUBE-/)
     })
   })
 }
 
-void t.test('a cluster IP of IPv6 reaches its endpoints', async (t) => {
-  const dialect = nftablesDialect(kernel, digest, 'IPv6')
-  t.teardown(() => dialect.cleanup())
+void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {
+  const backend = nftablesBackend(kernel, digest, 'IPv6')
+  t.teardown(() => backend.cleanup())
   for (const prepare of [kernel.filterBridges, kernel.forwardPackets]) t.equal(await prepare('IPv6'), true)
   const slice = sliceOf('web', [{ ip: node.podIpv6(2) }])
   const facts = { family: 'IPv6', name: 'n1', zone: '', ownAddresses: [] } as const
@@ -150,17 +150,17 @@ void t.test('a cluster IP of IPv6 reaches its endpoints', async (t) => {
     [{ ...slice, addressType: 'IPv6' }],
     facts,
   )
-  await dialect.apply(services, {
+  await backend.apply(services, {
     family: 'IPv6',
     clusterCidr: 'fd00:213::/64',
     unfilteredBridgeCidr: undefined,
   })
-  for (const from of ['pod1', 'pod2', 'node']) t.equal(await node.ask(from, '[fd00:96::10]:80'), 'pod2', from)
+  for (const from of ['pod1', 'pod2', 'node']) t.equal(await node.responderAt(from, '[fd00:96::10]:80'), 'pod2', from)
 })
 
-void t.test('the kernel forgets UDP flows to an endpoint that is gone, and no others', async (t) => {
-  const dialect = nftablesDialect(kernel, digest)
-  t.teardown(() => dialect.cleanup())
+void t.test('only the UDP conntrack entries of a removed endpoint are deleted', async (t) => {
+  const backend = nftablesBackend(kernel, digest)
+  t.teardown(() => backend.cleanup())
   const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
   const slice = (...indexes: number[]) =>
     sliceOf(
@@ -175,9 +175,9 @@ void t.test('the kernel forgets UDP flows to an endpoint that is gone, and no ot
       zone: '',
       ownAddresses: [],
     })
-  await applyTo(dialect, [service], [slice(1, 2)])
-  const knock = `for i in $(seq 30); do echo x > /dev/udp/${clusterIp}/53; echo x > /dev/udp/${nodeIp}/30053; done`
-  await node.sh('client', `bash -c '${knock}'`)
+  await applyTo(backend, [service], [slice(1, 2)])
+  const sendDatagrams = `for i in $(seq 30); do echo x > /dev/udp/${clusterIp}/53; echo x > /dev/udp/${nodeIp}/30053; done`
+  await node.sh('client', `bash -c '${sendDatagrams}'`)
   const flows = async () => {
     const lines = (await node.sh('node', 'conntrack -L -p udp 2>/dev/null')).split('\n')
     const to = (ip: string, port: string) =>
@@ -190,7 +190,7 @@ void t.test('the kernel forgets UDP flows to an endpoint that is gone, and no ot
       [true, true],
       [true, true],
     ],
-    'both endpoints by both ways',
+    'both endpoints have flows through both addresses',
   )
   for (const flow of staleFlows(at(1, 2), at(2))) await kernel.deleteFlow(flow)
   t.same(await flows(), [

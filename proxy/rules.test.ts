@@ -38,20 +38,20 @@ void t.test('headless, ExternalName and other proxies’ Services have no rules'
   t.end()
 })
 
-void t.test('ready endpoints get traffic; while there is none, those that still serve as they go', (t) => {
+void t.test('ready endpoints get traffic, or else serving terminating ones', (t) => {
   const gone = { ip: '10.0.0.3', ready: false, serving: false, terminating: true }
-  const going = { ip: '10.0.0.2', ready: false, serving: true, terminating: true }
+  const terminating = { ip: '10.0.0.2', ready: false, serving: true, terminating: true }
   const starting = { ip: '10.0.0.4', ready: false, serving: false }
   const service = serviceOf({ name: 'web' })
-  t.same(ips(only(service, [sliceOf('web', [{ ip: '10.0.0.1' }, going, gone, starting])]).internal), [
+  t.same(ips(only(service, [sliceOf('web', [{ ip: '10.0.0.1' }, terminating, gone, starting])]).internal), [
     '10.0.0.1',
   ])
-  t.same(ips(only(service, [sliceOf('web', [going, gone, starting])]).internal), ['10.0.0.2'])
+  t.same(ips(only(service, [sliceOf('web', [terminating, gone, starting])]).internal), ['10.0.0.2'])
   t.same(ips(only(service, [sliceOf('web', [gone, starting])]).internal), [])
   t.end()
 })
 
-void t.test('Local policies use only endpoints of this node, each for its kind of traffic', (t) => {
+void t.test('the internal and external Local policies each use only local endpoints', (t) => {
   const slice = sliceOf('web', [
     { ip: '10.0.0.1', nodeName: 'n1' },
     { ip: '10.0.0.2', nodeName: 'n2' },
@@ -69,7 +69,7 @@ void t.test('Local policies use only endpoints of this node, each for its kind o
   t.end()
 })
 
-void t.test('a Local policy without a local endpoint knows whether there are others elsewhere', (t) => {
+void t.test('a Local policy without local endpoints records whether remote ones exist', (t) => {
   const service = serviceOf({ name: 'web', spec: { internalTrafficPolicy: 'Local' } })
   const elsewhere = only(service, [sliceOf('web', [{ ip: '10.0.0.2', nodeName: 'n2' }])])
   t.same([ips(elsewhere.internal), elsewhere.hasTargetsSomewhere], [[], true])
@@ -88,7 +88,7 @@ void t.test('ports are matched by name and protocol, and an endpoint in two slic
   t.end()
 })
 
-void t.test('zone hints narrow the choice only when every endpoint has one and one is for us', (t) => {
+void t.test('zone hints apply only if every endpoint has one and one matches this zone', (t) => {
   const service = serviceOf({ name: 'web' })
   const hinted = [
     { ip: '10.0.0.1', zones: ['a'] },
@@ -100,7 +100,7 @@ void t.test('zone hints narrow the choice only when every endpoint has one and o
   t.end()
 })
 
-void t.test('ClientIP affinity has a time, three hours unless said otherwise', (t) => {
+void t.test('ClientIP affinity times out after three hours by default', (t) => {
   t.equal(only(serviceOf({ name: 'web' }), []).affinitySeconds, undefined)
   t.equal(only(serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } }), []).affinitySeconds, 10_800)
   const config = { clientIP: { timeoutSeconds: 7 } }
@@ -109,7 +109,7 @@ void t.test('ClientIP affinity has a time, three hours unless said otherwise', (
   t.end()
 })
 
-void t.test('text that is no address never gets into the rules', (t) => {
+void t.test('invalid addresses never reach the rules', (t) => {
   const service = serviceOf({ name: 'web', spec: { externalIPs: ['10.0.0.1; drop', '192.0.2.1'] } })
   const slice = sliceOf('web', [{ ip: '10.0.0.300' }, { ip: 'a }' }, { ip: '10.0.0.2' }])
   const found = only(service, [slice])
@@ -118,7 +118,7 @@ void t.test('text that is no address never gets into the rules', (t) => {
 })
 
 void t.test(
-  'UDP flows are stale to endpoints that are gone, and altogether when the first endpoint comes',
+  'UDP flows become stale when their endpoint is removed or the first endpoint is added',
   (t) => {
     const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
     const at = (...list: string[]) =>
@@ -151,7 +151,7 @@ void t.test(
   },
 )
 
-void t.test('a Service that this node answers itself has rules only while a pod answers instead', (t) => {
+void t.test('a Service that the node serves itself has rules only while it has endpoints', (t) => {
   const dns = serviceOf({ name: 'dns', clusterIP: '10.96.0.53' })
   t.same(rules([dns], []), [])
   t.same(rules([dns], [sliceOf('dns', [{ ip: '10.0.0.1', ready: false }])]), [])

@@ -1,13 +1,10 @@
 /**
- * From Services, EndpointSlices and the node to a table of virtual services: pure, and in no kernel's words.
- * What a renderer needs to know is all in here; what a Service may say and does not matter any more (names of
- * ports, readiness, policies' defaults) is not.
+ * Computes virtual services from Services, EndpointSlices and the Node, for one IP family at a time. Pure,
+ * and independent of the backend: port names, readiness and policy defaults are all resolved here.
  *
- * Which endpoints get traffic: those that are ready; if none is, those that still serve while they terminate.
- * With a `Local` policy the same, among the endpoints on this node. Hints (zone or node) narrow the choice
- * when every usable endpoint carries one and at least one is meant for us.
- *
- * One family at a time: a Service with two has rules in both.
+ * Ready endpoints get the traffic; if there are none, serving terminating endpoints do. A `Local` policy
+ * applies the same rule to this node's endpoints. Zone or node hints narrow the choice if every usable
+ * endpoint has one and at least one matches this node.
  *
  * Source: `pkg/proxy/topology.go`, `pkg/proxy/endpointslicecache.go`, KEP-1669, KEP-2433, KEP-4444.
  */
@@ -21,7 +18,7 @@ export interface Target {
   readonly port: number
 }
 
-/** One port of one Service, as the kernel is to see it. */
+/** One port of one Service, with its resolved endpoints. */
 export interface VirtualService {
   /** `namespace/name/protocol/portName`: unique, and stable while the Service lives. */
   readonly id: string
@@ -31,29 +28,29 @@ export interface VirtualService {
   /** externalIPs and load balancer addresses. */
   readonly externalIps: readonly string[]
   readonly nodePort: number | undefined
-  /** One client stays with one endpoint for so long after its last connection. */
+  /** The ClientIP session affinity timeout. */
   readonly affinitySeconds: number | undefined
   /** For traffic to the cluster IP. */
   readonly internal: readonly Target[]
-  /** For traffic from outside, by whichever way it comes. */
+  /** For traffic to node ports and external addresses. */
   readonly external: readonly Target[]
-  /** For pods and this node when they use an external address of a Service whose external policy is Local. */
+  /** For in-cluster traffic to an external address when the external policy is Local. */
   readonly cluster: readonly Target[]
-  /** Local: the client's address is kept and no other node is used. */
+  /** Local preserves the client address and uses no other node. */
   readonly externalPolicy: 'Cluster' | 'Local'
-  /** Without internal (external) targets: reject while there are none anywhere, else drop. */
+  /** Traffic without a target is dropped if this is true, and rejected otherwise. */
   readonly hasTargetsSomewhere: boolean
-  /** Empty: everyone may use the load balancer addresses. */
+  /** `loadBalancerSourceRanges`. Empty allows all clients. */
   readonly sourceRanges: readonly string[]
-  /** The external addresses that `sourceRanges` guards. */
+  /** The external addresses to which `sourceRanges` applies. */
   readonly guardedIps: readonly string[]
 }
 
-export interface NodeFacts {
+export interface NodeInfo {
   readonly family: IpFamily
   readonly name: string
   readonly zone: string
-  /** Cluster IPs that a process of this node answers itself while their Service has no endpoints. */
+  /** Cluster IPs that this node serves itself while they have no endpoints. */
   readonly ownAddresses: readonly string[]
 }
 
@@ -66,7 +63,7 @@ const defaultAffinitySeconds = 10_800
 export function virtualServices(
   services: readonly Service[],
   slices: readonly EndpointSlice[],
-  node: NodeFacts,
+  node: NodeInfo,
 ): readonly VirtualService[] {
   const slicesOf = groupSlices(slices, node.family)
   const found: VirtualService[] = []
@@ -89,12 +86,12 @@ function clusterIpOf({ metadata, spec }: Service, family: IpFamily): string | un
   return (spec?.clusterIPs ?? [spec?.clusterIP ?? '']).find((address) => isOf(family, address))
 }
 
-/** Endpoints of a Service without an address, which needs no rules. */
+/** Slices of headless Services need no rules. */
 export function isHeadless({ metadata }: EndpointSlice): boolean {
   return metadata.labels?.[headlessLabel] !== undefined
 }
 
-/** Those with rules, by `namespace/name` of their Service. */
+/** Groups the slices that need rules by the `namespace/name` of their Service. */
 export function groupSlices(
   slices: readonly EndpointSlice[],
   family: IpFamily,
@@ -126,7 +123,7 @@ function virtualService(options: {
   readonly clusterIp: string
   readonly port: ServicePort
   readonly slices: readonly EndpointSlice[]
-  readonly node: NodeFacts
+  readonly node: NodeInfo
 }): VirtualService {
   const { service, clusterIp, port, slices, node } = options
   const { family } = node
@@ -164,7 +161,7 @@ function virtualService(options: {
 function candidatesFor(
   port: ServicePort,
   slices: readonly EndpointSlice[],
-  node: NodeFacts,
+  node: NodeInfo,
 ): readonly Candidate[] {
   const byTarget = new Map<string, Candidate>()
   for (const slice of slices) {
@@ -178,14 +175,14 @@ function candidatesFor(
       if (ip === undefined || !isOf(node.family, ip)) continue
       const candidate = candidateOf(endpoint, { ip, port: matching.port }, node)
       const key = `${ip}:${matching.port}`
-      // While an endpoint moves between slices it is in both; the readier of the two is the newer.
+      // An endpoint that is moving between slices appears in both. Prefer the ready copy.
       if (!byTarget.get(key)?.isReady) byTarget.set(key, candidate)
     }
   }
   return Array.from(byTarget.values()).sort(byTargetOrder)
 }
 
-function candidateOf(endpoint: Endpoint, target: Target, node: NodeFacts): Candidate {
+function candidateOf(endpoint: Endpoint, target: Target, node: NodeInfo): Candidate {
   const { conditions, hints } = endpoint
   const isReady = conditions?.ready !== false
   return {
@@ -199,14 +196,14 @@ function candidateOf(endpoint: Endpoint, target: Target, node: NodeFacts): Candi
   }
 }
 
-/** Ready ones, or, so that a rollout never leaves a gap, those that still serve while they go. */
+/** Ready endpoints, or else serving terminating ones, so that a rollout drops no traffic. */
 function usable(candidates: readonly Candidate[]): readonly Target[] {
   const ready = candidates.filter(({ isReady }) => isReady)
   const chosen = ready.length > 0 ? ready : candidates.filter((one) => one.isServing && one.isTerminating)
   return chosen.map(({ ip, port }) => ({ ip, port }))
 }
 
-function narrowedByHints(candidates: readonly Candidate[], node: NodeFacts): readonly Candidate[] {
+function narrowedByHints(candidates: readonly Candidate[], node: NodeInfo): readonly Candidate[] {
   const ready = candidates.filter(({ isReady }) => isReady)
   const narrowed = (hintsOf: (candidate: Candidate) => readonly string[], own: string) => {
     if (own === '' || ready.some((candidate) => hintsOf(candidate).length === 0)) return []
@@ -241,12 +238,12 @@ function byTargetOrder(a: Target, b: Target): number {
   return a.ip === b.ip ? a.port - b.port : a.ip < b.ip ? -1 : 1
 }
 
-/** An address of that family: also what keeps foreign text out of the ruleset. */
+/** Validating addresses also prevents injection into the ruleset. */
 function isOf(family: IpFamily, text: string): boolean {
   return parseIpAddress(text)?.family === family
 }
 
-/** A range of that family, or a single address. */
+/** Accepts a CIDR or a single address. */
 export function isRangeOf(family: IpFamily, text: string): boolean {
   return isOf(family, text) || parseIpBlock(text)?.family === family
 }

@@ -1,16 +1,16 @@
 /**
- * Connections of UDP Services that the kernel goes on sending to where the rules no longer point: UDP has no
- * end, so conntrack keeps an entry for as long as packets come. Pure.
+ * Finds stale conntrack entries. A UDP flow has no end, so it keeps going to a removed endpoint for as long
+ * as packets arrive. Pure.
  *
  * Source: `pkg/proxy/conntrack/cleanup.go`.
  */
 import type { Target, VirtualService } from './rules.ts'
 
-/** What to delete of the connection tracking table. Exactly one of the two kinds of original destination. */
+/** A filter for conntrack entries. Exactly one of `originalIp` and `nodePort` is set. */
 export interface StaleFlow {
   readonly originalIp: string | undefined
   readonly nodePort: number | undefined
-  /** Only flows to this endpoint; undefined: all flows, which were made while there was no endpoint. */
+  /** If undefined, all flows match: they were created while the Service had no endpoints. */
   readonly endpointIp: string | undefined
 }
 

@@ -1,6 +1,6 @@
 /**
- * Calls `sync` when something changed: at once after a quiet time, at most once per `minIntervalMs` in a busy
- * one, and once per `maxIntervalMs` in any case. A failure is repeated with growing pauses.
+ * Calls `sync` after a change, at most once per `minIntervalMs`, and at least once per `maxIntervalMs`.
+ * Failures are retried with backoff.
  */
 import { type Clock, sleep } from '../platform/clock.ts'
 
@@ -8,8 +8,8 @@ export interface SyncLoopOptions {
   readonly clock: Clock
   readonly minIntervalMs: number
   readonly maxIntervalMs: number
-  /** `isRegular`: nothing changed, the time has come to look whether all is as it should be. */
-  readonly sync: (isRegular: boolean) => Promise<void>
+  /** `isPeriodic` is true if nothing changed and the rules should only be verified. */
+  readonly sync: (isPeriodic: boolean) => Promise<void>
   readonly onFailure: (error: unknown, failures: number, retryMs: number) => void
 }
 
@@ -26,7 +26,7 @@ export class SyncLoop {
     this.#options = options
   }
 
-  /** Since when a change waits to be carried out; undefined when none does. */
+  /** The time of the oldest pending change, if any. */
   get dirtySinceMs(): number | undefined {
     return this.#dirtySinceMs
   }
@@ -36,7 +36,7 @@ export class SyncLoop {
     return this.#lastSyncedMs
   }
 
-  /** Something changed. */
+  /** Requests a sync. */
   touch(): void {
     this.#dirtySinceMs ??= this.#options.clock.monotonicMs()
     this.#wake?.()
@@ -47,7 +47,7 @@ export class SyncLoop {
     const { clock, sync, onFailure, minIntervalMs, maxIntervalMs } = this.#options
     let failures = 0
     while (!signal.aborted) {
-      if (this.#dirtySinceMs === undefined) await this.#untilTouched(maxIntervalMs, signal)
+      if (this.#dirtySinceMs === undefined) await this.#untilRequested(maxIntervalMs, signal)
       const since = this.#dirtySinceMs
       const startedMs = clock.monotonicMs()
       this.#dirtySinceMs = undefined
@@ -67,7 +67,7 @@ export class SyncLoop {
     }
   }
 
-  async #untilTouched(timeoutMs: number, signal: AbortSignal): Promise<void> {
+  async #untilRequested(timeoutMs: number, signal: AbortSignal): Promise<void> {
     await new Promise<void>((resolve) => {
       const end = () => {
         timer.cancel()

@@ -1,6 +1,6 @@
 /**
- * `skedia down`: stops a cluster as Ctrl-C does. With `--purge` nothing of it is left: no process, network
- * namespace, mount, control group, kernel rule, route or file.
+ * `skedia down`: stops a cluster as Ctrl-C does. `--purge` also removes its namespaces, mounts, cgroups,
+ * routes and files.
  */
 
 import { exitCodes } from '../../cluster/cli-error.ts'
@@ -20,9 +20,9 @@ interface DownFlags extends ClusterFlags {
 export const down: Subcommand = {
   define: (command, choose) => {
     addClusterFlags(command)
-      .option('--purge', 'remove everything that the cluster left, its data too')
-      .option('--all', 'every cluster of this machine')
-      .option('--json', 'one JSON object per cluster')
+      .option('--purge', 'also delete the cluster and all its data')
+      .option('--all', 'apply to all of your clusters')
+      .option('--json', 'print one JSON object per cluster')
       .action(() => choose((shell) => runDown(shell, command.opts<DownFlags>())))
   },
 }

@@ -1,7 +1,7 @@
 /**
- * The files of `skedia export`. A report is meant to be passed on, so it holds no key, no token and no stored
- * data. Objects appear only as the tables that `kubectl get -o wide` prints, which show neither Secrets nor
- * environments.
+ * Collects the files of `skedia export`. A report is meant to be shared, so it contains no keys, tokens or
+ * stored data. Objects appear only as `kubectl get -o wide` tables, which show neither Secrets nor
+ * environment variables.
  */
 
 import { clusterPaths } from '../../cluster/cluster-file.ts'
@@ -20,10 +20,7 @@ import type { Platform } from '../../platform/platform.ts'
 import { renderTable } from '../output/table.ts'
 import { checkMachine, renderFindings } from './machine-checks.ts'
 
-/**
- * A source that fails gives a file whose name ends in `.error`: a report is wanted most when things are
- * broken.
- */
+/** A source that fails yields a `.error` file instead, because reports matter most when things are broken. */
 export interface ReportFile {
   readonly name: string
   readonly text: string
@@ -42,7 +39,7 @@ const collections = [
   'apis/coordination.k8s.io/v1/leases',
 ]
 
-/** Of a cluster that runs or is stopped. */
+/** Works for running and stopped clusters. */
 export async function collectReport(
   shell: Shell,
   platform: Platform,
@@ -79,7 +76,7 @@ async function askCluster(
     if (status !== 200) throw new Error(`GET ${url}: ${status} ${text}`)
     return text
   }
-  // From the apiserver's cache, which answers without a quorum too.
+  // Served from the watch cache, which works without a quorum.
   const table = async (path: string) =>
     tableText(
       await get(

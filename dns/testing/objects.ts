@@ -1,4 +1,4 @@
-/** Services and EndpointSlices as DNS tests need them. */
+/** Services and EndpointSlices for DNS tests. */
 import type { Endpoint, EndpointSlice, Service, ServiceSpec } from '../../api/types.ts'
 
 export function serviceOf(name: string, spec: Partial<ServiceSpec>, namespace = 'default'): Service {

@@ -1,9 +1,9 @@
-/** A client that asks a name server one question, and a name server of the outside world, both for tests. */
+/** A DNS client and an upstream server for tests. */
 import { type Answer, decode, encode, type RecordType } from 'dns-packet'
 import type { Address, Network } from '../../platform/network.ts'
 import { framed, readFrames } from '../stream.ts'
 
-export interface Answered {
+export interface LookupResult {
   /** `NOERROR`, `NXDOMAIN`, … */
   readonly code: string
   /** `A 10.96.0.1`, `SRV 443 kubernetes.default.svc.cluster.local`, … in the order of the answer. */
@@ -22,8 +22,8 @@ export interface Question {
 
 const codes = ['NOERROR', 'FORMERR', 'SERVFAIL', 'NXDOMAIN', 'NOTIMP', 'REFUSED']
 
-/** Asks again whenever nothing came for `retryMs` of the world's time. */
-export async function lookUp(network: Network, question: Question): Promise<Answered> {
+/** Sends a query and waits for its response. */
+export async function lookUp(network: Network, question: Question): Promise<LookupResult> {
   const { server, name, type = 'A', transport = 'udp', ednsSize } = question
   const bytes = encode({
     type: 'query',
@@ -57,7 +57,7 @@ async function overDatagrams(network: Network, server: Address, bytes: Uint8Arra
   return reply
 }
 
-function describe(bytes: Uint8Array): Answered {
+function describe(bytes: Uint8Array): LookupResult {
   const reply = decode(Buffer.from(bytes))
   return {
     code: codes[(bytes[3] ?? 0) & 15] ?? '',
@@ -85,8 +85,8 @@ function optOf(udpPayloadSize: number): Answer {
   }
 }
 
-/** Knows `answers` by name and counts what it is asked; anything else does not exist. */
-export async function startOutside(
+/** Serves `answers` and counts queries. Other names are NXDOMAIN. */
+export async function startUpstream(
   network: Network,
   address: Address,
   answers: Readonly<Record<string, readonly Answer[]>>,
@@ -132,7 +132,7 @@ export async function startOutside(
   }
 }
 
-/** Header and question alone. */
+/** Keeps only the header and the question. */
 function emptied(reply: Uint8Array, questionEnd: number): Uint8Array {
   const short = reply.slice(0, questionEnd)
   short.fill(0, 6, 12)

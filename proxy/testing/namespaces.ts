@@ -1,9 +1,9 @@
 /**
- * A node in network namespaces of this machine, for tests on the real kernel:
+ * A node built from network namespaces, for kernel tests:
  *
  *     client ──10.213.2.0/24── node ──bridge 10.213.1.0/24── pod 1, pod 2, pod 3
  *
- * Each pod answers HTTP with its own name. Needs root. Everything goes with `close`.
+ * Each pod serves its name over HTTP. Needs root. `close` removes everything.
  */
 import type { ChildProcess, Processes } from '../../platform/processes.ts'
 
@@ -45,8 +45,8 @@ export class TestNode {
     )
     await this.sh('node', 'echo 1 > /proc/sys/net/ipv4/ip_forward')
     await this.#link('client', 'eth1', '')
-    // A default route by another interface: else the kernel sends redirects, and they use up its limit of
-    // refusals.
+    // Use another interface for the default route. Otherwise ICMP redirects exhaust the rate limit for
+    // rejections.
     await this.sh(
       'node',
       'ip link add up0 type veth peer name up1 && ip link set up0 up && ip link set up1 up && ip route add default dev up0 && ip -6 route add default dev up0',
@@ -65,20 +65,20 @@ export class TestNode {
     }
   }
 
-  /** Runs a shell command in one of the namespaces and gives its output. @throws ProcessError */
+  /** Runs a shell command in a namespace and returns its output. @throws ProcessError */
   async sh(name: string, command: string): Promise<string> {
     const namespace = `/run/netns/${this.#prefix}-${name}`
     const args = [`--net=${namespace}`, 'sh', '-c', command]
     return (await this.#processes.run({ command: 'nsenter', args, timeoutMs })).stdout
   }
 
-  /** Who answers at `address` (ip:port) when asked from namespace `from`; '' when nobody does in time. */
-  async ask(from: string, address: string, seconds = 2): Promise<string> {
+  /** Returns the name of the pod that responds at `address` (ip:port), or '' on timeout. */
+  async responderAt(from: string, address: string, seconds = 2): Promise<string> {
     return (await this.sh(from, `${request(address, seconds)} 2>/dev/null | tail -n 1`)).trim()
   }
 
-  /** How often each name answers; where none does, what `nc` says of it counts as one. */
-  async askOften(from: string, address: string, times: number): Promise<ReadonlyMap<string, number>> {
+  /** Counts responses by pod name, and failures by the error of `nc`. */
+  async countResponses(from: string, address: string, times: number): Promise<ReadonlyMap<string, number>> {
     const loop = `for i in $(seq ${times}); do a=$(${request(address)} 2>&1 | tail -n 1); echo \${a:-an empty answer}; done`
     const counts = new Map<string, number>()
     for (const name of (await this.sh(from, loop)).trim().split('\n'))
@@ -87,10 +87,10 @@ export class TestNode {
   }
 
   /**
-   * What the kernel says about a connection that nobody takes. Longer than the second after which a SYN is
-   * sent again: over a veth the first refusal comes back before the socket listens for it.
+   * Returns the error of a failed connection. It waits for the SYN retransmission after one second, because
+   * over a veth the first rejection arrives before the socket can receive it.
    */
-  async complaint(from: string, address: string): Promise<string> {
+  async connectError(from: string, address: string): Promise<string> {
     return this.sh(from, `${request(address, 3)} 2>&1 >/dev/null || true`)
   }
 
@@ -117,7 +117,7 @@ export class TestNode {
     await this.sh(name, 'ip link set lo up')
   }
 
-  /** A pair from `eth0` of a namespace to `peer` in the node. */
+  /** Creates a veth pair between `eth0` of a namespace and `peer` in the node. */
   async #link(name: string, peer: string, then: string): Promise<void> {
     const target = `${this.#prefix}-${name}`
     await this.sh(
@@ -144,10 +144,7 @@ export class TestNode {
   }
 }
 
-/**
- * A shell command that asks for `/name`. By nc: Debian's static busybox wget crashes where names are looked
- * up.
- */
+/** A shell command that requests `/name`. Uses nc, because Debian's static busybox wget can crash in NSS. */
 function request(address: string, seconds = 2): string {
   const [, ip = address, port = '80'] = /^\[?([^\]]+?)\]?(?::(\d+))?$/.exec(address) ?? []
   return `printf 'GET /name HTTP/1.0\\r\\n\\r\\n' | busybox nc -w ${seconds} ${ip} ${port}`

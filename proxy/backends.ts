@@ -1,31 +1,31 @@
 /**
- * The two ways to tell the kernel. Each remembers what it has told, so that it can tell only what is new, and
- * forgets it when something went wrong: then the next call replaces everything.
+ * The nftables, iptables and IPVS backends. Each caches what it applied, in order to send only changes. After
+ * a failure it drops the cache, and the next sync rewrites everything.
  */
 import type { IpFamily } from '../api/meta/ip-address.ts'
 import type { KernelRules } from './kernel-rules.ts'
 import { type IpvsTable, ipvsDevice, ipvsFirewall, ipvsJumps, ipvsScripts, ipvsTable } from './ipvs.ts'
 import { iptablesInput, iptablesRemoval, missingJumps, serviceChainsIn } from './iptables.ts'
 import { nftScripts, removalScript, serviceTables } from './nft-script.ts'
-import { type NetworkFacts, type NftTable, nftTable } from './nftables.ts'
+import { type NetworkConfig, type NftTable, nftTable } from './nftables.ts'
 import type { VirtualService } from './rules.ts'
 
-export interface Dialect {
+export interface Backend {
   readonly name: 'nftables' | 'iptables' | 'ipvs'
-  /** Whether this kernel can carry it out; changes nothing. @throws ProcessError with the kernel's answer */
+  /** Checks that the kernel supports this backend, without changing anything. @throws ProcessError */
   probe(): Promise<void>
   /**
-   * Makes the kernel's rules be these.
-   * @throws ProcessError; the rules of before then hold, in whole or in part
+   * Programs the rules for `services`.
+   * @throws ProcessError; some or all of the previous rules then remain
    */
-  apply(services: readonly VirtualService[], network: NetworkFacts): Promise<void>
-  /** Looks whether someone has removed the rules; if so, the next `apply` writes all of them. */
+  apply(services: readonly VirtualService[], network: NetworkConfig): Promise<void>
+  /** Checks whether the rules were removed externally. If so, the next `apply` rewrites them. */
   verify(): Promise<void>
-  /** Removes everything that any earlier life has made. */
+  /** Removes all rules, including those of earlier processes. */
   cleanup(): Promise<void>
 }
 
-/** Names remembered by a dialect, so that a sync hashes only what is new; beyond it all are forgotten. */
+/** The digest cache is cleared when it exceeds this size. */
 const digestsMax = 200_000
 
 function remembered(digest: Digest): Digest {
@@ -40,7 +40,7 @@ function remembered(digest: Digest): Digest {
   }
 }
 
-/** Text to 16 characters of A–Z and 2–7, the same for the same text. */
+/** Hashes text to 16 base32 characters. */
 export type Digest = (text: string) => string
 
 const probeTable = 'ip kube-proxy-probe'
@@ -57,8 +57,8 @@ const nftProbe = [
   '',
 ].join('\n')
 
-export function nftablesDialect(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Dialect {
-  const place = serviceTables[family]
+export function nftablesBackend(kernel: KernelRules, digest: Digest, family: IpFamily = 'IPv4'): Backend {
+  const tableId = serviceTables[family]
   let applied: NftTable | undefined
   const shortDigest = remembered((text) => digest(text).slice(0, 8))
   return {
@@ -66,7 +66,7 @@ export function nftablesDialect(kernel: KernelRules, digest: Digest, family: IpF
     probe: () => kernel.nft(nftProbe),
     async apply(services, network) {
       const next = nftTable(services, network, shortDigest)
-      const { apply, cleanUp } = nftScripts(applied, next, place)
+      const { apply, cleanUp } = nftScripts(applied, next, tableId)
       applied = undefined
       if (apply !== '') await kernel.nft(apply)
       if (cleanUp !== '') await kernel.nft(cleanUp)
@@ -74,14 +74,14 @@ export function nftablesDialect(kernel: KernelRules, digest: Digest, family: IpF
     },
     async verify() {
       try {
-        await kernel.nft(`list chain ${place.table} services\n`)
+        await kernel.nft(`list chain ${tableId.table} services\n`)
       } catch {
         applied = undefined
       }
     },
     async cleanup() {
       applied = undefined
-      await kernel.nft(removalScript(place))
+      await kernel.nft(removalScript(tableId))
     },
   }
 }
@@ -97,7 +97,7 @@ const iptablesProbe = [
   '',
 ].join('\n')
 
-export function iptablesDialect(kernel: KernelRules, digest: Digest): Dialect {
+export function iptablesBackend(kernel: KernelRules, digest: Digest): Backend {
   const knownDigest = remembered(digest)
   let text: string | undefined
   let chains: ReadonlySet<string> = new Set()
@@ -131,8 +131,8 @@ export function iptablesDialect(kernel: KernelRules, digest: Digest): Dialect {
   }
 }
 
-/** `nodeAddresses`: where node ports are served, as they are now. */
-export function ipvsDialect(kernel: KernelRules, nodeAddresses: () => readonly string[]): Dialect {
+/** `nodeAddresses` returns the addresses on which node ports are served. */
+export function ipvsBackend(kernel: KernelRules, nodeAddresses: () => readonly string[]): Backend {
   let applied: IpvsTable | undefined
   let firewall = ''
   return {
