@@ -35,21 +35,21 @@ const nodeOf = (name: string, address: string, isReady = true, labels = {}): Nod
 
 const names = (all: readonly Node[]) => all.map(({ metadata }) => metadata.name)
 
-void t.test(
-  'a load balancer gets the lowest free address or the requested one, and keeps it',
-  async (t) => {
-    const range = parseIpBlock('10.64.128.0/29')
-    if (range === undefined) throw new Error('no range')
-    const others = [1, 2, 4].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
-    t.equal(chooseAddress(range, serviceOf('new'), others), '10.64.128.3')
-    t.equal(chooseAddress(range, serviceOf('old', {}, '10.64.128.6'), others), '10.64.128.6')
-    t.equal(chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.5' }), others), '10.64.128.5')
-    t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others), /in use/)
-    t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.0.0.1' }), others), /range/)
-    const all = [3, 5, 6].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
-    t.throws(() => chooseAddress(range, serviceOf('new'), [...others, ...all]), /all load balancer addresses are in use/)
-  },
-)
+void t.test('a load balancer gets the lowest free address or the requested one, and keeps it', async (t) => {
+  const range = parseIpBlock('10.64.128.0/29')
+  if (range === undefined) throw new Error('no range')
+  const others = [1, 2, 4].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
+  t.equal(chooseAddress(range, serviceOf('new'), others), '10.64.128.3')
+  t.equal(chooseAddress(range, serviceOf('old', {}, '10.64.128.6'), others), '10.64.128.6')
+  t.equal(chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.5' }), others), '10.64.128.5')
+  t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.64.128.2' }), others), /in use/)
+  t.throws(() => chooseAddress(range, serviceOf('new', { loadBalancerIP: '10.0.0.1' }), others), /range/)
+  const all = [3, 5, 6].map((last) => serviceOf(`s${last}`, {}, `10.64.128.${last}`))
+  t.throws(
+    () => chooseAddress(range, serviceOf('new'), [...others, ...all]),
+    /all load balancer addresses are in use/,
+  )
+})
 
 void t.test('only a LoadBalancer Service without a class gets a load balancer', async (t) => {
   t.equal(wantsLoadBalancer(serviceOf('a')), true)

@@ -90,7 +90,11 @@ async function initialise(
   const client = context.client.resource(nodes)
   const { resourceVersion } = node.metadata
   const patch = initializationPatch(node, metadata)
-  await client.patch(name, { ...patch, ...withResourceVersion(patch, resourceVersion) }, { type: 'merge', signal })
+  await client.patch(
+    name,
+    { ...patch, ...withResourceVersion(patch, resourceVersion) },
+    { type: 'merge', signal },
+  )
   if (!hasAddresses(node, metadata.addresses))
     await client.patch(
       name,

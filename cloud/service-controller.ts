@@ -62,7 +62,8 @@ export function wantsLoadBalancer({ metadata, spec }: Service): boolean {
 export function balancedNodes(all: readonly Node[], service: Service): readonly Node[] {
   const usable = all.filter(
     ({ metadata, spec }) =>
-      metadata.labels?.[excludedLabel] === undefined && !spec?.taints?.some(({ key }) => key === deletionTaint),
+      metadata.labels?.[excludedLabel] === undefined &&
+      !spec?.taints?.some(({ key }) => key === deletionTaint),
   )
   if (service.spec?.externalTrafficPolicy === 'Local') return usable
   const ready = usable.filter(isReady)

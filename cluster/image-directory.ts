@@ -17,12 +17,17 @@ export function ociArchitecture(shell: Shell): string {
  * Builds `skedia.local/web:1` and `:2` if they are missing. Returns a note if it cannot; a cluster works
  * without them.
  */
-export async function ensureFirstImages(platform: Platform, shell: Shell, dir: string): Promise<string | undefined> {
+export async function ensureFirstImages(
+  platform: Platform,
+  shell: Shell,
+  dir: string,
+): Promise<string | undefined> {
   const { images } = clusterPaths(dir)
   const marker = `${images}/.first-images-static`
   if (platform.files.exists(marker)) return undefined
   const busyboxPath = findStaticBusybox(shell, platform.files)
-  if (busyboxPath === undefined) return 'cannot build skedia.local/web:1 without a static busybox · skedia doctor'
+  if (busyboxPath === undefined)
+    return 'cannot build skedia.local/web:1 without a static busybox · skedia doctor'
   const { buildWebImages, openImageStore, webImageNames } = await import('../kubelet/images/index.ts')
   const config = { directory: images, architecture: ociArchitecture(shell) }
   // Earlier releases accepted a dynamically linked busybox, which cannot run in the image.
@@ -30,7 +35,8 @@ export async function ensureFirstImages(platform: Platform, shell: Shell, dir: s
   for (const name of webImageNames) {
     const image = await store.find(name)
     const busybox = `${image?.layers[0]}/bin/busybox`
-    if (image && platform.files.exists(busybox) && !isStaticExecutable(platform.files, busybox)) await store.remove(image.id)
+    if (image && platform.files.exists(busybox) && !isStaticExecutable(platform.files, busybox))
+      await store.remove(image.id)
   }
   const host = findVirtualHost(platform, dir) ? insideVirtualHost(platform, dir) : platform
   await buildWebImages(host, { ...config, busyboxPath })
@@ -51,7 +57,14 @@ export async function loadClusterImages(
     return (await loadImages(platform, config, archive)).flatMap((image) => image.names)
   }
   // Unpacking sets file owners, which an ordinary user can do only inside a user namespace.
-  const args = ['image', 'load', archive.path, `--dir=${dir}`, '--json', ...(archive.name ? [`--tag=${archive.name}`] : [])]
+  const args = [
+    'image',
+    'load',
+    archive.path,
+    `--dir=${dir}`,
+    '--json',
+    ...(archive.name ? [`--tag=${archive.name}`] : []),
+  ]
   const { stdout, stderr } = await runInUserNamespace(platform, [shell.nodePath, shell.entry, ...args])
   const result: { readonly images?: readonly string[]; readonly found?: string } = JSON.parse(stdout || '{}')
   if (result.images === undefined) throw new Error(result.found ?? stderr)

@@ -9,7 +9,17 @@ const platform = createNodePlatform({ component: 'test', logLevel: 'silent' })
 
 void t.test('an image comes from the first program that has it; otherwise each says why not', async (t) => {
   const dir = t.testdir()
-  const cluster = planCluster({ name: 'a', id: 'abc123', token: 't', createdAt: '', skediaVersion: '', shape: { members: 1, apiservers: 1, nodes: 1, fakeNodes: 0 }, basePort: 6443, runtime: { kind: 'runc' }, networkIndex: 0 })
+  const cluster = planCluster({
+    name: 'a',
+    id: 'abc123',
+    token: 't',
+    createdAt: '',
+    skediaVersion: '',
+    shape: { members: 1, apiservers: 1, nodes: 1, fakeNodes: 0 },
+    basePort: 6443,
+    runtime: { kind: 'runc' },
+    networkIndex: 0,
+  })
   await writeLayout(platform, `${dir}/layout`, [
     { name: 'localhost/app:dev', architecture: 'amd64', layers: [], config: {} },
   ])

@@ -4,7 +4,10 @@ import type { FoundCluster } from './location.ts'
 import { bridgeSysctlDirectory } from './network/host-rules.ts'
 import { findVirtualHost } from './rootless/virtual-host.ts'
 
-export function limitationsOf(platform: Pick<Platform, 'files' | 'processes'>, { cluster, dir }: FoundCluster): readonly string[] {
+export function limitationsOf(
+  platform: Pick<Platform, 'files' | 'processes'>,
+  { cluster, dir }: FoundCluster,
+): readonly string[] {
   if (cluster.network === undefined) return []
   const limitations: string[] = []
   if (!platform.files.exists(bridgeSysctlDirectory))
@@ -14,6 +17,8 @@ export function limitationsOf(platform: Pick<Platform, 'files' | 'processes'>, {
   const controllers = findVirtualHost(platform, dir)?.controllers
   const missing = ['cpu', 'memory', 'pids'].filter((name) => controllers?.includes(name) === false)
   if (missing.length > 0)
-    limitations.push(`${missing.join(', ')} limits are not enforced without cgroup v2 delegation · see docs/installation.md`)
+    limitations.push(
+      `${missing.join(', ')} limits are not enforced without cgroup v2 delegation · see docs/installation.md`,
+    )
   return limitations
 }

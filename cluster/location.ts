@@ -16,7 +16,9 @@ export interface FoundCluster {
 }
 
 /** The commands that work with a client copy (`sudo/client-copy.ts`). */
-const clientCommands = new Set('check cut dashboard down heal kill kubeconfig pause profile resume start status top why'.split(' '))
+const clientCommands = new Set(
+  'check cut dashboard down heal kill kubeconfig pause profile resume start status top why'.split(' '),
+)
 
 /**
  * `$XDG_STATE_HOME/skedia`, or `~/.local/state/skedia`. If sudo preserved the user's values, root uses its
@@ -26,7 +28,8 @@ export function stateHome(shell: Shell, files: Files): string {
   const rootHome = shell.platform.startsWith('darwin') ? '/var/root' : '/root'
   const state = shell.env['XDG_STATE_HOME'] || `${shell.env['HOME'] || rootHome}/.local/state`
   const home = absolute(shell, `${state}/skedia`)
-  if (sudoUserOf(shell) === undefined || untrustedAncestorOf(files, canonicalPath(files, home)) === undefined) return home
+  if (sudoUserOf(shell) === undefined || untrustedAncestorOf(files, canonicalPath(files, home)) === undefined)
+    return home
   const isRoots = (name: string): boolean => files.stat(`${home}/${name}`)?.uid === 0
   return files.exists(home) && files.list(home).some(isRoots) ? home : `${rootHome}/.local/state/skedia`
 }
@@ -52,7 +55,9 @@ export function requireAccess(shell: Shell, files: Files, dir: string): void {
     found: `${dir} holds only your credentials for ${origin}`,
     fixes: [
       { command: sudoCommand(shell, [...args, '--dir', origin]) },
-      ...(command === 'up' ? [{ command: 'skedia up --name other', why: 'create a cluster of your own' }] : []),
+      ...(command === 'up'
+        ? [{ command: 'skedia up --name other', why: 'create a cluster of your own' }]
+        : []),
     ],
   })
 }
@@ -127,9 +132,9 @@ export function findCluster(
   const dir = canonicalPath(files, clusterDir(shell, files, flags))
   const cluster = readClusterFile(files, dir)
   if (cluster !== undefined) {
- requireAccess(shell, files, dir)
- return { dir, cluster }
-}
+    requireAccess(shell, files, dir)
+    return { dir, cluster }
+  }
   const all = flags.dir === undefined ? allClusters(shell, files) : []
   const only = flags.name === undefined && all.length === 1 ? all[0] : undefined
   const namesakes = named(all, flags.name ?? defaultName)

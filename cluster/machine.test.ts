@@ -50,7 +50,9 @@ void t.test('missing prerequisites give simulated pods, and the commands that fi
       'sudo usermod --add-subuids 165536-231071 --add-subgids 165536-231071 ada',
     ],
   })
-  t.match(await chooseRuntime(fakeShell(), machineWith({ stat: 'overlayfs' }), fresh), { reason: /overlayfs/ })
+  t.match(await chooseRuntime(fakeShell(), machineWith({ stat: 'overlayfs' }), fresh), {
+    reason: /overlayfs/,
+  })
 })
 
 void t.test('an existing cluster keeps its runtime unless another is requested', async (t) => {

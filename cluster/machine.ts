@@ -15,7 +15,17 @@ export interface Obstacle {
   readonly fix?: string | undefined
 }
 
-const required: readonly Prerequisite[] = ['runc', 'ip', 'nft', 'nsenter', 'unshare', 'mount', 'perl', 'tar', 'cni']
+const required: readonly Prerequisite[] = [
+  'runc',
+  'ip',
+  'nft',
+  'nsenter',
+  'unshare',
+  'mount',
+  'perl',
+  'tar',
+  'cni',
+]
 const requiredRootless: readonly Prerequisite[] = ['slirp4netns', 'newuidmap']
 
 /** Pods start without these. The values are the features that need them. */
@@ -36,7 +46,11 @@ const pluginDirs = ['/opt/cni/bin', '/usr/lib/cni', '/usr/libexec/cni']
 export async function chooseRuntime(
   shell: Shell,
   platform: NetworkPlatform,
-  options: { readonly dir: string; readonly requested: string | undefined; readonly existing: ClusterFile | undefined },
+  options: {
+    readonly dir: string
+    readonly requested: string | undefined
+    readonly existing: ClusterFile | undefined
+  },
 ): Promise<RuntimeChoice> {
   const { dir, requested, existing } = options
   if (existing?.runtime.rootless && shell.uid === 0) {
@@ -67,7 +81,11 @@ export async function chooseRuntime(
 }
 
 /** Empty if this user can run real containers whose files are in the existing directory `dir`. */
-export async function findObstacles(shell: Shell, platform: NetworkPlatform, dir: string): Promise<readonly Obstacle[]> {
+export async function findObstacles(
+  shell: Shell,
+  platform: NetworkPlatform,
+  dir: string,
+): Promise<readonly Obstacle[]> {
   if (!shell.platform.startsWith('linux')) return [{ reason: 'real containers need Linux' }]
   const { files } = platform
   const obstacles: Obstacle[] = []
@@ -76,12 +94,18 @@ export async function findObstacles(shell: Shell, platform: NetworkPlatform, dir
   if (missing.length > 0) {
     const extras = optional.map(([name]) => name).filter((name) => !isInstalled(shell, files, name))
     const names = missing.map((name) => (name === 'cni' ? 'CNI plugins' : name))
-    obstacles.push({ reason: `${names.join(', ')} missing`, fix: install(shell, files, [...missing, ...extras]) })
+    obstacles.push({
+      reason: `${names.join(', ')} missing`,
+      fix: install(shell, files, [...missing, ...extras]),
+    })
   }
   if (!files.exists('/sys/fs/cgroup')) obstacles.push({ reason: '/sys/fs/cgroup is not mounted' })
   const fileSystem = (await tryTool(platform, ['stat', '-f', '-c', '%T', dir]))?.trim() ?? ''
   if (unsupportedFileSystems.includes(fileSystem))
-    obstacles.push({ reason: `${dir} is on ${fileSystem}, which cannot hold the writable layer of a container`, fix: 'export XDG_STATE_HOME=/a/directory/on/a/local/disk' })
+    obstacles.push({
+      reason: `${dir} is on ${fileSystem}, which cannot hold the writable layer of a container`,
+      fix: 'export XDG_STATE_HOME=/a/directory/on/a/local/disk',
+    })
   if (missing.includes('unshare')) return obstacles
   if (shell.uid !== 0) return [...obstacles, ...(await rootlessObstacles(shell, platform))]
   if ((await tryTool(platform, ['unshare', '--net', '--mount', 'true'])) === undefined)
@@ -116,7 +140,8 @@ export function isStaticExecutable(files: Files, path: string): boolean {
   const [elfMagic, elf64LittleEndian, interpreterType] = [0x7f454c46, 0x0201, 3]
   const bytes = files.readBytes(path, { position: 0, length: 4096 })
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length)
-  if (bytes.length < 64 || view.getUint32(0) !== elfMagic || view.getUint16(4) !== elf64LittleEndian) return false
+  if (bytes.length < 64 || view.getUint32(0) !== elfMagic || view.getUint16(4) !== elf64LittleEndian)
+    return false
   const [offset, size, count] = [view.getUint32(32, true), view.getUint16(54, true), view.getUint16(56, true)]
   return Array.from({ length: count }, (_, index) => offset + index * size).every(
     (at) => at + 4 <= bytes.length && view.getUint32(at, true) !== interpreterType,
@@ -124,7 +149,8 @@ export function isStaticExecutable(files: Files, path: string): boolean {
 }
 
 async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promise<readonly Obstacle[]> {
-  const read = (path: string): string => (platform.files.exists(path) ? platform.files.readText(path).trim() : '')
+  const read = (path: string): string =>
+    platform.files.exists(path) ? platform.files.readText(path).trim() : ''
   const succeeds = async (command: string, ...args: readonly string[]): Promise<boolean> =>
     (await tryTool(platform, [command, ...args])) !== undefined
   const obstacles: Obstacle[] = []
@@ -152,7 +178,10 @@ async function rootlessObstacles(shell: Shell, platform: NetworkPlatform): Promi
     })
   }
   if (!(await succeeds('test', '-w', '/dev/net/tun')))
-    obstacles.push({ reason: '/dev/net/tun is not writable', fix: 'sudo modprobe tun; sudo chmod 666 /dev/net/tun' })
+    obstacles.push({
+      reason: '/dev/net/tun is not writable',
+      fix: 'sudo modprobe tun; sudo chmod 666 /dev/net/tun',
+    })
   return obstacles
 }
 

@@ -46,7 +46,9 @@ export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): Command
   // nsenter and not `ip netns exec`: the latter makes a mount namespace too, and mounts made in it would
   // vanish with the kubelet instead of waiting for the next one.
   const inNode = [`--net=/run/netns/${netns.namespace}`, input.nodePath, ...args]
-  return input.cluster.runtime.rootless ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] } : { command: 'nsenter', args: inNode }
+  return input.cluster.runtime.rootless
+    ? { command: 'sh', args: [input.paths.enterScript, 'nsenter', ...inNode] }
+    : { command: 'nsenter', args: inNode }
 }
 
 function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {

@@ -29,7 +29,11 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
       const deadlineMs = clock.monotonicMs() + timeoutMs
       while (isRunning()) {
         if (clock.monotonicMs() > deadlineMs && !processes.kill(pid, 'SIGKILL') && isRunning())
-          throw new CliError({ code: 'E_PERMISSION', message: `the supervisor did not stop, and only root can kill it`, fixes: [{ command: `sudo kill -KILL ${pid}` }] })
+          throw new CliError({
+            code: 'E_PERMISSION',
+            message: `the supervisor did not stop, and only root can kill it`,
+            fixes: [{ command: `sudo kill -KILL ${pid}` }],
+          })
         await sleep(clock, pollMs)
       }
     }
@@ -37,7 +41,10 @@ export async function stopCluster(platform: Platform, found: FoundCluster, isPur
     // The supervisor removes its control file, then stops the pods and removes the host rules.
     if (!isClientCopy) await waitWhile(control.isAlive, processesTimeoutMs)
     if (isPurge) await endPods(platform, found)
-    await waitWhile(() => startTicks !== undefined && processes.find(pid)?.startTicks === startTicks, podsTimeoutMs)
+    await waitWhile(
+      () => startTicks !== undefined && processes.find(pid)?.startTicks === startTicks,
+      podsTimeoutMs,
+    )
     control.close()
   }
   if (isClientCopy) return

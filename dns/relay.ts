@@ -20,9 +20,7 @@ const dnsPort = 53
 
 /** Binds `address` once resolv.conf lists only loopback servers. The address may be assigned later. */
 export function startRelay(platform: RelayPlatform, address: Address): Component {
-  const tasks = new TaskGroup((error) =>
-    platform.log.warn('the DNS relay stopped', { error }),
-  )
+  const tasks = new TaskGroup((error) => platform.log.warn('the DNS relay stopped', { error }))
   let failover: FailoverListener | undefined
   tasks.run('relay', async (signal) => {
     while (stubResolvers(platform.files).length === 0) await sleep(platform.clock, checkMs, signal)

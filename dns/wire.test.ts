@@ -17,31 +17,28 @@ function plainQuery(text = name) {
   return query
 }
 
-void t.test(
-  'an oversized response keeps the answers that fit and sets the TC bit',
-  async (t) => {
-    const query = plainQuery()
-    const bytes = writeReply(
-      query,
-      { code: 'NOERROR', isAuthoritative: true, answers: many },
-      replySizeMax(query, 'udp'),
-    )
-    const reply = decode(Buffer.from(bytes))
-    t.ok(bytes.length <= 512)
-    t.equal(reply.flag_tc, true)
-    t.equal(reply.answers?.length, 29, 'names are compressed')
-    const whole = decode(
-      Buffer.from(
-        writeReply(
-          query,
-          { code: 'NOERROR', isAuthoritative: true, answers: many },
-          replySizeMax(query, 'tcp'),
-        ),
+void t.test('an oversized response keeps the answers that fit and sets the TC bit', async (t) => {
+  const query = plainQuery()
+  const bytes = writeReply(
+    query,
+    { code: 'NOERROR', isAuthoritative: true, answers: many },
+    replySizeMax(query, 'udp'),
+  )
+  const reply = decode(Buffer.from(bytes))
+  t.ok(bytes.length <= 512)
+  t.equal(reply.flag_tc, true)
+  t.equal(reply.answers?.length, 29, 'names are compressed')
+  const whole = decode(
+    Buffer.from(
+      writeReply(
+        query,
+        { code: 'NOERROR', isAuthoritative: true, answers: many },
+        replySizeMax(query, 'tcp'),
       ),
-    )
-    t.same([whole.answers?.length, whole.flag_tc], [80, false])
-  },
-)
+    ),
+  )
+  t.same([whole.answers?.length, whole.flag_tc], [80, false])
+})
 
 void t.test('additional records are dropped without the TC bit, but the OPT record stays', async (t) => {
   const query = queryFor(name, 'A')
@@ -76,17 +73,14 @@ void t.test('a response matches its query by id and case-insensitive name', asyn
   t.equal(isReplyTo(writeQuery(query, 5), query, 5), false, 'a query is not a response')
 })
 
-void t.test(
-  'malformed queries are refused or ignored without reading out of bounds',
-  async (t) => {
-    const good = encode({ type: 'query', id: 5, questions: [{ type: 'A', name }] })
-    t.equal(readQuery(encode({ type: 'response', id: 5, questions: [{ type: 'A', name }] })), undefined)
-    t.equal(readQuery(good.subarray(0, 11)), undefined)
-    for (let length = 12; length < good.length; length += 1)
-      t.equal(readQuery(good.subarray(0, length)), 'FORMERR')
-    const update = Buffer.from(good)
-    update[2] = 5 << 3
-    t.equal(readQuery(update), 'NOTIMP')
-    t.throws(() => truncatedTo(new Uint8Array(600), 512), /malformed/)
-  },
-)
+void t.test('malformed queries are refused or ignored without reading out of bounds', async (t) => {
+  const good = encode({ type: 'query', id: 5, questions: [{ type: 'A', name }] })
+  t.equal(readQuery(encode({ type: 'response', id: 5, questions: [{ type: 'A', name }] })), undefined)
+  t.equal(readQuery(good.subarray(0, 11)), undefined)
+  for (let length = 12; length < good.length; length += 1)
+    t.equal(readQuery(good.subarray(0, length)), 'FORMERR')
+  const update = Buffer.from(good)
+  update[2] = 5 << 3
+  t.equal(readQuery(update), 'NOTIMP')
+  t.throws(() => truncatedTo(new Uint8Array(600), 512), /malformed/)
+})

@@ -107,31 +107,28 @@ function tableOf(services: typeof shape extends fc.Arbitrary<infer T> ? T : neve
   )
 }
 
-void t.test(
-  'incremental updates give the same table as a full sync, with no dangling references',
-  (t) => {
-    const property = fc.property(fc.array(shape, { minLength: 1, maxLength: 6 }), (steps) => {
-      const kernel = new NftModel()
-      let previous: NftTable | undefined
-      for (const step of steps) {
-        const next = tableOf(step)
-        const { apply, cleanUp } = nftScripts(previous, next)
-        kernel.run(apply)
-        kernel.run(cleanUp)
-        previous = next
-        const fresh = new NftModel()
-        fresh.run(nftScripts(undefined, next).apply)
-        if (JSON.stringify(kernel.contents()) !== JSON.stringify(fresh.contents())) {
-          throw new Error(
-            `${JSON.stringify(kernel.contents())}\ninstead of\n${JSON.stringify(fresh.contents())}`,
-          )
-        }
+void t.test('incremental updates give the same table as a full sync, with no dangling references', (t) => {
+  const property = fc.property(fc.array(shape, { minLength: 1, maxLength: 6 }), (steps) => {
+    const kernel = new NftModel()
+    let previous: NftTable | undefined
+    for (const step of steps) {
+      const next = tableOf(step)
+      const { apply, cleanUp } = nftScripts(previous, next)
+      kernel.run(apply)
+      kernel.run(cleanUp)
+      previous = next
+      const fresh = new NftModel()
+      fresh.run(nftScripts(undefined, next).apply)
+      if (JSON.stringify(kernel.contents()) !== JSON.stringify(fresh.contents())) {
+        throw new Error(
+          `${JSON.stringify(kernel.contents())}\ninstead of\n${JSON.stringify(fresh.contents())}`,
+        )
       }
-    })
-    fc.assert(property, { numRuns: runs(300) })
-    t.end()
-  },
-)
+    }
+  })
+  fc.assert(property, { numRuns: runs(300) })
+  t.end()
+})
 
 void t.test('nothing changed, nothing to do', (t) => {
   const table = tableOf([{ name: 'a', endpoints: [1], nodePort: 30001, isLocal: false, hasAffinity: true }])

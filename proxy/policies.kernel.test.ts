@@ -37,7 +37,12 @@ async function enforce(spec: NetworkPolicySpec): Promise<void> {
     ports: [{ name: 'http', protocol: 'TCP', port: 8080 }],
   }))
   const policy = { apiVersion: '', kind: '', metadata: { name: 'p', namespace: 'default' }, spec }
-  const resolvedPolicies = resolvePolicies({ policies: [policy], pods, namespaces: new Map(), nodeName: 'n1' })
+  const resolvedPolicies = resolvePolicies({
+    policies: [policy],
+    pods,
+    namespaces: new Map(),
+    nodeName: 'n1',
+  })
   const localPods = indexes.map((index) => node.podIp(index))
   const next = policyTable(resolvedPolicies, { family: 'IPv4', localPods, podCidr }, digest)
   const { apply, cleanUp } = nftScripts(applied, next, policyTables.IPv4)
@@ -106,11 +111,18 @@ void t.test('the kernel accepts the IPv6 table', async (t) => {
   const from = [{ podSelector: { matchLabels: { app: 'pod3' } } }, { ipBlock: { cidr: 'fd00:9::/64' } }]
   const spec = { ...pod2, ingress: [{ from, ports: [{ protocol: 'TCP', port: 'http' }] }] }
   const policy = { apiVersion: '', kind: '', metadata: { name: 'p', namespace: 'default' }, spec }
-  const resolvedPolicies = resolvePolicies({ policies: [policy], pods, namespaces: new Map(), nodeName: 'n1' })
+  const resolvedPolicies = resolvePolicies({
+    policies: [policy],
+    pods,
+    namespaces: new Map(),
+    nodeName: 'n1',
+  })
   const localPods = indexes.map((index) => node.podIpv6(index))
   const network = { family: 'IPv6', localPods, podCidr: 'fd00:213::/64' } as const
   await kernel.filterBridges('IPv6')
-  await kernel.nft(nftScripts(undefined, policyTable(resolvedPolicies, network, digest), policyTables.IPv6).apply)
+  await kernel.nft(
+    nftScripts(undefined, policyTable(resolvedPolicies, network, digest), policyTables.IPv6).apply,
+  )
   t.equal(await node.responderAt('pod3', `[${node.podIpv6(2)}]:8080`, 1), 'pod2')
   t.equal(await node.responderAt('pod1', `[${node.podIpv6(2)}]:8080`, 1), '')
 })

@@ -100,7 +100,11 @@ export function policyPodOf({ metadata, spec, status }: Pod): PolicyPod | undefi
   }
 }
 
-function resolvePolicy(facts: PolicyInput, policy: NetworkPolicy, direction: Direction): ResolvedPolicy | undefined {
+function resolvePolicy(
+  facts: PolicyInput,
+  policy: NetworkPolicy,
+  direction: Direction,
+): ResolvedPolicy | undefined {
   const { metadata, spec } = policy
   const type = direction === 'ingress' ? 'Ingress' : 'Egress'
   if (!(spec?.policyTypes ?? ['Ingress']).includes(type)) return undefined

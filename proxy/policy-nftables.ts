@@ -97,7 +97,8 @@ class PolicyTableBuilder {
     for (const resolvedPolicy of resolvedPolicies) {
       if (resolvedPolicy.direction !== direction) continue
       const chain = this.#policyChain(resolvedPolicy)
-      for (const pod of this.#own(resolvedPolicy.pods)) policiesOf.set(pod, [...(policiesOf.get(pod) ?? []), chain])
+      for (const pod of this.#own(resolvedPolicy.pods))
+        policiesOf.set(pod, [...(policiesOf.get(pod) ?? []), chain])
     }
     const verdicts = new Map<string, string>()
     for (const [pod, chains] of policiesOf) {

@@ -94,17 +94,14 @@ for (const backend of [nftablesBackend(kernel, digest), iptablesBackend(kernel, 
       t.same([...(await node.countResponses('pod2', `${nodeIp}:30080`, 20)).keys()].sort(), ['pod1', 'pod3'])
     })
 
-    await t.test(
-      'session affinity survives changes to other endpoints',
-      async (t) => {
-        const service = serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } })
-        await applyTo(backend, [service], [endpoints(1, 2)])
-        const first = [...(await node.countResponses('client', clusterIp, 12)).keys()]
-        t.equal(first.length, 1)
-        await applyTo(backend, [service], [endpoints(1, 2, 3)])
-        t.same([...(await node.countResponses('client', clusterIp, 12)).keys()], first)
-      },
-    )
+    await t.test('session affinity survives changes to other endpoints', async (t) => {
+      const service = serviceOf({ name: 'web', spec: { sessionAffinity: 'ClientIP' } })
+      await applyTo(backend, [service], [endpoints(1, 2)])
+      const first = [...(await node.countResponses('client', clusterIp, 12)).keys()]
+      t.equal(first.length, 1)
+      await applyTo(backend, [service], [endpoints(1, 2, 3)])
+      t.same([...(await node.countResponses('client', clusterIp, 12)).keys()], first)
+    })
 
     await t.test('an external IP that points at the node works', async (t) => {
       const service = serviceOf({ name: 'web', spec: { externalIPs: ['10.213.9.9'] } })
@@ -155,7 +152,8 @@ void t.test('an IPv6 cluster IP reaches its endpoints', async (t) => {
     clusterCidr: 'fd00:213::/64',
     unfilteredBridgeCidr: undefined,
   })
-  for (const from of ['pod1', 'pod2', 'node']) t.equal(await node.responderAt(from, '[fd00:96::10]:80'), 'pod2', from)
+  for (const from of ['pod1', 'pod2', 'node'])
+    t.equal(await node.responderAt(from, '[fd00:96::10]:80'), 'pod2', from)
 })
 
 void t.test('only the UDP conntrack entries of a removed endpoint are deleted', async (t) => {

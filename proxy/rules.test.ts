@@ -117,39 +117,36 @@ void t.test('invalid addresses never reach the rules', (t) => {
   t.end()
 })
 
-void t.test(
-  'UDP flows become stale when their endpoint is removed or the first endpoint is added',
-  (t) => {
-    const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
-    const at = (...list: string[]) =>
-      rules(
-        [service],
-        [
-          sliceOf(
-            'dns',
-            list.map((ip) => ({ ip })),
-            { protocol: 'UDP' },
-          ),
-        ],
-      )
-    t.same(staleFlows(at('10.0.0.1', '10.0.0.2'), at('10.0.0.2')), [
-      { originalIp: '10.96.0.10', nodePort: undefined, endpointIp: '10.0.0.1' },
-      { originalIp: undefined, nodePort: 30053, endpointIp: '10.0.0.1' },
-    ])
-    t.same(
-      staleFlows(at(), at('10.0.0.2')).map(({ endpointIp, originalIp }) => [originalIp, endpointIp]),
+void t.test('UDP flows become stale when their endpoint is removed or the first endpoint is added', (t) => {
+  const service = serviceOf({ name: 'dns', protocol: 'UDP', port: 53, nodePort: 30053 })
+  const at = (...list: string[]) =>
+    rules(
+      [service],
       [
-        ['10.96.0.10', undefined],
-        [undefined, undefined],
+        sliceOf(
+          'dns',
+          list.map((ip) => ({ ip })),
+          { protocol: 'UDP' },
+        ),
       ],
     )
-    t.same(staleFlows(at('10.0.0.1'), at('10.0.0.1')), [])
-    t.equal(staleFlows(at('10.0.0.1'), []).length, 2)
-    const tcp = rules([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.0.0.1' }])])
-    t.same(staleFlows(tcp, []), [])
-    t.end()
-  },
-)
+  t.same(staleFlows(at('10.0.0.1', '10.0.0.2'), at('10.0.0.2')), [
+    { originalIp: '10.96.0.10', nodePort: undefined, endpointIp: '10.0.0.1' },
+    { originalIp: undefined, nodePort: 30053, endpointIp: '10.0.0.1' },
+  ])
+  t.same(
+    staleFlows(at(), at('10.0.0.2')).map(({ endpointIp, originalIp }) => [originalIp, endpointIp]),
+    [
+      ['10.96.0.10', undefined],
+      [undefined, undefined],
+    ],
+  )
+  t.same(staleFlows(at('10.0.0.1'), at('10.0.0.1')), [])
+  t.equal(staleFlows(at('10.0.0.1'), []).length, 2)
+  const tcp = rules([serviceOf({ name: 'web' })], [sliceOf('web', [{ ip: '10.0.0.1' }])])
+  t.same(staleFlows(tcp, []), [])
+  t.end()
+})
 
 void t.test('a Service that the node serves itself has rules only while it has endpoints', (t) => {
   const dns = serviceOf({ name: 'dns', clusterIP: '10.96.0.53' })

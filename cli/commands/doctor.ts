@@ -20,7 +20,12 @@ export const doctor: Subcommand = {
     command
       .option('--quick', 'check the prerequisites only; do not start a temporary cluster')
       .option('--image <name>', 'also pull this image, which tests DNS, proxy and firewall')
-      .option('--timeout <seconds>', 'timeout of each step in the temporary cluster', wholeNumber(1, 3600), 60)
+      .option(
+        '--timeout <seconds>',
+        'timeout of each step in the temporary cluster',
+        wholeNumber(1, 3600),
+        60,
+      )
       .option('--json', 'print the findings as one JSON object')
       .action((flags: DoctorFlags) => choose((shell) => runDoctor(shell, flags)))
   },
@@ -33,7 +38,11 @@ async function runDoctor(shell: Shell, { quick, image, timeout, json }: DoctorFl
     if (!json) shell.stderr.write('testing with a temporary cluster (--quick skips this)\n')
     findings.push(...(await runTrial(shell, platform, { image, timeoutSeconds: timeout })))
   } else if (image !== undefined) {
-    findings.push({ check: 'image pull', result: 'limited', found: 'not tested: no temporary cluster was started' })
+    findings.push({
+      check: 'image pull',
+      result: 'limited',
+      found: 'not tested: no temporary cluster was started',
+    })
   }
   shell.stdout.write(json ? `${JSON.stringify({ v: 1, findings })}\n` : renderFindings(findings))
   return findings.some(({ result }) => result === 'broken') ? exitCodes.failed : exitCodes.ok

@@ -54,4 +54,3 @@ function sentence(found: FoundCluster, flags: DownFlags, ms: number): string {
     ? ` ${name} removed in ${ms} ms · nothing left\n`
     : ` ${name} stopped in ${ms} ms · all data kept in ${found.dir}\n`
 }
-

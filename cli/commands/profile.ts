@@ -134,7 +134,13 @@ async function record(
   let timer = clock.setTimer(progressIntervalMs, showProgress)
   try {
     const { tool, time: durationMs } = flags
-    return await fetchProfile(withNodeAccess(platform, found), { healthUrl: healthUrl(spec), token, tool, durationMs, signal })
+    return await fetchProfile(withNodeAccess(platform, found), {
+      healthUrl: healthUrl(spec),
+      token,
+      tool,
+      durationMs,
+      signal,
+    })
   } finally {
     timer.cancel()
     await load?.stop().catch((error) => report(`cannot delete the load's data: ${messageOf(error)}`, '!'))

@@ -31,7 +31,7 @@ export const status: Subcommand = {
             })
           }
           // Under sudo the supervisor's kubeconfig is root's, and the user has a copy.
-const current = { ...(await control.status()), kubeconfig: clusterPaths(found.dir).kubeconfig }
+          const current = { ...(await control.status()), kubeconfig: clusterPaths(found.dir).kubeconfig }
           control.close()
           const limitations = limitationsOf(platform, found)
           const isJson = flags.json || flags.output === 'json'

@@ -33,7 +33,10 @@ export async function grantAccess(options: AccessOptions, found: FoundCluster): 
   return dir
 }
 
-function maintainCopy({ shell, files, onNote, signal }: AccessOptions, found: FoundCluster): ClientCopy | undefined {
+function maintainCopy(
+  { shell, files, onNote, signal }: AccessOptions,
+  found: FoundCluster,
+): ClientCopy | undefined {
   const untrusted = untrustedAncestorOf(files, found.dir)
   if (untrusted !== undefined)
     onNote(`anyone who can write to ${untrusted} can replace this cluster's directory and become root`)

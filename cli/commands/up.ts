@@ -231,6 +231,8 @@ function interrupted(): CliError {
 /** The last thing that is said before staying: Ready, or what is missing. */
 function announce(shell: Shell, running: RunningCluster, form: OutputForm, clientDir: string): number {
   const { missing, timedOut } = running.readiness
-  shell.stdout.write(renderBanner(form, { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig }))
+  shell.stdout.write(
+    renderBanner(form, { ...readyEvent(running), kubeconfig: clusterPaths(clientDir).kubeconfig }),
+  )
   return missing.length === 0 && !timedOut ? exitCodes.ok : timedOut ? exitCodes.timedOut : exitCodes.failed
 }

@@ -32,7 +32,11 @@ export function addComponentFlags(command: Command): Command {
       'enable POST /profile on the health address for this bearer token',
     )
     .addOption(new Option('--tunnel-socket <path>', 'the socket of `skedia tunnel`').hideHelp())
-    .addOption(new Option('--tunnel-cidrs <cidr,…>', 'destinations to reach through it').argParser((text) => text.split(',')).hideHelp())
+    .addOption(
+      new Option('--tunnel-cidrs <cidr,…>', 'destinations to reach through it')
+        .argParser((text) => text.split(','))
+        .hideHelp(),
+    )
     .addOption(
       new Option('--log-level <level>', 'what is worth a line')
         .choices(['debug', 'info', 'warn', 'error'])

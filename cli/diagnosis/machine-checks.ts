@@ -30,7 +30,11 @@ export async function checkMachine(shell: Shell, platform: CheckPlatform): Promi
   while (existing !== '/' && (await tryTool(platform, ['test', '-e', existing])) === undefined)
     existing = existing.slice(0, Math.max(0, existing.lastIndexOf('/'))) || '/'
   return [
-    { check: 'versions', result: 'ok', found: `skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}` },
+    {
+      check: 'versions',
+      result: 'ok',
+      found: `skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}`,
+    },
     await checkStateDirectory(platform, home, existing),
     await checkOpenFiles(platform),
     // The user runs kubectl, and sudo hides the user's PATH.
@@ -40,7 +44,9 @@ export async function checkMachine(shell: Shell, platform: CheckPlatform): Promi
 }
 
 export function canRunContainers(findings: readonly Finding[]): boolean {
-  return findings.every(({ check, result }) => (check === containersCheck ? result === 'ok' : result !== 'broken'))
+  return findings.every(({ check, result }) =>
+    check === containersCheck ? result === 'ok' : result !== 'broken',
+  )
 }
 
 export function renderFindings(findings: readonly Finding[]): string {
@@ -52,7 +58,11 @@ export function renderFindings(findings: readonly Finding[]): string {
 }
 
 /** @param existing `home`, or its nearest ancestor that exists */
-async function checkStateDirectory(platform: CheckPlatform, home: string, existing: string): Promise<Finding> {
+async function checkStateDirectory(
+  platform: CheckPlatform,
+  home: string,
+  existing: string,
+): Promise<Finding> {
   const check = 'state directory'
   const fix = 'export XDG_STATE_HOME=/a/writable/directory/with/free/space'
   if ((await tryTool(platform, ['test', '-d', existing, '-a', '-w', existing])) === undefined)
@@ -60,7 +70,9 @@ async function checkStateDirectory(platform: CheckPlatform, home: string, existi
   const freeKib = /(\d+) +\d+%/.exec((await tryTool(platform, ['df', '-Pk', existing])) ?? '')?.[1]
   if (freeKib === undefined) return { check, result: 'ok', found: `${home}, free space unknown` }
   const found = `${home}, ${(Number(freeKib) / 1024 ** 2).toFixed(1)} GiB free`
-  return Number(freeKib) < freeMibMin * 1024 ? { check, result: 'limited', found, fix } : { check, result: 'ok', found }
+  return Number(freeKib) < freeMibMin * 1024
+    ? { check, result: 'limited', found, fix }
+    : { check, result: 'ok', found }
 }
 
 /** Node raises its soft limit to the hard limit, and the shell inherits it. */
@@ -75,23 +87,42 @@ async function checkOpenFiles(platform: CheckPlatform): Promise<Finding> {
 async function checkKubectl(shell: Shell, platform: CheckPlatform): Promise<Finding> {
   const check = 'kubectl'
   const output = await tryTool(platform, ['kubectl', 'version', '--client'])
-  if (output !== undefined) return { check, result: 'ok', found: /v\d[\d.]+/.exec(output)?.[0] ?? 'on the PATH' }
-  const fix = shell.platform.startsWith('darwin') ? 'brew install kubectl' : 'see https://kubernetes.io/docs/tasks/tools/'
+  if (output !== undefined)
+    return { check, result: 'ok', found: /v\d[\d.]+/.exec(output)?.[0] ?? 'on the PATH' }
+  const fix = shell.platform.startsWith('darwin')
+    ? 'brew install kubectl'
+    : 'see https://kubernetes.io/docs/tasks/tools/'
   return { check, result: 'limited', found: 'not on the PATH, or fails to run', fix }
 }
 
-async function checkContainers(shell: Shell, platform: CheckPlatform, dir: string): Promise<readonly Finding[]> {
-  const limited = (check: string, found: string, fix?: string): Finding => ({ check, result: 'limited', found, fix })
+async function checkContainers(
+  shell: Shell,
+  platform: CheckPlatform,
+  dir: string,
+): Promise<readonly Finding[]> {
+  const limited = (check: string, found: string, fix?: string): Finding => ({
+    check,
+    result: 'limited',
+    found,
+    fix,
+  })
   const obstacles = await findObstacles(shell, platform, dir)
   if (obstacles.length === 0) {
     return [
       { check: containersCheck, result: 'ok', found: shell.uid === 0 ? 'runc as root' : 'rootless runc' },
-      ...findMissingFeatures(shell, platform.files).map(({ reason, fix }) => limited('optional program', reason, fix)),
+      ...findMissingFeatures(shell, platform.files).map(({ reason, fix }) =>
+        limited('optional program', reason, fix),
+      ),
     ]
   }
-  const findings = obstacles.map(({ reason, fix }) => limited(containersCheck, `pods are simulated: ${reason}`, fix))
+  const findings = obstacles.map(({ reason, fix }) =>
+    limited(containersCheck, `pods are simulated: ${reason}`, fix),
+  )
   const wouldSudoHelp = shell.uid !== 0 && shell.platform.startsWith('linux')
   return wouldSudoHelp
-    ? [...findings, limited(containersCheck, 'running as root has fewer prerequisites', sudoCommand(shell, ['up']))]
+    ? [
+        ...findings,
+        limited(containersCheck, 'running as root has fewer prerequisites', sudoCommand(shell, ['up'])),
+      ]
     : findings
 }

@@ -33,7 +33,11 @@ const firewallFix = 'see "Pods or nodes cannot connect" in docs/troubleshooting.
 const pollMs = 100
 
 /** The cluster removes itself even if this process is killed. */
-export async function runTrial(shell: Shell, platform: Platform, options: TrialOptions): Promise<readonly Finding[]> {
+export async function runTrial(
+  shell: Shell,
+  platform: Platform,
+  options: TrialOptions,
+): Promise<readonly Finding[]> {
   const { files, processes, random } = platform
   const name = `doctor-${toHex(random.bytes(3))}`
   const dir = `${stateHome(shell, files)}/${name}`
@@ -52,7 +56,9 @@ export async function runTrial(shell: Shell, platform: Platform, options: TrialO
     return [
       started,
       ...(await runPods({ ...options, platform, client })),
-      ...limitationsOf(platform, { cluster, dir }).map((found): Finding => ({ check: 'limitation', result: 'limited', found })),
+      ...limitationsOf(platform, { cluster, dir }).map(
+        (found): Finding => ({ check: 'limitation', result: 'limited', found }),
+      ),
     ]
   } finally {
     client?.close()
@@ -68,41 +74,62 @@ function untilReady(supervisor: ChildProcess): Promise<string> {
     supervisor.onLine = (line, stream) => {
       lastLine = line
       if (stream !== 'stdout') return
-      const event: { type: string; message?: string; found?: string; missing?: string[]; reasons?: Record<string, string> } = JSON.parse(line)
+      const event: {
+        type: string
+        message?: string
+        found?: string
+        missing?: string[]
+        reasons?: Record<string, string>
+      } = JSON.parse(line)
       const { type, missing = [], reasons = {} } = event
       if (type === 'ready') resolve('two nodes became Ready')
       if (type === 'error') reject(new Error(`${event.message}: ${event.found}`))
-      if (type === 'degraded') reject(new Error(missing.map((name) => `${name}: ${reasons[name] ?? 'not ready'}`).join('; ')))
+      if (type === 'degraded')
+        reject(new Error(missing.map((name) => `${name}: ${reasons[name] ?? 'not ready'}`).join('; ')))
     }
   })
 }
 
 async function runPods(trial: Trial): Promise<readonly Finding[]> {
   let serverIp: string | undefined
-  const container = await attempt('container', 'see "Pods do not start" in docs/troubleshooting.md', async () => {
-    const server = await runPod(trial, podOf('server', 'n1'), ({ status }) => status?.phase === 'Running')
-    serverIp = server.status?.podIP
-    return `${builtInImage} is running`
-  })
+  const container = await attempt(
+    'container',
+    'see "Pods do not start" in docs/troubleshooting.md',
+    async () => {
+      const server = await runPod(trial, podOf('server', 'n1'), ({ status }) => status?.phase === 'Running')
+      serverIp = server.status?.podIP
+      return `${builtInImage} is running`
+    },
+  )
   if (container.result !== 'ok') return [container]
   const runOnOtherNode = async (name: string, command: string, success: string): Promise<string> => {
     // The server and the node's DNS may still be starting.
     const script = `for try in 1 2 3; do out=$(timeout 4 ${command} 2>&1) && exit; sleep 1; done; echo "${command} failed: $out"; exit 1`
-    await runPod(trial, podOf(name, 'n2', builtInImage, ['sh', '-c', script]), ({ status }) => status?.phase === 'Succeeded')
+    await runPod(
+      trial,
+      podOf(name, 'n2', builtInImage, ['sh', '-c', script]),
+      ({ status }) => status?.phase === 'Succeeded',
+    )
     return success
   }
   const pull = async (image: string): Promise<string> => {
     // The command does not exist, so nothing from the image runs.
-    await runPod(trial, podOf('pull', 'n1', image, ['/skedia-pull-only']), ({ status }) => Boolean(status?.containerStatuses?.[0]?.imageID))
+    await runPod(trial, podOf('pull', 'n1', image, ['/skedia-pull-only']), ({ status }) =>
+      Boolean(status?.containerStatuses?.[0]?.imageID),
+    )
     return `pulled ${image}`
   }
   const { image } = trial
   const others = await Promise.all([
     attempt('DNS', 'see "Names do not resolve" in docs/troubleshooting.md', () =>
-      runOnOtherNode('dns', `nslookup -type=a ${clusterName}.`, `a pod resolved ${clusterName}`)),
+      runOnOtherNode('dns', `nslookup -type=a ${clusterName}.`, `a pod resolved ${clusterName}`),
+    ),
     attempt('pod network', firewallFix, () =>
-      runOnOtherNode('client', `wget -qO- http://${serverIp}:8080`, 'a pod reached a pod on another node')),
-    ...(image ? [attempt('image pull', 'see "Image pulls fail" in docs/troubleshooting.md', () => pull(image))] : []),
+      runOnOtherNode('client', `wget -qO- http://${serverIp}:8080`, 'a pod reached a pod on another node'),
+    ),
+    ...(image
+      ? [attempt('image pull', 'see "Image pulls fail" in docs/troubleshooting.md', () => pull(image))]
+      : []),
   ])
   return [container, ...others]
 }
@@ -115,13 +142,19 @@ function podOf(name: string, nodeName: string, image = builtInImage, command?: s
     spec: {
       nodeName,
       restartPolicy: 'Never',
-      containers: [{ name, image, terminationMessagePolicy: 'FallbackToLogsOnError', ...(command && { command }) }],
+      containers: [
+        { name, image, terminationMessagePolicy: 'FallbackToLogsOnError', ...(command && { command }) },
+      ],
     },
   }
 }
 
 /** @throws Error with the container's last message if the pod fails or times out */
-async function runPod({ client, platform, timeoutSeconds }: Trial, spec: Pod, isDone: (pod: Pod) => boolean): Promise<Pod> {
+async function runPod(
+  { client, platform, timeoutSeconds }: Trial,
+  spec: Pod,
+  isDone: (pod: Pod) => boolean,
+): Promise<Pod> {
   const api = client.resource(pods, 'default')
   const deadlineMs = platform.clock.monotonicMs() + timeoutSeconds * 1000
   const { metadata } = await api.create(spec)

@@ -100,8 +100,12 @@ function bannerText(form: OutputForm, event: ReadyEvent): string {
         : `${event.dir}, kept when you stop`,
     ),
     row('Pods', podsText(event.runtime)),
-    ...(event.runtime.rootless ? [row('', 'the host has no route to pod or LoadBalancer IPs: use a NodePort or kubectl port-forward')] : []),
-    ...realContainerSteps(event.runtime, flag).map((step, index) => row(index === 0 ? 'For real pods' : '', step)),
+    ...(event.runtime.rootless
+      ? [row('', 'the host has no route to pod or LoadBalancer IPs: use a NodePort or kubectl port-forward')]
+      : []),
+    ...realContainerSteps(event.runtime, flag).map((step, index) =>
+      row(index === 0 ? 'For real pods' : '', step),
+    ),
     ...event.limitations.map((limitation) => row('Limitation', limitation)),
     ...(event.etcdServers
       ? []
@@ -128,7 +132,8 @@ function realContainerSteps({ fixes = [] }: RuntimeChoice, flag: string): readon
 }
 
 function podsText(runtime: RuntimeChoice): string {
-  if (runtime.kind === 'runc') return `real containers (${runtime.rootless ? 'rootless ' : ''}runc), one network namespace per node`
+  if (runtime.kind === 'runc')
+    return `real containers (${runtime.rootless ? 'rootless ' : ''}runc), one network namespace per node`
   return `SIMULATED by the fake runtime: no container runs (${runtime.reason ?? 'asked for'})`
 }
 

@@ -47,7 +47,8 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
     await Promise.all(inUse.map((rootDir) => askContainersToEnd(host, rootDir)))
   }
   await endPods(platform, target)
-  if (!target.cluster.runtime.rootless) await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  if (!target.cluster.runtime.rootless)
+    await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
 }
 
 /** Kills every process of every pod and waits until they are gone. Sandboxes stay, for the next start. */

@@ -42,7 +42,13 @@ export async function startRootlessNetwork(
   const { enterScript, tunnelSocket } = clusterPaths(dir)
   const skedia = [shell.nodePath, ...v8Flags('supervised'), shell.entry]
   const helpers = [
-    supervise(options, 'slirp4netns', ['slirp4netns', `--cidr=${uplink}.0/24`, '--exit-fd=0', `${pid}`, 'tap0']),
+    supervise(options, 'slirp4netns', [
+      'slirp4netns',
+      `--cidr=${uplink}.0/24`,
+      '--exit-fd=0',
+      `${pid}`,
+      'tap0',
+    ]),
     supervise(options, 'tunnel', ['sh', enterScript, ...skedia, 'tunnel', `--socket=${tunnelSocket}`]),
   ]
   await Promise.all(helpers.map((helper) => helper.start()))
@@ -100,8 +106,7 @@ function supervise(
   const helper: SupervisedProcess = new SupervisedProcess({
     name,
     kind: name,
-    command,
-    args,
+    commandLine: () => ({ command, args }),
     env: { ...Object.fromEntries(inherited), SKEDIA_SUPERVISED: '1' },
     logFile,
     clock: platform.clock,

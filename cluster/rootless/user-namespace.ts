@@ -51,7 +51,12 @@ export async function holdUserNamespace(
   const maps = await readIdMaps(platform)
   if (maps === undefined) throw setupError('/etc/subuid or /etc/subgid has no range for this user')
   const script = `echo ready; exec ${dieWithParent ? 'cat' : 'sleep infinity'} >/dev/null 2>&1`
-  const holder = await processes.spawn({ command, args: [...args, 'sh', '-c', script], cwd: '/', dieWithParent })
+  const holder = await processes.spawn({
+    command,
+    args: [...args, 'sh', '-c', script],
+    cwd: '/',
+    dieWithParent,
+  })
   const output: string[] = []
   holder.onLine = (line) => output.push(line)
   try {
@@ -71,7 +76,10 @@ export async function holdUserNamespace(
 }
 
 /** Runs a command that may access the files of rootless containers. Does not throw for its exit code. */
-export async function runInUserNamespace(platform: NamespacePlatform, command: Command): Promise<ProcessResult> {
+export async function runInUserNamespace(
+  platform: NamespacePlatform,
+  command: Command,
+): Promise<ProcessResult> {
   const holder = await holdUserNamespace(platform, ['unshare', '--user'], { dieWithParent: true })
   try {
     return await platform.processes.run({

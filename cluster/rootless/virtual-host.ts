@@ -98,10 +98,7 @@ export function insideVirtualHost<P extends { readonly processes: Processes }>(p
  * Kills every process inside. The kernel then frees all mounts, interfaces and rules, and systemd removes the
  * cgroups. Idempotent.
  */
-export async function removeVirtualHost(
-  platform: NamespacePlatform,
-  dir: string,
-): Promise<void> {
+export async function removeVirtualHost(platform: NamespacePlatform, dir: string): Promise<void> {
   const { clock, files, processes } = platform
   const ownNamespace = userNamespaceOf(files, processes.pid)
   const anchor = findVirtualHost(platform, dir)?.pid ?? (await findShim(platform, dir))

@@ -29,7 +29,9 @@ const copiedFiles = [
   'kubeconfig',
   'run/supervisor.json',
   'run/fault-token',
-  ...['ca.crt', 'admin.crt', 'admin.key', 'store-ca.crt', 'admin-store.crt', 'admin-store.key'].map((name) => `pki/${name}`),
+  ...['ca.crt', 'admin.crt', 'admin.key', 'store-ca.crt', 'admin-store.crt', 'admin-store.key'].map(
+    (name) => `pki/${name}`,
+  ),
   'cluster.json',
 ]
 
@@ -43,7 +45,9 @@ export function writeClientCopy(shell: Shell, files: Files, found: FoundCluster)
   const state = preserved && files.stat(preserved)?.uid === user.uid ? preserved : `${home}/.local/state`
   const { name, id } = found.cluster
   // The user may have a cluster of the same name.
-  const candidates = [name, `${name}-sudo`, `${name}-${id}`].map((one) => canonicalPath(userFiles, `${state}/skedia/${one}`))
+  const candidates = [name, `${name}-sudo`, `${name}-${id}`].map((one) =>
+    canonicalPath(userFiles, `${state}/skedia/${one}`),
+  )
   const dir =
     candidates.find((path) => originOf(userFiles, path) === found.dir) ??
     candidates.find((path) => !userFiles.exists(path))

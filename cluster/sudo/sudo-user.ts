@@ -48,8 +48,14 @@ export function requireTrustedDirectory(shell: Shell, files: Files, dir: string)
     message: `refusing to use ${dir} under sudo`,
     found: `users other than root can write to ${untrusted}`,
     fixes: [
-      { command: `skedia ${shell.args.map(quoted).join(' ')}`, why: 'without sudo, for a cluster of your own' },
-      { command: `sudo chown root ${quoted(untrusted)} && sudo chmod go-w ${quoted(untrusted)}`, why: 'if you trust its contents' },
+      {
+        command: `skedia ${shell.args.map(quoted).join(' ')}`,
+        why: 'without sudo, for a cluster of your own',
+      },
+      {
+        command: `sudo chown root ${quoted(untrusted)} && sudo chmod go-w ${quoted(untrusted)}`,
+        why: 'if you trust its contents',
+      },
     ],
   })
 }

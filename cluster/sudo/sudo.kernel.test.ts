@@ -11,7 +11,15 @@ import { writeClientCopy } from './client-copy.ts'
 const nobody = 65_534
 const files = createNodeFiles()
 const cluster = planCluster({
-  name: 'blue', id: 'abc123', token: 't', createdAt: '', skediaVersion: '', shape: { members: 1, apiservers: 1, nodes: 1, fakeNodes: 0 }, basePort: 6443, runtime: { kind: 'fake' }, networkIndex: undefined,
+  name: 'blue',
+  id: 'abc123',
+  token: 't',
+  createdAt: '',
+  skediaVersion: '',
+  shape: { members: 1, apiservers: 1, nodes: 1, fakeNodes: 0 },
+  basePort: 6443,
+  runtime: { kind: 'fake' },
+  networkIndex: undefined,
 })
 
 /** Root's cluster in `dir`, and a user whose XDG_STATE_HOME sudo has preserved. */
@@ -26,7 +34,11 @@ function setUp(...userDirectories: readonly string[]) {
     mkdirSync(`${state}/${path}`)
     chownSync(`${state}/${path}`, nobody, nobody)
   }
-  return { dir, state, shell: fakeShell({ env: { SUDO_UID: `${nobody}`, SUDO_GID: `${nobody}`, XDG_STATE_HOME: state } }) }
+  return {
+    dir,
+    state,
+    shell: fakeShell({ env: { SUDO_UID: `${nobody}`, SUDO_GID: `${nobody}`, XDG_STATE_HOME: state } }),
+  }
 }
 
 void t.test("root avoids the user's state directory unless it already has a cluster there", async (t) => {

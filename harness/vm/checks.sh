@@ -7,8 +7,8 @@ node=$(command -v node)
 image=images.test:5000/app:1
 web=skedia.local/web:1
 limits='resources: {limits: {memory: 32Mi, cpu: 900m}, requests: {cpu: 10m}}'
-flags=(--detach --timeout 900 --nodes 2 --apiservers 1 --runtime-handler crun=/usr/bin/crun --registry-ca-file ~/ca.pem)
-# Software emulation is too slow for the election timeouts of three members.
+flags=(--detach --timeout 180 --nodes 2 --apiservers 1 --runtime-handler crun=/usr/bin/crun --registry-ca-file ~/ca.pem)
+# Software emulation would take too long with three members.
 if [ "$(systemd-detect-virt)" = kvm ]; then members=3; else members=1; fi
 passed=0 failed=0 skipped=0
 
@@ -27,7 +27,7 @@ check() {
 
 # eventually SCRIPT
 eventually() {
-  local deadline=$((SECONDS + 180)) output
+  local deadline=$((SECONDS + 45)) output
   until output=$(eval "$*" 2>&1); do
     [ $SECONDS -lt $deadline ] || { echo "$output"; return 1; }
     sleep 3
@@ -38,7 +38,7 @@ matches() { local text; text=$(cat); echo "$text"; grep -Eq -- "$1" <<< "$text";
 skedia() { node_modules/.bin/skedia "$@"; }
 sudo_skedia() { sudo "$node" node_modules/.bin/skedia "$@"; }
 create() { kubectl create --validate=false -f -; }
-ready() { kubectl wait --for=condition=Ready --timeout=400s pod "$@" || { kubectl events; false; }; }
+ready() { kubectl wait --for=condition=Ready --timeout=90s pod "$@" || { kubectl events; false; }; }
 in_client() { kubectl exec client -- timeout 30 sh -ec "$1"; }
 # A Service on another node, by name, and a server outside the machine.
 traffic() { in_client 'wget -qO- server; wget -qO- 192.0.2.2'; }
@@ -117,7 +117,7 @@ policy_is_enforced() {
 
 # The same checks for both kinds of cluster, all without sudo.
 check_pods() {
-  check 'a Deployment rolls out' "kubectl create deployment web --image=$web --replicas=3 && kubectl rollout status deploy/web --timeout=400s"
+  check 'a Deployment rolls out' "kubectl create deployment web --image=$web --replicas=3 && kubectl rollout status deploy/web --timeout=90s"
   check 'an image is pulled by name' 'manifests | create && ready client server'
   check 'DNS, a Service across nodes and outbound traffic' 'eventually traffic'
   check 'a NodePort on the loopback' 'eventually curl -fsS --max-time 10 127.0.0.1:30080'

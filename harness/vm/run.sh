@@ -52,11 +52,13 @@ else
 fi
 
 # Without vmx or svm, /dev/kvm can open and still never start the kernel, so qemu's own fallback is not enough.
-accelerators=(-accel tcg)
-if grep -Eqw 'vmx|svm' /proc/cpuinfo; then accelerators=(-accel kvm -accel tcg); fi
+# Under emulation, -icount derives the guest's clock from executed instructions, so that timeouts do not expire
+# merely because the emulator is slow.
+cpu=(-accel tcg -cpu Nehalem -icount shift=0)
+if [ -w /dev/kvm ] && grep -Eqw 'vmx|svm' /proc/cpuinfo; then cpu=(-accel kvm -cpu host -smp 2); fi
 
 echo "booting; the console is also written to $run/console.log"
-timeout --foreground 2h qemu-system-x86_64 "${accelerators[@]}" -cpu Nehalem -smp 2 -m 6G -nic none -no-reboot \
+timeout --foreground 2h qemu-system-x86_64 "${cpu[@]}" -m 6G -nic none -no-reboot \
   -display none -monitor none -serial stdio -device virtio-rng-pci -kernel "$cache/kernel" -initrd "$cache/initrd" \
   -append 'root=/dev/vda rw console=ttyS0 quiet loglevel=1 panic=-1 mitigations=off no_timer_check tsc=reliable norandmaps' \
   -drive "file=$cache/system.img,format=raw,if=virtio,snapshot=on" -drive "file=$run/user.img,format=raw,if=virtio" \

@@ -27,7 +27,8 @@ export function homeOfUser(user: UserIds): string {
 
 function asUser<T>({ uid, gid }: UserIds, work: () => T): T {
   const { getegid, getgroups, setegid, seteuid, setgroups } = process
-  if (!getegid || !getgroups || !setegid || !seteuid || !setgroups) throw new Error('this system has no user ids')
+  if (!getegid || !getgroups || !setegid || !seteuid || !setgroups)
+    throw new Error('this system has no user ids')
   const [ownGid, ownGroups] = [getegid(), getgroups()]
   try {
     setgroups([gid])

@@ -25,7 +25,10 @@ await t.test('up runs rootless containers and states what it cannot enforce', li
 await t.test('logs and port-forward reach a pod', limits, async (t) => {
   t.match(await sh('kubectl logs server'), /listening on port 8080/)
   const forward = 'kubectl port-forward server 8081:8080 > /dev/null & trap "kill $!" EXIT'
-  t.match(await sh(`${forward}; until busybox wget -qO- 127.0.0.1:8081; do [ $SECONDS -lt 30 ]; sleep .1; done`), /pod server/)
+  t.match(
+    await sh(`${forward}; until busybox wget -qO- 127.0.0.1:8081; do [ $SECONDS -lt 30 ]; sleep .1; done`),
+    /pod server/,
+  )
 })
 
 await t.test("pods reach the apiserver, but no other port of the host's loopback", limits, async (t) => {
@@ -42,6 +45,8 @@ await t.test('pods stop gracefully, and a claim keeps its data across a restart'
 await t.test('purge leaves no process and no file', limits, async (t) => {
   await sh('skedia down --purge')
   t.equal(await sh('ls .local/state/skedia'), '')
-  const running = (await sh(`exec ps -o state=,comm= -u ${userId},501233`)).split('\n').filter((line) => /^[^Z]/.test(line))
+  const running = (await sh(`exec ps -o state=,comm= -u ${userId},501233`))
+    .split('\n')
+    .filter((line) => /^[^Z]/.test(line))
   t.same(running, ['R ps'])
 })

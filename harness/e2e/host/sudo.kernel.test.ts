@@ -8,7 +8,8 @@ const machine = await enterUserMachine(t)
 const { home, sh, until } = machine
 const limits = { timeout: 300_000 }
 t.setTimeout(limits.timeout)
-const hostState = (): string => execSync('iptables -S; nft list tables; cat /proc/sys/net/ipv4/ip_forward').toString()
+const hostState = (): string =>
+  execSync('iptables -S; nft list tables; cat /proc/sys/net/ipv4/ip_forward').toString()
 const before = hostState()
 
 await t.test('the user can use a cluster that was started with sudo', limits, async (t) => {
@@ -24,7 +25,9 @@ await t.test('the user can use a cluster that was started with sudo', limits, as
 await t.test('pulls and pod traffic pass the firewall', limits, (t) => checkWorkload(t, machine))
 
 await t.test('every added rule names the bridge, and returns after a firewall reload', limits, async (t) => {
-  const added = hostState().split('\n').filter((line) => line.startsWith('-') && !before.includes(line))
+  const added = hostState()
+    .split('\n')
+    .filter((line) => line.startsWith('-') && !before.includes(line))
   t.equal(added.length, 4)
   for (const rule of added) t.match(rule, / -[io] sk[0-9a-f]{6}br /)
   execSync('iptables -F FORWARD')

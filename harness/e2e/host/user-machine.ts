@@ -72,7 +72,10 @@ export async function enterUserMachine(t: Test): Promise<UserMachine> {
   const env = { PATH: process.env['PATH'], DIR: dir, PROJECT: process.cwd(), NODE: process.execPath }
   execFileSync('sh', ['-ec', setupScript.replaceAll(' && ', '; ')], { env })
   const httpd = ['--net=/run/netns/outside', 'busybox', 'httpd', '-f', '-h', `${dir}/outside`]
-  const outside = await platform.processes.spawn({ command: 'setpriv', args: ['--pdeathsig=KILL', 'nsenter', ...httpd] })
+  const outside = await platform.processes.spawn({
+    command: 'setpriv',
+    args: ['--pdeathsig=KILL', 'nsenter', ...httpd],
+  })
   const home = `${dir}/home dir`
   const sh = async (script: string): Promise<string> => {
     const { code, stdout, stderr } = await platform.processes.run({
@@ -94,12 +97,16 @@ export async function enterUserMachine(t: Test): Promise<UserMachine> {
   }
   t.teardown(async () => {
     const state = '.local/state/skedia/skedia'
- await sh(`sudo-skedia down --purge --dir ${dir}/root/${state} || skedia down --purge --dir ${state} || true`).finally(() => outside.kill('SIGKILL'))
+    await sh(
+      `sudo-skedia down --purge --dir ${dir}/root/${state} || skedia down --purge --dir ${state} || true`,
+    ).finally(() => outside.kill('SIGKILL'))
   })
   serveNames()
   await serveRegistry(`${dir}/layout`, `${home}/registry-ca.pem`)
   const until = (script: string): Promise<string> =>
-    sh(`until out=$({ ${script}; } 2>&1); do [ $SECONDS -lt 90 ] || { echo "$out"; kubectl events; exit 1; }; sleep .2; done; echo "$out"`)
+    sh(
+      `until out=$({ ${script}; } 2>&1); do [ $SECONDS -lt 90 ] || { echo "$out"; kubectl events; exit 1; }; sleep .2; done; echo "$out"`,
+    )
   return { home, layout: `${dir}/layout`, proxied: serveProxy(), sh, until }
 }
 
@@ -121,7 +128,11 @@ function serveNames(): void {
       .filter(({ name, type }) => name === 'registry.test' && type === 'A')
       .map(({ name }) => ({ name, type: 'A' as const, ttl: 60, data: hostAddress }))
     const flags = dnsPacket.RECURSION_AVAILABLE
-    socket.send(dnsPacket.encode({ type: 'response', id, flags, questions, answers }), from.port, from.address)
+    socket.send(
+      dnsPacket.encode({ type: 'response', id, flags, questions, answers }),
+      from.port,
+      from.address,
+    )
   })
   socket.bind(53, '127.0.0.53').unref()
 }
@@ -148,7 +159,12 @@ async function serveRegistry(layout: string, caFile: string): Promise<void> {
   await writeLayout(platform, layout, [{ ...web, name: 'loaded.test/app:1', layers }])
   const [manifest] = JSON.parse(readFileSync(`${layout}/index.json`, 'utf8')).manifests
   const dnsNames = ['registry.test', 'proxied.test']
-  const { certificate, privateKey } = await createSelfSigned({ commonName: 'registry', dnsNames, ipAddresses: [], days: 1 })
+  const { certificate, privateKey } = await createSelfSigned({
+    commonName: 'registry',
+    dnsNames,
+    ipAddresses: [],
+    days: 1,
+  })
   writeFileSync(caFile, certificate)
   const server = createTlsServer({ cert: certificate, key: privateKey }, ({ url = '' }, response) => {
     const digest: string = /sha256:\w+$/.exec(url)?.[0] ?? manifest.digest

@@ -24,7 +24,11 @@ export async function checkWorkload(t: Test, { sh, until, proxied }: UserMachine
   await sh(`echo '${manifests}' | kubectl create --validate=false -f -`)
   await until('kubectl wait --for=condition=Ready pod/client pod/server --timeout=20s')
   t.same(new Set(proxied), new Set(['proxied.test:5000']), 'pulls use the stub resolver and the proxy')
-  t.match(await until('kubectl exec client -- timeout 3 wget -qO- server'), /pod server/, 'DNS and a Service across nodes')
+  t.match(
+    await until('kubectl exec client -- timeout 3 wget -qO- server'),
+    /pod server/,
+    'DNS and a Service across nodes',
+  )
   const script = `ls /app; wget -qO- ${outsideServer}; nslookup -type=a registry.test.; mkdir /data/d; echo kept > /data/d/f`
   const output = await sh(`kubectl exec client -- timeout 20 sh -ec '${script}'`)
   t.match(output, /^new\nhello from outside\n/, 'whiteouts, file owners and outbound traffic')

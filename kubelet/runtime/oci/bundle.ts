@@ -124,7 +124,11 @@ export function rootMountNameOf(id: string): string {
   return `skedia-${id.slice(0, 12)}`
 }
 
-async function mountRoot({ files, processes }: BundlePlatform, spec: ContainerSpec, directory: string): Promise<string> {
+async function mountRoot(
+  { files, processes }: BundlePlatform,
+  spec: ContainerSpec,
+  directory: string,
+): Promise<string> {
   const rootfs = `${directory}/rootfs`
   // overlayfs lists the top layer first. Mount options must fit in one page, so the paths are relative.
   const [top = ''] = spec.layers

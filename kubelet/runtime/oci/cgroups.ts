@@ -34,13 +34,14 @@ export function openCgroups(files: Files, log: Log): Cgroups {
   const enableControllers = createControllerEnabler(mountPoint, log)
   const isV2 = files.exists(`${mountPoint}/cgroup.controllers`)
   const version = isV2 ? 2 : 1
-  if (isInUserNamespace(files) && files.stat(isV2 ? mountPoint : `${mountPoint}/memory`)?.uid !== 0) return withoutCgroups(version)
+  if (isInUserNamespace(files) && files.stat(isV2 ? mountPoint : `${mountPoint}/memory`)?.uid !== 0)
+    return withoutCgroups(version)
   const read = (controller: string, path: string, name: string): string | undefined => {
     const file = isV2 ? `${mountPoint}${path}/${name}` : `${mountPoint}/${controller}${path}/${name}`
     return files.exists(file) ? files.readText(file) : undefined
   }
   const has = (controller: string): boolean =>
-      (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller)
+    (isV2 ? (read('', '', 'cgroup.controllers') ?? '').split(/\s/) : controllers()).includes(controller)
   return {
     version,
     missing: isV2 ? limitControllers.filter((controller) => !has(controller)) : [],
@@ -76,7 +77,16 @@ export function openCgroups(files: Files, log: Log): Cgroups {
 /** For a rootless node without cgroup delegation: no limits and no statistics. */
 function withoutCgroups(version: 1 | 2): Cgroups {
   const ignore = (): undefined => undefined
-  return { version, missing: limitControllers, has: () => false, oomKills: () => 0, usage: ignore, set: ignore, join: ignore, remove: ignore }
+  return {
+    version,
+    missing: limitControllers,
+    has: () => false,
+    oomKills: () => 0,
+    usage: ignore,
+    set: ignore,
+    join: ignore,
+    remove: ignore,
+  }
 }
 
 interface Setting {

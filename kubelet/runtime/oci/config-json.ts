@@ -74,7 +74,9 @@ export function configJson(spec: ContainerSpec, facts: BundleFacts): Readonly<Re
     linux: {
       namespaces: namespacesOf(spec, facts),
       ...(devices.size === 0 ? {} : { devices: [...devices.values()] }),
-      ...(facts.missingControllers.length === limitControllers.length ? {} : { cgroupsPath: facts.cgroupsPath, resources: resourcesOf(spec, facts) }),
+      ...(facts.missingControllers.length === limitControllers.length
+        ? {}
+        : { cgroupsPath: facts.cgroupsPath, resources: resourcesOf(spec, facts) }),
       rootfsPropagation: spec.mounts.some((mount) => mount.propagation === 'rshared') ? 'rshared' : 'rslave',
       ...(security.isPrivileged || security.isProcUnmasked ? {} : { maskedPaths, readonlyPaths }),
       ...(facts.seccomp === undefined ? {} : { seccomp: facts.seccomp }),
@@ -214,12 +216,17 @@ function resourcesOf(
     ...(spec.hugePageLimits.length === 0 ? {} : { hugepageLimits: spec.hugePageLimits }),
     ...groupLimits(spec.resources, missingControllers),
     // An OOM kill takes down the whole container, so that it restarts (`singleProcessOOMKill: false`).
-    ...(cgroupVersion === 2 && !missingControllers.includes('memory') ? { unified: { 'memory.oom.group': '1' } } : {}),
+    ...(cgroupVersion === 2 && !missingControllers.includes('memory')
+      ? { unified: { 'memory.oom.group': '1' } }
+      : {}),
   }
 }
 
 /** The part of `linux.resources` that may change while the container runs. */
-export function groupLimits(resources: ContainerResources, missingControllers: readonly string[]): Readonly<Record<string, unknown>> {
+export function groupLimits(
+  resources: ContainerResources,
+  missingControllers: readonly string[],
+): Readonly<Record<string, unknown>> {
   const { cpuShares, cpuQuotaUs, cpuPeriodUs, memoryLimitBytes, pidsLimit } = resources
   const limits = {
     cpu: {

@@ -89,7 +89,11 @@ export async function runcExec(
 function killCommand({ files, processes }: RuncOptions, { id, pidFile }: ExecRequest): void {
   try {
     const pid = Number(files.readText(pidFile))
-    const root = files.readText(`/proc/${pid}/mounts`).split('\n').map((line) => line.split(' ')).findLast(([, path]) => path === '/')
+    const root = files
+      .readText(`/proc/${pid}/mounts`)
+      .split('\n')
+      .map((line) => line.split(' '))
+      .findLast(([, path]) => path === '/')
     if (root?.[0] === rootMountNameOf(id)) processes.kill(pid, 'SIGKILL')
   } catch {
     // The command has exited, or never started.

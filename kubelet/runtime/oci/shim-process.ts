@@ -35,7 +35,10 @@ export function isShimAlive(processes: Processes, shim: ShimIdentity): boolean {
 }
 
 /** The pid of the shim of the container in `bundle`, if it is running. */
-export function runningShimOf({ files, processes }: Pick<Platform, 'files' | 'processes'>, bundle: string): number | undefined {
+export function runningShimOf(
+  { files, processes }: Pick<Platform, 'files' | 'processes'>,
+  bundle: string,
+): number | undefined {
   const shim = readJson<ShimIdentity>(files, `${bundle}/shim.json`)
   return shim && isShimAlive(processes, shim) ? shim.shimPid : undefined
 }

@@ -157,7 +157,10 @@ function secureContextOf(tls: Partial<TlsIdentity>): SecureContext {
   })
 }
 
-export function createHttpClient(options: Parameters<Network['httpClient']>[0], configureAgent?: (agent: PlainAgent) => void): HttpClient {
+export function createHttpClient(
+  options: Parameters<Network['httpClient']>[0],
+  configureAgent?: (agent: PlainAgent) => void,
+): HttpClient {
   const { tls } = options
   const trust = {
     ...(tls === undefined ? {} : { secureContext: secureContextOf(tls) }),

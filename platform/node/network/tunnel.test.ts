@@ -23,7 +23,8 @@ void t.test('a stream keeps its first bytes and survives a half-close', async (t
     onConnection: async (connection) => {
       await connection.write(Buffer.from('greeting '))
       let sizeBytes = 0
-      for (let chunk = await connection.read(); chunk; chunk = await connection.read()) sizeBytes += chunk.length
+      for (let chunk = await connection.read(); chunk; chunk = await connection.read())
+        sizeBytes += chunk.length
       await connection.write(Buffer.from(`${sizeBytes}`))
       connection.end()
     },
@@ -35,18 +36,27 @@ void t.test('a stream keeps its first bytes and survives a half-close', async (t
   for (let chunk = await client.read(); chunk; chunk = await client.read()) text += Buffer.from(chunk)
   t.equal(text, 'greeting 3000000')
   await listener.close()
-  await t.rejects(network.dialBytes({ address: listener.address, timeoutMs }), { code: 'ECONNREFUSED', message: /through the tunnel/ })
+  await t.rejects(network.dialBytes({ address: listener.address, timeoutMs }), {
+    code: 'ECONNREFUSED',
+    message: /through the tunnel/,
+  })
 })
 
 void t.test('TLS is verified against the destination, and only listed ranges use the tunnel', async (t) => {
   const get = async (through: typeof network, certifiedIp: string): Promise<number> => {
-    const identity = await createSelfSigned({ commonName: 'a', dnsNames: [], ipAddresses: [certifiedIp], days: 1 })
+    const identity = await createSelfSigned({
+      commonName: 'a',
+      dnsNames: [],
+      ipAddresses: [certifiedIp],
+      days: 1,
+    })
     const tls = { ...identity, certificateAuthority: identity.certificate }
     const handler = { request: async () => ({ status: 204, headers: {}, body: '' }) }
     const listener = await direct.listenHttp({ address, tls, handler })
     const client = through.httpClient({ tls, connectTimeoutMs: timeoutMs })
     t.teardown(() => listener.close().then(client.close))
-    return (await client.request({ method: 'GET', url: `https://127.0.0.1:${listener.address.port}/` })).status
+    return (await client.request({ method: 'GET', url: `https://127.0.0.1:${listener.address.port}/` }))
+      .status
   }
   t.equal(await get(network, '127.0.0.1'), 204)
   await t.rejects(get(network, '127.0.0.2'), { code: 'ERR_TLS_CERT_ALTNAME_INVALID' })
@@ -61,7 +71,10 @@ void t.test('a datagram is forwarded, and its reply returns', async (t) => {
   const reply = new Promise((resolve) => {
     onReply = resolve
   })
-  const client = await network.openDatagrams({ address, onDatagram: (bytes, from) => onReply(`${Buffer.from(bytes)} ${from.port}`) })
+  const client = await network.openDatagrams({
+    address,
+    onDatagram: (bytes, from) => onReply(`${Buffer.from(bytes)} ${from.port}`),
+  })
   client.send(Buffer.from('a\nb'), echo.address)
   t.equal(await reply, `a\nb ${echo.address.port}`)
   await Promise.all([client.close(), echo.close()])

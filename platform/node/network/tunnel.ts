@@ -89,7 +89,12 @@ function forwardDatagrams(client: Socket, { host, port }: Address): void {
 }
 
 /** @throws NetworkError with the code that a direct connection would have had */
-function open(socketPath: string, protocol: 'tcp' | 'udp', address: Address, timeoutMs: number): Promise<Socket> {
+function open(
+  socketPath: string,
+  protocol: 'tcp' | 'udp',
+  address: Address,
+  timeoutMs: number,
+): Promise<Socket> {
   return new Promise((resolve, reject) => {
     const { path, release } = shortPathOf(socketPath)
     const socket = createConnection({ path, allowHalfOpen: true }).once('close', release)
@@ -112,18 +117,18 @@ function open(socketPath: string, protocol: 'tcp' | 'udp', address: Address, tim
 
 type CreateConnection = (
   options: Address & { readonly socket?: Socket },
-  done?: (error: unknown, socket?: Socket) => void,
+  onCreated?: (error: unknown, socket?: Socket) => void,
 ) => Socket | undefined
 
 function redirect(agent: Agent, isRouted: Route, dial: (address: Address) => Promise<Socket>): void {
   const hooks = agent as unknown as { createConnection: CreateConnection } // unsafe: Node types it loosely
   const direct = hooks.createConnection.bind(agent)
-  hooks.createConnection = (options, done) => {
-    if (!isRouted(options.host)) return direct(options, done)
+  hooks.createConnection = (options, onCreated) => {
+    if (!isRouted(options.host)) return direct(options, onCreated)
     dial({ host: options.host, port: Number(options.port) }).then((socket) => {
       socket.allowHalfOpen = false
-      done?.(null, agent instanceof TlsAgent ? direct({ ...options, socket }) : socket.resume())
-    }, done)
+      onCreated?.(null, agent instanceof TlsAgent ? direct({ ...options, socket }) : socket.resume())
+    }, onCreated)
     return undefined
   }
 }
@@ -139,7 +144,10 @@ function redirectDatagrams(
     const socket = await open(socketPath, 'udp', to, udpOpenTimeoutMs).catch(() => undefined)
     const forget = (): void => void flows.delete(formatAddress(to))
     if (socket === undefined) forget()
-    else onDatagrams(socket.on('end', () => socket.destroy()).on('close', forget), (bytes) => onDatagram(bytes, to))
+    else
+      onDatagrams(socket.on('end', () => socket.destroy()).on('close', forget), (bytes) =>
+        onDatagram(bytes, to),
+      )
     return socket
   }
   return {
