@@ -91,6 +91,36 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/completion.ts')).completion(catalog),
   },
   {
+    name: 'member',
+    group: 'Operate',
+    summary: 'list, add, remove or replace store members',
+    load: async () => (await import('./commands/member.ts')).member,
+  },
+  {
+    name: 'node',
+    group: 'Operate',
+    summary: 'add or remove a node',
+    load: async () => (await import('./commands/node.ts')).node,
+  },
+  {
+    name: 'backup',
+    group: 'Operate',
+    summary: 'save all objects and keys to a file, for up --restore',
+    load: async () => (await import('./commands/backup.ts')).backup,
+  },
+  {
+    name: 'recover',
+    group: 'Operate',
+    summary: 'rebuild the store after a majority of members is lost',
+    load: async () => (await import('./commands/recover.ts')).recover,
+  },
+  {
+    name: 'upgrade',
+    group: 'Operate',
+    summary: 'move a running cluster to this release, one process at a time',
+    load: async () => (await import('./commands/upgrade.ts')).upgrade,
+  },
+  {
     name: 'kill',
     group: 'Break and mend',
     summary: 'kill -9 the leader or a process; it stays down',
@@ -155,12 +185,6 @@ export const catalog: readonly SubcommandEntry[] = [
     group: 'Single components',
     summary: "save, look at and restore the store's data, as files of etcd's format",
     load: async () => (await import('./commands/snapshot.ts')).snapshot,
-  },
-  {
-    name: 'member',
-    group: 'Single components',
-    summary: 'replace a store member by another in one step',
-    load: async () => (await import('./commands/member.ts')).member,
   },
   {
     name: 'apiserver',

@@ -17,6 +17,6 @@ export interface Subcommand {
 export interface SubcommandEntry {
   readonly name: string
   readonly summary: string
-  readonly group: 'Cluster' | 'Look' | 'Break and mend' | 'Single components'
+  readonly group: 'Cluster' | 'Operate' | 'Look' | 'Break and mend' | 'Single components'
   readonly load: () => Promise<Subcommand>
 }

@@ -12,6 +12,13 @@ export type CaName = 'ca' | 'front-proxy-ca' | 'store-ca' | 'peer-ca'
 
 export const caNames: readonly CaName[] = ['ca', 'front-proxy-ca', 'store-ca', 'peer-ca']
 
+/** The files in `pki/` from which all others can be reissued. */
+export const rootCredentialFiles: readonly string[] = [
+  ...caNames.flatMap((name) => [`${name}.crt`, `${name}.key`]),
+  'sa.key',
+  'sa.pub',
+]
+
 /** A leaf certificate: `<name>.crt` and `<name>.key` in the cluster's `pki/`. */
 export interface CertificateSpec {
   readonly name: string

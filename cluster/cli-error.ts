@@ -53,6 +53,8 @@ export const errorCodes = {
   E_MEMBERS_FIXED: exitCodes.usage,
   E_MEMBER_REMOVED: exitCodes.failed,
   E_OPERATION: exitCodes.failed,
+  E_BACKUP: exitCodes.failed,
+  E_UPGRADE: exitCodes.failed,
 } as const
 
 /** The name of an error in `docs/errors.md`. */

@@ -88,6 +88,24 @@ export interface ClusterShape {
   readonly fakeNodes: number
 }
 
+/** How the store's members came to be. Absent until all founders have started once. */
+export interface Membership {
+  /** Raft's log does not record the first members, so a founder always starts with this list. */
+  readonly founders: readonly string[]
+  /** Members on this machine that were added or replaced later. */
+  readonly joined: readonly string[]
+  /** The one of them that is not yet known to be a voter. */
+  readonly joining?: string | undefined
+}
+
+export interface BackupSchedule {
+  readonly everyMs: number
+  readonly keep: number
+  readonly directory?: string | undefined
+  /** A shell command; `$1` is the new file. */
+  readonly hook?: string | undefined
+}
+
 export interface ClusterFile {
   readonly version: number
   readonly name: string
@@ -112,6 +130,8 @@ export interface ClusterFile {
   /** Of the apiservers. */
   readonly featureGates?: Readonly<Record<string, boolean>> | undefined
   readonly nodeSettings?: NodeSettings | undefined
+  readonly membership?: Membership | undefined
+  readonly backups?: BackupSchedule | undefined
   readonly processes: readonly ProcessSpec[]
 }
 
@@ -123,6 +143,7 @@ export function clusterPaths(dir: string) {
     kubeconfig: `${dir}/kubeconfig`,
     pki: `${dir}/pki`,
     data: `${dir}/data`,
+    backups: `${dir}/backups`,
     logs: `${dir}/logs`,
     nodes: `${dir}/nodes`,
     manifests: `${dir}/manifests`,
@@ -196,6 +217,16 @@ export function processNamed(cluster: ClusterFile, name: string): ProcessSpec {
 /** All processes of a kind, in the order of their numbers. */
 export function processesOfKind(cluster: ClusterFile, kind: ProcessKind): readonly ProcessSpec[] {
   return cluster.processes.filter((spec) => spec.kind === kind)
+}
+
+/** 3 for `m3`. */
+export function numberOf(name: string): number {
+  return Number(name.slice(1))
+}
+
+/** Numbers can have gaps after a removal. Each node has one proxy, so `proxy` gives the nodes' numbers. */
+export function numbersOfKind(cluster: ClusterFile, kind: ProcessKind): readonly number[] {
+  return processesOfKind(cluster, kind).map(({ name }) => numberOf(name))
 }
 
 /** A port that the spec must have by construction. */

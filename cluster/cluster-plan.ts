@@ -5,22 +5,26 @@
  * Ports, from the base `B` (default 6443): f1 on B, apiservers B+1…, store clients B+11…, peers B+21…, and
  * health endpoints and everything else from B+30, in the order of the processes.
  */
-import type {
-  ClusterFile,
-  ClusterNetwork,
-  ClusterShape,
-  EtcdEngine,
-  NodeNetworkSpec,
-  ProcessKind,
-  ProcessSpec,
-  RuntimeChoice,
+import {
+  type BackupSchedule,
+  type ClusterFile,
+  clusterFileVersion,
+  type ClusterNetwork,
+  type ClusterShape,
+  type EtcdEngine,
+  type Membership,
+  type NodeNetworkSpec,
+  numbersOfKind,
+  type ProcessKind,
+  type ProcessSpec,
+  type RuntimeChoice,
 } from './cluster-file.ts'
-import { clusterFileVersion } from './cluster-file.ts'
 import type { NodeSettings } from './node-settings.ts'
 
 /** Ports that one cluster may take from its base on. */
 export const portBlockSize = 120
 export const apiserversMax = 9
+export const membersMax = 9
 export const nodesMax = 20
 export const fakeNodesMax = 500
 /** Address ranges 10.(64…95) for nodes and 10.(244…213) for pods. */
@@ -51,6 +55,13 @@ export interface PlanOptions {
   readonly nodeSettings?: NodeSettings | undefined
   /** Pods, nodes and Services have IPv6 addresses too. */
   readonly isDualStack?: boolean | undefined
+  readonly membership?: Membership | undefined
+  readonly backups?: BackupSchedule | undefined
+  /** Its members and nodes keep their numbers, and its processes keep their ports. */
+  readonly previous?: ClusterFile | undefined
+  /** These override `shape`. */
+  readonly memberNumbers?: readonly number[]
+  readonly nodeNumbers?: readonly number[] | undefined
 }
 
 /** The whole cluster as it should be. */
@@ -63,7 +74,11 @@ export function planCluster(options: PlanOptions): ClusterFile {
     token: options.token,
     createdAt: options.createdAt,
     skediaVersion: options.skediaVersion,
-    shape: options.shape,
+    shape: {
+      ...options.shape,
+      members: memberNumbersOf(options).length,
+      nodes: nodeNumbersOf(options).length,
+    },
     basePort: options.basePort,
     serviceCidr,
     runtime: options.runtime,
@@ -73,7 +88,47 @@ export function planCluster(options: PlanOptions): ClusterFile {
     ...(options.schedulerConfig ? { schedulerConfig: options.schedulerConfig } : {}),
     ...(options.dnsUpstreams ? { dnsUpstreams: options.dnsUpstreams } : {}),
     ...(options.nodeSettings ? { nodeSettings: options.nodeSettings } : {}),
+    membership: options.membership,
+    backups: options.backups,
     processes: planProcesses(options, network),
+  }
+}
+
+/** The same cluster with some changes. */
+export function replan(cluster: ClusterFile, changes: Partial<PlanOptions>): ClusterFile {
+  const { network } = cluster
+  return planCluster({
+    ...cluster,
+    networkIndex: network?.index,
+    isDualStack: network?.ipv6 !== undefined,
+    previous: cluster,
+    ...changes,
+  })
+}
+
+export function memberPorts(basePort: number, number: number): { client: number; peer: number } {
+  return { client: basePort + 10 + number, peer: basePort + 20 + number }
+}
+
+export function firstUnused(used: readonly number[], from = 1): number {
+  return used.includes(from) ? firstUnused(used, from + 1) : from
+}
+
+export function planNodeNetwork(
+  id: string,
+  index: number,
+  isDualStack: boolean | undefined,
+  i: number,
+): NodeNetworkSpec {
+  const [subnet, pods] = [64 + index, 244 - index]
+  return {
+    node: `n${i}`,
+    namespace: `sk-${id}-n${i}`,
+    address: `10.${subnet}.0.${10 + i}`,
+    podCidr: `10.${pods}.${i}.0/24`,
+    ...(isDualStack
+      ? { ipv6: { address: `fd00:10:${subnet}::${10 + i}`, podCidr: `fd00:10:${pods}:${i}::/64` } }
+      : {}),
   }
 }
 
@@ -89,15 +144,7 @@ function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
   const pods = `10.${244 - index}`
   // The same numbers, so that people recognise them: fd00:10:64::11, fd00:10:244:1::/64.
   const [subnet6, pods6] = [`fd00:10:${64 + index}`, `fd00:10:${244 - index}`]
-  const nodes: NodeNetworkSpec[] = numbers(options.shape.nodes).map((i) => ({
-    node: `n${i}`,
-    namespace: `sk-${options.id}-n${i}`,
-    address: `${subnet}.0.${10 + i}`,
-    podCidr: `${pods}.${i}.0/24`,
-    ...(options.isDualStack
-      ? { ipv6: { address: `${subnet6}::${10 + i}`, podCidr: `${pods6}:${i}::/64` } }
-      : {}),
-  }))
+  const nodes = nodeNumbersOf(options).map((i) => planNodeNetwork(options.id, index, options.isDualStack, i))
   return {
     index,
     bridge: `sk${options.id}br`,
@@ -117,44 +164,75 @@ function planNetwork(options: PlanOptions, index: number): ClusterNetwork {
 
 function planProcesses(options: PlanOptions, network: ClusterNetwork | undefined): readonly ProcessSpec[] {
   const { shape, basePort } = options
-  let next = basePort + 30
-  const take = () => next++
+  const take = portAllocator(options)
   const spec = (name: string, kind: ProcessKind, ports: Record<string, number>): ProcessSpec => ({
     name,
     kind,
     host: loopback,
-    ports: { ...ports, health: take() },
+    ports: { ...ports, health: take(name) },
   })
-  const members = numbers(shape.members).map((i) =>
-    spec(`m${i}`, 'store', { client: basePort + 10 + i, peer: basePort + 20 + i }),
-  )
+  const members = memberNumbersOf(options).map((i) => spec(`m${i}`, 'store', memberPorts(basePort, i)))
   const apiservers = numbers(shape.apiservers).map((i) =>
     spec(`a${i}`, 'apiserver', { secure: basePort + i }),
   )
   const pair = (letter: string, kind: ProcessKind) => [1, 2].map((i) => spec(`${letter}${i}`, kind, {}))
   const managers = [...pair('c', 'controller-manager'), ...pair('s', 'scheduler')]
   const front = spec('f1', 'front', { secure: basePort })
-  const nodes = numbers(shape.nodes).flatMap((i) => planNode(`${i}`, network?.nodes[i - 1], take))
+  const nodes = nodeNumbersOf(options).flatMap((i, at) => planNode(`${i}`, network?.nodes[at], take))
   const fake: ProcessSpec[] =
-    shape.fakeNodes > 0 ? [{ name: 'fake', kind: 'kubelet', host: loopback, ports: { health: take() } }] : []
+    shape.fakeNodes > 0
+      ? [{ name: 'fake', kind: 'kubelet', host: loopback, ports: { health: take('fake') } }]
+      : []
   return [...members, ...apiservers, ...managers, front, ...nodes, ...fake]
 }
 
 function planNode(
   number: string,
   namespace: NodeNetworkSpec | undefined,
-  take: () => number,
+  take: PortAllocator,
 ): readonly ProcessSpec[] {
   const node = `n${number}`
   const [host, kubelet, proxy] = namespace
     ? [namespace.address, { secure: kubeletPort, health: kubeletHealthPort }, { health: proxyHealthPort }]
-    : [loopback, { secure: take(), health: take() }, { health: take() }]
+    : [loopback, { secure: take(node, 'secure'), health: take(node) }, { health: take(`p${number}`) }]
   return [
     { name: node, kind: 'kubelet', host, ports: kubelet, node },
     { name: `p${number}`, kind: 'proxy', host, ports: proxy, node },
   ]
 }
 
-function numbers(count: number): readonly number[] {
-  return Array.from({ length: count }, (_, index) => index + 1)
+type PortAllocator = (process: string, purpose?: string) => number
+
+/** A process keeps its previous port, so that others can be added and removed while it runs. */
+function portAllocator({ previous, basePort }: PlanOptions): PortAllocator {
+  const known =
+    previous?.basePort === basePort ? previous.processes.filter(({ host }) => host === loopback) : []
+  const used = known.flatMap(({ ports }) => Object.values(ports))
+  return (process, purpose = 'health') => {
+    const port =
+      known.find(({ name }) => name === process)?.ports[purpose] ?? firstUnused(used, basePort + 30)
+    used.push(port)
+    return port
+  }
+}
+
+function memberNumbersOf({ memberNumbers, shape, previous }: PlanOptions): readonly number[] {
+  return numbers(
+    memberNumbers?.length ?? shape.members,
+    memberNumbers ?? (previous && numbersOfKind(previous, 'store')),
+  )
+}
+
+function nodeNumbersOf({ nodeNumbers, shape, previous }: PlanOptions): readonly number[] {
+  return numbers(
+    nodeNumbers?.length ?? shape.nodes,
+    nodeNumbers ?? (previous && numbersOfKind(previous, 'proxy')),
+  )
+}
+
+/** `count` numbers in ascending order: the preferred ones, then the lowest others. */
+function numbers(count: number, preferred: readonly number[] = []): readonly number[] {
+  const chosen = preferred.slice(0, count)
+  while (chosen.length < count) chosen.push(firstUnused(chosen))
+  return chosen.sort((one, other) => one - other)
 }

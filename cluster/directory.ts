@@ -12,6 +12,7 @@ const ownNames = new Set([
   'cluster.json',
   'pki',
   'data',
+  'backups',
   'logs',
   'nodes',
   'images',

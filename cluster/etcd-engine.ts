@@ -3,6 +3,8 @@
  * Skedia looks at it and writes to it; starting, stopping and breaking its members is its operator's
  * business.
  */
+import type { Files } from '../platform/files.ts'
+import type { Address, TlsIdentity } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { MemberStatus, StoreClient } from '../store/client/index.ts'
 import type { EtcdEngine } from './cluster-file.ts'
@@ -28,14 +30,28 @@ export function etcdFlags(engine: EtcdEngine): readonly string[] {
 
 /** A client of it. @throws CliError when a file cannot be read */
 export function openEtcdEngine(platform: Platform, engine: EtcdEngine): StoreClient {
-  const flags: StoreFlags = {
+  const flags = storeFlagsOf(engine)
+  return openStore(platform, flags, readStoreTls(platform.files, flags))
+}
+
+/** What a gRPC channel to it needs. @throws CliError if a file cannot be read */
+export function etcdEndpoints(
+  files: Files,
+  engine: EtcdEngine,
+): { readonly addresses: readonly Address[]; readonly tls: Partial<TlsIdentity> | undefined } {
+  const { scheme, addresses } = serversOf(engine)
+  const tls = readStoreTls(files, storeFlagsOf(engine))
+  return { addresses, tls: { http: undefined, https: tls ?? {}, skedia: tls }[scheme] }
+}
+
+function storeFlagsOf(engine: EtcdEngine): StoreFlags {
+  return {
     etcdServers: serversOf(engine),
     ...(engine.caFile === undefined ? {} : { etcdCafile: engine.caFile }),
     ...(engine.certificateFile === undefined ? {} : { etcdCertfile: engine.certificateFile }),
     ...(engine.keyFile === undefined ? {} : { etcdKeyfile: engine.keyFile }),
     etcdPrefix: '/registry',
   }
-  return openStore(platform, flags, readStoreTls(platform.files, flags))
 }
 
 /** `up` validated the URLs: they share one scheme, and each has a port. */

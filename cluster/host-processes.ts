@@ -2,12 +2,18 @@
 import type { ContainerState } from '../api/types.ts'
 import type { HostProcess } from '../kubelet/index.ts'
 import { formatTime } from '../platform/clock.ts'
-import { type ClusterFile, clusterPaths, type ProcessSpec, processNamed } from './cluster-file.ts'
+import {
+  type ClusterFile,
+  clusterPaths,
+  processesOfKind,
+  processNamed,
+  type ProcessSpec,
+} from './cluster-file.ts'
 import type { ProcessView } from './supervisor/supervised-process.ts'
 
 /** The node that shows a process: a proxy's own, else the first. As in Kubernetes, a kubelet is no pod. */
-export function showingNodeOf(spec: ProcessSpec): string | undefined {
-  return spec.kind === 'kubelet' ? undefined : (spec.node ?? 'n1')
+export function showingNodeOf(cluster: ClusterFile, spec: ProcessSpec): string | undefined {
+  return spec.kind === 'kubelet' ? undefined : (spec.node ?? processesOfKind(cluster, 'proxy')[0]?.node)
 }
 
 /** `epochMs`: the wall clock's time at zero of the monotonic one. */
@@ -19,7 +25,7 @@ export function hostProcessesOf(
   return views.flatMap((view): readonly HostProcess[] => {
     const spec = processNamed(cluster, view.name)
     const { name, kind } = spec
-    const nodeName = showingNodeOf(spec)
+    const nodeName = showingNodeOf(cluster, spec)
     if (nodeName === undefined) return []
     return [
       {

@@ -18,6 +18,7 @@ import { v8Flags } from './memory-settings.ts'
 import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from './rootless/node-tunnel.ts'
+import { membershipFlags, membersOf } from './store-members.ts'
 
 /** A command to spawn. */
 export interface CommandLine {
@@ -88,16 +89,12 @@ function flagsOf(input: ArgumentsInput, spec: ProcessSpec): readonly string[] {
 
 function storeFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): readonly string[] {
   const { pki } = paths
-  const peers = processesOfKind(cluster, 'store').map(
-    (peer) => `${peer.name}=https://${peer.host}:${portOf(peer, 'peer')}`,
-  )
   return [
     `--name=${spec.name}`,
     `--data-dir=${paths.data}/${spec.name}`,
     `--listen-client-urls=https://${spec.host}:${portOf(spec, 'client')}`,
     `--listen-peer-urls=https://${spec.host}:${portOf(spec, 'peer')}`,
-    `--initial-cluster=${peers.join(',')}`,
-    `--initial-cluster-token=${cluster.token}`,
+    ...membershipFlags(cluster, spec.name),
     `--cert-file=${pki}/${spec.name}-server.crt`,
     `--key-file=${pki}/${spec.name}-server.key`,
     `--trusted-ca-file=${pki}/store-ca.crt`,
@@ -138,9 +135,7 @@ function apiserverFlags({ cluster, paths }: ArgumentsInput, spec: ProcessSpec): 
 
 function ownStore(cluster: ClusterFile, pki: string): EtcdEngine {
   return {
-    servers: processesOfKind(cluster, 'store').map(
-      (member) => `skedia://${member.host}:${portOf(member, 'client')}`,
-    ),
+    servers: membersOf(cluster).map(({ client }) => `skedia://${formatAddress(client)}`),
     caFile: `${pki}/store-ca.crt`,
     certificateFile: `${pki}/apiserver-store.crt`,
     keyFile: `${pki}/apiserver-store.key`,
@@ -190,7 +185,7 @@ function kubeletFlags(input: ArgumentsInput, spec: ProcessSpec): readonly string
     `--pod-manifest-path=${paths.manifests}/${spec.node}`,
     `--host-processes-file=${paths.hostProcesses}`,
     // Mirror pods count as pods, and should take no place from the user's.
-    `--max-pods=${podsPerNode + cluster.processes.filter((one) => showingNodeOf(one) === spec.node).length}`,
+    `--max-pods=${podsPerNode + cluster.processes.filter((one) => showingNodeOf(cluster, one) === spec.node).length}`,
     // The disk is the user's, not the node's: a tenth of it free is no reason to end pods.
     '--eviction-hard=memory.available<100Mi,nodefs.available<1%,nodefs.inodesFree<1%',
     `--container-runtime=${cluster.runtime.kind}`,

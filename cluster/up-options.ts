@@ -4,9 +4,9 @@ import { formatTime, sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
 import type { Platform } from '../platform/platform.ts'
 import { CliError } from './cli-error.ts'
-import type { ClusterFile, ClusterShape, EtcdEngine, RuntimeChoice } from './cluster-file.ts'
-import { hostPorts, type PlanOptions, planCluster } from './cluster-plan.ts'
-import { allClusters } from './location.ts'
+import type { BackupSchedule, ClusterFile, ClusterShape, EtcdEngine, RuntimeChoice } from './cluster-file.ts'
+import { hostPorts, planCluster, type PlanOptions } from './cluster-plan.ts'
+import { absolute, allClusters, type FoundCluster } from './location.ts'
 import { chooseNetworkIndex } from './network/node-network.ts'
 import { type NodeSettings, settleNodeSettings } from './node-settings.ts'
 import { busyPorts, chooseBasePort, holderOf, type NamedPort, type PortHolder } from './ports.ts'
@@ -20,6 +20,8 @@ export interface UpOptions extends NodeSettings {
   readonly members?: number | undefined
   readonly apiservers?: number | undefined
   readonly nodes?: number | undefined
+  /** A restore keeps the nodes' names. */
+  readonly nodeNumbers?: readonly number[] | undefined
   readonly fakeNodes?: number | undefined
   readonly basePort?: number | undefined
   readonly etcd?: EtcdEngine | undefined
@@ -28,6 +30,11 @@ export interface UpOptions extends NodeSettings {
   readonly schedulerConfig?: string | undefined
   readonly featureGates?: ClusterFile['featureGates']
   readonly ipFamily?: 'ipv4' | 'dual' | undefined
+  /** In milliseconds; 0 turns scheduled backups off. */
+  readonly backupEvery?: number
+  readonly backupKeep?: number
+  readonly backupDir?: string
+  readonly backupHook?: string
 }
 
 /** How long the ports of an earlier run may take to become free. */
@@ -75,6 +82,10 @@ export async function resolveCluster(
     basePort,
     runtime,
     networkIndex,
+    previous: existing,
+    nodeNumbers: requested.nodeNumbers,
+    membership: existing?.membership,
+    backups: settleBackups(shell, requested, existing?.backups),
     etcd: requested.etcd ?? existing?.etcd,
     dnsUpstreams: requested.dnsUpstreams ?? existing?.dnsUpstreams,
     schedulerConfig,
@@ -85,23 +96,69 @@ export async function resolveCluster(
         ? existing?.network?.ipv6 !== undefined
         : requested.ipFamily === 'dual',
   })
-  if (existing && (requested.basePort ?? existing.basePort) === existing.basePort) {
-    const same = planCluster(plan(existing.basePort))
-    const busy = await stillBusy(platform, hostPorts(same))
-    if (busy === undefined) return { cluster: same, conflict: undefined }
-    const conflict = { ...busy, holder: await holderOf(platform.processes, busy.port) }
-    const { basePort } = await chooseBasePort(platform, searchOptions(undefined))
-    return { cluster: planCluster(plan(basePort)), conflict }
-  }
-  const { basePort, conflict } = await chooseBasePort(platform, searchOptions(requested.basePort))
-  return { cluster: planCluster(plan(basePort)), conflict }
+  return settlePorts(platform, { requestedPort: requested.basePort, existing, others }, (basePort) =>
+    planCluster(plan(basePort)),
+  )
+}
 
-  function searchOptions(requested: number | undefined) {
-    return {
-      requested,
-      reserved: new Set(others.flatMap((found) => hostPorts(found.cluster).map((named) => named.port))),
-      plan: (basePort: number) => hostPorts(planCluster(plan(basePort))),
-    }
+/** A cluster keeps its ports if it can, and otherwise moves to the next free block. @throws CliError */
+async function settlePorts(
+  platform: Platform,
+  {
+    requestedPort,
+    existing,
+    others,
+  }: {
+    readonly requestedPort: number | undefined
+    readonly existing: ClusterFile | undefined
+    readonly others: readonly FoundCluster[]
+  },
+  planAt: (basePort: number) => ClusterFile,
+): Promise<{ readonly cluster: ClusterFile; readonly conflict: PortHolder | undefined }> {
+  let conflict: PortHolder | undefined
+  if (existing && (requestedPort ?? existing.basePort) === existing.basePort) {
+    const cluster = planAt(existing.basePort)
+    const busy = await stillBusy(platform, hostPorts(cluster))
+    if (busy === undefined) return { cluster, conflict }
+    conflict = { ...busy, holder: await holderOf(platform.processes, busy.port) }
+  }
+  // A member that joined later finds its peers only at the addresses that the store has recorded.
+  if (existing?.membership?.joined.length)
+    throw new CliError({
+      code: 'E_PORT_IN_USE',
+      message: `cluster ${existing.name} cannot move to other ports, because its members have changed`,
+      found: conflict && `port ${conflict.port} is held by ${conflict.holder}`,
+      fixes: [
+        { command: 'skedia up', why: 'when its ports are free' },
+        { command: 'skedia up --restore FILE --base-port PORT', why: 'move it with a backup' },
+      ],
+    })
+  const chosen = await chooseBasePort(platform, {
+    requested: conflict ? undefined : requestedPort,
+    reserved: new Set(others.flatMap((found) => hostPorts(found.cluster).map((named) => named.port))),
+    plan: (basePort) => hostPorts(planAt(basePort)),
+  })
+  return { cluster: planAt(chosen.basePort), conflict: conflict ?? chosen.conflict }
+}
+
+function settleBackups(
+  shell: Shell,
+  requested: UpOptions,
+  before: BackupSchedule | undefined,
+): BackupSchedule | undefined {
+  const { backupEvery: everyMs = before?.everyMs, backupKeep, backupDir, backupHook } = requested
+  if (everyMs === undefined && (backupKeep ?? backupDir ?? backupHook) !== undefined)
+    throw new CliError({
+      code: 'E_USAGE',
+      message: '--backup-keep, --backup-dir and --backup-hook require --backup-every',
+      fixes: [{ command: 'skedia up --backup-every 6h' }],
+    })
+  if (!everyMs) return undefined
+  return {
+    everyMs,
+    keep: backupKeep ?? before?.keep ?? 7,
+    directory: backupDir ? absolute(shell, backupDir) : before?.directory,
+    hook: backupHook ?? before?.hook,
   }
 }
 
@@ -146,7 +203,10 @@ function settleShape(requested: UpOptions, existing: ClusterFile | undefined): C
     found: `it was made with ${existing.shape.members}, and its data is spread over those`,
     fixes: [
       { command: 'skedia up', why: `with its ${existing.shape.members} members` },
-      { command: `skedia up --name other --members ${shape.members}`, why: 'a new cluster' },
+      {
+        command: `skedia member ${shape.members > before.members ? 'add' : 'remove NAME'}`,
+        why: 'then change them one at a time',
+      },
     ],
   })
 }
@@ -158,7 +218,10 @@ function hasOwnStore(existing: ClusterFile): CliError {
     found: `its data is in its own ${existing.shape.members} members`,
     fixes: [
       { command: 'skedia up', why: 'with its own store' },
-      { command: 'skedia up --name other --etcd-servers …', why: 'a new cluster on that etcd' },
+      {
+        command: 'skedia up --restore FILE --etcd-servers …',
+        why: 'move it with a backup; see docs/operations.md',
+      },
     ],
   })
 }

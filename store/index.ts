@@ -20,3 +20,4 @@ export {
 } from './snapshot-file/snapshot-restore.ts'
 export { fetchSnapshot, SnapshotRefused } from './snapshot-file/snapshot-fetch.ts'
 export { readSnapshotStatus, type SnapshotStatus } from './snapshot-file/snapshot-status.ts'
+export { type ClusterCalls, clusterCalls, type ListedMember } from './members/cluster-calls.ts'

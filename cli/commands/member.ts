@@ -1,7 +1,4 @@
-/**
- * `skedia member replace`: what etcdctl's `member` has no word for. The rest (list, add, remove, …) is
- * etcdctl's.
- */
+/** `skedia member list|add|remove|replace`: the store members of a running cluster. */
 
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import type { Shell } from '../../cluster/shell.ts'
@@ -10,28 +7,60 @@ import { GrpcError } from '../../platform/grpc.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import { replaceMember } from '../../store/index.ts'
 import { parseUrls, type StoreUrl } from '../components/store/flags.ts'
+import { membersTable } from '../output/status-text.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { addEndpointFlags, type EndpointFlags, openChannel } from './member-endpoint.ts'
+import { addOperationFlags, defineOperation, operate, type OperationFlags, withControl } from './operation.ts'
 
 interface ReplaceFlags extends EndpointFlags {
   readonly peerUrls: readonly StoreUrl[]
 }
 
-/** The verb. */
 export const member: Subcommand = {
   define: (command, choose) => {
+    const list = addOperationFlags(command.command('list').description('list the members and their state'))
+    list.action(() => choose((shell) => runList(shell, list.opts<OperationFlags>())))
+    defineOperation(
+      command.command('add').description('add a member; it votes once it has caught up'),
+      'member add',
+      choose,
+    )
+    defineOperation(
+      command
+        .command('remove')
+        .description('remove a member and move its data aside')
+        .argument('<member>', 'for example m3'),
+      'member remove',
+      choose,
+    )
     const replace = command
       .command('replace')
-      .description(
-        'put a new member in the place of another: it learns first, then the two are swapped in one step',
-      )
-      .argument('<id>', 'the member that goes, as `etcdctl member list` shows it')
-      .argument('<name>', 'what the new one will be called')
-      .requiredOption('--peer-urls <urls>', 'where the others will find the new one', parseUrls)
-    addEndpointFlags(replace).action((id: string, name: string) =>
-      choose((shell) => runReplace(shell, replace.opts<ReplaceFlags>(), { id, name })),
+      .description('rebuild a member from the others')
+      .argument('<member>', 'for example m3; for a standalone store, its id from `etcdctl member list`')
+      .argument('[name]', "for a standalone store: the new member's name")
+      .option('--peer-urls <urls>', "for a standalone store: the new member's peer URLs", parseUrls)
+    addEndpointFlags(addOperationFlags(replace)).action((id: string, name: string | undefined) =>
+      choose((shell) => {
+        const { peerUrls, ...flags } = replace.opts<EndpointFlags & OperationFlags & Partial<ReplaceFlags>>()
+        if (name && peerUrls) return runReplace(shell, { ...flags, peerUrls }, { id, name })
+        if (name || peerUrls || replace.getOptionValueSource('endpoints') !== 'default')
+          throw new CliError({
+            code: 'E_USAGE',
+            message: 'replacing a member of a standalone store requires a new name and --peer-urls',
+            fixes: [{ command: 'skedia member replace --help' }],
+          })
+        return operate(shell, flags, { operation: 'member replace', target: id })
+      }),
     )
   },
+}
+
+async function runList(shell: Shell, flags: OperationFlags): Promise<number> {
+  const { members, toleratesLosing } = await withControl(shell, flags, (control) => control.status())
+  shell.stdout.write(
+    flags.json ? `${JSON.stringify({ v: 1, members, toleratesLosing })}\n` : membersTable(members),
+  )
+  return exitCodes.ok
 }
 
 async function runReplace(

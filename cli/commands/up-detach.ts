@@ -31,6 +31,21 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
   const platform = createNodePlatform({ component: 'cli', logLevel: 'silent' })
   const existing = prepareDirectory(platform.files, options.dir)
   lockDirectory(platform, { dir: options.dir, name: existing?.name ?? options.name }).release()
+  return spawnSupervisor(
+    shell,
+    platform,
+    options,
+    shell.args.filter((arg) => !ownFlags.has(arg)),
+  )
+}
+
+/** Runs `skedia ...args` in the background and relays its progress. @returns the exit code */
+export async function spawnSupervisor(
+  shell: Shell,
+  platform: Platform,
+  options: DetachOptions,
+  args: readonly string[],
+): Promise<number> {
   const log = `${clusterPaths(options.dir).logs}/supervisor.log`
   // The dashboard's token passes through this file.
   platform.files.write(log, '', { append: true, mode: 0o600 })
@@ -41,7 +56,7 @@ export async function detach(shell: Shell, options: DetachOptions): Promise<numb
   }
   const child = await platform.processes.spawn({
     command: shell.nodePath,
-    args: [shell.entry, ...shell.args.filter((arg) => !ownFlags.has(arg)), '--json'],
+    args: [shell.entry, ...args, '--json'],
     dieWithParent: false,
     output: { file: log },
   })

@@ -6,14 +6,17 @@
  * and the pods' records stay, and the next `up` starts all of it again. A second Ctrl-C kills at once.
  */
 import { type Command, InvalidArgumentError, Option } from 'commander'
+import type { Backup } from '../../cluster/backup/backup-file.ts'
 import { CliError, exitCodes } from '../../cluster/cli-error.ts'
 import { clusterPaths, type EtcdEngine } from '../../cluster/cluster-file.ts'
 import { apiserversMax, fakeNodesMax, nodesMax } from '../../cluster/cluster-plan.ts'
-import { defaultName, dirForUp, requireAccess } from '../../cluster/location.ts'
+import { absolute, defaultName, dirForUp, requireAccess } from '../../cluster/location.ts'
 import { addNodeSettingsFlags, type NodeSettings } from '../../cluster/node-settings.ts'
 import type { Shell } from '../../cluster/shell.ts'
-import { type StoreServers } from '../../cluster/store-connection.ts'
-import { bringUp, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
+import type { StoreServers } from '../../cluster/store-connection.ts'
+import { bringUp, type BringUpOptions, type RunningCluster } from '../../cluster/supervisor/bring-up.ts'
+import { takeOver } from '../../cluster/supervisor/take-over.ts'
+import type { UpOptions } from '../../cluster/up-options.ts'
 import { version } from '../../cluster/version.ts'
 import { type Address, formatAddress } from '../../platform/network.ts'
 import { createNodeFiles } from '../../platform/node/files.ts'
@@ -23,10 +26,11 @@ import { parseUpstreams } from '../components/dns-flags.ts'
 import { parseFeatureGates, type Switches } from '../components/feature-flags.ts'
 import { describeStore, parseServers } from '../components/store-access.ts'
 import { readyEvent, renderBanner } from '../output/banner.ts'
-import { type OutputForm, outputForm, renderNote, renderStep } from '../output/steps.ts'
+import { outputForm, type OutputForm, renderNote, renderStep } from '../output/steps.ts'
 import type { Subcommand } from '../subcommand.ts'
 import { wholeNumber } from './cluster-flags.ts'
 import { grantAccess } from './up-access.ts'
+import { addBackupFlags } from './up-backup-flags.ts'
 import { detach } from './up-detach.ts'
 import { ephemeralOption, runEphemeral } from './up-ephemeral.ts'
 
@@ -51,6 +55,8 @@ interface UpFlags extends NodeSettings {
   readonly mergeKubeconfig?: boolean
   readonly ephemeral?: boolean
   readonly detach?: boolean
+  readonly restore?: string
+  readonly takeOver?: boolean
   readonly json?: boolean
   readonly plain?: boolean
   readonly color?: boolean
@@ -119,8 +125,20 @@ export const up: Subcommand = {
       .option('--no-color', 'no colours')
       .option('-q, --quiet', 'only errors and the last line')
       .action(() => choose((shell) => runUp(shell, command.opts<UpFlags>())))
-    addNodeSettingsFlags(command)
+    addOperationsFlags(addNodeSettingsFlags(command))
   },
+}
+
+function addOperationsFlags(command: Command): void {
+  addBackupFlags(command)
+    .option('--restore <file>', 'start from a file made by skedia backup; existing data is moved aside')
+    .addOption(new Option('--take-over', 'used by skedia upgrade').hideHelp())
+}
+
+async function backupOf(shell: Shell, { restore }: UpFlags): Promise<Backup | undefined> {
+  if (restore === undefined) return undefined
+  const { readBackup } = await import('../../cluster/backup/backup-file.ts')
+  return readBackup(createNodePlatform({ component: 'cli', logLevel: 'silent' }), absolute(shell, restore))
 }
 
 function membersNumber(text: string): number {
@@ -134,15 +152,17 @@ async function runUp(shell: Shell, flags: UpFlags): Promise<number> {
   const dir = dirForUp(shell, createNodeFiles(), flags)
   requireAccess(shell, createNodeFiles(), dir)
   const form = outputForm(shell, flags)
+  // A bad backup is refused before the directory is touched.
+  const backup = await backupOf(shell, flags)
   if (flags.detach)
     return detach(shell, { dir, form, name: flags.name ?? defaultName, isQuiet: flags.quiet === true })
-  const stay = (): Promise<number> => stayInForeground(shell, flags, dir, form)
+  const stay = (): Promise<number> => stayInForeground(shell, { ...flags, backup }, dir, form)
   return flags.ephemeral ? runEphemeral(shell, dir, stay) : stay()
 }
 
 async function stayInForeground(
   shell: Shell,
-  flags: UpFlags,
+  flags: UpFlags & Pick<BringUpOptions, 'backup'>,
   dir: string,
   form: OutputForm,
 ): Promise<number> {
@@ -171,19 +191,13 @@ async function stayInForeground(
   if (flags.ephemeral) watchParent(() => stopping.abort(interrupted()))
 
   if (form !== 'json') write(`skedia ${version} · node ${shell.nodeVersion} · ${shell.platform}\n\n`)
-  const running = await bringUp({
+  const running = await (flags.takeOver ? takeOver : bringUp)({
+    backup: flags.backup,
     shell,
     platform,
     dir,
     loadConsistencyCheck: async () => (await import('../../harness/index.ts')).RegisterCheck,
-    requested: {
-      ...flags,
-      name: flags.name ?? defaultName,
-      etcd: etcdOf(shell, flags),
-      featureGates: flags.featureGates,
-      schedulerConfig: flags.schedulerConfig,
-      dnsUpstreams: flags.dnsUpstream?.map(formatAddress),
-    },
+    requested: requestedOf(shell, flags),
     runtime: flags.runtime,
     timeoutMs: flags.timeout * 1000,
     onStep: (step) => write(renderStep(form, step)),
@@ -207,16 +221,24 @@ async function stayInForeground(
   return code
 }
 
+function requestedOf(shell: Shell, flags: UpFlags): UpOptions {
+  return {
+    ...flags,
+    name: flags.name ?? defaultName,
+    etcd: etcdOf(shell, flags),
+    dnsUpstreams: flags.dnsUpstream?.map(formatAddress),
+  }
+}
+
 /** Relative paths are meant from here; the apiservers may run elsewhere. */
 function etcdOf(shell: Shell, flags: UpFlags): EtcdEngine | undefined {
   const { etcdServers, etcdCafile, etcdCertfile, etcdKeyfile } = flags
   if (etcdServers === undefined) return undefined
-  const absolute = (path: string) => (path.startsWith('/') ? path : `${shell.cwd}/${path}`)
   return {
     servers: describeStore({ etcdServers }).servers,
-    ...(etcdCafile === undefined ? {} : { caFile: absolute(etcdCafile) }),
-    ...(etcdCertfile === undefined ? {} : { certificateFile: absolute(etcdCertfile) }),
-    ...(etcdKeyfile === undefined ? {} : { keyFile: absolute(etcdKeyfile) }),
+    ...(etcdCafile === undefined ? {} : { caFile: absolute(shell, etcdCafile) }),
+    ...(etcdCertfile === undefined ? {} : { certificateFile: absolute(shell, etcdCertfile) }),
+    ...(etcdKeyfile === undefined ? {} : { keyFile: absolute(shell, etcdKeyfile) }),
   }
 }
 

@@ -43,7 +43,7 @@ export function renderProblems(problems: readonly Problem[]): string {
     .join('')
 }
 
-function membersTable(members: readonly MemberRow[]): string {
+export function membersTable(members: readonly MemberRow[]): string {
   const heading = ['member', 'state', 'term', 'commit', 'applied', 'lag', 'fsync p99', 'up', 'pid']
   return renderTable([heading, ...members.map(memberCells)], '   ')
 }

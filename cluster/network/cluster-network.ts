@@ -22,7 +22,10 @@ const resyncMs = 10_000
 
 /** @throws CliError E_NETWORK_SETUP */
 export async function startClusterNetwork(
-  options: NetworkOptions,
+  options: NetworkOptions & {
+    /** Another supervisor still runs the helper processes of a rootless cluster. */
+    readonly isStandby?: boolean
+  },
   cluster: ClusterFile,
 ): Promise<RunningNetwork> {
   const { platform, shell, dir } = options
@@ -31,6 +34,7 @@ export async function startClusterNetwork(
   if (cluster.runtime.rootless) {
     // There the bridge's address already stands for the host's loopback.
     const kubeletEnv = await proxyEnvironment(shell.env, network, async ({ port }) => port)
+    if (options.isStandby) return { kubeletEnv, close: async () => {} }
     return { kubeletEnv, ...(await startRootlessNetwork(options, network, cluster.basePort)) }
   }
   await loadBridgeNetfilter(platform)

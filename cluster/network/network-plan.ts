@@ -76,14 +76,13 @@ function ipv6NodeLines(network: ClusterNetwork, node: NodeNetworkSpec): readonly
   ]
 }
 
-/** Lines for `ip -force -batch -` that remove everything. The kernel deletes routes with their link. */
-export function removalLines(network: ClusterNetwork): readonly string[] {
+/** Lines for `ip -force -batch -` that remove everything, or `only` one node. */
+export function removalLines(network: ClusterNetwork, only?: string): readonly string[] {
   return [
-    ...network.nodes.flatMap((node) => [
-      `link del ${hostLinkOf(network, node)}`,
-      `netns del ${node.namespace}`,
-    ]),
-    `link del ${network.bridge}`,
+    ...network.nodes
+      .filter(({ node }) => node === (only ?? node))
+      .flatMap((node) => [`link del ${hostLinkOf(network, node)}`, `netns del ${node.namespace}`]),
+    ...(only ? [] : [`link del ${network.bridge}`]),
   ]
 }
 

@@ -18,6 +18,8 @@ type CleanupPlatform = Pick<Platform, 'clock' | 'files' | 'log' | 'processes'>
 export interface CleanupTarget {
   readonly cluster: ClusterFile
   readonly dir: string
+  /** Limits the cleanup to one node. Not for rootless clusters. */
+  readonly node?: string
 }
 
 const cgroupMount = '/sys/fs/cgroup'
@@ -55,7 +57,7 @@ export async function stopPods(platform: CleanupPlatform, target: CleanupTarget)
 export async function endPods(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
   if (target.cluster.network === undefined) return
   if (target.cluster.runtime.rootless) return removeVirtualHost(platform, target.dir)
-  const groups = () => cgroupDirectories(platform, target.cluster)
+  const groups = () => cgroupDirectories(platform, target)
   const deadlineMs = platform.clock.monotonicMs() + endTimeoutMs
   for (;;) {
     const pids = new Set(groups().flatMap((directory) => processesIn(platform, directory)))
@@ -75,9 +77,10 @@ export async function removeNodes(platform: CleanupPlatform, target: CleanupTarg
   await endShims(platform, target)
   await endPods(platform, target) // a shim may have been creating a container
   for (const rootDir of nodeDirectories(platform, target)) await unmountUnder(platform, rootDir)
-  await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
-  await removeNodeNetwork(platform, target.cluster.network)
-  await removeCgroups(platform, target.cluster)
+  if (target.node === undefined)
+    await removeHostRules(platform, target.cluster.network, clusterPaths(target.dir).run)
+  await removeNodeNetwork(platform, target.cluster.network, target.node)
+  await removeCgroups(platform, target)
   removeRuntimeState(platform, target)
   removeLogLinks(platform, target)
 }
@@ -90,7 +93,9 @@ function removeLogLinks(platform: CleanupPlatform, target: CleanupTarget): void 
       .map((name) => `${directory}/${name}`)
       .filter((path) => statType(platform, path) === 'symlink')
   const pods = linksIn(`${logDir}/pods`).filter((path) =>
-    canonicalPath(platform.files, path).startsWith(`${canonicalPath(platform.files, nodes)}/`),
+    canonicalPath(platform.files, path).startsWith(
+      `${canonicalPath(platform.files, target.node ? `${nodes}/${target.node}` : nodes)}/`,
+    ),
   )
   const containers = linksIn(`${logDir}/containers`).filter((path) => {
     const log = platform.files.readLink(path)
@@ -105,16 +110,20 @@ function removeRuntimeState(platform: CleanupPlatform, target: CleanupTarget): v
   // Additional runtimes use `/run/skedia-<handler>`.
   const others = listOr(platform, '/run').filter((name) => name.startsWith('skedia-'))
   const roots = [runtimeRoot, ...others.map((name) => `/run/${name}`)]
-  for (const node of listOr(platform, nodes)) {
+  for (const node of nodeNames(platform, target)) {
     for (const id of listOr(platform, `${nodes}/${node}/containers`))
       if (platform.files.exists(`${nodes}/${node}/containers/${id}/record.json`))
         for (const root of roots) platform.files.remove(`${root}/${id}`)
   }
 }
 
+function nodeNames(platform: CleanupPlatform, { dir, node }: CleanupTarget): readonly string[] {
+  return node ? [node] : listOr(platform, clusterPaths(dir).nodes)
+}
+
 function nodeDirectories(platform: CleanupPlatform, target: CleanupTarget): readonly string[] {
   const { nodes } = clusterPaths(target.dir)
-  return listOr(platform, nodes).map((node) => `${nodes}/${node}`)
+  return nodeNames(platform, target).map((node) => `${nodes}/${node}`)
 }
 
 /** Shims run outside the pods' cgroups, so they are found by the pids in their containers' directories. */
@@ -127,8 +136,8 @@ async function endShims(platform: CleanupPlatform, target: CleanupTarget): Promi
   await Promise.all(bundles.map((bundle) => killShim(platform, bundle)))
 }
 
-async function removeCgroups(platform: CleanupPlatform, cluster: ClusterFile): Promise<void> {
-  const groups = cgroupDirectories(platform, cluster)
+async function removeCgroups(platform: CleanupPlatform, target: CleanupTarget): Promise<void> {
+  const groups = cgroupDirectories(platform, target)
   if (groups.length === 0) return
   // rmdir, deepest first: files in a control group cannot be removed, only the group itself.
   await platform.processes.run({
@@ -157,7 +166,7 @@ function cgroupRoots(platform: CleanupPlatform): readonly string[] {
 }
 
 /** The cluster's cgroups in every hierarchy, with their descendants. */
-function cgroupDirectories(platform: CleanupPlatform, cluster: ClusterFile): readonly string[] {
+function cgroupDirectories(platform: CleanupPlatform, { cluster, node }: CleanupTarget): readonly string[] {
   const walk = (directory: string): readonly string[] => [
     directory,
     ...listOr(platform, directory)
@@ -166,7 +175,7 @@ function cgroupDirectories(platform: CleanupPlatform, cluster: ClusterFile): rea
       .flatMap(walk),
   ]
   return cgroupRoots(platform)
-    .map((root) => `${root}${cgroupOf(cluster)}`)
+    .map((root) => `${root}${cgroupOf(cluster)}${node ? `/${node}` : ''}`)
     .filter((path) => platform.files.exists(path))
     .flatMap(walk)
 }

@@ -15,8 +15,12 @@ export async function ensureNodeNetwork(platform: NetworkPlatform, network: Clus
 }
 
 /** Processes inside the namespaces must have exited. */
-export async function removeNodeNetwork(platform: NetworkPlatform, network: ClusterNetwork): Promise<void> {
-  await runIpBatch(platform, ['ip'], removalLines(network), alreadyGone)
+export async function removeNodeNetwork(
+  platform: NetworkPlatform,
+  network: ClusterNetwork,
+  only?: string,
+): Promise<void> {
+  await runIpBatch(platform, ['ip'], removalLines(network, only), alreadyGone)
 }
 
 /**

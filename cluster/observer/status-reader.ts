@@ -1,13 +1,8 @@
 /** Turns the supervisor's status into the dashboard's words. It remembers what each process has said last. */
 import type { Fault, Frame, Member, MessageKind, Messages } from '../../dashboard/index.ts'
-import type { RaftActivity } from '../../raft/index.ts'
-import type { MemberStatus } from '../../store/client/index.ts'
 import { actorsOf, type Impairment } from '../faults/impairment.ts'
 import type { ClusterStatus, MemberRow } from '../supervisor/cluster-status.ts'
-import { memberStatusOf, type Observation } from '../supervisor/observation.ts'
-
-/** What the store verb puts into its `/status`. */
-type MemberDetail = MemberStatus & { readonly activity?: RaftActivity }
+import { type MemberDetail, memberStatusOf, type Observation } from '../supervisor/observation.ts'
 
 type Seen = Pick<
   Frame,

@@ -1,5 +1,6 @@
-/** The supervisor's background work: certificate renewal and the check of disk space. */
+/** The supervisor's background work: certificate renewal, scheduled backups and the check of disk space. */
 import { freeSpaceBytes } from '../../platform/node/free-space.ts'
+import { scheduleBackups } from '../backup/schedule.ts'
 import { planCertificates } from '../certificate-plan.ts'
 import type { CertificateFault } from '../certificate-store.ts'
 import { writeConfiguration } from '../configuration.ts'
@@ -16,6 +17,7 @@ const diskLowBytes = 512 * 1024 * 1024
 export function startMaintenance(managed: ManagedCluster): void {
   managed.supervisor.addProblemSource(() => diskProblems(managed.paths.data))
   renewCertificates(managed)
+  scheduleBackups(managed)
 }
 
 function diskProblems(path: string): readonly Problem[] {

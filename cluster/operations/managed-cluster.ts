@@ -5,7 +5,16 @@ import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { CertificateStore } from '../certificate-store.ts'
 import { CliError, describeError } from '../cli-error.ts'
-import { type ClusterFile, clusterPaths, type ClusterPaths, processNamed } from '../cluster-file.ts'
+import {
+  type ClusterFile,
+  clusterPaths,
+  type ClusterPaths,
+  processNamed,
+  writeClusterFile,
+} from '../cluster-file.ts'
+import { hostPorts, portBlockSize } from '../cluster-plan.ts'
+import { writeConfiguration } from '../configuration.ts'
+import { busyPorts, holderOf, portInUse } from '../ports.ts'
 import type { Problem } from '../problem.ts'
 import type { Shell } from '../shell.ts'
 import { memberStatusOf } from '../supervisor/observation.ts'
@@ -54,6 +63,26 @@ export class ManagedCluster {
 
   get isBusy(): boolean {
     return this.#operation !== undefined
+  }
+
+  /** Makes `cluster` the current definition. Removed processes stop; new ones are not started. */
+  async apply(cluster: ClusterFile): Promise<void> {
+    const { files, clock } = this.platform
+    const isNew = (name: string) => !this.cluster.processes.some((spec) => spec.name === name)
+    const [busy] = await busyPorts(
+      this.platform,
+      hostPorts(cluster).filter(({ name }) => isNew(name)),
+    )
+    if (busy)
+      throw portInUse(
+        { ...busy, holder: await holderOf(this.platform.processes, busy.port) },
+        cluster.basePort + portBlockSize,
+      )
+    await this.certificates.ensure(cluster, clock.wallMs())
+    writeConfiguration(files, { cluster, dir: this.dir })
+    writeClusterFile(files, this.dir, cluster)
+    await this.#syncClusterFile()
+    await this.supervisor.reconfigure(cluster)
   }
 
   /** Runs one operation at a time. @throws CliError if another is in progress */
@@ -146,5 +175,15 @@ export class ManagedCluster {
   /** Cancels operations and background tasks, and waits for them. */
   close(): Promise<void> {
     return this.#tasks.close()
+  }
+
+  /** The store's membership is about to depend on the file, so it must survive a power failure. */
+  async #syncClusterFile(): Promise<void> {
+    const { disk } = this.platform
+    const file = disk.open(this.paths.clusterFile)
+    const error = await new Promise<Error | undefined>((resolve) => file.sync(resolve))
+    file.close()
+    if (error) throw error
+    disk.syncDirectory(this.dir)
   }
 }

@@ -1,6 +1,7 @@
 /** Starts a cluster: preflight checks, certificates, the network, and then all processes at once. */
 import { messageOf } from '../../platform/assert.ts'
 import { writeAddons } from '../addons.ts'
+import type { Backup } from '../backup/backup-file.ts'
 import { planCertificates } from '../certificate-plan.ts'
 import { CertificateStore } from '../certificate-store.ts'
 import { type ClusterFile, clusterPaths, writeClusterFile } from '../cluster-file.ts'
@@ -13,10 +14,12 @@ import { chooseRuntime } from '../machine.ts'
 import { mallocEnvironment } from '../memory-settings.ts'
 import { type RunningNetwork, startClusterNetwork } from '../network/cluster-network.ts'
 import { removeNodes } from '../network/node-cleanup.ts'
+import { startMaintenance } from '../operations/maintenance.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { clusterIdentity } from '../pki.ts'
 import { withNodeAccess } from '../rootless/node-tunnel.ts'
 import type { Shell } from '../shell.ts'
+import { foundedMembership } from '../store-members.ts'
 import { resolveCluster, type UpOptions } from '../up-options.ts'
 import { upgradeNotice } from '../upgrade-notice.ts'
 import type { ClusterStatus } from './cluster-status.ts'
@@ -38,6 +41,8 @@ export interface Step {
 
 export interface BringUpOptions extends ControlPortOptions {
   readonly requested: UpOptions
+  /** A verified backup to restore. */
+  readonly backup?: Backup | undefined
   readonly dir: string
   /** `auto`, `runc` or `fake`; undefined: as it was. */
   readonly runtime: string | undefined
@@ -85,7 +90,7 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
     const { supervisor } = managed
     services = await openServices(options, managed, release)
     trimLogs(platform.files, clusterPaths(dir).logs)
-    await supervisor.start(() => true)
+    await startProcesses(options, managed)
     const images = cluster.runtime.kind === 'runc' ? firstImages(options) : Promise.resolve()
     const adminTls = clusterIdentity(platform.files, dir, 'admin')
     let addons: Promise<readonly string[]> = Promise.resolve([])
@@ -101,28 +106,37 @@ export async function bringUp(options: BringUpOptions): Promise<RunningCluster> 
         if (name === apiStage) addons = writeAddons(platform, cluster, adminTls)
       },
     })
+    await finishStartup(managed, readiness)
     await images
     for (const problem of await addons) options.onNote(problem)
     const news = await upgradeNotice(platform, { cluster, before: existing }, adminTls)
     if (news !== undefined) options.onNote(news)
-    return {
-      ...services,
-      cluster,
-      dir,
-      supervisor,
-      readiness,
-      status: await supervisor.status(),
-      readyMs: Math.round(platform.clock.monotonicMs() - startMs),
-      limitations: limitationsOf(platform, { cluster, dir }),
-      reasons: reasonsOf(options, readiness.missing),
-    }
+    return { ...services, ...(await summarize(managed, readiness, startMs)) }
   } catch (error) {
     await (services ? services.stopNow() : release())
     throw error
   }
 }
 
-function supervisorOf(
+export async function summarize(
+  managed: ManagedCluster,
+  readiness: Readiness,
+  startMs: number,
+): Promise<Omit<RunningCluster, keyof Services>> {
+  const { platform, cluster, dir, supervisor } = managed
+  return {
+    cluster,
+    dir,
+    supervisor,
+    readiness,
+    status: await supervisor.status(),
+    readyMs: Math.round(platform.clock.monotonicMs() - startMs),
+    limitations: limitationsOf(platform, { cluster, dir }),
+    reasons: reasonsOf(managed, readiness.missing),
+  }
+}
+
+export function supervisorOf(
   options: BringUpOptions,
   cluster: ClusterFile,
   { kubeletEnv }: RunningNetwork,
@@ -141,23 +155,63 @@ function supervisorOf(
   })
 }
 
+async function startProcesses(options: BringUpOptions, managed: ManagedCluster): Promise<void> {
+  if (options.backup) await (await import('../backup/restore.ts')).readdressNodes(managed)
+  const joining = managed.cluster.membership?.joining
+  await managed.supervisor.start(({ name }) => name !== joining)
+  if (joining) (await import('../operations/members.ts')).resumeJoin(managed, joining)
+}
+
+async function finishStartup(managed: ManagedCluster, { missing }: Readiness): Promise<void> {
+  const { cluster } = managed
+  if (cluster.membership === undefined && cluster.shape.members > 0 && missing.length === 0)
+    await managed.apply({ ...cluster, membership: foundedMembership(cluster) })
+  startMaintenance(managed)
+}
+
+/** Combines the flags with the existing cluster or the backup. */
+async function defineCluster(
+  options: BringUpOptions,
+  existing: ClusterFile | undefined,
+): Promise<ClusterFile> {
+  const { platform, shell, dir, backup } = options
+  const runtime = await chooseRuntime(shell, platform, {
+    dir,
+    existing,
+    requested: options.runtime ?? (existing ? undefined : backup?.cluster.runtime.kind),
+  })
+  const resolve = async (requested: UpOptions, before: ClusterFile | undefined) => {
+    const { cluster, conflict } = await resolveCluster(platform, shell, {
+      requested,
+      dir,
+      existing: before,
+      runtime,
+    })
+    if (conflict)
+      options.onNote(
+        `port ${conflict.port} for ${conflict.name} is held by ${conflict.holder}; using ports from ${cluster.basePort}`,
+      )
+    return cluster
+  }
+  if (backup) return (await import('../backup/restore.ts')).restoreCluster(options, backup, existing, resolve)
+  if (existing?.membership && platform.files.list(clusterPaths(dir).data).length === 0) {
+    options.onNote('the data directory is empty, so the cluster starts with an empty store')
+    return resolve(options.requested, { ...existing, membership: undefined })
+  }
+  return resolve(options.requested, existing)
+}
+
 /** Runs the preflight checks, and writes the cluster's configuration and certificates. */
 async function prepare(
   options: BringUpOptions,
   existing: ClusterFile | undefined,
   steps: StepCounter,
 ): Promise<ClusterFile> {
-  const { platform, shell, dir, requested } = options
+  const { platform, shell, dir } = options
   const paths = clusterPaths(dir)
   const leftovers = await endLeftovers(platform, paths.children)
   if (leftovers.length > 0) options.onNote(`ended what an earlier run had left: ${leftovers.join(' ')}`)
-  const runtime = await chooseRuntime(shell, platform, { dir, requested: options.runtime, existing })
-  const { cluster, conflict } = await resolveCluster(platform, shell, { requested, dir, existing, runtime })
-  if (conflict) {
-    options.onNote(
-      `${conflict.name} cannot have port ${conflict.port}, held by ${conflict.holder}: using ${cluster.basePort} and up instead`,
-    )
-  }
+  const cluster = await defineCluster(options, existing)
   if (existing?.network && JSON.stringify(existing.network) !== JSON.stringify(cluster.network)) {
     await removeNodes(platform, { cluster: existing, dir })
   }
@@ -177,10 +231,10 @@ async function prepare(
   return cluster
 }
 
-function reasonsOf(options: BringUpOptions, missing: readonly string[]): Readonly<Record<string, string>> {
-  const { logs } = clusterPaths(options.dir)
+function reasonsOf(managed: ManagedCluster, missing: readonly string[]): Readonly<Record<string, string>> {
+  const { logs } = managed.paths
   const reasons = missing.flatMap((name) => {
-    const reason = lastError(options.platform.files, `${logs}/${name}.log`)
+    const reason = lastError(managed.platform.files, `${logs}/${name}.log`)
     return reason === undefined ? [] : [[name, reason] as const]
   })
   return Object.fromEntries(reasons)
@@ -219,7 +273,7 @@ function networkDetail(cluster: ClusterFile): string {
 }
 
 /** Numbers the steps and times each from the end of the one before. */
-class StepCounter {
+export class StepCounter {
   readonly #options: BringUpOptions
   readonly #total: number
   #lastMs: number

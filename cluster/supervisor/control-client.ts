@@ -7,6 +7,8 @@ import type { ActiveImpairment, Impairment, Partition } from '../faults/impairme
 import { fetchText, readText } from '../health/http-text.ts'
 import { clusterFlag } from '../hints.ts'
 import type { FoundCluster } from '../location.ts'
+import type { OperationRequest } from '../operations/operations.ts'
+import type { RecoveryPlan } from '../operations/recovery.ts'
 import type { ClusterStatus } from './cluster-status.ts'
 import { type ControlFile, readControlFile } from './control-file.ts'
 import type { Acted, Action } from './supervisor.ts'
@@ -15,10 +17,14 @@ type ControlPlatform = Pick<Platform, 'clock' | 'files' | 'processes' | 'network
 
 /** Longer than the longest that a supervisor waits for a process. */
 const requestTimeoutMs = 15_000
+/** Each step of an operation has its own, shorter deadline. */
+const operationTimeoutMs = 60 * 60_000
 
 export interface ControlClient {
   readonly supervisorPid: number
   status(): Promise<ClusterStatus>
+  operate(request: OperationRequest): Promise<string>
+  planRecovery(): Promise<RecoveryPlan>
   act(action: Action, target: string): Promise<Acted>
   /**
    * It stays in force, through restarts of members too, until it is mended or one of its members is healed.
@@ -48,6 +54,8 @@ export function connectControl(platform: ControlPlatform, found: FoundCluster): 
       const status = await call<Omit<ClusterStatus, 'problems'>>(platform, client, control, 'GET', 'status')
       return { problems: [], ...status }
     },
+    operate: (request) => call<string>(platform, client, control, 'POST', 'operate', request),
+    planRecovery: () => call<RecoveryPlan>(platform, client, control, 'GET', 'recovery-plan'),
     act: (action, target) => call<Acted>(platform, client, control, 'POST', 'act', { action, target }),
     impair: (impairment) => call<ActiveImpairment>(platform, client, control, 'POST', 'impair', impairment),
     mend: (ids) => call<number>(platform, client, control, 'POST', 'mend', { ids }),
@@ -113,10 +121,16 @@ async function call<T>(
     method,
     ...addressed(control, path),
     ...(body === undefined ? {} : { body: JSON.stringify(body) }),
-    timeoutMs: requestTimeoutMs,
+    timeoutMs: path === 'operate' ? operationTimeoutMs : requestTimeoutMs,
   })
   const parsed: unknown = JSON.parse(text)
   if (status === 200) return trusted<T>(parsed)
+  if (status === 404)
+    throw new CliError({
+      code: 'E_OPERATION',
+      message: 'the cluster runs an older release that lacks this command',
+      fixes: [{ command: 'skedia upgrade' }],
+    })
   throw errorFrom(parsed)
 }
 

@@ -4,12 +4,11 @@ import { toHex } from '../../platform/hex.ts'
 import type { Platform } from '../../platform/platform.ts'
 import { CliError } from '../cli-error.ts'
 import { clusterPaths } from '../cluster-file.ts'
-import type { FoundCluster } from '../location.ts'
 import type { ConsistencyCheckClass } from '../observer/consistency-check.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
 import type { Shell } from '../shell.ts'
 import { dashboardLink, writeControlFile } from './control-file.ts'
 import { listenControl } from './control-server.ts'
-import type { Supervisor } from './supervisor.ts'
 
 export interface ControlPortOptions {
   readonly platform: Platform
@@ -31,7 +30,7 @@ export interface ControlPort {
 
 export async function openControlPort(
   { platform, shell, onStop, loadConsistencyCheck }: ControlPortOptions,
-  running: FoundCluster & { readonly supervisor: Supervisor },
+  running: ManagedCluster,
 ): Promise<ControlPort> {
   const { network, crypto, files, processes } = platform
   const { pid } = processes
@@ -61,6 +60,7 @@ export async function openControlPort(
     crypto,
     token,
     supervisor: running.supervisor,
+    managed: running,
     dashboard,
     onStop,
   })

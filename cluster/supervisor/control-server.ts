@@ -5,6 +5,8 @@
  *     POST /act   {action, target}      → Acted
  *     POST /impair   Impairment         → ActiveImpairment
  *     POST /mend  {ids?}                → how many frames, syncs and timers they have hit
+ *     POST /operate  OperationRequest   → one line that says what was done
+ *     GET  /recovery-plan               → RecoveryPlan
  *     POST /stop                        → {} and then the cluster stops
  *
  * All other routes are the dashboard's (`dashboard/server.ts`).
@@ -15,6 +17,7 @@ import type { Crypto } from '../../platform/crypto.ts'
 import type { HttpRequest, HttpResponse, Listener, Network } from '../../platform/network.ts'
 import { CliError, errorObject, exitCodes } from '../cli-error.ts'
 import { readText } from '../health/http-text.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { refusalOf } from './control-guard.ts'
 import { type Action, actions, type Supervisor } from './supervisor.ts'
 
@@ -25,6 +28,7 @@ interface ControlOptions {
   readonly crypto: Crypto
   readonly token: string
   readonly supervisor: Supervisor
+  readonly managed: ManagedCluster
   /** Called for each request that is none of the supervisor's own. */
   readonly dashboard: () => Promise<Dashboard>
   readonly onStop: () => void
@@ -69,6 +73,12 @@ async function route(options: ControlOptions, request: HttpRequest): Promise<Htt
       return json(200, await options.supervisor.impairments.impair(await readJson(request)))
     case 'POST /mend':
       return json(200, await options.supervisor.impairments.mend(parseIds(await readJson(request))))
+    case 'POST /operate': {
+      const { runOperation } = await import('../operations/operations.ts')
+      return json(200, await runOperation(options.managed, await readJson(request)))
+    }
+    case 'GET /recovery-plan':
+      return json(200, await (await import('../operations/recovery.ts')).planRecovery(options.managed))
     case 'POST /stop':
       options.onStop()
       return json(200, {})

@@ -1,4 +1,5 @@
 /** The state of one process: as the supervisor sees it, and as its health endpoint reports it. */
+import type { RaftActivity } from '../../raft/index.ts'
 import type { MemberStatus } from '../../store/client/index.ts'
 import type { HealthStatus } from '../health/health-server.ts'
 import type { ProcessView } from './supervised-process.ts'
@@ -12,8 +13,11 @@ export interface Observation {
   readonly lastError?: string | undefined
 }
 
+/** The `detail` in a store member's `/status`. */
+export type MemberDetail = MemberStatus & { readonly activity?: RaftActivity }
+
 /** Undefined unless the process is a store member that responded. */
-export function memberStatusOf(one: Observation): MemberStatus | undefined {
+export function memberStatusOf(one: Observation): MemberDetail | undefined {
   const detail = one.health?.detail
   return isMemberStatus(detail) ? detail : undefined
 }

@@ -1,6 +1,5 @@
 /** What the supervisor process serves besides running its children, and the order in which everything stops. */
 import { stopPods } from '../network/node-cleanup.ts'
-import { startMaintenance } from '../operations/maintenance.ts'
 import { ManagedCluster } from '../operations/managed-cluster.ts'
 import { openApiEndpoint } from './api-endpoint.ts'
 import { type ControlPortOptions, openControlPort } from './control-port.ts'
@@ -14,7 +13,7 @@ export interface Services {
   stopNow(): Promise<void>
 }
 
-/** Opens the API endpoint and the control port, and starts background maintenance.  */
+/** Opens the API endpoint and the control port.  */
 export async function openServices(
   options: ControlPortOptions,
   managed: ManagedCluster,
@@ -26,7 +25,6 @@ export async function openServices(
     await endpoint.close()
     throw error
   })
-  startMaintenance(managed)
   const release = async () => {
     await endpoint.close()
     await control.close()

@@ -49,7 +49,9 @@ function quorumProblems({ quorum, members, isEtcd }: Evidence): readonly Problem
       code: 'no-quorum',
       severity: 'error',
       message: `no quorum: ${up} of ${members.length} members up, so writes are blocked`,
-      fixes: isEtcd ? [{ command: 'etcdctl endpoint status --cluster' }] : [],
+      fixes: isEtcd
+        ? [{ command: 'etcdctl endpoint status --cluster' }]
+        : [{ command: 'skedia recover', why: 'only if the missing members cannot be brought back' }],
     },
   ]
 }
@@ -99,7 +101,7 @@ function memberProblem(
   row: Evidence['members'][number],
   { observations, quorum }: Evidence,
 ): Problem | undefined {
-  if (row.healthy) return undefined
+  if (row.healthy && row.role !== 'learner') return undefined
   const { name } = row
   const warning = (code: string, text: string, fix: Fix): Problem => ({
     code,
@@ -107,6 +109,10 @@ function memberProblem(
     message: `${name} ${text}`,
     fixes: [fix],
   })
+  if (row.healthy)
+    return warning('member-unavailable', 'is a learner and does not vote yet', {
+      command: `skedia logs ${name}`,
+    })
   const one = observations.find(({ view }) => view.name === name)
   if (one === undefined)
     return warning('member-unavailable', `is unhealthy (${row.role})`, {
@@ -127,7 +133,7 @@ function memberProblem(
 }
 
 function replaceFix(name: string): Fix {
-  return { command: `skedia logs ${name}` }
+  return { command: `skedia member replace ${name}` }
 }
 
 function processProblem(one: Observation, hasQuorum: boolean): Problem | undefined {

@@ -36,6 +36,8 @@ export interface ProcessView {
   readonly startedMs: number | undefined
   /** Ends in a row, each after a run shorter than `healthyRunMs`. */
   readonly failuresInRow: number
+  /** Of the latest start. */
+  readonly args?: readonly string[] | undefined
 }
 
 export interface SupervisedOptions {
@@ -59,6 +61,7 @@ export class SupervisedProcess {
   #child: ChildProcess | undefined
   #phase: Phase = 'stopped'
   #isPaused = false
+  #args: readonly string[] | undefined
   #restarts = 0
   #failuresInRow = 0
   #lastExit: string | undefined
@@ -82,6 +85,7 @@ export class SupervisedProcess {
       lastExit: this.#lastExit,
       startedMs: this.#startedMs,
       failuresInRow: this.#failuresInRow,
+      args: this.#args,
     }
   }
 
@@ -127,7 +131,9 @@ export class SupervisedProcess {
   async #spawn(): Promise<void> {
     const { clock, processes, commandLine, env, logFile } = this.#options
     try {
-      const child = await processes.spawn({ ...commandLine(), env, output: { file: logFile } })
+      const { command, args } = commandLine()
+      this.#args = args
+      const child = await processes.spawn({ command, args, env, output: { file: logFile } })
       this.#child = child
       this.#startedMs = clock.monotonicMs()
       void child.exited.then((exit) => this.#onExit(child, exit))

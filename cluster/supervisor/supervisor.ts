@@ -78,6 +78,10 @@ const notesInRowMax = 3
 export class Supervisor {
   /** Cut and slow links, slow disks and wrong clocks of the store's members. */
   readonly impairments: ImpairmentBoard
+  /** By process name: flags to append at its next start. */
+  readonly extraFlags = new Map<string, readonly string[]>()
+  /** True while another supervisor owns the files in `run/`, during an upgrade. */
+  isStandby = false
   readonly #options: SupervisorOptions
   readonly #processes = new Map<string, SupervisedProcess>()
   readonly #problemSources: (() => readonly Problem[])[] = []
@@ -145,7 +149,11 @@ export class Supervisor {
   commandLineOf(name: string): CommandLine {
     const { dir, nodePath, entry } = this.#options
     const cluster = this.#cluster
-    return commandLineOf({ cluster, paths: clusterPaths(dir), nodePath, entry }, processNamed(cluster, name))
+    const { command, args } = commandLineOf(
+      { cluster, paths: clusterPaths(dir), nodePath, entry },
+      processNamed(cluster, name),
+    )
+    return { command, args: [...args, ...(this.extraFlags.get(name) ?? [])] }
   }
 
   /** `source` is called for every status, so it must be cheap. */
@@ -376,7 +384,7 @@ export class Supervisor {
 
   /** Many changes in one moment are written down once. */
   #remember(): void {
-    if (this.#isRemembering) return
+    if (this.#isRemembering || this.isStandby) return
     this.#isRemembering = true
     this.#options.platform.clock.setTimer(0, () => {
       this.#isRemembering = false

@@ -4,6 +4,7 @@
  */
 import { existsSync, mkdirSync, readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
+import type { Problem } from '../../cluster/problem.ts'
 import { sleep } from '../../platform/clock.ts'
 import { createNodePlatform } from '../../platform/node/platform.ts'
 import type { Platform } from '../../platform/platform.ts'
@@ -38,6 +39,7 @@ export interface Status {
   readonly quorum: boolean
   readonly toleratesLosing: number
   readonly leader: string | null
+  readonly problems: readonly Problem[]
 }
 
 export class E2eCluster {
@@ -146,13 +148,13 @@ export class E2eCluster {
     this.platform.files.remove(this.dir)
   }
 
-  /** SIGKILL to every process of the cluster, the supervisor first. */
-  killEverything(): void {
+  /** Signals every process of the cluster, the supervisor first. */
+  killEverything(signal = 'SIGKILL'): void {
     const supervisor: { pid: number } = parsed(readFileSync(`${this.dir}/run/supervisor.json`, 'utf8'))
     const children: readonly { pid: number }[] = parsed(
       readFileSync(`${this.dir}/run/processes.json`, 'utf8'),
     )
-    for (const { pid } of [supervisor, ...children]) this.platform.processes.kill(pid, 'SIGKILL')
+    for (const { pid } of [supervisor, ...children]) this.platform.processes.kill(pid, signal)
   }
 
   /**

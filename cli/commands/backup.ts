@@ -1,0 +1,33 @@
+/** `skedia backup FILE`: saves a running cluster for `skedia up --restore`. */
+import { takeBackup } from '../../cluster/backup/backup.ts'
+import { exitCodes } from '../../cluster/cli-error.ts'
+import { absolute } from '../../cluster/location.ts'
+import { demandControl } from '../../cluster/supervisor/control-client.ts'
+import type { Subcommand } from '../subcommand.ts'
+import { openCluster } from './cluster-flags.ts'
+import { addOperationFlags, type OperationFlags } from './operation.ts'
+
+export const backup: Subcommand = {
+  define: (command, choose) => {
+    addOperationFlags(command)
+      .argument('<file>', 'the tar archive to create')
+      .action((file: string) =>
+        choose(async (shell) => {
+          const flags = command.opts<OperationFlags>()
+          const { platform, found } = openCluster(shell, flags)
+          demandControl(platform, found).close()
+          const path = absolute(shell, file)
+          await takeBackup(platform, found, path)
+          const sizeBytes = platform.files.stat(path)?.sizeBytes ?? 0
+          shell.stdout.write(
+            flags.json
+              ? `${JSON.stringify({ v: 1, type: 'backup', path, sizeBytes })}\n`
+              : ` ✓ ${path} · ${Math.ceil(sizeBytes / 1024)} KiB\n` +
+                  '   It contains all API objects, including Secrets, and the CA keys. Keep it private.\n' +
+                  '   Volume data and container images are not included.\n',
+          )
+          return exitCodes.ok
+        }),
+      )
+  },
+}

@@ -1,0 +1,61 @@
+/** Requests an operation from the supervisor and prints the outcome. */
+import type { Command } from 'commander'
+import { exitCodes } from '../../cluster/cli-error.ts'
+import type { OperationRequest } from '../../cluster/operations/operations.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { type ControlClient, demandControl } from '../../cluster/supervisor/control-client.ts'
+import type { Run } from '../subcommand.ts'
+import { addClusterFlags, type ClusterFlags, openCluster } from './cluster-flags.ts'
+
+export interface OperationFlags extends ClusterFlags {
+  readonly json?: boolean
+  readonly force?: boolean
+}
+
+export function addOperationFlags(command: Command): Command {
+  return addClusterFlags(command).option('--json', 'print the result as JSON')
+}
+
+/** Makes `command` run `operation` on its first argument. */
+export function defineOperation(
+  command: Command,
+  operation: OperationRequest['operation'],
+  choose: (run: Run) => void,
+): void {
+  addOperationFlags(command).action(() =>
+    choose((shell) => operate(shell, command.opts<OperationFlags>(), { operation, target: command.args[0] })),
+  )
+}
+
+export async function operate(
+  shell: Shell,
+  flags: OperationFlags,
+  request: OperationRequest,
+): Promise<number> {
+  return withControl(shell, flags, async (control) => {
+    const message = await control.operate({ ...request, force: flags.force })
+    const { members, toleratesLosing } = await control.status()
+    const tolerance = `   the store can lose ${toleratesLosing} of ${members.length} members\n`
+    shell.stdout.write(
+      flags.json
+        ? `${JSON.stringify({ v: 1, type: request.operation, message, members: members.length, toleratesLosing })}\n`
+        : ` ✓ ${message}\n${request.operation.startsWith('node') ? '' : tolerance}`,
+    )
+    return exitCodes.ok
+  })
+}
+
+/** @throws CliError E_NOT_RUNNING */
+export async function withControl<T>(
+  shell: Shell,
+  flags: ClusterFlags,
+  use: (control: ControlClient) => Promise<T>,
+): Promise<T> {
+  const { platform, found } = openCluster(shell, flags)
+  const control = demandControl(platform, found)
+  try {
+    return await use(control)
+  } finally {
+    control.close()
+  }
+}

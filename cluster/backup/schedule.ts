@@ -1,0 +1,65 @@
+/** Scheduled backups. The schedule follows the time in the newest file's name, so it survives restarts. */
+import { formatTime } from '../../platform/clock.ts'
+import { ManagedCluster } from '../operations/managed-cluster.ts'
+import type { Problem } from '../problem.ts'
+
+const checkMs = 10_000
+const commandTimeoutMs = 60 * 60_000
+
+/** `20260101T120000Z`: sorts by time, and is safe in file names. */
+export function fileTimestamp(wallMs: number): string {
+  return formatTime(wallMs).replace(/[-:]/g, '')
+}
+
+export function scheduleBackups(managed: ManagedCluster): void {
+  const { platform, shell, dir, cluster, signal } = managed
+  const { files, clock, processes } = platform
+  const schedule = cluster.backups
+  if (schedule === undefined) return
+  const directory = schedule.directory ?? managed.paths.backups
+  // The id keeps retention away from the files of other clusters in a shared directory.
+  const prefix = `${directory}/${cluster.name}-${cluster.id}-`
+  const pathAt = (wallMs: number) => `${prefix}${fileTimestamp(wallMs)}.tar`
+  // Files from a time when the clock was ahead neither delay nor displace new backups.
+  const existing = () =>
+    files
+      .list(directory)
+      .map((name) => `${directory}/${name}`)
+      .filter(
+        (path) =>
+          path.startsWith(prefix) &&
+          /^\d{8}T\d{6}Z\.tar$/.test(path.slice(prefix.length)) &&
+          path <= pathAt(clock.wallMs()),
+      )
+  const run = async (what: string, command: string, args: readonly string[]) => {
+    const { code, stderr } = await processes.run({
+      command,
+      args,
+      timeoutMs: commandTimeoutMs,
+      allowFailure: true,
+      signal,
+    })
+    if (code !== 0) throw new Error(`${what} exited with code ${code} ${stderr.split('\n')[0]}`.trim())
+  }
+  let awaitingHook: string | undefined
+  const onFailure: Problem = {
+    code: 'backup-failed',
+    severity: 'warning',
+    message: 'the scheduled backup failed',
+    fixes: [{ command: 'skedia backup FILE', why: 'take one manually; the scheduled one is retried' }],
+  }
+  managed.repeat(onFailure, Math.min(checkMs, schedule.everyMs), async () => {
+    if (managed.isBusy) return
+    files.makeDirectory(directory, { mode: 0o700 })
+    if ((existing().at(-1) ?? '') <= pathAt(clock.wallMs() - schedule.everyMs)) {
+      const path = pathAt(clock.wallMs())
+      // In a child process, because the supervisor's event loop carries API traffic.
+      await run('skedia backup', shell.nodePath, [shell.entry, 'backup', path, '--dir', dir])
+      for (const old of existing().slice(0, -schedule.keep)) files.remove(old)
+      awaitingHook = path
+    }
+    if (schedule.hook && awaitingHook)
+      await run('the hook', 'sh', ['-c', schedule.hook, 'backup-hook', awaitingHook])
+    awaitingHook = undefined
+  })
+}

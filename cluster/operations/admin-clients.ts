@@ -1,0 +1,63 @@
+/** Clients with the administrator's credentials, each open for the duration of one callback. */
+import { type ApiClient, createApiClient } from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import type { GrpcChannel } from '../../platform/grpc.ts'
+import type { Platform } from '../../platform/platform.ts'
+import { clusterCalls, type ListedMember } from '../../store/index.ts'
+import { endpointOf } from '../configuration.ts'
+import { etcdEndpoints } from '../etcd-engine.ts'
+import type { FoundCluster } from '../location.ts'
+import { clusterIdentity } from '../pki.ts'
+import { membersOf } from '../store-members.ts'
+
+const connectTimeoutMs = 2_000
+const messageBytesMax = 16 * 1024 * 1024
+
+/**
+ * Connects to the first store member that completes a linearizable read of the member list. That member has
+ * applied every write acknowledged so far.
+ * @throws Error if none does
+ */
+export async function withStoreMember<T>(
+  platform: Platform,
+  { cluster, dir }: FoundCluster,
+  use: (channel: GrpcChannel, members: readonly ListedMember[]) => Promise<T>,
+): Promise<T> {
+  const { addresses, tls } = cluster.etcd
+    ? etcdEndpoints(platform.files, cluster.etcd)
+    : {
+        addresses: membersOf(cluster).map(({ client }) => client),
+        tls: clusterIdentity(platform.files, dir, 'admin-store', 'store-ca'),
+      }
+  const channels = addresses.map((address) =>
+    platform.network.grpcChannel({ address, tls, connectTimeoutMs, messageBytesMax }),
+  )
+  try {
+    const { channel, members } = await Promise.any(
+      channels.map(async (channel) => ({ channel, members: await clusterCalls(channel).list() })),
+    ).catch(({ errors }: AggregateError) => {
+      throw new Error(`no store member has a quorum (${messageOf(errors[0])})`)
+    })
+    return await use(channel, members)
+  } finally {
+    for (const channel of channels) channel.close()
+  }
+}
+
+export async function withApi<T>(
+  platform: Platform,
+  { cluster, dir }: FoundCluster,
+  use: (api: ApiClient) => Promise<T>,
+): Promise<T> {
+  const tls = clusterIdentity(platform.files, dir, 'admin')
+  const api = createApiClient(platform, {
+    servers: [endpointOf(cluster)],
+    tls,
+    userAgent: 'skedia-supervisor',
+  })
+  try {
+    return await use(api)
+  } finally {
+    api.close()
+  }
+}

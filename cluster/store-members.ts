@@ -1,0 +1,39 @@
+/** The store members of a cluster: their addresses, and the flags that tell a member which cluster it is in. */
+import type { Address } from '../platform/network.ts'
+import { type ClusterFile, type Membership, numberOf, processesOfKind } from './cluster-file.ts'
+import { memberPorts } from './cluster-plan.ts'
+
+export interface MemberAddress {
+  readonly name: string
+  readonly client: Address
+  readonly peerUrl: string
+}
+
+export function membersOf(cluster: ClusterFile): readonly MemberAddress[] {
+  return processesOfKind(cluster, 'store').map(({ name }) => memberAddressOf(cluster, name))
+}
+
+export function memberAddressOf(cluster: ClusterFile, name: string): MemberAddress {
+  const host = '127.0.0.1'
+  const { client, peer } = memberPorts(cluster.basePort, numberOf(name))
+  return { name, client: { host, port: client }, peerUrl: `https://${host}:${peer}` }
+}
+
+/** The membership of a store whose current members have just founded it. */
+export function foundedMembership(cluster: ClusterFile): Membership {
+  return { founders: processesOfKind(cluster, 'store').map(({ name }) => name), joined: [] }
+}
+
+export function membershipFlags(cluster: ClusterFile, name: string): readonly string[] {
+  const { membership } = cluster
+  const initial =
+    membership && !membership.joined.includes(name)
+      ? membership.founders.map((founder) => memberAddressOf(cluster, founder))
+      : membersOf(cluster)
+  return [
+    `--initial-cluster=${initial.map((member) => `${member.name}=${member.peerUrl}`).join(',')}`,
+    `--initial-cluster-token=${cluster.token}`,
+    // Without this, members that lost their data could found a second, empty cluster.
+    ...(membership ? ['--initial-cluster-state=existing'] : []),
+  ]
+}

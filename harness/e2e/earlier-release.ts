@@ -1,0 +1,16 @@
+/** Builds an earlier release of Skedia from this repository's history. */
+import { execFileSync, spawnSync } from 'node:child_process'
+import { mkdirSync, symlinkSync } from 'node:fs'
+
+export const release020 = 'efd9ecd'
+
+/** Returns the path of its `bin/skedia.js`; undefined if the clone lacks the commit. */
+export function buildRelease(commit: string, directory: string): string | undefined {
+  mkdirSync(directory, { recursive: true })
+  if (spawnSync('git', ['archive', '-o', `${directory}/source.tar`, commit]).status !== 0) return undefined
+  execFileSync('tar', ['-xf', 'source.tar'], { cwd: directory })
+  symlinkSync(`${process.cwd()}/node_modules`, `${directory}/node_modules`)
+  const build = "import { bundle } from './tools/bundle.mjs'; await bundle(process.cwd())"
+  execFileSync(process.execPath, ['--input-type=module', '-e', build], { cwd: directory })
+  return `${directory}/bin/skedia.js`
+}
