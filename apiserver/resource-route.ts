@@ -8,7 +8,6 @@ import type { HttpResponse } from '../platform/network.ts'
 import { noteDeprecatedUse } from './endpoints/server-metrics.ts'
 import type { Exchange } from './pipeline/exchange.ts'
 import type { RequestInfo } from './pipeline/request-info.ts'
-import { weighAnswer } from './pipeline/weigh.ts'
 import type { Parts } from './parts.ts'
 import { metricsGroup } from './resource-metrics/kinds.ts'
 import { serveResourceMetrics } from './resource-metrics/resource-metrics.ts'
@@ -18,7 +17,7 @@ import { deleteCollectionVerb, deleteVerb } from './verbs/delete.ts'
 import { getVerb } from './verbs/get.ts'
 import { listObjects } from './verbs/list.ts'
 import { parseListOptions, parseSelection } from './verbs/list-options.ts'
-import { bytesAtOnce, listResponse } from './verbs/encode-list.ts'
+import { listResponse } from './verbs/encode-list.ts'
 import { encodeContext, type ResourceExchange } from './verbs/resource-exchange.ts'
 import { updateVerb } from './verbs/update.ts'
 import { watchObjects } from './verbs/watch.ts'
@@ -145,7 +144,6 @@ async function listVerb(parts: Parts, request: ResourceExchange): Promise<HttpRe
   const options = parseListOptions(info.query, false)
   const selection = parseSelection(kind, info.namespace, info.query)
   const list = await listObjects(parts, { kind, selection, options, signal })
-  weighAnswer(request, context.representation, bytesAtOnce(context.representation, list))
   return await listResponse(parts.platform.clock, context, list)
 }
 

@@ -43,7 +43,7 @@ import { exposeLevels, observeFlows } from './pipeline/fairness/flow-metrics.ts'
 import { Pacer } from './pipeline/fairness/pacer.ts'
 import { followFlowConfig } from './pipeline/fairness/stored-flows.ts'
 import { createHandler } from './pipeline/handler.ts'
-import { withOffloading } from './pipeline/side-route.ts'
+import { withOffloading } from './side-route.ts'
 import { createHooks } from './registry/hook-catalog.ts'
 import { runCompactor } from './storage/compactor.ts'
 import { EventLeases } from './storage/event-leases.ts'
@@ -133,7 +133,7 @@ function handlerOf(parts: Parts, auditor: Auditor | undefined): HttpHandler {
     bodies: new BodyBudget(),
     requestTimeoutMs: timeoutMsOf(config),
     isInstalled: (info) => isInstalled(parts, info),
-    route: config.side ? withOffloading(config.side, here) : here,
+    route: config.side ? withOffloading(parts, config.side, here) : here,
     routeUpgrade: (exchange) => {
       const remote = parts.aggregator.find(exchange.info.path)
       return remote ? parts.aggregator.serveUpgrade(exchange, remote) : serveUpgrade(parts, exchange)

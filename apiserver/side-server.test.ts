@@ -28,7 +28,7 @@ async function started() {
   return { world, asked, close: () => world.settle(Promise.all([world.close(), side.close()])) }
 }
 
-void t.test('large requests are served aside, with the same answer; small ones in place', async (t) => {
+void t.test('offloads large requests only, with the same response', async (t) => {
   const { world, asked, close } = await started()
   t.equal((await world.call('POST', configMaps, configMap('small', 1_000))).status, 201)
   t.same(asked, [])
@@ -55,7 +55,7 @@ void t.test('large requests are served aside, with the same answer; small ones i
   await close()
 })
 
-void t.test('what the side server does not know is served in place', async (t) => {
+void t.test('falls back to the main thread for resources that the side server lacks', async (t) => {
   const world = new ServerWorld({ world: new SimWorld(7n), identity: simIdentity, tokenKey: simTokenKey })
   const side: SideServer = { serve: () => Promise.resolve(undefined), close: () => Promise.resolve() }
   const running = await world.settle(world.launch('a1', { side }))
@@ -64,7 +64,7 @@ void t.test('what the side server does not know is served in place', async (t) =
   await world.close()
 })
 
-void t.test('a small body that means much work is served aside: copies, YAML, aliases', async (t) => {
+void t.test('offloads small but expensive bodies: copies, YAML, aliases', async (t) => {
   const { world, asked, close } = await started()
   await world.call('POST', configMaps, configMap('a', 10_000))
   const copies = Array.from({ length: 10 }, (_, n) => ({ op: 'copy', from: '/data/x', path: `/data/x${n}` }))
@@ -83,7 +83,7 @@ void t.test('a small body that means much work is served aside: copies, YAML, al
   await close()
 })
 
-void t.test('CEL that runs long goes aside, of a definition and of a policy', async (t) => {
+void t.test('offloads a resource after its CEL rule or policy ran long', async (t) => {
   const { world, asked, close } = await started()
   const pairs = (list: string) => `${list}.all(a, ${list}.all(b, a == b))`
   const list = { type: 'array', maxItems: 200, items: { type: 'integer' } }
@@ -111,8 +111,10 @@ void t.test('CEL that runs long goes aside, of a definition and of a policy', as
   })
   await world.world.run(500)
   for (const field of Object.keys(properties)) {
+    await world.world.run(601_000) // Earlier expensive requests are forgotten.
     for (const [length, aside] of [
       [10, 0],
+      [200, 0],
       [200, 1],
     ] as const) {
       const widget = { metadata: { generateName: 'w' }, spec: { [field]: Array.from({ length }, () => 1) } }

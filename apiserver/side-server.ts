@@ -1,7 +1,7 @@
 /**
- * A replica without listeners, for requests that would hold the event loop of the one that has them: it runs
- * on a thread of its own, knows what it knows from the store like any other, and gets requests whose sender
- * is known and may make them. Where there is none (in a simulation), all requests are served in place.
+ * An apiserver replica without listeners that runs on a worker thread and serves the requests that would block
+ * the main event loop (see `side-route.ts`). Requests arrive authenticated and authorized. Simulations have no
+ * side server and serve everything on the main thread.
  *
  *     listeners → authenticate → authorize → flow control → route ─┬─ small: here
  *                                                                  └─ large: side server ──▶ the answer's bytes

@@ -1,7 +1,8 @@
 /**
- * Every setting of V8 and of glibc's malloc, with its reason. A process that is started by hand gets the
- * `alone` values from the top of `bin/skedia.js`, which a test holds to this table. The thirteen of a
- * cluster get the `supervised` values, which trade some speed for memory. Node 20 to 26 know all the flags.
+ * All V8 and glibc malloc settings, each with its reason. A process started by hand gets the `alone` values
+ * from the top of `bin/skedia.js`, which a test compares with this table. A cluster's processes get the
+ * `supervised` values, which trade speed for memory, except where `componentV8Flags` overrides them. Node 20
+ * to 26 support all the flags.
  */
 export type StartedAs = 'alone' | 'supervised'
 
@@ -31,6 +32,20 @@ const v8Settings: Settings = [
 
 export function v8Flags(startedAs: StartedAs): readonly string[] {
   return v8Settings.map((setting) => setting[startedAs])
+}
+
+/** Above this many nodes, a cluster's speed matters more than its memory when idle. */
+const smallClusterNodesMax = 10
+
+/** The flags for one process of a cluster. If a flag is repeated, the last value applies. */
+export function componentV8Flags(component: string, nodeCount: number): readonly string[] {
+  const isLarge = nodeCount > smallClusterNodesMax
+  const flags = [...v8Flags('supervised')]
+  // Every full collection marks all cached objects, so frequent ones make a request's cost grow with the cluster.
+  if (isLarge || component === 'apiserver') flags.push('--heap-growing-percent=100')
+  // Requests that wait for the store outlive a small young generation, and are then copied twice.
+  if (isLarge ? component !== 'store' : component === 'apiserver') flags.push('--max-semi-space-size=16')
+  return flags
 }
 
 export function mallocEnvironment(startedAs: StartedAs): Readonly<Record<string, string>> {

@@ -14,7 +14,7 @@ import {
 } from './cluster-file.ts'
 import { etcdFlags } from './etcd-engine.ts'
 import { showingNodeOf } from './host-processes.ts'
-import { v8Flags } from './memory-settings.ts'
+import { componentV8Flags } from './memory-settings.ts'
 import { cgroupOf } from './network/node-cleanup.ts'
 import { nodeSettingsFlags } from './node-settings.ts'
 import { nodeTunnelOf } from './rootless/node-tunnel.ts'
@@ -38,7 +38,8 @@ const podsPerNode = 110
 
 /** How to start `spec`. */
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
-  const args = [...v8Flags('supervised'), input.entry, spec.kind, ...flagsOf(input, spec)]
+  const { nodes, fakeNodes } = input.cluster.shape
+  const args = [...componentV8Flags(spec.kind, nodes + fakeNodes), input.entry, spec.kind, ...flagsOf(input, spec)]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
   const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
   if (tunnel && (spec.kind === 'apiserver' || spec.kind === 'front'))

@@ -9,7 +9,7 @@ import { decodeText } from '../../platform/text-encoding.ts'
 import type { Schema } from '../apiextensions/json-schema.ts'
 import { pruneAndDefault } from '../apiextensions/prune-and-default.ts'
 import type { KubeObject } from '../kind.ts'
-import { findDuplicateFields, isNestedDeeper } from './duplicate-fields.ts'
+import { findDuplicateFields, isNestedDeeper, hasDuplicateFields } from './duplicate-fields.ts'
 import { decodeFields, decodePart, FieldTypeError, FloatLiteral } from './field-decoding.ts'
 import { mayContainFloat, parseJsonText, parseWith, readNumber, stringifyJson } from './json-text.ts'
 import { fieldOf, isObject, trusted } from './json.ts'
@@ -73,7 +73,7 @@ function parseJsonBytes(bytes: Uint8Array, wantsDuplicates: boolean): Parsed {
   const text = utf8.decode(bytes)
   const hasFloats = mayContainFloat(text)
   const value = hasFloats ? parseWith(text, readNumber) : parseJsonText(text)
-  const duplicates = wantsDuplicates ? findDuplicateFields(text).map(duplicateFieldText) : []
+  const duplicates = wantsDuplicates && hasDuplicateFields(bytes, value) ? findDuplicateFields(text).map(duplicateFieldText) : []
   return { value, duplicates, hasFloats }
 }
 

@@ -4,6 +4,7 @@
  * The text must be valid JSON (it has been parsed already). Linear in its length.
  * Source: sigs.k8s.io/json strict decoding, for the form of the paths.
  */
+import { isArray, isObject } from './json.ts'
 
 interface Frame {
   readonly isObject: boolean
@@ -54,6 +55,7 @@ export function findDuplicateFields(json: string, also?: ReadonlySet<string>): r
 }
 
 const quote = 0x22
+const colon = 0x3a
 const backslash = 0x5c
 /** `[` and `{`; their closing ones are two further. */
 const openings = new Set([0x5b, 0x7b])
@@ -76,4 +78,22 @@ export function isNestedDeeper(json: Uint8Array, max: number): boolean {
     } else if (openings.has(byte - 2)) depth -= 1
   }
   return false
+}
+
+/** A fast check before `findDuplicateFields`: parsing dropped a field if the text has more than its value. */
+export function hasDuplicateFields(json: Uint8Array, parsed: unknown): boolean {
+  let fields = 0
+  for (let at = 0; at < json.length; at += 1) {
+    if (json[at] === colon) fields += 1
+    else if (json[at] === quote)
+      for (at += 1; at < json.length && json[at] !== quote; at += 1) if (json[at] === backslash) at += 1
+  }
+  return fields !== countFields(parsed)
+}
+
+function countFields(value: unknown): number {
+  let count = 0
+  if (isArray(value)) for (const item of value) count += countFields(item)
+  else if (isObject(value)) for (const key of Object.keys(value)) count += 1 + countFields(value[key])
+  return count
 }

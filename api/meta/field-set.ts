@@ -25,45 +25,36 @@ export function isEmptySet(set: FieldSet): boolean {
   return !set.isMember && set.children.size === 0
 }
 
-function combine(
-  a: FieldSet,
-  b: FieldSet,
-  isMember: (inA: boolean, inB: boolean) => boolean,
-  keys: Iterable<string>,
-): FieldSet {
+/** Subtrees that only one side has are shared or dropped without being visited. */
+function combine(a: FieldSet, b: FieldSet, isMember: (inA: boolean, inB: boolean) => boolean): FieldSet {
   const children = new Map<string, FieldSet>()
-  for (const key of keys) {
-    if (children.has(key)) continue
-    const child = combineChildren(a.children.get(key), b.children.get(key), isMember)
+  for (const [key, ofA] of a.children) {
+    const ofB = b.children.get(key)
+    if (ofB === undefined && !isMember(true, false)) continue
+    const child = ofB === undefined ? ofA : combine(ofA, ofB, isMember)
     if (!isEmptySet(child)) children.set(key, child)
   }
+  if (isMember(false, true))
+    for (const [key, ofB] of b.children) if (!a.children.has(key) && !isEmptySet(ofB)) children.set(key, ofB)
   return { isMember: isMember(a.isMember, b.isMember), children }
-}
-
-function combineChildren(
-  a: FieldSet = emptySet,
-  b: FieldSet = emptySet,
-  isMember: (inA: boolean, inB: boolean) => boolean,
-): FieldSet {
-  return combine(a, b, isMember, [...a.children.keys(), ...b.children.keys()])
 }
 
 /** Paths in either. */
 export function unionSets(a: FieldSet, b: FieldSet): FieldSet {
   if (isEmptySet(b)) return a
   if (isEmptySet(a)) return b
-  return combineChildren(a, b, (inA, inB) => inA || inB)
+  return combine(a, b, (inA, inB) => inA || inB)
 }
 
 /** Paths in both. */
 export function intersectSets(a: FieldSet, b: FieldSet): FieldSet {
-  return combineChildren(a, b, (inA, inB) => inA && inB)
+  return combine(a, b, (inA, inB) => inA && inB)
 }
 
 /** Paths in `a` and not in `b`. */
 export function subtractSets(a: FieldSet, b: FieldSet): FieldSet {
   if (isEmptySet(b)) return a
-  return combineChildren(a, b, (inA, inB) => inA && !inB)
+  return combine(a, b, (inA, inB) => inA && !inB)
 }
 
 /** Paths of `a` that do not lie at or below a path of `b`. */
@@ -80,6 +71,7 @@ export function subtractTrees(a: FieldSet, b: FieldSet): FieldSet {
 
 /** True when both hold the same paths. */
 export function equalSets(a: FieldSet, b: FieldSet): boolean {
+  if (a === b) return true
   if (a.isMember !== b.isMember || a.children.size !== b.children.size) return false
   for (const [key, child] of a.children) {
     const other = b.children.get(key)
@@ -114,10 +106,11 @@ export function parseFieldSet(fields: unknown): FieldSet {
 }
 
 function parseNode(fields: unknown, isLeafMember: boolean): FieldSet {
-  if (!isObject(fields)) return isLeafMember ? leafSet : emptySet
+  const keys = isObject(fields) ? Object.keys(fields) : []
+  if (!isObject(fields) || keys.length === 0) return isLeafMember ? leafSet : emptySet
   const children = new Map<string, FieldSet>()
   let hasDot = false
-  for (const key of Object.keys(fields)) {
+  for (const key of keys) {
     if (key === '.') hasDot = true
     else children.set(key, parseNode(fields[key], true))
   }
@@ -127,7 +120,8 @@ function parseNode(fields: unknown, isLeafMember: boolean): FieldSet {
 /** `fieldsV1` of a set: leaves are `{}`, `.` marks a member that has children. */
 export function formatFieldSet(set: FieldSet): JsonObject {
   const fields: Record<string, JsonObject> = {}
-  if (set.isMember && set.children.size > 0) fields['.'] = {}
+  if (set.children.size === 0) return fields
+  if (set.isMember) fields['.'] = {}
   for (const key of [...set.children.keys()].sort()) {
     fields[key] = formatFieldSet(set.children.get(key) ?? emptySet)
   }

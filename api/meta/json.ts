@@ -134,7 +134,7 @@ export function withFields<T extends object>(object: T, fields: Partial<T>): T {
   for (const [field, value] of Object.entries(fields)) {
     if (fieldOf(object, field) === value) continue
     result ??= { ...trusted<Record<string, unknown>>(object) }
-    if (value === undefined) delete result[field]
+    if (value === undefined) result = withoutKey(result, field)
     else result[field] = value
   }
   return result === undefined ? object : trusted<T>(result)
@@ -173,4 +173,11 @@ export function escapeJson(text: string): string {
     /[<>&\u2028\u2029]/g,
     (letter) => `\\u${letter.charCodeAt(0).toString(16).padStart(4, '0')}`,
   )
+}
+
+/** Copies instead of using `delete`, after which V8 treats an object as a slow dictionary. */
+function withoutKey(object: Record<string, unknown>, omitted: string): Record<string, unknown> {
+  const copy: Record<string, unknown> = {}
+  for (const key of Object.keys(object)) if (key !== omitted) setField(copy, key, object[key])
+  return copy
 }

@@ -1,8 +1,9 @@
 /** An authenticated API request. */
+import type { CostListener } from '../../api/kind.ts'
 import type { HttpRequest, HttpResponse } from '../../platform/network.ts'
 import type { User } from '../authn/user.ts'
 import type { RequestInfo } from './request-info.ts'
-import type { Weigh } from './weigh.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
 
 export interface Exchange {
   readonly http: HttpRequest
@@ -14,8 +15,10 @@ export interface Exchange {
   readonly warnings: string[]
   /** Audit annotations. Absent if the request is not audited. */
   readonly annotations?: Record<string, string> | undefined
-  /** Gives a request up that would hold the event loop for long; absent: it is served here all the same. */
-  readonly weigh?: Weigh | undefined
+  /** Receives the cost of CEL expressions as they run. */
+  readonly onCost?: CostListener | undefined
+  /** The target object, if it was already read from the store during this request. */
+  readonly prefetched?: StoredObject | undefined
 }
 
 /** Serves an authorized request. @throws ApiError */

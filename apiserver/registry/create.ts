@@ -11,15 +11,14 @@ import { generateName } from '../../api/meta/names.ts'
 import { alreadyExists, badRequest, generatedNameTaken, invalid } from '../../api/meta/status.ts'
 import { StoreError } from '../../store/client/store-client.ts'
 import type { Attributes } from '../admission/plugin.ts'
-import { costListener } from '../pipeline/weigh.ts'
 import { objectKey } from '../storage/keys.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
-import { readStored, toStorage } from './conversion.ts'
+import { toStorage } from './conversion.ts'
 import { recordManager } from './field-managers.ts'
 import { hookKey, type Prepared, unprepared, withHook } from './hooks.ts'
 import { fillSystemFields, placeInNamespace, withMetadata } from './metadata.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import { attributesOf, type WriteOutcome, type WriteScope } from './scope.ts'
+import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** Upstream's number of draws for a generated name. */
 const nameDrawsMax = 8
@@ -58,7 +57,7 @@ export async function createOnce(
     return { stored, isWritten: stored !== undefined }
   })
   if (scope.dryRun) return { object: prepared.object, created: true }
-  return stored && { object: await readStored(scope.kind, stored), created: true }
+  return stored && (await writtenOutcome(scope.kind, stored, true))
 }
 
 async function prepareCreate(
@@ -74,7 +73,7 @@ async function prepareCreate(
   const object = kind.setDefaults(kind.prepareForCreate(filled))
   const problems = [
     ...metadataProblems(kind, object),
-    ...kind.validate(object, costListener(scope.weigh)),
+    ...kind.validate(object, scope.onCost),
     ...(kind.validateCreate?.(object) ?? []),
   ]
   if (problems.length > 0)

@@ -58,10 +58,9 @@ export async function deleteObject(
   const key = objectKey(scope.kind, scope.namespace, name)
   const warning = scope.kind.orphansByDefault?.warning
   if (warning && options.propagationPolicy === undefined) scope.warnings.push(warning)
-  let stored = await parts.storage.get(key)
+  let stored = scope.prefetched?.key === key ? scope.prefetched : await parts.storage.get(key)
   for (let race = 1; ; race += 1) {
     if (!stored) throw notFound(scope.kind, name)
-    scope.weigh?.('write', stored.value.length)
     const object = await readStored(scope.kind, stored)
     checkPreconditions(scope.kind, name, object, options)
     if (!scope.isAdmitted)

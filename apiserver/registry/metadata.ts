@@ -5,23 +5,18 @@
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { type FieldError, invalidValue } from '../../api/meta/field-error.ts'
-import { canonicalJson, deepEqual } from '../../api/meta/json.ts'
+import { canonicalJson, deepEqual, withFields } from '../../api/meta/json.ts'
 import { badRequest, conflict, invalid } from '../../api/meta/status.ts'
 import type { ObjectMeta } from '../../api/types.ts'
 import { formatTime, parseTime } from '../../platform/clock.ts'
 import { uuid } from '../../platform/random.ts'
-import { asObject } from '../storage/parse.ts'
 import type { RegistryParts } from './registry-parts.ts'
 import type { WriteScope } from './scope.ts'
 
 /** `object` with some metadata fields replaced; undefined removes a field. */
 export function withMetadata(object: KubeObject, fields: Partial<ObjectMeta>): KubeObject {
-  const metadata: Record<string, unknown> = { ...object.metadata }
-  for (const [field, value] of Object.entries(fields)) {
-    if (value === undefined) delete metadata[field]
-    else metadata[field] = value
-  }
-  return asObject({ ...object, metadata })
+  const metadata = withFields(object.metadata, fields)
+  return metadata === object.metadata ? object : { ...object, metadata }
 }
 
 /** Checks that a body belongs to the URL it was sent to, and gives it the URL's namespace. */

@@ -1,8 +1,9 @@
 /** What every write knows about its request. */
-import type { Kind, KubeObject } from '../../api/kind.ts'
+import type { CostListener, Kind, KubeObject } from '../../api/kind.ts'
 import type { Attributes } from '../admission/plugin.ts'
 import type { User } from '../authn/user.ts'
-import { costListener, type Weigh } from '../pipeline/weigh.ts'
+import type { StoredObject } from '../storage/stored-object.ts'
+import { fromStorage, prepare } from './conversion.ts'
 
 /** One write request. */
 export interface WriteScope {
@@ -20,21 +21,36 @@ export interface WriteScope {
   readonly warnings: string[]
   /** What the audit log will say of the request. */
   readonly annotations?: Record<string, string> | undefined
-  /** Asked before a large object is worked on. */
-  readonly weigh?: Weigh | undefined
+  /** Receives the cost of CEL expressions as they run. */
+  readonly onCost?: CostListener | undefined
+  /** The target object, if it was already read from the store during this request. */
+  readonly prefetched?: StoredObject | undefined
 }
 
 /** An object as a write left it: stored, or for a dry run as it would be. */
 export interface WriteOutcome {
   readonly object: KubeObject
   readonly created: boolean
+  /** The bytes that were written, if any. A response can reuse them. */
+  readonly stored?: StoredObject
 }
 
 /** A write as admission sees it. */
 export function attributesOf(
-  { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, weigh }: WriteScope,
+  { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost }: WriteScope,
   write: Pick<Attributes, 'operation' | 'name' | 'object' | 'oldObject' | 'deleteOptions'>,
 ): Attributes {
-  const onCost = costListener(weigh)
   return { kind, subresource, namespace, user, dryRun, fieldManager, warnings, annotations, onCost, ...write }
+}
+
+/** The outcome of a write that reached the store. The object is decoded only if a caller reads it. */
+export async function writtenOutcome(kind: Kind, stored: StoredObject, created: boolean): Promise<WriteOutcome> {
+  await prepare(kind, [stored])
+  return {
+    created,
+    stored,
+    get object() {
+      return fromStorage(kind, stored)
+    },
+  }
 }

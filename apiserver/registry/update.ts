@@ -11,7 +11,6 @@ import { metadataProblems } from '../../api/meta/metadata-validation.ts'
 import { inFormOf } from '../../api/meta/same-form.ts'
 import { conflict, invalid, notFound } from '../../api/meta/status.ts'
 import type { Attributes } from '../admission/plugin.ts'
-import { costListener } from '../pipeline/weigh.ts'
 import { objectKey } from '../storage/keys.ts'
 import { asObject } from '../storage/parse.ts'
 import { encodeForStore, type StoredObject } from '../storage/stored-object.ts'
@@ -29,7 +28,7 @@ import {
 } from './metadata.ts'
 import { addedProblems } from './ratchet.ts'
 import type { RegistryParts } from './registry-parts.ts'
-import { attributesOf, type WriteOutcome, type WriteScope } from './scope.ts'
+import { attributesOf, type WriteOutcome, type WriteScope, writtenOutcome } from './scope.ts'
 
 /** Lost races before an update gives up; far above what a fair store lets one writer lose. */
 const racesMax = 30
@@ -49,9 +48,8 @@ export async function updateObject(
   change: Change,
 ): Promise<WriteOutcome> {
   const key = objectKey(scope.kind, scope.namespace, name)
-  let stored = await parts.storage.get(key)
+  let stored = scope.prefetched?.key === key ? scope.prefetched : await parts.storage.get(key)
   for (let race = 1; ; race += 1) {
-    if (stored) scope.weigh?.('write', stored.value.length)
     const attempt = stored
       ? await updateOnce(parts, scope, { name, key, stored, change })
       : await createMissing(parts, scope, { name, key, change })
@@ -157,10 +155,10 @@ function problemsOf(scope: WriteScope, next: KubeObject, current: KubeObject) {
   const mode = modeOf(scope.subresource)
   if (mode === 'status') {
     const validate = kind.validateStatusUpdate ?? (() => [])
-    if (kind.judgesChanges === true) return validate(next, current, costListener(scope.weigh))
+    if (kind.judgesChanges === true) return validate(next, current, scope.onCost)
     return addedProblems(validate(next, current), () => validate(current, current))
   }
-  if (kind.judgesChanges === true) return kind.validateUpdate(next, current, costListener(scope.weigh))
+  if (kind.judgesChanges === true) return kind.validateUpdate(next, current, scope.onCost)
   return [
     ...addedProblems(kind.validate(next), () => kind.validate(kind.setDefaults(current))),
     ...(mode === 'object' ? kind.validateUpdate(next, current) : []),
@@ -224,5 +222,5 @@ async function swap(
   const lease = await leaseOf(parts, scope)
   const result = await parts.storage.put(attempt.key, value, attempt.stored.revision, lease)
   if (result.outcome === 'stale') return { outcome: undefined, found: result.found }
-  return { outcome: { object: await readStored(scope.kind, result.object), created: false } }
+  return { outcome: await writtenOutcome(scope.kind, result.object, false) }
 }

@@ -65,18 +65,18 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
 }
 
 function patcherOf(
-  { kind, http, weigh }: ResourceExchange,
+  { kind, http }: ResourceExchange,
   patch: unknown,
 ): (current: KubeObject) => unknown {
   switch (mediaTypeOf(http.headers['content-type'] ?? '')) {
     case jsonPatchType:
-      return (current) => applyJsonPatch(current, patch, (bytes) => weigh?.('write', bytes))
+      return (current) => applyJsonPatch(current, patch)
     case mergePatchType:
-      return (current) => applyMergePatch(deepClone(current), patch)
+      return (current) => applyMergePatch(current, patch)
     case strategicPatchType: {
       const definition = findDefinition(kind.definition)
       if (!definition) throw unsupportedMediaType([jsonPatchType, mergePatchType, applyPatchType])
-      return (current) => applyStrategicMergePatch(deepClone(current), patch, definition)
+      return (current) => applyStrategicMergePatch(current, patch, definition)
     }
     default:
       throw unsupportedMediaType([jsonPatchType, mergePatchType, strategicPatchType, applyPatchType])

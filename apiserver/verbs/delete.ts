@@ -58,7 +58,6 @@ export async function deleteCollectionVerb(
   const selection = parseSelection(kind, info.namespace, info.query)
   const listOptions = parseListOptions(info.query, false)
   const list = await listObjects(parts, { kind, selection, options: listOptions, signal })
-  for (const { value } of list.objects) request.weigh?.('write', value.length) // before the first is gone
   for (const stored of list.objects) {
     const { name = '', namespace = '' } = fromStorage(kind, stored).metadata
     try {

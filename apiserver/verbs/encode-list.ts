@@ -1,20 +1,21 @@
 /**
- * A list as a response body. In plain JSON and in protobuf it is joined from the bytes of its items, in
- * slices between which other requests are served. Every other representation is encoded as one value.
+ * Encodes a list response. Items are encoded in time slices, between which other requests are served. YAML is
+ * encoded in one step, on the side server.
  */
 import type { Kind, KubeObject } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType, protobufMessage } from '../../api/meta/codec.ts'
+import { stringifyJson } from '../../api/meta/json-text.ts'
+import { escapeJson } from '../../api/meta/json.ts'
 import { sealEnvelope } from '../../api/meta/protobuf.ts'
 import { notAcceptable } from '../../api/meta/status.ts'
 import type { Clock } from '../../platform/clock.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import { concatBytes } from '../../platform/read-all.ts'
-import type { Representation } from '../pipeline/negotiation.ts'
 import { Slicer } from '../pipeline/slicer.ts'
 import { fromStorage, jsonFromStorage } from '../registry/conversion.ts'
 import { apiVersionOf } from '../storage/keys.ts'
 import type { StoredObject } from '../storage/stored-object.ts'
-import { parseIncludeObject, partialMetadata, tableOf } from '../table.ts'
+import { parseIncludeObject, partialMetadata, tableOf, rowOf, type TableOptions } from '../table.ts'
 import type { EncodeContext } from './encode.ts'
 
 export interface ListPayload {
@@ -43,15 +44,6 @@ export async function listResponse(
   return { status: 200, headers, body: await listBody(clock, context, list) }
 }
 
-/** How many of the list's stored bytes are encoded without a pause, at most. */
-export function bytesAtOnce({ as, mediaType }: Representation, { objects }: ListPayload): number {
-  const isSliced = as === 'none' && mediaType === protobufMediaType
-  return objects.reduce(
-    (bytes, { value }) => (isSliced ? Math.max(bytes, value.length) : bytes + value.length),
-    0,
-  )
-}
-
 async function listBody(clock: Clock, context: EncodeContext, list: ListPayload): Promise<Uint8Array> {
   const { kind } = context
   const { as, mediaType } = context.representation
@@ -67,8 +59,34 @@ async function listBody(clock: Clock, context: EncodeContext, list: ListPayload)
     )
     return sealEnvelope({ ...head, raw: protobufMessage(head) }, items)
   }
-  const objects = list.objects.map((stored) => fromStorage(kind, stored))
+  if (mediaType === jsonMediaType) return await transformedJson(clock, context, head, list)
+  const objects = await new Slicer(clock).map(list.objects, (stored) => fromStorage(kind, stored))
+  if (as === 'PartialObjectMetadataList' && mediaType === protobufMediaType) {
+    const { asVersion } = context.representation
+    const partial = { ...head, kind: as, apiVersion: `meta.k8s.io/${asVersion}` }
+    const items = await new Slicer(clock).map(objects, (object) => protobufMessage(partialMetadata(object, asVersion)))
+    return sealEnvelope({ ...partial, raw: protobufMessage(partial) }, items)
+  }
   return encode(listValue(context, head, objects), mediaType)
+}
+
+/** A Table or a PartialObjectMetadataList in JSON. */
+async function transformedJson(clock: Clock, context: EncodeContext, head: ListHead, list: ListPayload): Promise<Uint8Array> {
+  const { kind, representation } = context
+  const table = representation.as === 'Table' ? tableOptions(context) : undefined
+  const field = table ? 'rows' : 'items'
+  const envelope = { ...listValue(context, head, []), [field]: undefined }
+  const items = await new Slicer(clock).map(list.objects, (stored) => {
+    const object = fromStorage(kind, stored)
+    const item = table ? rowOf(kind, object, table) : partialMetadata(object, representation.asVersion)
+    return [Buffer.from(escapeJson(stringifyJson(item)))]
+  })
+  return jsonList(envelope, items, field)
+}
+
+function tableOptions({ representation, query, nowMs }: EncodeContext): TableOptions {
+  const includeObject = parseIncludeObject(query.get('includeObject'))
+  return { version: representation.asVersion, includeObject, nowMs, withDefinitions: true }
 }
 
 function headOf(kind: Kind, { resourceVersion, continueToken, remaining }: ListPayload): ListHead {
@@ -80,8 +98,8 @@ function headOf(kind: Kind, { resourceVersion, continueToken, remaining }: ListP
   return { kind: kind.listKind, apiVersion: apiVersionOf(kind), metadata }
 }
 
-function jsonList(head: ListHead, items: readonly (readonly Uint8Array[])[]): Uint8Array {
-  const chunks: Uint8Array[] = [encoder.encode(`${JSON.stringify(head).slice(0, -1)},"items":[`)]
+function jsonList(head: object, items: readonly (readonly Uint8Array[])[], field = 'items'): Uint8Array {
+  const chunks: Uint8Array[] = [encoder.encode(`${JSON.stringify(head).slice(0, -1)},"${field}":[`)]
   for (const item of items) {
     if (chunks.length > 1) chunks.push(comma)
     chunks.push(...item)
@@ -90,17 +108,12 @@ function jsonList(head: ListHead, items: readonly (readonly Uint8Array[])[]): Ui
   return concatBytes(chunks)
 }
 
-function listValue(context: EncodeContext, head: ListHead, objects: readonly KubeObject[]): unknown {
+function listValue(context: EncodeContext, head: ListHead, objects: readonly KubeObject[]): object {
   const { metadata } = head
   const { kind, representation } = context
   switch (representation.as) {
     case 'Table':
-      return tableOf(kind, objects, metadata, {
-        version: representation.asVersion,
-        includeObject: parseIncludeObject(context.query.get('includeObject')),
-        nowMs: context.nowMs,
-        withDefinitions: true,
-      })
+      return tableOf(kind, objects, metadata, tableOptions(context))
     case 'PartialObjectMetadataList':
       return {
         kind: 'PartialObjectMetadataList',

@@ -5,7 +5,6 @@
 import { notFound } from '../../api/meta/status.ts'
 import type { HttpResponse } from '../../platform/network.ts'
 import type { Parts } from '../parts.ts'
-import { weighAnswer } from '../pipeline/weigh.ts'
 import { freshObjects, type ReadSources } from '../cacher/fresh-objects.ts'
 import { prepare } from '../registry/conversion.ts'
 import { objectKey } from '../storage/keys.ts'
@@ -26,7 +25,6 @@ export async function getVerb(
     revision === undefined ? undefined : await freshObjects(parts, kind, revision, request.signal)
   const stored = cacher ? cacher.get(key) : await parts.storage.get(key)
   if (!stored) throw notFound(kind, info.name)
-  weighAnswer(request, context.representation, stored.value.length)
   await prepare(kind, [stored])
   return objectResponse(context, 200, stored)
 }

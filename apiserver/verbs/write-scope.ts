@@ -7,7 +7,7 @@ import { forbiddenText } from '../authz/authorizer.ts'
 import { readBody } from '../pipeline/read-body.ts'
 import type { Parts } from '../parts.ts'
 import type { WriteOutcome, WriteScope } from '../registry/scope.ts'
-import { valueResponse } from './encode.ts'
+import { valueResponse, objectResponse } from './encode.ts'
 import { bodyKind, encodeContext, type ResourceExchange } from './resource-exchange.ts'
 import { parseWriteOptions, type WriteOptions } from './write-options.ts'
 
@@ -19,7 +19,7 @@ export interface WriteCall {
 
 /** @throws ApiError 400, 422 */
 export function writeCall(request: ResourceExchange, subresource: string): WriteCall {
-  const { kind, info, user, warnings, annotations, weigh, http } = request
+  const { kind, info, user, warnings, annotations, onCost, prefetched, http } = request
   const options = parseWriteOptions(info, http.headers)
   const namespace = kind.namespaced ? info.namespace : ''
   const { dryRun, fieldManager, isApply } = options
@@ -35,7 +35,7 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       isApply,
       warnings,
       annotations,
-      weigh,
+      onCost, prefetched,
     },
   }
 }
@@ -95,5 +95,7 @@ export function writeResponse(
   request: ResourceExchange,
   outcome: WriteOutcome,
 ): HttpResponse {
-  return valueResponse(encodeContext(parts, request), outcome.created ? 201 : 200, outcome.object)
+  const context = encodeContext(parts, request)
+  const status = outcome.created ? 201 : 200
+  return outcome.stored ? objectResponse(context, status, outcome.stored) : valueResponse(context, status, outcome.object)
 }

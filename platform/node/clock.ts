@@ -1,4 +1,5 @@
 /** Real time. */
+import { performance } from 'node:perf_hooks'
 import type { Clock } from '../clock.ts'
 
 export function createNodeClock(): Clock {

@@ -127,7 +127,7 @@ function remove({ parent, key }: Location): boolean {
 /** Applies the operations one after the other to a document of its own. */
 class Application {
   readonly #root: Root
-  copiedBytes = 0
+  #copiedBytes = 0
 
   constructor(document: unknown) {
     this.#root = { '': document }
@@ -202,10 +202,10 @@ class Application {
 
   #copyOf(from: string): unknown {
     const text = stringifyJson(this.#valueOrNull('copy', from))
-    this.copiedBytes += text.length
-    if (this.copiedBytes > jsonPatchCopiedMax)
+    this.#copiedBytes += text.length
+    if (this.#copiedBytes > jsonPatchCopiedMax)
       throw rejected(
-        `Unable to complete the copy, the accumulated size increase of copy is ${this.copiedBytes}, exceeding the limit ${jsonPatchCopiedMax}`,
+        `Unable to complete the copy, the accumulated size increase of copy is ${this.#copiedBytes}, exceeding the limit ${jsonPatchCopiedMax}`,
       )
     return parseJsonText(text)
   }
@@ -216,16 +216,12 @@ function missing(op: string, path: string): ApiError {
 }
 
 /**
- * A new document with the operations applied; the given one is not changed. `onCopied` hears after each
- * operation how much has been copied in all.
+ * A new document with the operations applied; the given one is not changed.
  * @throws ApiError 400 for a malformed patch, 413 for too many operations, 422 when one cannot be applied
  */
-export function applyJsonPatch<T>(document: T, patch: unknown, onCopied?: (bytes: number) => void): T {
+export function applyJsonPatch<T>(document: T, patch: unknown): T {
   const application = new Application(deepClone(document))
-  for (const operation of parseOperations(patch)) {
-    application.apply(operation)
-    onCopied?.(application.copiedBytes)
-  }
+  for (const operation of parseOperations(patch)) application.apply(operation)
   return trusted<T>(application.document)
 }
 

@@ -6,6 +6,7 @@ import { once } from 'node:events'
 import type { ClientHttp2Session } from 'node:http2'
 import { tmpdir } from 'node:os'
 import { jsonMediaType, protobufMediaType } from '../../../api/meta/codec.ts'
+import { componentV8Flags, mallocEnvironment } from '../../../cluster/memory-settings.ts'
 import { createNodePlatform } from '../../../platform/node/platform.ts'
 import { KubeApiserver } from '../../e2e/kube-apiserver.ts'
 import { StoreCluster } from '../../processes/store-cluster.ts'
@@ -91,7 +92,7 @@ function contender(program: StoreProgram, binary: string, port: number): Contend
   const urls = members.map((index) => store.clientUrl(index))
   const own =
     program === 'skedia'
-      ? { leadingArgs: ['apiserver'], etcdUrls: urls.map((url) => url.replace('http', 'skedia')) }
+      ? { ...asSupervised(binary), etcdUrls: urls.map((url) => url.replace('http', 'skedia')) }
       : { etcdUrls: urls }
   const platform = createNodePlatform({ component: 'bench', logLevel: 'silent' })
   const server = new KubeApiserver(platform, {
@@ -101,6 +102,13 @@ function contender(program: StoreProgram, binary: string, port: number): Contend
     ...own,
   })
   return { name: program === 'skedia' ? 'Skedia' : 'kube-apiserver', store, server, sessions: [] }
+}
+
+/** Starts the API server with the V8 and malloc settings that `skedia up` gives it. */
+function asSupervised(bin: string): { readonly binary: string; readonly leadingArgs: readonly string[] } {
+  const variables = Object.entries(mallocEnvironment('supervised')).map((pair) => pair.join('='))
+  const node = [process.execPath, ...componentV8Flags('apiserver', 0)]
+  return { binary: '/usr/bin/env', leadingArgs: [...variables, ...node, bin, 'apiserver'] }
 }
 
 function clientOf({ server, sessions }: Contender, mediaType: string): PodClient {

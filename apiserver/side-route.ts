@@ -1,0 +1,101 @@
+/**
+ * Decides whether a request runs on the main thread or on the side server. The decision is made once, before
+ * admission, so no request starts twice. The limits correspond to about 25 ms of work on objects with many
+ * small fields.
+ */
+import type { Kind } from '../api/kind.ts'
+import { isJson } from '../api/meta/codec.ts'
+import { aliasesMax } from '../api/meta/yaml.ts'
+import type { SideServer } from './config.ts'
+import type { Parts } from './parts.ts'
+import { CelHistory } from './pipeline/cel-history.ts'
+import type { Exchange, Route } from './pipeline/exchange.ts'
+import { isLongRunning } from './pipeline/long-running.ts'
+import { negotiate } from './pipeline/negotiation.ts'
+import { readBody, sourceOf } from './pipeline/read-body.ts'
+import { kindPrefix, objectKey } from './storage/keys.ts'
+import type { StoredObject } from './storage/stored-object.ts'
+import { parseListOptions, parseSelection } from './verbs/list-options.ts'
+import { listObjects } from './verbs/list.ts'
+
+const objectBytesMax = 64 * 1024
+const yamlBytesMax = 10 * 1024
+const noBody = new Uint8Array()
+
+interface Decision {
+  /** Why the request goes to the side server. Absent if it stays on the main thread. */
+  readonly reason?: 'body' | 'object' | 'encoding' | 'cel'
+  readonly prefetched?: StoredObject | undefined
+}
+
+/** Wraps `main` so that expensive requests are served by `side`. */
+export function withOffloading(parts: Parts, side: SideServer, main: Route): Route {
+  const cel = new CelHistory(parts.platform.clock)
+  const offloaded = parts.platform.metrics.counter({
+    name: 'skedia_apiserver_offloaded_requests_total',
+    help: 'Requests sent to the worker thread, by what makes them expensive.',
+    labels: ['reason'],
+  })
+  return async (exchange) => {
+    const { http, info, user, signal } = exchange
+    if (isLongRunning(info)) return await main(exchange)
+    const { method, url, headers } = http
+    const body = method === 'GET' ? noBody : await readBody(http.body)
+    const { reason, prefetched } = await decide(parts, cel, exchange, body)
+    if (reason) offloaded.add(1, { reason })
+    const response = reason && (await side.serve({ method, url, headers, body, user }, signal))
+    if (!response) {
+      const onCost = reason ? undefined : cel.listener(info)
+      return await main({ ...exchange, http: { ...http, body: sourceOf(body) }, prefetched, onCost })
+    }
+    exchange.warnings.push(...response.warnings)
+    Object.assign(exchange.annotations ?? {}, response.annotations)
+    return response
+  }
+}
+
+async function decide(parts: Parts, cel: CelHistory, exchange: Exchange, body: Uint8Array): Promise<Decision> {
+  const { http, info } = exchange
+  if (isExpensiveBody(body, http.headers['content-type'])) return { reason: 'body' }
+  if (!info.isResource) return info.path.startsWith('/openapi/v2') ? { reason: 'encoding' } : {}
+  if (http.method === 'GET') return prefersYaml(http.headers['accept']) ? { reason: 'encoding' } : {}
+  if (cel.isExpensive(info)) return { reason: 'cel' }
+  const kind = parts.kinds.find(info.group, info.version, info.resource)
+  return kind?.verbs.some((verb) => verb === info.verb) ? await decideByTarget(parts, kind, exchange) : {}
+}
+
+function prefersYaml(accept = ''): boolean {
+  return /yaml/i.test(accept) && negotiate(accept, { transforms: true }).mediaType === 'application/yaml'
+}
+
+function isExpensiveBody(body: Uint8Array, contentType = ''): boolean {
+  if (body.length > objectBytesMax) return true
+  const contains = (pattern: RegExp) => pattern.test(Buffer.from(body).toString('latin1'))
+  // Each `copy` can double the object. The second alternative finds escaped spellings of the word.
+  if (/json-patch/i.test(contentType)) return contains(/"copy"|\\u00[67]/)
+  // kubectl sends JSON under the YAML media type, and that is parsed as JSON.
+  if (!/yaml/i.test(contentType) || isJson(body)) return false
+  const anchor = /(^|[\s[{,:])&\S/
+  return body.length > yamlBytesMax || (body.length * aliasesMax > objectBytesMax && contains(anchor))
+}
+
+/** A small request is expensive if it changes a large object. */
+async function decideByTarget(parts: Parts, kind: Kind, { info, signal }: Exchange): Promise<Decision> {
+  if (info.verb === 'deletecollection') {
+    const selection = parseSelection(kind, info.namespace, info.query)
+    const options = parseListOptions(info.query, false)
+    const { objects } = await listObjects(parts, { kind, selection, options, signal })
+    return objects.some(isLarge) ? { reason: 'object' } : {}
+  }
+  if (info.name === '') return {}
+  const key = objectKey(kind, info.namespace, info.name)
+  // Subresources such as binding and eviction do their own reads, so an estimate from the cache has to do.
+  if (info.verb === 'create')
+    return isLarge(parts.cachers.started().get(kindPrefix(kind))?.get(key)) ? { reason: 'object' } : {}
+  const prefetched = await parts.storage.get(key)
+  return isLarge(prefetched) ? { reason: 'object' } : { prefetched }
+}
+
+function isLarge(object: StoredObject | undefined): boolean {
+  return object !== undefined && object.value.length > objectBytesMax
+}
