@@ -54,7 +54,12 @@ export function withOffloading(parts: Parts, side: SideServer, main: Route): Rou
   }
 }
 
-async function decide(parts: Parts, cel: CelHistory, exchange: Exchange, body: Uint8Array): Promise<Decision> {
+async function decide(
+  parts: Parts,
+  cel: CelHistory,
+  exchange: Exchange,
+  body: Uint8Array,
+): Promise<Decision> {
   const { http, info } = exchange
   if (isExpensiveBody(body, http.headers['content-type'])) return { reason: 'body' }
   if (!info.isResource) return info.path.startsWith('/openapi/v2') ? { reason: 'encoding' } : {}

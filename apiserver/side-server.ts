@@ -1,10 +1,11 @@
 /**
- * An apiserver replica without listeners that runs on a worker thread and serves the requests that would block
- * the main event loop (see `side-route.ts`). Requests arrive authenticated and authorized. Simulations have no
- * side server and serve everything on the main thread.
+ * An apiserver replica without listeners that runs on a worker thread and serves the requests that would
+ * block the main event loop (see `side-route.ts`). Requests arrive authenticated and authorized. Simulations
+ * have no side server and serve everything on the main thread.
  *
  *     listeners → authenticate → authorize → flow control → route ─┬─ small: here
- *                                                                  └─ large: side server ──▶ the answer's bytes
+ *                                                                  └─ large: side server ──▶ the answer's
+ * bytes
  */
 import type { Platform } from '../platform/platform.ts'
 import { TaskGroup } from '../platform/tasks.ts'

@@ -60,7 +60,11 @@ function definitionsOf(kind: Kind): readonly Readonly<Record<string, unknown>>[]
   }))
 }
 
-export function rowOf(kind: Kind, object: KubeObject, options: TableOptions): Readonly<Record<string, unknown>> {
+export function rowOf(
+  kind: Kind,
+  object: KubeObject,
+  options: TableOptions,
+): Readonly<Record<string, unknown>> {
   return {
     cells: kind.columns.map((column) => column.cell(object, options.nowMs)),
     ...conditionsOf(kind, object),

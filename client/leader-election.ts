@@ -1,17 +1,16 @@
 /**
- * One leader among many by a Lease (client-go `tools/leaderelection`).
+ * Leader election with a Lease (client-go `tools/leaderelection`).
  *
- * Time is never compared between machines: a candidate waits until the Lease has not changed for
- * `leaseDurationMs` by its own monotonic clock, then takes it by an update that names the resourceVersion
- * which it has seen. A leader that has not renewed for `renewDeadlineMs` stops itself, before anyone may
- * take over:
+ * Clocks are never compared between machines. A candidate waits until the Lease has been unchanged for
+ * `leaseDurationMs` on its own monotonic clock, then acquires it with a conditional update. A leader that
+ * cannot renew for `renewDeadlineMs` stops before anyone can take over:
  *
  *   leader     renew ok ──► … no renewal … ──► stops at renewDeadline (10 s)
- *   candidate  sees change ─────────────────────────────► may take at leaseDuration (15 s)
+ *   candidate  sees change ─────────────────────────────► may acquire at leaseDuration (15 s)
  *
- * Promised: at most one leader acts, as long as clocks run at about one rate and no process sleeps
- * between a check and a write. The last cannot be excluded: writes must also be guarded by resourceVersion,
- * uid preconditions and expectations.
+ * At most one leader acts, provided that clock rates are similar and no process is paused between a check and
+ * a write. Pauses cannot be ruled out, so writes must also use resourceVersion, uid preconditions and
+ * expectations.
  */
 import { leases } from '../api/coordination/lease.ts'
 import { isAlreadyExists, isConflict, isNotFound } from '../api/meta/status.ts'
@@ -42,10 +41,10 @@ export interface LeaderElectionOptions {
   readonly leaseName: string
   /** Default kube-system. */
   readonly namespace?: string | undefined
-  /** Who leads, as the Lease tells. Must be unique among the candidates. */
+  /** The Lease's holderIdentity. Must be unique among the candidates. */
   readonly identity: string
   readonly timings?: Partial<LeaderElectionTimings> | undefined
-  /** Called at each win; `signal` aborts when leadership is lost or given up. Its end is waited for. */
+  /** Called and awaited on each acquisition. `signal` aborts when leadership is lost or released. */
   readonly onStartedLeading: (signal: AbortSignal) => void | Promise<void>
   /** Called at each loss, after `onStartedLeading` has ended. */
   readonly onStoppedLeading?: (() => void) | undefined
@@ -62,10 +61,12 @@ type ElectionPlatform = Pick<ClientPlatform, 'clock' | 'random' | 'log' | 'metri
 }
 
 const acquireJitterFactor = 1.2
-/** Between two attempts before the API has answered for the first time. */
+/** The retry period until the API first responds. */
 const firstContactMs = 100
 
-/** Starts to contend at once; `close` gives the lease back, so that another can take it without waiting. */
+/**
+ * Starts campaigning. `close` releases the Lease, so that another candidate need not wait for it to expire.
+ */
 export function runLeaderElection(
   platform: ElectionPlatform,
   options: LeaderElectionOptions,
@@ -119,7 +120,7 @@ class Elector {
     }
   }
 
-  /** Gives the lease back if it is ours; failing to is no harm, it then runs out. */
+  /** Releases the Lease if this candidate holds it. On failure it simply expires. */
   async release(): Promise<void> {
     const observed = this.#observed
     if (!observed || observed.spec?.holderIdentity !== this.#options.identity) return
@@ -146,8 +147,7 @@ class Elector {
     const random = this.#platform.random.fork(`leader-election/${this.#options.identity}`)
     while (!signal.aborted) {
       if (await this.#tryHold(signal)) return
-      // While the API has never answered there is no holder to be polite to: at a cluster's start the lease
-      // should be taken as soon as an apiserver is there.
+      // Retry quickly until the API first responds, so that a starting cluster gets a leader soon.
       const periodMs = this.#observed
         ? this.#timings.retryPeriodMs
         : Math.min(firstContactMs, this.#timings.retryPeriodMs)
@@ -205,7 +205,9 @@ class Elector {
     signal.removeEventListener('abort', onAbort)
   }
 
-  /** One attempt to create, take or renew. True when the lease is ours as of its start. */
+  /**
+   * One attempt to create, acquire or renew the Lease. On success it counts as held from the attempt's start.
+   */
   async #tryHold(signal: AbortSignal): Promise<boolean> {
     const startMs = this.#platform.clock.monotonicMs()
     const timeoutMs = this.#timings.renewDeadlineMs / 2
@@ -232,7 +234,7 @@ class Elector {
     }
   }
 
-  /** Reads the lease; the moment counts only when it has changed. */
+  /** Reads the Lease. The observation time advances only if it has changed. */
   async #observe(options: { signal: AbortSignal; timeoutMs: number }): Promise<void> {
     const found = await this.#leases.get(this.#options.leaseName, options).catch((error: unknown) => {
       if (isNotFound(error)) return undefined
@@ -243,7 +245,7 @@ class Elector {
     this.#observedMs = this.#platform.clock.monotonicMs()
   }
 
-  /** The lease as we would hold it; undefined while another holds it. Pure but for the clock. */
+  /** The Lease to write, or undefined while another candidate holds it. */
   #claim(nowMs: number): Lease | undefined {
     const { identity, leaseName, namespace } = this.#options
     const spec = this.#observed?.spec

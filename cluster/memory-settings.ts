@@ -41,7 +41,8 @@ const smallClusterNodesMax = 10
 export function componentV8Flags(component: string, nodeCount: number): readonly string[] {
   const isLarge = nodeCount > smallClusterNodesMax
   const flags = [...v8Flags('supervised')]
-  // Every full collection marks all cached objects, so frequent ones make a request's cost grow with the cluster.
+  // Every full collection marks all cached objects, so frequent ones make a request's cost grow with the
+  // cluster.
   if (isLarge || component === 'apiserver') flags.push('--heap-growing-percent=100')
   // Requests that wait for the store outlive a small young generation, and are then copied twice.
   if (isLarge ? component !== 'store' : component === 'apiserver') flags.push('--max-semi-space-size=16')

@@ -39,7 +39,12 @@ const podsPerNode = 110
 /** How to start `spec`. */
 export function commandLineOf(input: ArgumentsInput, spec: ProcessSpec): CommandLine {
   const { nodes, fakeNodes } = input.cluster.shape
-  const args = [...componentV8Flags(spec.kind, nodes + fakeNodes), input.entry, spec.kind, ...flagsOf(input, spec)]
+  const args = [
+    ...componentV8Flags(spec.kind, nodes + fakeNodes),
+    input.entry,
+    spec.kind,
+    ...flagsOf(input, spec),
+  ]
   const netns = input.cluster.network?.nodes.find((node) => node.node === spec.node)
   const tunnel = nodeTunnelOf({ cluster: input.cluster, dir: input.paths.dir })
   if (tunnel && (spec.kind === 'apiserver' || spec.kind === 'front'))

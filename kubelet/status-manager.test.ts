@@ -6,11 +6,11 @@ import { StatusManager, withStatus } from './status-manager.ts'
 import { MemoryApi } from './testing/memory-api.ts'
 import { podOf } from './testing/pod-fixtures.ts'
 
-async function place() {
+async function place(pendingDelayMs = 0) {
   const world = new SimWorld(1n)
   const { platform } = world.startProcess({ name: 'n1', machine: world.machine('n1') })
   const api = new MemoryApi(platform.clock)
-  const manager = new StatusManager({ client: api, clock: platform.clock, log: platform.log })
+  const manager = new StatusManager({ client: api, clock: platform.clock, log: platform.log, pendingDelayMs })
   const client = api.resource(pods, 'default')
   const pod = await client.create(podOf())
   return { world, api, manager, client, pod }
@@ -92,4 +92,19 @@ t.test("the kubelet's conditions are replaced, and others are preserved", async 
     { type: 'Ready', status: 'True' },
     { type: 'example.com/gate', status: 'True' },
   ])
+})
+
+t.test('pendingDelayMs delays only a Pending status', async (t) => {
+  for (const [phase, writtenAtOnce] of [
+    ['Pending', false],
+    ['Running', true],
+  ] as const) {
+    const { world, manager, client, pod } = await place(3_000)
+    const isWritten = async () => (await client.get('web')).status?.message === 'new'
+    manager.set(pod, { phase, message: 'new' }, false)
+    await world.run(100)
+    t.equal(await isWritten(), writtenAtOnce)
+    await world.run(3_000)
+    t.ok(await isWritten())
+  }
 })

@@ -1,12 +1,12 @@
-/** The other side of a connection: where it is, and who. */
+/** The address and identity of a connection's peer. */
 
 export interface Address {
-  /** An absolute path is a Unix socket of this machine; the port then means nothing. */
+  /** An absolute path denotes a Unix socket, and the port is then ignored. */
   readonly host: string
   readonly port: number
 }
 
-/** Who the other side proved to be by its certificate; `undefined` where none was presented. */
+/** The subject of a verified peer certificate. */
 export interface PeerIdentity {
   /** Subject common name: the Kubernetes user. */
   readonly commonName: string
@@ -14,6 +14,6 @@ export interface PeerIdentity {
   readonly organizations: readonly string[]
   /** When the certificate expires, in Unix time. Absent in a simulation. */
   readonly expiresAtMs?: number
-  /** Whether one of these authorities (PEM) has issued its certificate, for servers that trust several. */
+  /** Whether one of these CAs (PEM) issued the certificate. For servers that trust several CAs. */
   readonly isIssuedBy?: (authorities: string) => boolean
 }

@@ -1,4 +1,4 @@
-/** Child processes, as a power: the supervisor's members, runc, nft, CNI plugins, apt-get. */
+/** The interface for child processes: supervised components, runc, nft, CNI plugins and apt-get. */
 
 /** Searched after the inherited PATH, which lacks them for ordinary users on Debian. */
 export const systemDirectories = ['/usr/local/sbin', '/usr/sbin', '/sbin'] as const
@@ -15,7 +15,7 @@ export interface ChildProcess {
   readonly exited: Promise<ProcessExit>
   /** Sends a signal (`SIGTERM`, `SIGKILL`, `SIGSTOP`, `SIGCONT`…); false when it has already ended. */
   kill(signal: string): boolean
-  /** Standard output by whole lines, standard error too, in arrival order. */
+  /** Receives each line of standard output and standard error, in arrival order. */
   onLine: (line: string, stream: 'stdout' | 'stderr') => void
 }
 
@@ -24,7 +24,7 @@ export interface ProcessResult extends ProcessExit {
   readonly stderr: string
 }
 
-/** A command could not be started, or ended otherwise than expected. */
+/** A command could not be started, or failed. */
 export class ProcessError extends Error {
   /** ENOENT when the program is missing; else EXIT. */
   readonly code: string
@@ -51,8 +51,8 @@ export interface SpawnOptions {
   /** Where its output goes; default `lines` (see `onLine`). A path appends to that file. */
   readonly output?: 'lines' | { readonly file: string } | 'inherit'
   /**
-   * Descriptors of this process that are its 3, 4, … as well. Connections of a listener are taken by either
-   * process, and while one of them lives its address does.
+   * File descriptors that the child inherits as 3, 4 and so on. A shared listener stays open while either
+   * process runs, and either may accept from it.
    */
   readonly descriptors?: readonly number[]
 }
@@ -76,7 +76,7 @@ export interface Processes {
     readonly allowFailure?: boolean
     readonly signal?: AbortSignal | undefined
   }): Promise<ProcessResult>
-  /** Whether a process with that id lives, and when it started (ticks since boot), to tell reuse of ids. */
+  /** A running process's start time, which detects pid reuse. Undefined if there is no such process. */
   find(pid: number): { readonly startTicks: number } | undefined
   /** Signals a process that is not a child, or the process group `-pid`. False if it does not exist. */
   kill(pid: number, signal: string): boolean

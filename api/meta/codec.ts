@@ -73,7 +73,10 @@ function parseJsonBytes(bytes: Uint8Array, wantsDuplicates: boolean): Parsed {
   const text = utf8.decode(bytes)
   const hasFloats = mayContainFloat(text)
   const value = hasFloats ? parseWith(text, readNumber) : parseJsonText(text)
-  const duplicates = wantsDuplicates && hasDuplicateFields(bytes, value) ? findDuplicateFields(text).map(duplicateFieldText) : []
+  const duplicates =
+    wantsDuplicates && hasDuplicateFields(bytes, value)
+      ? findDuplicateFields(text).map(duplicateFieldText)
+      : []
   return { value, duplicates, hasFloats }
 }
 

@@ -6,7 +6,9 @@ import { parseRequestInfo } from './request-info.ts'
 
 void t.test('of concurrent expensive requests, only the first finishes on the main thread', async (t) => {
   const world = new SimWorld(1n)
-  const history = new CelHistory(world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock)
+  const history = new CelHistory(
+    world.startProcess({ name: 'a1', machine: world.machine('a1') }).platform.clock,
+  )
   const info = parseRequestInfo('POST', '/api/v1/nodes')
   const [first, second] = [history.listener(info), history.listener(info)]
   first(100_000)

@@ -1,5 +1,11 @@
 /** Maps any error to a metav1.Status with Kubernetes' code, reason and headers. */
-import { ApiError, internalError, serviceUnavailable, timeout, tooManyRequests } from '../../api/meta/status.ts'
+import {
+  ApiError,
+  internalError,
+  serviceUnavailable,
+  timeout,
+  tooManyRequests,
+} from '../../api/meta/status.ts'
 import { messageOf } from '../../platform/assert.ts'
 import { DeadlineExceeded } from '../../platform/clock.ts'
 import { TaskGroupClosed } from '../../platform/tasks.ts'
@@ -16,7 +22,8 @@ export function toApiError(error: unknown): { readonly error: ApiError; readonly
   if (error instanceof StoreError) return { error: fromStoreError(error), isBug: error.code === 'corrupt' }
   if (error instanceof OutcomeUnknown) return { error: timeout(error.message), isBug: false }
   if (error instanceof DeadlineExceeded) return { error: timeout(error.message), isBug: false }
-  if (error instanceof CelOverloaded) return { error: tooManyRequests(retrySeconds, error.message), isBug: false }
+  if (error instanceof CelOverloaded)
+    return { error: tooManyRequests(retrySeconds, error.message), isBug: false }
   if (error instanceof TaskGroupClosed)
     return { error: serviceUnavailable('the apiserver is shutting down', retrySeconds), isBug: false }
   return { error: internalError(messageOf(error)), isBug: true }

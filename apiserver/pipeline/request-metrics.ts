@@ -1,7 +1,6 @@
 /**
- * What is counted of requests, under upstream's names. A label's value never comes from the client alone:
- * group, version and resource are told apart only where they are installed, or anybody could make the metrics
- * grow.
+ * Request metrics, with upstream's names. Group, version and resource become labels only for installed
+ * resources, so clients cannot increase cardinality.
  *
  * Source: k8s.io/apiserver/pkg/endpoints/metrics/metrics.go.
  */
@@ -19,7 +18,7 @@ const bodyBuckets = [1e3, 5e3, 2e4, 5e4, 1e5, 2.5e5, 5e5, 1e6, 1.5e6, 3e6]
 const sizeBuckets = [1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9]
 const resourceLabels = ['verb', 'group', 'version', 'resource', 'subresource', 'scope', 'component']
 
-/** Upstream's names of verbs. Others are one kind: `other`. */
+/** Upstream's verb labels. All other verbs are reported as `other`. */
 const reportedVerbs: Readonly<Record<string, string>> = {
   create: 'POST',
   get: 'GET',
@@ -35,15 +34,14 @@ const reportedVerbs: Readonly<Record<string, string>> = {
 }
 
 const systemClients = new Set(['kube-apiserver', 'kube-controller-manager', 'kube-scheduler'])
-/** Too many requests; not in time. */
 const terminations = new Set([429, 504])
 const healthRoots = new Set(['/healthz', '/livez', '/readyz'])
 
 /** One request, from its arrival to its end. */
 export interface MeasuredRequest {
-  /** Its body has come. */
+  /** Records the size of the request body. */
   received(bytes: number): void
-  /** Counts the response, and gives it back so that a long one is followed to its end. */
+  /** Records the response. A long-running response is wrapped, to be tracked until it ends. */
   finish<R extends HttpResponse | HttpUpgrade>(response: R): R
 }
 
@@ -70,7 +68,7 @@ export class RequestMetrics {
     })
     this.#seconds = metrics.histogram({
       name: 'apiserver_request_duration_seconds',
-      help: 'Time from a request to the head of its response, long-running requests aside.',
+      help: 'Time until the response headers, excluding long-running requests.',
       labels: [...resourceLabels, 'dry_run'],
       buckets: latencyBuckets,
     })
@@ -87,13 +85,13 @@ export class RequestMetrics {
     })
     this.#sizes = metrics.histogram({
       name: 'apiserver_response_sizes',
-      help: 'Bytes of the responses to reads.',
+      help: 'Response sizes of reads, in bytes.',
       labels: resourceLabels,
       buckets: sizeBuckets,
     })
     this.#bodySizes = metrics.histogram({
       name: 'apiserver_request_body_size_bytes',
-      help: 'Bytes of the bodies of requests.',
+      help: 'Request body sizes, in bytes.',
       labels: ['group', 'resource', 'verb'],
       buckets: bodyBuckets,
     })
@@ -105,7 +103,7 @@ export class RequestMetrics {
     this.#streams = new StreamMetrics(metrics)
   }
 
-  /** `info` is undefined for a path that cannot be read. */
+  /** `info` is undefined if the path could not be parsed. */
   begin(http: HttpRequest, info: RequestInfo | undefined): MeasuredRequest {
     const startMs = this.#clock.monotonicMs()
     const expiresAtMs = http.peer?.expiresAtMs
@@ -149,7 +147,6 @@ export class RequestMetrics {
       this.#sizes.observe(size, labels)
   }
 
-  /** What metrics may call a request. */
   labelsOf(http: Pick<HttpRequest, 'headers'>, info: RequestInfo): RequestLabels {
     const verb = verbOf(http, info)
     if (!info.isResource) {
@@ -191,7 +188,7 @@ function scopeOf(info: RequestInfo): string {
   return info.namespace === '' ? 'cluster' : 'namespace'
 }
 
-/** Of a body that is there as a whole; streams are not measured. */
+/** Undefined for a streaming body. */
 function sizeOf(response: HttpResponse | HttpUpgrade): number | undefined {
   if ('serve' in response || response.body === undefined) return 0
   const { body } = response

@@ -44,7 +44,11 @@ export function attributesOf(
 }
 
 /** The outcome of a write that reached the store. The object is decoded only if a caller reads it. */
-export async function writtenOutcome(kind: Kind, stored: StoredObject, created: boolean): Promise<WriteOutcome> {
+export async function writtenOutcome(
+  kind: Kind,
+  stored: StoredObject,
+  created: boolean,
+): Promise<WriteOutcome> {
   await prepare(kind, [stored])
   return {
     created,

@@ -64,10 +64,7 @@ function replacement(request: ResourceExchange, call: WriteCall, bytes: Uint8Arr
   }
 }
 
-function patcherOf(
-  { kind, http }: ResourceExchange,
-  patch: unknown,
-): (current: KubeObject) => unknown {
+function patcherOf({ kind, http }: ResourceExchange, patch: unknown): (current: KubeObject) => unknown {
   switch (mediaTypeOf(http.headers['content-type'] ?? '')) {
     case jsonPatchType:
       return (current) => applyJsonPatch(current, patch)

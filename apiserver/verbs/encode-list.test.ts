@@ -4,7 +4,7 @@ import type { Kind } from '../../api/kind.ts'
 import { encode, jsonMediaType, protobufMediaType } from '../../api/meta/codec.ts'
 import { apiVersionOf } from '../../api/meta/owner.ts'
 import { defined } from '../../platform/assert.ts'
-import type { MediaType } from '../pipeline/negotiation.ts'
+import type { MediaType, Representation } from '../pipeline/negotiation.ts'
 import { encodeForStore, StoredObject } from '../storage/stored-object.ts'
 import { listResponse } from './encode-list.ts'
 
@@ -19,7 +19,12 @@ function objectsOf(kind: Kind, count: number) {
 }
 
 /** On a clock that advances by a millisecond whenever it is read. */
-async function list(kind: Kind, mediaType: MediaType, objects: readonly StoredObject[]) {
+async function list(
+  kind: Kind,
+  mediaType: MediaType,
+  objects: readonly StoredObject[],
+  as: Representation['as'] = 'none',
+) {
   let [nowMs, pauses] = [0, 0]
   const clock = {
     wallMs: () => 0,
@@ -30,7 +35,7 @@ async function list(kind: Kind, mediaType: MediaType, objects: readonly StoredOb
       return { cancel: () => {} }
     },
   }
-  const representation = { mediaType, as: 'none', asVersion: '' } as const
+  const representation = { mediaType, as, asVersion: 'v1' }
   const context = { kind, representation, query: new URLSearchParams(), nowMs: 0 }
   const { body } = await listResponse(clock, context, {
     objects,
@@ -61,4 +66,19 @@ void t.test('a long list lets the event loop turn every 10 ms', async (t) => {
   const kind = defined(listed[0], 'a kind')
   for (const mediaType of [jsonMediaType, protobufMediaType] as const)
     t.equal((await list(kind, mediaType, objectsOf(kind, 100))).pauses, 10)
+})
+
+void t.test('tables and metadata lists are encoded in slices too', async (t) => {
+  const kind = defined(listed[0], 'a kind')
+  const objects = objectsOf(kind, 100)
+  const table = await list(kind, jsonMediaType, objects, 'Table')
+  t.match(JSON.parse(table.body.toString()), {
+    kind: 'Table',
+    metadata: { continue: 'c' },
+    rows: { length: 100 },
+  })
+  const json = await list(kind, jsonMediaType, objects, 'PartialObjectMetadataList')
+  const protobuf = await list(kind, protobufMediaType, objects, 'PartialObjectMetadataList')
+  t.ok(protobuf.body.equals(encode(JSON.parse(json.body.toString()), protobufMediaType)))
+  t.same([table.pauses, json.pauses, protobuf.pauses], [10, 10, 20])
 })

@@ -64,14 +64,21 @@ async function listBody(clock: Clock, context: EncodeContext, list: ListPayload)
   if (as === 'PartialObjectMetadataList' && mediaType === protobufMediaType) {
     const { asVersion } = context.representation
     const partial = { ...head, kind: as, apiVersion: `meta.k8s.io/${asVersion}` }
-    const items = await new Slicer(clock).map(objects, (object) => protobufMessage(partialMetadata(object, asVersion)))
+    const items = await new Slicer(clock).map(objects, (object) =>
+      protobufMessage(partialMetadata(object, asVersion)),
+    )
     return sealEnvelope({ ...partial, raw: protobufMessage(partial) }, items)
   }
   return encode(listValue(context, head, objects), mediaType)
 }
 
 /** A Table or a PartialObjectMetadataList in JSON. */
-async function transformedJson(clock: Clock, context: EncodeContext, head: ListHead, list: ListPayload): Promise<Uint8Array> {
+async function transformedJson(
+  clock: Clock,
+  context: EncodeContext,
+  head: ListHead,
+  list: ListPayload,
+): Promise<Uint8Array> {
   const { kind, representation } = context
   const table = representation.as === 'Table' ? tableOptions(context) : undefined
   const field = table ? 'rows' : 'items'

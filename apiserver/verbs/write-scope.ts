@@ -35,7 +35,8 @@ export function writeCall(request: ResourceExchange, subresource: string): Write
       isApply,
       warnings,
       annotations,
-      onCost, prefetched,
+      onCost,
+      prefetched,
     },
   }
 }
@@ -97,5 +98,7 @@ export function writeResponse(
 ): HttpResponse {
   const context = encodeContext(parts, request)
   const status = outcome.created ? 201 : 200
-  return outcome.stored ? objectResponse(context, status, outcome.stored) : valueResponse(context, status, outcome.object)
+  return outcome.stored
+    ? objectResponse(context, status, outcome.stored)
+    : valueResponse(context, status, outcome.object)
 }

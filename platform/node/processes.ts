@@ -48,7 +48,7 @@ async function spawnChild(options: SpawnOptions): Promise<ChildProcess> {
   const exited = new Promise<ProcessExit>((resolve) =>
     child.once('exit', (code, signal) => resolve(exitOf(code, signal))),
   )
-  child.stdin?.on('error', () => {}) // the child closed its end: it says so by exiting
+  child.stdin?.on('error', () => {}) // the child closed its input; its exit is reported separately
   let pid: number
   try {
     pid = await started(child, options.command)
@@ -93,7 +93,7 @@ async function run(options: RunOptions): Promise<ProcessResult> {
   const closed = new Promise<ProcessExit>((resolve) =>
     child.once('close', (code, signal) => resolve(exitOf(code, signal))),
   )
-  child.stdin.on('error', () => {}) // it may end before it has read everything; its exit code tells
+  child.stdin.on('error', () => {}) // the child may exit before reading everything
   await started(child, options.command)
   child.stdin.end(options.input)
   const timer = setTimeout(() => child.kill('SIGKILL'), options.timeoutMs)

@@ -36,8 +36,11 @@ const groups = {
 export async function benchCluster(options: ClusterBenchOptions): Promise<void> {
   checkOptions(options)
   const { nodes, upstream } = options
-  const cluster = new E2eCluster('bench-cluster', options.port + 20)
+  const cluster = new E2eCluster(`bench-${options.port}`, options.port + 20)
   const shape = nodes === 0 ? [] : ['--runtime=fake', '--nodes=0', `--fake-nodes=${nodes}`]
+  // The cluster is detached, so it would outlive an interrupted benchmark.
+  for (const signal of ['SIGINT', 'SIGTERM'])
+    process.on(signal, () => void cluster.purge().finally(() => process.exit(1)))
   try {
     const { readyMs } = await cluster.create(...shape, '--timeout=110')
     process.stdout.write('Skedia\n')

@@ -130,10 +130,7 @@ function send(pool: Pool, call: Call): Promise<Answer> {
   })
 }
 
-/**
- * A pooled connection that the server closed meanwhile fails a request that it never saw: safe to repeat for
- * reads.
- */
+/** Retries a GET once after a reset, because the server may just have closed the pooled connection. */
 async function sendOnce(pool: Pool, call: Call): Promise<Answer> {
   try {
     return await send(pool, call)

@@ -1,4 +1,4 @@
-/** Who is at the other end of a TLS socket. */
+/** Extracts the peer's identity from a TLS socket. */
 import { X509Certificate } from 'node:crypto'
 import type { Socket } from 'node:net'
 import { type DetailedPeerCertificate, type PeerCertificate, TLSSocket } from 'node:tls'
@@ -22,7 +22,7 @@ function textsOf(value: string | string[] | undefined): readonly string[] {
 
 function identityOf(socket: TLSSocket, certificate: PeerCertificate): PeerIdentity {
   const identity = {
-    // Of several the last, as who approved the certificate has read it (and as Go does).
+    // Use the last common name, as Go and the CSR approver do.
     commonName: textsOf(certificate.subject.CN).at(-1) ?? '',
     organizations: textsOf(certificate.subject.O),
   }
@@ -34,8 +34,8 @@ function identityOf(socket: TLSSocket, certificate: PeerCertificate): PeerIdenti
 }
 
 /**
- * Whether a chain that TLS has accepted ends at one of these authorities. Signatures tell: two authorities
- * may have one name, and Node then takes either for the issuer.
+ * Whether a verified chain leads to one of these CAs. It checks signatures, because Node may pick the wrong
+ * issuer when two CAs have the same name.
  */
 function isIssued(leaf: DetailedPeerCertificate, authorities: string): boolean {
   const roots = (authorities.match(certificates) ?? []).map((pem) => new X509Certificate(pem))

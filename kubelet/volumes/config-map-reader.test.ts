@@ -1,0 +1,25 @@
+import t from 'tap'
+import { configMaps } from '../../api/core/config-map.ts'
+import { SimWorld } from '../../platform/sim/index.ts'
+import { MemoryApi } from '../testing/memory-api.ts'
+import { createConfigMapReader } from './config-map-reader.ts'
+
+t.test('caches only the root CA, for less than a minute, and never a failure', async (t) => {
+  const world = new SimWorld(1n)
+  const { clock } = world.startProcess({ name: 'n1', machine: world.machine('n1') }).platform
+  const api = new MemoryApi(clock)
+  const { signal } = new AbortController()
+  const reader = createConfigMapReader(clock, api, signal)
+  const read = (name: string) => reader('default', name, signal)
+  const client = api.resource(configMaps, 'default')
+  for (const name of ['kube-root-ca.crt', 'other']) {
+    await t.rejects(read(name))
+    await client.create({ apiVersion: 'v1', kind: 'ConfigMap', metadata: { name } })
+    await t.resolves(read(name))
+  }
+  api.isDown = true
+  await t.rejects(read('other'))
+  await t.resolves(read('kube-root-ca.crt'))
+  await world.run(60_000)
+  await t.rejects(read('kube-root-ca.crt'))
+})
