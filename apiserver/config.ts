@@ -75,6 +75,10 @@ export interface ApiserverConfig {
   readonly apiAudiences?: readonly string[] | undefined
   /** How the apiserver presents itself to kubelets. */
   readonly kubeletClientTls: TlsIdentity
+  /** Node address types for reaching kubelets, in order of preference. */
+  readonly kubeletAddressTypes?: readonly string[] | undefined
+  /** Inclusive. Defaults to 30000-32767. */
+  readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
   /** Virtual addresses of Services: `10.96.0.0/16`; for two IP families `10.96.0.0/16,fd00:96::/108`. */
   readonly serviceCidr: string
   /** The front proxy's certificate towards aggregated API servers; without it they know no user. */

@@ -189,7 +189,7 @@ export function buildParts(platform: Platform, config: ApiserverConfig, tasks: T
     storedBoundObjects(storage),
   )
   const random = platform.random.fork('registry')
-  const hooks = createHooks({ storage, clock, random, serviceCidr: config.serviceCidr })
+  const hooks = createHooks({ ...config, storage, clock, random })
   const { signal } = tasks
   const authentication = createAuthentication(
     { ...platform, storage, serviceAccounts: tokens, apiAudiences: tokens.audiences, signal },

@@ -68,11 +68,12 @@ export type GrpcHandler = (call: GrpcServerCall) => void
 
 /** Observes a server's calls, for metrics. Sizes are message sizes. */
 export interface GrpcObserver {
-  onStart(path: string): void
+  /** May return the current time, which is passed to `onEnd`. */
+  onStart(path: string): number | void
   onReceive(path: string, sizeBytes: number): void
   onSend(path: string, sizeBytes: number): void
   /** `code` is the status sent, or `cancelled` if the client disconnected first. */
-  onEnd(path: string, code: number): void
+  onEnd(path: string, code: number, startedMs?: number): void
 }
 
 /** A call failed or could not be sent. */

@@ -13,6 +13,7 @@ export interface HookParts {
   readonly clock: Clock
   readonly random: Random
   readonly serviceCidr: string
+  readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
 }
 
 /** Every hook by its resource. */

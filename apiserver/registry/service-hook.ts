@@ -26,8 +26,7 @@ import { familiesOf } from './service-families.ts'
 import { dropTypeDependentFields } from './service-fields.ts'
 import { addedRanges, addressesToTry, isReserved } from './service-ranges.ts'
 
-const nodePortMin = 30_000
-const nodePortMax = 32_767
+const defaultNodePortRange = { min: 30_000, max: 32_767 }
 const drawsMax = 64
 const headless = 'None'
 
@@ -36,6 +35,7 @@ export interface ServiceHookParts {
   readonly clock: Clock
   readonly random: Random
   readonly serviceCidr: string
+  readonly nodePortRange?: { readonly min: number; readonly max: number } | undefined
 }
 
 interface Allocators {
@@ -295,11 +295,12 @@ async function takePort(
 ): Promise<void> {
   const { held, item, nodePort, field } = requested
   if (held.has(item) || ledger.takenPorts.includes(item)) return
-  const isInRange = nodePort >= nodePortMin && nodePort <= nodePortMax
+  const { min, max } = allocators.parts.nodePortRange ?? defaultNodePortRange
+  const isInRange = nodePort >= min && nodePort <= max
   if (isInRange && (await tryTake(allocators.ports, ledger, ledger.takenPorts, item))) return
   const text = isInRange
     ? 'provided port is already allocated'
-    : `provided port is not in the valid range. The range of valid ports is ${nodePortMin}-${nodePortMax}`
+    : `provided port is not in the valid range. The range of valid ports is ${min}-${max}`
   throw refuse(ledger, [invalidValue(field, nodePort, text)])
 }
 
@@ -328,9 +329,10 @@ async function drawNumber(
   itemOf: (nodePort: number) => string,
   first?: number,
 ): Promise<number> {
-  const size = nodePortMax - nodePortMin + 1
-  for (let draw = 0; draw < size; draw += 1) {
-    const drawn = draw < drawsMax ? nodePortMin + allocators.parts.random.int(size) : nodePortMin + draw
+  const { min, max } = allocators.parts.nodePortRange ?? defaultNodePortRange
+  const size = max - min + 1
+  for (let draw = 0; draw < drawsMax + size; draw += 1) {
+    const drawn = draw < drawsMax ? min + allocators.parts.random.int(size) : min + draw - drawsMax
     const nodePort = draw === 0 && first ? first : drawn
     if (await tryTake(allocators.ports, ledger, ledger.takenPorts, itemOf(nodePort))) return nodePort
   }

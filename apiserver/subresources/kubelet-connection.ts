@@ -46,7 +46,7 @@ export function containerOf(pod: KubeObject, asked: string | null): string {
 }
 
 /** `https://10.64.0.2:10250` of the kubelet that runs a pod. @throws ApiError 400, 500 */
-export async function kubeletUrl(parts: Pick<Parts, 'storage'>, pod: KubeObject): Promise<string> {
+export async function kubeletUrl(parts: Pick<Parts, 'storage' | 'config'>, pod: KubeObject): Promise<string> {
   const name = fieldOf(pod['spec'], 'nodeName')
   if (typeof name !== 'string' || name === '')
     throw badRequest(`pod ${pod.metadata.name ?? ''} does not have a host assigned`)
@@ -54,17 +54,20 @@ export async function kubeletUrl(parts: Pick<Parts, 'storage'>, pod: KubeObject)
 }
 
 /** The kubelet of a node. @throws ApiError 404, 500 */
-export async function nodeUrl(parts: Pick<Parts, 'storage'>, name: string): Promise<string> {
+export async function nodeUrl(parts: Pick<Parts, 'storage' | 'config'>, name: string): Promise<string> {
   return `https://${formatAddress(await kubeletAddress(parts, name))}`
 }
 
 /** @throws ApiError 404, 500 */
-export async function kubeletAddress(parts: Pick<Parts, 'storage'>, name: string): Promise<Address> {
+export async function kubeletAddress(
+  parts: Pick<Parts, 'storage' | 'config'>,
+  name: string,
+): Promise<Address> {
   const stored = await parts.storage.get(objectKey(nodes, '', name))
   if (!stored) throw notFound(nodes, name)
   const { status } = trusted<Node>(stored.object())
   const addresses = status?.addresses ?? []
-  const address = dialable
+  const address = (parts.config.kubeletAddressTypes ?? dialable)
     .map((type) => addresses.find((candidate) => candidate.type === type)?.address)
     .find((candidate) => candidate !== undefined)
   if (address === undefined) throw internalError(`node ${name} has reported no address yet`)

@@ -21,6 +21,7 @@ import { type AdmissionFlags, addAdmissionFlags, readAdmission } from './admissi
 import { addComponentFlags, type ComponentFlags, parseBoolean, parsePort } from './component-flags.ts'
 import { addFeatureFlags, type FeatureFlags, hasMutatingPolicies } from './feature-flags.ts'
 import { liveIdentity } from '../../cluster/live-identity.ts'
+import { addNetworkFlags, bindHostsOf, type NetworkFlags } from './network-flags.ts'
 import { defaultApiserverName } from './replica-names.ts'
 import { runComponent, startError } from './run-component.ts'
 import { addServingFlags, readServing, type ServingFlags } from './serving-flags.ts'
@@ -33,11 +34,10 @@ export interface ApiserverFlags
     AccessFlags,
     AdmissionFlags,
     FeatureFlags,
+    NetworkFlags,
     ServingFlags {
   readonly name?: string
-  readonly bindAddress: string
   readonly securePort: number
-  readonly advertiseAddress?: string
   readonly clientCaFile: string
   readonly tlsCertFile?: string
   readonly tlsPrivateKeyFile?: string
@@ -69,7 +69,10 @@ export const apiserver: Subcommand = {
   define: (command, choose) => {
     command
       .option('--name <name>', 'unique name of this replica in logs and Leases (default: hostname and port)')
-      .option('--bind-address <ip,…>', 'addresses to listen on', '127.0.0.1')
+      .option(
+        '--bind-address <ip,…>',
+        'addresses to listen on (default: 127.0.0.1, or all if --advertise-address is not loopback)',
+      )
       .option('--secure-port <port>', 'HTTPS port', parsePort, 6443)
       .option(
         '--advertise-address <ip>',
@@ -80,7 +83,10 @@ export const apiserver: Subcommand = {
       .option('--tls-cert-file <file>', 'serving certificate (default: apiserver.crt in --cert-dir)')
       .option('--tls-private-key-file <file>', 'private key for --tls-cert-file')
       .option('--cert-dir <dir>', 'directory for a self-signed serving certificate, if none is given')
-      .option('--kubelet-certificate-authority <file>', "CA that verifies kubelets' serving certificates")
+      .option(
+        '--kubelet-certificate-authority <file>',
+        "CA that verifies kubelets' serving certificates (default: not verified)",
+      )
       .option(
         '--kubelet-client-certificate <file>',
         'client certificate for kubelets (default: the serving certificate)',
@@ -117,7 +123,7 @@ export const apiserver: Subcommand = {
       .option('--service-cluster-ip-range <cidr>', 'range of Service cluster IPs', '10.96.0.0/16')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
       .option('--encryption-provider-config <file>', 'EncryptionConfiguration file for encryption at rest')
-    addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(command))))
+    addServingFlags(addAdmissionFlags(addFeatureFlags(addAccessFlags(addNetworkFlags(command)))))
     addComponentFlags(command).action(() =>
       choose((shell) => runApiserver(shell, command.opts<ApiserverFlags>())),
     )
@@ -156,6 +162,8 @@ async function runApiserver(shell: Shell, given: ApiserverFlags): Promise<number
     name: nameOf(flags),
     flags,
     start: async (platform) => {
+      if (flags.kubeletCertificateAuthority === undefined)
+        platform.log.warn("kubelets' certificates are not verified; set --kubelet-certificate-authority")
       const side = createSideThread(flags)
       const config: ApiserverConfig = { ...configOf(platform, flags, credentials), ...serving, side }
       const running = await startApiserver(platform, config)
@@ -183,7 +191,7 @@ export function configOf(
   flags: ApiserverFlags,
   credentials = readCredentials(flags),
 ): ApiserverConfig {
-  const bindAddresses = flags.bindAddress.split(',').map((host) => ({ host, port: flags.securePort }))
+  const bindAddresses = bindHostsOf(flags).map((host) => ({ host, port: flags.securePort }))
   const advertised = flags.advertiseAddress ?? bindAddresses[0]?.host ?? '127.0.0.1'
   const { descriptionsFile } = flags
   return {
@@ -198,6 +206,8 @@ export function configOf(
     extendsTokenExpiration: flags.serviceAccountExtendTokenExpiration,
     apiAudiences: flags.apiAudiences,
     kubeletClientTls: credentials.kubeletTls,
+    kubeletAddressTypes: flags.kubeletPreferredAddressTypes,
+    nodePortRange: flags.serviceNodePortRange,
     proxyClientTls: credentials.proxyTls,
     serviceCidr: flags.serviceClusterIpRange,
     clusterDomain: flags.clusterDomain,
@@ -232,11 +242,7 @@ async function ensureServingCertificate(flags: ApiserverFlags): Promise<void> {
     commonName: 'kube-apiserver',
     dnsNames: ['localhost', 'kubernetes', 'kubernetes.default', 'kubernetes.default.svc'],
     ipAddresses: [
-      ...new Set([
-        '127.0.0.1',
-        ...flags.bindAddress.split(','),
-        ...(flags.advertiseAddress?.split(',') ?? []),
-      ]),
+      ...new Set(['127.0.0.1', ...bindHostsOf(flags), ...(flags.advertiseAddress?.split(',') ?? [])]),
     ],
     days: 365,
   })
@@ -252,11 +258,14 @@ function readCredentials(flags: ApiserverFlags) {
     return {
       tls: readIdentity(files, { ca: flags.clientCaFile, ...serving }),
       storeTls: readStoreTls(files, flags),
-      kubeletTls: readIdentity(files, {
-        ca: flags.kubeletCertificateAuthority ?? flags.clientCaFile,
-        certificate: flags.kubeletClientCertificate ?? serving.certificate,
-        key: flags.kubeletClientKey ?? serving.key,
-      }),
+      kubeletTls: {
+        ...readIdentity(files, {
+          ca: flags.kubeletCertificateAuthority ?? flags.clientCaFile,
+          certificate: flags.kubeletClientCertificate ?? serving.certificate,
+          key: flags.kubeletClientKey ?? serving.key,
+        }),
+        isUnverified: flags.kubeletCertificateAuthority === undefined,
+      },
       proxyTls:
         flags.proxyClientCertFile === undefined || flags.proxyClientKeyFile === undefined
           ? undefined

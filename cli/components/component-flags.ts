@@ -1,4 +1,4 @@
-/** Flags that every component has, and parsers of the values that their upstream twins take. */
+/** Flags shared by all components, and parsers for common flag values. */
 import { type Command, InvalidArgumentError, Option } from 'commander'
 import { CliError } from '../../cluster/cli-error.ts'
 import type { Address } from '../../platform/network.ts'
@@ -7,6 +7,8 @@ import { parseDuration } from '../../platform/duration.ts'
 
 export interface ComponentFlags {
   readonly healthzBindAddress?: Address
+  readonly metricsBindAddress?: Address
+  readonly profiling?: boolean
   readonly metricsClients?: readonly string[]
   readonly profilingTokenFile?: string
   readonly tunnelSocket?: string
@@ -14,17 +16,27 @@ export interface ComponentFlags {
   readonly logLevel: LogLevel
 }
 
-/** Adds `--healthz-bind-address` and `--log-level`. */
 export function addComponentFlags(command: Command): Command {
   return command
     .option(
+      '--metrics-bind-address <ip:port>',
+      'additional address that serves only /metrics, without authentication',
+      parseAddress,
+    )
+    .option('--profiling [bool]', 'accepted for compatibility; pprof is never served', parseBoolean)
+    .option('-v, --v <level>', 'log verbosity; 4 or more selects --log-level=debug', parseVerbosity)
+    .on(
+      'option:v',
+      (text: string) => parseVerbosity(text) >= 4 && command.setOptionValue('logLevel', 'debug'),
+    )
+    .option(
       '--healthz-bind-address <ip:port>',
-      'serve /healthz, /readyz, /metrics and /status here, in plain HTTP',
+      'address for /healthz, /readyz, /metrics and /status over plain HTTP',
       parseAddress,
     )
     .option(
       '--metrics-clients <ip,…>',
-      'who may read /metrics and /status there (default: who reaches it)',
+      'client addresses that may read /metrics and /status on that address (default: all)',
       (text: string) => text.split(','),
     )
     .option(
@@ -38,7 +50,7 @@ export function addComponentFlags(command: Command): Command {
         .hideHelp(),
     )
     .addOption(
-      new Option('--log-level <level>', 'what is worth a line')
+      new Option('--log-level <level>', 'minimum level to log')
         .choices(['debug', 'info', 'warn', 'error'])
         .default('info'),
     )
@@ -52,7 +64,7 @@ export function parseAddress(text: string): Address {
   return { host: match[1] ?? match[2] ?? '', port }
 }
 
-/** As Go's strconv.ParseBool. */
+/** Accepts the same values as Go's strconv.ParseBool. */
 export function parseBoolean(text: string): boolean {
   if (['true', '1', 't', 'T', 'TRUE', 'True'].includes(text)) return true
   if (['false', '0', 'f', 'F', 'FALSE', 'False'].includes(text)) return false
@@ -66,13 +78,13 @@ export function parsePort(text: string): number {
   return port
 }
 
-/** A flag of the apiserver that cannot be used, and why. */
+/** The error for an invalid apiserver flag. */
 export function wrong(flag: string, found: string): CliError {
   return new CliError({
     code: 'E_COMPONENT',
     message: `cannot use ${flag}`,
     found,
-    fixes: [{ command: 'skedia apiserver --help', why: 'what each flag takes' }],
+    fixes: [{ command: 'skedia apiserver --help', why: 'list all flags' }],
   })
 }
 
@@ -82,4 +94,9 @@ export function parseDurationFlag(text: string): number {
   if (ms === undefined || ms < 0)
     throw new InvalidArgumentError('expected a duration such as 500ms, 15s or 1m30s.')
   return ms
+}
+
+function parseVerbosity(text: string): number {
+  if (!/^=?\d+$/.test(text)) throw new InvalidArgumentError('expected a whole number.')
+  return Number(text.replace('=', ''))
 }

@@ -1,9 +1,15 @@
 /**
- * `skedia proxy`: one Service proxy, with kube-proxy's flags. Programs the network namespace that it runs in.
- * With `--cluster-dns` it also is the node's name server: both follow the same Services.
+ * `skedia proxy`: the Service proxy, with kube-proxy's flags. It programs its own network namespace. With
+ * `--cluster-dns` it also serves cluster DNS from the same informers.
  */
-import { Option } from 'commander'
+import { type Command, Option } from 'commander'
 import { createInformers } from '../../client/index.ts'
+import { CliError } from '../../cluster/cli-error.ts'
+import type { Shell } from '../../cluster/shell.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { createNodeFiles } from '../../platform/node/files.ts'
+import { readHostname } from '../../platform/node/hostname.ts'
+import type { Platform } from '../../platform/platform.ts'
 import { TaskGroup } from '../../platform/tasks.ts'
 import { createKernelRules, startNetworkPolicies, startProxy } from '../../proxy/index.ts'
 import type { Subcommand } from '../subcommand.ts'
@@ -11,74 +17,104 @@ import { type ApiAccessFlags, addApiAccessFlags, apiClientFrom } from './api-acc
 import { addComponentFlags, type ComponentFlags } from './component-flags.ts'
 import { startDnsWith } from './dns.ts'
 import { addDnsFlags, type DnsFlags, dnsPort } from './dns-flags.ts'
-import { runComponent } from './run-component.ts'
+import { type RunningComponent, runComponent } from './run-component.ts'
 
 interface ProxyFlags extends ComponentFlags, ApiAccessFlags, DnsFlags {
+  readonly config?: string
   readonly hostnameOverride: string
   readonly proxyMode: 'nftables' | 'iptables' | 'ipvs' | 'none'
   readonly clusterCidr?: string
   readonly clusterDns?: string
 }
 
-/** The verb. */
 export const proxy: Subcommand = {
   define: (command, choose) => {
-    addApiAccessFlags(command)
-      .requiredOption('--hostname-override <name>', "the Node object's name")
+    addApiAccessFlags(command, { isRequired: false })
+      .option('--config <file>', 'KubeProxyConfiguration file; flags override it')
+      .option('--hostname-override <name>', 'name of the Node (default: the hostname)')
       .addOption(
-        new Option('--proxy-mode <mode>', 'how Services get into the kernel; none: not at all')
+        new Option('--proxy-mode <mode>', 'kernel backend for Services; none programs no rules')
           .choices(['nftables', 'iptables', 'ipvs', 'none'])
           .default('nftables'),
       )
-      .option('--cluster-cidr <cidr>', 'traffic from elsewhere is masqueraded')
-      .option('--cluster-dns <ip>', 'serve names there too: an address that this node has')
+      .option('--cluster-cidr <cidr>', 'pod address range; Service traffic from other sources is masqueraded')
+      .option('--cluster-dns <ip>', 'local address on which to serve cluster DNS')
       .option('--cluster-domain <domain>', "the cluster's DNS domain", 'cluster.local')
-    addComponentFlags(addDnsFlags(command)).action(() =>
-      choose((shell) => {
-        const flags = command.opts<ProxyFlags>()
-        const { clusterDns } = flags
-        return runComponent({
-          shell,
-          name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
-          flags,
-          start: async (platform) => {
-            const client = await apiClientFrom(platform, flags, 'skedia-proxy')
-            const tasks = new TaskGroup((error) => platform.fatal(error))
-            const informers = createInformers(platform, client, tasks)
-            const kernel = createKernelRules(platform.processes)
-            const running = await startProxy(platform, {
-              nodeName: flags.hostnameOverride,
-              informers,
-              mode: flags.proxyMode,
-              clusterCidr: flags.clusterCidr ?? '',
-              ownAddresses: clusterDns === undefined ? [] : [clusterDns],
-              kernel,
-            })
-            const dns =
-              clusterDns && startDnsWith(platform, flags, { host: clusterDns, port: dnsPort }, informers)
-            const policies =
-              flags.proxyMode === 'none'
-                ? undefined
-                : startNetworkPolicies(platform, {
-                    nodeName: flags.hostnameOverride,
-                    informers,
-                    kernel,
-                    dnsAddress: clusterDns,
-                  })
-            informers.start()
-            return {
-              detail: () => running.health(),
-              close: async () => {
-                if (dns) await dns.close()
-                await policies?.close()
-                await running.close()
-                await tasks.close()
-                client.close()
-              },
-            }
-          },
-        })
-      }),
-    )
+    addComponentFlags(addDnsFlags(command)).action(() => choose((shell) => runProxy(shell, command)))
   },
+}
+
+async function runProxy(shell: Shell, command: Command): Promise<number> {
+  const ignoredFields = await applyConfiguration(shell, command)
+  const given = command.opts<ProxyFlags>()
+  if (!given.kubeconfig) {
+    const message = 'skedia proxy: --kubeconfig is required unless --config sets clientConnection.kubeconfig'
+    throw new CliError({ code: 'E_USAGE', message, fixes: [{ command: 'skedia proxy --help' }] })
+  }
+  const flags = { ...given, hostnameOverride: given.hostnameOverride || readHostname() }
+  return runComponent({
+    shell,
+    name: flags.hostnameOverride.replace(/^n(\d+)$/, 'p$1'),
+    flags,
+    start: (platform) => {
+      for (const field of ignoredFields) platform.log.warn(`${flags.config}: ${field} has no effect`)
+      return start(platform, flags)
+    },
+  })
+}
+
+/** Sets the options from `--config`, with flags taking precedence. Returns the fields that it ignored. */
+async function applyConfiguration(shell: Shell, command: Command): Promise<readonly string[]> {
+  const { config } = command.opts<ProxyFlags>()
+  if (config === undefined) return []
+  const { parseProxyConfiguration } = await import('./proxy-configuration.ts')
+  try {
+    const { args, ignoredFields } = parseProxyConfiguration(createNodeFiles().readText(config))
+    command.parseOptions([...args, ...shell.args.slice(1)])
+    return ignoredFields
+  } catch (cause) {
+    throw new CliError({
+      code: 'E_USAGE',
+      message: `cannot use --config ${config}`,
+      found: messageOf(cause),
+      cause,
+    })
+  }
+}
+
+async function start(platform: Platform, flags: ProxyFlags): Promise<RunningComponent> {
+  const { clusterDns } = flags
+  const client = await apiClientFrom(platform, flags, 'skedia-proxy')
+  const tasks = new TaskGroup((error) => platform.fatal(error))
+  const informers = createInformers(platform, client, tasks)
+  const kernel = createKernelRules(platform.processes)
+  const running = await startProxy(platform, {
+    nodeName: flags.hostnameOverride,
+    informers,
+    mode: flags.proxyMode,
+    clusterCidr: flags.clusterCidr ?? '',
+    ownAddresses: clusterDns === undefined ? [] : [clusterDns],
+    kernel,
+  })
+  const dns = clusterDns && startDnsWith(platform, flags, { host: clusterDns, port: dnsPort }, informers)
+  const policies =
+    flags.proxyMode === 'none'
+      ? undefined
+      : startNetworkPolicies(platform, {
+          nodeName: flags.hostnameOverride,
+          informers,
+          kernel,
+          dnsAddress: clusterDns,
+        })
+  informers.start()
+  return {
+    detail: () => running.health(),
+    close: async () => {
+      if (dns) await dns.close()
+      await policies?.close()
+      await running.close()
+      await tasks.close()
+      client.close()
+    },
+  }
 }

@@ -1,11 +1,11 @@
 /**
- * Runs one component in the foreground: builds its powers, opens the health endpoint, starts it, and closes
- * it in order on SIGTERM or Ctrl-C. It also ends when its supervisor is gone, however that went: the open
- * pipe on standard input tells.
+ * Runs one component in the foreground: creates its platform, opens the health endpoint, starts it, and shuts
+ * it down on SIGTERM or SIGINT. A supervised component also exits when its supervisor does, which it detects
+ * by standard input closing.
  */
 
 import { CliError, type ErrorCode, exitCodes } from '../../cluster/cli-error.ts'
-import { type HealthAction, listenHealth } from '../../cluster/health/health-server.ts'
+import { type HealthAction, listenHealth, listenMetrics } from '../../cluster/health/health-server.ts'
 import type { Problem } from '../../cluster/problem.ts'
 import type { Shell } from '../../cluster/shell.ts'
 import { messageOf } from '../../platform/assert.ts'
@@ -18,13 +18,13 @@ import type { Component, Platform } from '../../platform/platform.ts'
 import type { ComponentFlags } from './component-flags.ts'
 import { readFlagFile } from '../../cluster/flag-file.ts'
 
-/** What the component tells the health endpoint, once it runs. */
+/** The state that a running component reports to the health endpoint. */
 export interface RunningComponent extends Component {
   isReady?(): boolean
   isLeading?(): boolean
-  /** Settles when it has ended and closed by itself, with the reason. */
+  /** Resolves with the reason if the component shuts down by itself. */
   readonly ended?: Promise<Error>
-  /** More for `/status`. */
+  /** Extra fields for `/status`. */
   detail?(): unknown
   /** Shown by `skedia status` and the dashboard. */
   problems?(): readonly Problem[]
@@ -36,17 +36,17 @@ export interface ComponentRun<C extends RunningComponent> {
   readonly name: string
   readonly flags: ComponentFlags
   readonly start: (platform: Platform) => Promise<C>
-  /** Actions of the health endpoint; asked for after `wrap`. */
+  /** Actions of the health endpoint. Called after `wrap`. */
   readonly actions?: () => ReadonlyMap<string, HealthAction> | undefined
   readonly actionToken?: string | undefined
-  /** Replaces powers before the component sees them. */
+  /** Decorates the platform before the component receives it. */
   readonly wrap?: (platform: Platform) => Platform
 }
 
-/** A component that does not close in this time is left to the operating system. */
+/** After this time the process exits without finishing its shutdown. */
 const closeTimeoutMs = 8_000
 
-/** Resolves with the exit code when the component has been closed. @throws CliError when it cannot start */
+/** Resolves with the exit code after shutdown. @throws CliError if the component cannot start */
 export async function runComponent<C extends RunningComponent>(run: ComponentRun<C>): Promise<number> {
   const base = await platformOf(run.name, run.flags)
   installFatalHandlers(base.fatal)
@@ -54,11 +54,15 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
   const stopped = stopRequest(run.shell)
   let component: C | undefined
   const health = await openHealth(run, platform, () => component)
+  const { metricsBindAddress } = run.flags
+  let metrics: Listener | undefined
   try {
+    metrics = metricsBindAddress && (await listenMetrics(platform, metricsBindAddress))
+    if (run.flags.profiling) platform.log.warn('--profiling has no effect; see docs/profiling.md')
     const starting = run.start(platform)
-    starting.catch(() => {}) // it is awaited below; a stop may come first
+    starting.catch(() => {}) // awaited below, unless a signal arrives first
     component = await Promise.race([starting, stopped])
-    if (component === undefined) return exitCodes.ok // asked to stop before it had started
+    if (component === undefined) return exitCodes.ok // stopped during startup
     platform.log.info(`${run.name} serves`)
     const ended = await Promise.race([stopped, component.ended ?? stopped])
     await closeInTime(platform, component)
@@ -69,6 +73,7 @@ export async function runComponent<C extends RunningComponent>(run: ComponentRun
     platform.log.error(shown.message, { found: shown.found, code: shown.code })
     throw shown
   } finally {
+    await metrics?.close()
     await health?.close()
   }
 }
@@ -86,7 +91,7 @@ function stopRequest(shell: Shell): Promise<undefined> {
     const stop = () => resolve(undefined)
     shell.onSignal('SIGTERM', stop)
     shell.onSignal('SIGINT', stop)
-    // Under a supervisor standard input is its pipe; a person's terminal or a file says nothing.
+    // Only under a supervisor does the end of standard input mean that the parent has exited.
     if (shell.env['SKEDIA_SUPERVISED'] === '1') watchParent(() => shell.exit(exitCodes.ok))
   })
 }
@@ -127,10 +132,10 @@ async function closeInTime(platform: Platform, component: Component): Promise<vo
   })
   const outcome = await Promise.race([component.close().then(() => 'closed' as const), late])
   timer?.cancel()
-  if (outcome === 'late') platform.log.warn('did not close in time; ending all the same', { closeTimeoutMs })
+  if (outcome === 'late') platform.log.warn('shutdown timed out; exiting', { closeTimeoutMs })
 }
 
-/** What kept the component from starting, in four parts. */
+/** Converts a startup failure into a CliError with suggested fixes. */
 export function startError(name: string, error: unknown): CliError {
   if (error instanceof CliError) return error
   const found = messageOf(error)
@@ -141,40 +146,46 @@ export function startError(name: string, error: unknown): CliError {
 function diagnose(error: unknown): { code: ErrorCode; fixes: readonly { command: string; why?: string }[] } {
   switch (codeOf(error)) {
     case 'EADDRINUSE':
-      return { code: 'E_PORT_IN_USE', fixes: [{ command: 'ss -ltnp', why: 'who holds it' }] }
+      return {
+        code: 'E_PORT_IN_USE',
+        fixes: [{ command: 'ss -ltnp', why: 'find the process that uses the port' }],
+      }
     case 'EACCES':
     case 'EPERM':
     case 'EROFS':
     case 'unwritable':
-      return { code: 'E_DIR_UNWRITABLE', fixes: [{ command: 'ls -ld <the path above>', why: 'who owns it' }] }
+      return {
+        code: 'E_DIR_UNWRITABLE',
+        fixes: [{ command: 'ls -ld <the path above>', why: 'check owner and permissions' }],
+      }
     case 'ENOSPC':
     case 'EDQUOT':
     case 'no-space':
-      return { code: 'E_DISK_FULL', fixes: [{ command: 'df -h', why: 'free some, then start again' }] }
+      return { code: 'E_DISK_FULL', fixes: [{ command: 'df -h', why: 'free disk space, then start again' }] }
     case 'ELOCKED':
     case 'locked':
       return {
         code: 'E_ALREADY_RUNNING',
-        fixes: [{ command: 'skedia ls', why: 'the clusters of this machine' }],
+        fixes: [{ command: 'skedia ls', why: 'list the clusters on this machine' }],
       }
     default:
       return isDataError(error)
         ? {
             code: 'E_DATA',
-            fixes: [{ command: 'skedia status', why: 'the others go on while they are a majority' }],
+            fixes: [{ command: 'skedia status', why: 'check whether the other members have a quorum' }],
           }
         : { code: 'E_COMPONENT', fixes: [] }
   }
 }
 
-/** The operating system's code, or that of the store's own errors. */
+/** The errno name, or the code of a store error. */
 function codeOf(error: unknown): string {
   if (error instanceof NetworkError || error instanceof DiskError || error instanceof FilesError)
     return error.code
   return isDataError(error) && error instanceof Error && 'code' in error ? String(error.code) : ''
 }
 
-/** Errors of raft and store about what lies on disk, by the names that they carry. */
+/** Recognizes Raft and store errors about on-disk data by name, which avoids importing those modules. */
 function isDataError(error: unknown): boolean {
   return error instanceof Error && ['WalError', 'DataDirectoryError', 'BackendError'].includes(error.name)
 }

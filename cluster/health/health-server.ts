@@ -69,11 +69,7 @@ async function answer(metrics: Metrics, source: HealthSource, request: HttpReque
     case '/readyz':
       return source.isReady() ? text(200, 'ok') : text(503, 'not ready')
     case '/metrics':
-      return {
-        status: 200,
-        headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' },
-        body: await metrics.expose(),
-      }
+      return exposition(metrics)
     case '/status': {
       const status: HealthStatus = {
         name: source.name,
@@ -112,4 +108,22 @@ async function profile(request: unknown, signal: AbortSignal): Promise<unknown> 
 
 function text(status: number, body: string): HttpResponse {
   return { status, headers: { 'content-type': 'text/plain; charset=utf-8' }, body: `${body}\n` }
+}
+
+/** Serves only `/metrics`. @throws NetworkError EADDRINUSE */
+export function listenMetrics(
+  { network, metrics }: { readonly network: Network; readonly metrics: Metrics },
+  address: Address,
+): Promise<Listener> {
+  const request = async ({ url }: HttpRequest): Promise<HttpResponse> =>
+    url.split('?')[0] === '/metrics' ? exposition(metrics) : text(404, 'paths: /metrics')
+  return network.listenHttp({ address, tls: undefined, handler: { request } })
+}
+
+async function exposition(metrics: Metrics): Promise<HttpResponse> {
+  return {
+    status: 200,
+    headers: { 'content-type': 'text/plain; version=0.0.4; charset=utf-8' },
+    body: await metrics.expose(),
+  }
 }

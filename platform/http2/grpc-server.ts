@@ -60,6 +60,7 @@ class ServerCall implements GrpcServerCall, StreamHandler {
   #reader: MessageReader | undefined
   #hasHead = false
   #isOver = false
+  #startedMs: number | undefined
 
   constructor(stream: Http2Stream, path: string, fields: readonly string[], context: CallContext) {
     this.#stream = stream
@@ -87,7 +88,7 @@ class ServerCall implements GrpcServerCall, StreamHandler {
 
   /** Passes the call to its handler. With `isEnd`, the request has no messages. */
   start(isEnd: boolean): void {
-    this.#context.observer?.onStart(this.path)
+    this.#startedMs = this.#context.observer?.onStart(this.path) ?? undefined
     try {
       this.#context.grpc(this)
       if (isEnd && !this.#isOver) this.onEnd()
@@ -109,14 +110,14 @@ class ServerCall implements GrpcServerCall, StreamHandler {
     if (this.#isOver) return
     this.#isOver = true
     this.#put(message)
-    this.#context.observer?.onEnd(this.path, grpcCodes.ok)
+    this.#context.observer?.onEnd(this.path, grpcCodes.ok, this.#startedMs)
     this.#stream.end(okTrailers)
   }
 
   finish(status: GrpcStatus, trailers?: Readonly<Record<string, string>>): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#context.observer?.onEnd(this.path, status.code)
+    this.#context.observer?.onEnd(this.path, status.code, this.#startedMs)
     if (status.code === grpcCodes.ok && trailers === undefined && this.#hasHead) {
       this.#stream.end(okTrailers)
       return
@@ -150,7 +151,7 @@ class ServerCall implements GrpcServerCall, StreamHandler {
   onReset(_reset: StreamReset): void {
     if (this.#isOver) return
     this.#isOver = true
-    this.#context.observer?.onEnd(this.path, grpcCodes.cancelled)
+    this.#context.observer?.onEnd(this.path, grpcCodes.cancelled, this.#startedMs)
     try {
       this.onCancel()
     } catch (error) {

@@ -49,6 +49,7 @@ import { Snapshots } from './snapshots.ts'
 import { Transfers } from './transfers.ts'
 import type { RaftTuning } from './tuning.ts'
 import { coreOptions } from './tuning.ts'
+import { createTrafficMetrics } from '../transport/traffic-metrics.ts'
 
 export type RaftPlatform = Pick<
   Platform,
@@ -168,6 +169,7 @@ export class Driver implements RaftNode {
       },
       onMessages: (messages) => this.#receive(messages),
       onLost: (peer) => this.#peerLost(peer),
+      traffic: createTrafficMetrics(platform.metrics),
       onRoundTrip: createRoundTripMetric(platform.metrics),
       onGone: (peer) => this.#run(() => this.#core.leaderGone(peer, this.#nowMs())),
       onRemoved: (how) => this.#removed(how),

@@ -17,6 +17,7 @@ import { decodeHello, encodeHello, encodeRefusal, HandshakeRefused, checkHello }
 import { sendDiscoveryResponse, isDiscoveryRequest } from './discovery.ts'
 import type { LinkOptions, LinkPeer } from './peer-link.ts'
 import { dialPeer, PeerLink } from './peer-link.ts'
+import type { TrafficMetrics } from './traffic-metrics.ts'
 
 /** An incoming connection is closed if it sends no hello within this time. */
 const helloTimeoutMs = 2000
@@ -24,6 +25,7 @@ const helloTimeoutMs = 2000
 const unknownPeersMax = 8
 
 export interface TransportOptions extends Omit<LinkOptions, 'peer' | 'onLost'> {
+  readonly traffic?: TrafficMetrics
   readonly listenPeer: RaftMember['peerAddress']
   /** A connection with no response for this long is redialed. */
   readonly silenceMs: number
@@ -130,7 +132,10 @@ export class Transport {
 
   /** Sends messages to `to` as one frame. Returns false if it was dropped. */
   send(to: MemberId, messages: readonly WireMessage[]): boolean {
-    const isSent = this.#links.get(to)?.link.send(this.#encode(messages)) ?? false
+    const frame = this.#encode(messages)
+    const isSent = this.#links.get(to)?.link.send(frame) ?? false
+    if (isSent) this.#options.traffic?.sent(to, frame.length)
+    else this.#options.traffic?.failed(to, 1)
     if (!isSent) this.#options.onLost(to)
     return isSent
   }
@@ -257,6 +262,7 @@ export class Transport {
   #receive(connection: FrameConnection, from: MemberId, frame: Uint8Array): void {
     const { rules, log, onMessages } = this.#options
     this.#links.get(from)?.link.recordContact()
+    this.#options.traffic?.received(from, frame.length)
     let messages: readonly WireMessage[]
     try {
       messages = decodeMessages(frame, { from, to: rules.id })

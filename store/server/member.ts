@@ -217,7 +217,7 @@ function openPorts(parts: {
     monitors: config.listenMetrics ?? [],
     onFrames: (connection) => server.accept(connection),
     grpc: gate.grpc(etcd.handle),
-    observer: createGrpcMetrics(platform.metrics),
+    observer: createGrpcMetrics(platform.metrics, platform.clock),
     http: gate.http(http.clients),
     monitorHttp: gate.http(http.monitors),
     messageBytesMax: requestBytesMax + grpcOverheadBytes,

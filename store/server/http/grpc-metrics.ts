@@ -3,10 +3,12 @@
  * plain numbers and flushed to the registry on each scrape.
  */
 import { grpcCodes, type GrpcObserver } from '../../../platform/grpc.ts'
-import type { Counter, Metrics } from '../../../platform/metrics.ts'
+import type { Counter, Labels, Metrics } from '../../../platform/metrics.ts'
 import { type EtcdMethod, etcdMethods } from '../../etcd-protocol/methods.ts'
+import type { Clock } from '../../../platform/clock.ts'
 
 interface Counts {
+  readonly labels: Labels
   started: number
   received: number
   sent: number
@@ -33,20 +35,27 @@ const types: Readonly<Record<EtcdMethod['streams'], string>> = {
 
 const labels = ['grpc_method', 'grpc_service', 'grpc_type']
 
-export function createGrpcMetrics(metrics: Metrics): GrpcObserver {
+export function createGrpcMetrics(metrics: Metrics, clock: Clock): GrpcObserver {
+  const handlingSeconds = metrics.histogram({
+    name: 'grpc_server_handling_seconds',
+    help: 'Duration of RPCs on the server.',
+    labels,
+    buckets: [0.005, 0.01, 0.025, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10],
+  })
   const counts = new Map<string, Counts>()
   for (const path of etcdMethods.keys())
-    counts.set(path, { started: 0, received: 0, sent: 0, handled: new Map() })
+    counts.set(path, { labels: labelsOf(path), started: 0, received: 0, sent: 0, handled: new Map() })
   const bytes = { sent: 0, received: 0 }
   const report = createFlusher(metrics)
   metrics.collect(() => {
-    for (const [path, count] of counts) report.method(path, count)
+    for (const count of counts.values()) report.method(count)
     report.bytes(bytes)
   })
   return {
     onStart: (path) => {
       const count = counts.get(path)
       if (count) count.started += 1
+      return clock.monotonicMs()
     },
     onReceive: (path, sizeBytes) => {
       bytes.received += sizeBytes
@@ -58,9 +67,11 @@ export function createGrpcMetrics(metrics: Metrics): GrpcObserver {
       const count = counts.get(path)
       if (count) count.sent += 1
     },
-    onEnd: (path, code) => {
+    onEnd: (path, code, startedMs) => {
       const count = counts.get(path)
       if (count) count.handled.set(code, (count.handled.get(code) ?? 0) + 1)
+      if (count && startedMs !== undefined)
+        handlingSeconds.observe((clock.monotonicMs() - startedMs) / 1000, count.labels)
     },
   }
 }
@@ -92,9 +103,8 @@ function createFlusher(metrics: Metrics) {
     help: 'The total number of bytes received from grpc clients.',
   })
   return {
-    method: (path: string, count: Counts): void => {
-      const [, grpc_service = '', grpc_method = ''] = path.split('/')
-      const of = { grpc_service, grpc_method, grpc_type: types[etcdMethods.get(path)?.streams ?? 'none'] }
+    method: (count: Counts): void => {
+      const of = count.labels
       started.add(count.started, of)
       received.add(count.received, of)
       sent.add(count.sent, of)
@@ -112,4 +122,9 @@ function createFlusher(metrics: Metrics) {
       bytes.received = 0
     },
   }
+}
+
+function labelsOf(path: string): Labels {
+  const [, grpc_service = '', grpc_method = ''] = path.split('/')
+  return { grpc_service, grpc_method, grpc_type: types[etcdMethods.get(path)?.streams ?? 'none'] }
 }
