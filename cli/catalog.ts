@@ -169,6 +169,12 @@ export const catalog: readonly SubcommandEntry[] = [
     load: async () => (await import('./commands/replay.ts')).replay,
   },
   {
+    name: 'test-controller',
+    group: 'Break and mend',
+    summary: 'find bugs in your controller with crashes, conflicts and stale caches',
+    load: async () => (await import('./commands/test-controller.ts')).testController,
+  },
+  {
     name: 'envtest',
     group: 'Single components',
     summary: 'a folder with kube-apiserver, etcd and kubectl for KUBEBUILDER_ASSETS',

@@ -56,6 +56,10 @@ export const examples: readonly (readonly [line: string, meaning: string])[] = [
   ['skedia start m2', 'start m2, and wait until it serves'],
   ['skedia status -o json | jq -r .leader', 'the name of the leader'],
   ['skedia store --data-dir data', 'one member for etcdctl, on localhost:2379'],
+  [
+    'skedia test-controller --manifests config/crd/bases --scenario steps -- ./bin/manager',
+    'test a kubebuilder operator',
+  ],
   ['skedia top', 'watch until Ctrl-C, while you break things in another terminal'],
   ["skedia top --json | jq -r '.text // empty'", 'only the story'],
   ['skedia tunnel --socket run/tunnel.sock', 'serve components that were started with --tunnel-socket'],

@@ -21,7 +21,7 @@ function setUp() {
   return { world, feed, observers }
 }
 
-void t.test('one observer runs while somebody looks, and outlasts a reload', async (t) => {
+void t.test('viewers share one observer, which survives a page reload', async (t) => {
   const { world, feed, observers } = setUp()
   t.same(observers, [])
   feed.subscribe().cancel()
@@ -41,7 +41,7 @@ void t.test('one observer runs while somebody looks, and outlasts a reload', asy
   )
 })
 
-void t.test('a viewer that comes late knows what the first one knows', async (t) => {
+void t.test('a late viewer receives the same history as the first', async (t) => {
   const { feed, observers } = setUp()
   const first = feed.subscribe()
   observers[0]?.publish({ type: 'objects', put: objectsWith(2), removed: [] })
@@ -65,7 +65,7 @@ void t.test('a viewer that does not read is disconnected', async (t) => {
   t.equal(await stuck.read(), undefined)
 })
 
-void t.test('the backlog is read as one batch, however it is cut into chunks', async (t) => {
+void t.test('the backlog is read as one batch regardless of chunk boundaries', async (t) => {
   const { feed, observers } = setUp()
   feed.subscribe()
   for (const tick of [1, 2]) observers[0]?.publish(frameAt(tick))

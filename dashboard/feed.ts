@@ -1,6 +1,6 @@
 /**
- * Hands one observer's events to any number of viewers. The observer exists only while somebody looks: the
- * first viewer starts it, and it is closed shortly after the last one has left.
+ * Broadcasts one observer's events to all viewers. The first viewer starts the observer, and it is closed
+ * shortly after the last viewer disconnects.
  */
 import type { Clock, Timer } from '../platform/clock.ts'
 import type { ByteSource } from '../platform/network.ts'

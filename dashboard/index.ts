@@ -1,4 +1,4 @@
-/** The front door of the dashboard, for the supervisor. */
+/** The dashboard's entry point, used by the supervisor. */
 export type { Observer } from './feed.ts'
 export { ObjectWatch } from './object-watch.ts'
 export type * from './protocol.ts'

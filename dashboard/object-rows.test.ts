@@ -8,7 +8,7 @@ const withContainer = (fields: Partial<ContainerStatus>) =>
     containerStatuses: [{ name: 'web', image: '', imageID: '', ready: false, restartCount: 0, ...fields }],
   })
 
-void t.test('a pod that fails says why, and one that is starting does not fail', async (t) => {
+void t.test('a failing pod has a reason, and a starting pod is not reported as failing', async (t) => {
   t.match(
     withContainer({
       state: { waiting: { reason: 'CrashLoopBackOff' } },
@@ -24,7 +24,7 @@ void t.test('a pod that fails says why, and one that is starting does not fail',
   t.equal(healthOf({ phase: 'Succeeded' }).tone, 'plain')
 })
 
-void t.test('a Deployment whose pods are refused passes the refusal on', async (t) => {
+void t.test('a Deployment shows why its pods were rejected', async (t) => {
   const conditions = [{ type: 'ReplicaFailure', status: 'True', message: 'exceeded quota' }]
   t.match(
     deploymentHealth({ apiVersion: 'apps/v1', kind: 'Deployment', metadata: {}, status: { conditions } }),

@@ -1,4 +1,4 @@
-/** Reduces nodes, workloads and pods to a status, a tone, and the reason why they are not well. */
+/** Summarizes nodes, workloads and pods as a status, a tone and, if unhealthy, a reason. */
 import { podStatusText } from '../api/core/pod-columns.ts'
 import { isPodReady, isPodTerminating, podCondition } from '../api/core/pod-conditions.ts'
 import { findCondition, isConditionTrue } from '../api/meta/conditions.ts'
@@ -22,7 +22,7 @@ export function podHealth(pod: Pod): Health {
   const [failure] = containers.flatMap((container) => failureOf(container) ?? [])
   if (failure !== undefined || pod.status?.phase === 'Failed')
     return { ...facts, tone: 'bad', why: pod.status?.message ?? failure }
-  const why = facts.node ? podCondition(pod, 'Ready')?.message : 'it waits for a scheduler'
+  const why = facts.node ? podCondition(pod, 'Ready')?.message : 'waiting to be scheduled'
   return { ...facts, tone: 'warn', why }
 }
 
@@ -40,7 +40,7 @@ export function nodeHealth({ spec, status }: Node): Health {
   if (ready?.status !== 'True') return { status: 'NotReady', tone: 'bad', why: ready?.message }
   const pressure = status?.conditions?.find((one) => one.type.endsWith('Pressure') && one.status === 'True')
   if (pressure) return { status: pressure.type, tone: 'warn', why: pressure.message }
-  if (spec?.unschedulable) return { status: 'SchedulingDisabled', tone: 'warn', why: 'it is cordoned' }
+  if (spec?.unschedulable) return { status: 'SchedulingDisabled', tone: 'warn', why: 'cordoned' }
   return { status: 'Ready', tone: 'good' }
 }
 
@@ -72,5 +72,5 @@ export function jobHealth({ spec, status }: Job): Health {
 function readiness({ ready = 0, wanted = 0 }: { readonly ready?: number; readonly wanted?: number }): Health {
   const status = `${ready}/${wanted} ready`
   if (ready >= wanted) return { status, tone: 'good' }
-  return { status, tone: 'warn', why: `it waits for ${wanted - ready} of its pods` }
+  return { status, tone: 'warn', why: `waiting for ${wanted - ready} of its pods` }
 }

@@ -1,5 +1,6 @@
 /**
- * The built page in Chromium, on a made-up history. `harness/e2e/dashboard.e2e.test.ts` has a real cluster.
+ * Tests the built page in Chromium with fixture data. `harness/e2e/dashboard.e2e.test.ts` uses a real
+ * cluster.
  */
 import t from 'tap'
 import type { Command } from './protocol.ts'
@@ -23,12 +24,12 @@ async function commandsOf(act: () => Promise<void>): Promise<readonly Command[]>
   return server.commands.splice(0)
 }
 
-void t.test('keys and a stroke across a link become commands', { timeout }, async (t) => {
+void t.test('keyboard shortcuts and dragging across a link send commands', { timeout }, async (t) => {
   t.same(await commandsOf(() => page.keyboard.type('3s')), [{ action: 'slow-disk', target: 'm3' }])
   t.same(
     await commandsOf(() => page.keyboard.type('1kr')),
     [{ action: 'start', target: 'm1' }],
-    'the dead are not killed',
+    'a member that is down cannot be killed',
   )
   const link = page.getByLabel('Cut the link between m2 and m3')
   const cut = [{ action: 'cut-link', target: 'm2', peer: 'm3' }]
@@ -40,13 +41,13 @@ void t.test('keys and a stroke across a link become commands', { timeout }, asyn
   t.same(await commandsOf(() => page.mouse.up()), cut)
 })
 
-void t.test('a line of the story shows its moment', { timeout }, async (t) => {
+void t.test('clicking an event seeks to it', { timeout }, async (t) => {
   await page.getByText('m1 was killed.').click()
   t.match(await page.textContent('#quorum'), 'No leader')
   await page.keyboard.press(',')
-  t.match(await page.textContent('#quorum'), 'm1 leads')
+  t.match(await page.textContent('#quorum'), 'Leader m1')
   await page.getByText('back to live').click()
-  t.match(await page.textContent('#quorum'), 'm2 leads')
+  t.match(await page.textContent('#quorum'), 'Leader m2')
 })
 
 void t.test('2,000 pods need few elements, and a failing one is two clicks away', { timeout }, async (t) => {
@@ -60,26 +61,26 @@ void t.test('2,000 pods need few elements, and a failing one is two clicks away'
   await page.keyboard.press('Escape')
 })
 
-void t.test('a violation turns the lamp red', { timeout }, async (t) => {
+void t.test('a violation turns the indicator red', { timeout }, async (t) => {
   server.publish({ ...frameAt(110), verdict: { checked: 1, undecided: 0, violation: 'a stale read' } })
   t.match(await page.textContent('#lamp .bad'), 'Not linearizable')
 })
 
-void t.test('it fits a phone, hides its token, and has asked no other host', { timeout }, async (t) => {
+void t.test('the page fits a phone, hides its token and contacts no other host', { timeout }, async (t) => {
   await page.setViewportSize({ width: 360, height: 740 })
   t.equal(await page.evaluate('document.documentElement.scrollWidth'), 360)
   t.notMatch(page.url(), 'token')
   t.same(problems, [])
 })
 
-void t.test('a tab that stays hidden hangs up, and comes back when it is shown', { timeout }, async (t) => {
+void t.test('a hidden tab disconnects, and reconnects when it becomes visible', { timeout }, async (t) => {
   const setHidden = (isHidden: boolean) =>
     page.evaluate(`Object.defineProperty(document, 'hidden', { value: ${isHidden}, configurable: true })
       document.dispatchEvent(new Event('visibilitychange'))`)
   await page.clock.install()
   await setHidden(true)
-  const hangUp = page.waitForEvent('requestfailed', (request) => request.url().endsWith('/events'))
-  await Promise.all([hangUp, page.clock.fastForward(61_000)])
+  const disconnect = page.waitForEvent('requestfailed', (request) => request.url().endsWith('/events'))
+  await Promise.all([disconnect, page.clock.fastForward(61_000)])
   const [response] = await Promise.all([page.waitForResponse('**/events'), setHidden(false)])
   t.equal(response.status(), 200)
 })

@@ -1,4 +1,4 @@
-/** The words that the page, the terminal and the story share. */
+/** Status texts shared by the page, `skedia top` and the event history. */
 import type { ApiserverCache, Failover, Fault, Frame, LeaseHolder, Process, Tone } from './protocol.ts'
 
 export interface Phrase {
@@ -6,7 +6,7 @@ export interface Phrase {
   readonly text: string
 }
 
-/** Each tone has a sign, so that nothing is told by colour alone. */
+/** Each tone has an icon, so that colour is never the only signal. */
 export const toneSigns: Readonly<Record<Tone, string>> = { good: '✓', warn: '!', bad: '✗', plain: '·' }
 
 /** `0.4 ms`, `72 ms`, `1.2 s`. */
@@ -25,17 +25,17 @@ export function timeOfDay(atMs: number): string {
   return new Date(atMs).toTimeString().slice(0, 8)
 }
 
-/** `m1`; a member of an etcd, whose name is its address, gets a number. */
+/** `m1`. Members of an external etcd are named by address, so they get a number instead. */
 export function shortNameOf(name: string, index: number): string {
   return name.includes(':') ? `#${index + 1}` : name
 }
 
 export function quorumPhrase({ leader, toleratesLosing, problems }: Frame): Phrase {
-  if (leader === null) return { tone: 'bad', text: 'No leader: writes wait' }
+  if (leader === null) return { tone: 'bad', text: 'No leader: writes are blocked' }
   const error = problems?.find(({ severity }) => severity === 'error')
   if (error) return { tone: 'bad', text: error.message }
-  if (toleratesLosing === 0) return { tone: 'warn', text: `${leader} leads · no member to spare` }
-  return { tone: 'good', text: `${leader} leads · can lose ${counted(toleratesLosing, 'member')}` }
+  if (toleratesLosing === 0) return { tone: 'warn', text: `Leader ${leader} · cannot lose a member` }
+  return { tone: 'good', text: `Leader ${leader} · can lose ${counted(toleratesLosing, 'member')}` }
 }
 
 export function verdictPhrase({ verdict, traffic }: Frame): Phrase {
@@ -54,7 +54,7 @@ export function failoverCost({ delayed, lost }: Failover): string {
   return `${counted(delayed, 'write')} delayed · ${lost} lost`
 }
 
-/** The state of a process; of an apiserver that answers, how fresh its cache is as well. */
+/** The state of a process, including cache freshness for a responsive apiserver. */
 export function processPhrase({ name, state }: Process, caches: readonly ApiserverCache[]): Phrase {
   const cache = caches.find((one) => one.apiserver === name)
   const text = state === 'starting' ? 'not ready' : state
@@ -72,19 +72,19 @@ export function leaseLeftMs(lease: LeaseHolder, atMs: number): number {
 
 export function leasePhrase(lease: LeaseHolder, atMs: number): Phrase {
   const leftMs = leaseLeftMs(lease, atMs)
-  if (lease.holder === null) return { tone: 'warn', text: 'nobody holds it' }
-  if (leftMs === 0) return { tone: 'bad', text: `${lease.holder} let it expire` }
+  if (lease.holder === null) return { tone: 'warn', text: 'no holder' }
+  if (leftMs === 0) return { tone: 'bad', text: `expired, last held by ${lease.holder}` }
   const tone = leftMs > lease.durationMs / 2 ? 'good' : 'warn'
-  return { tone, text: `${lease.holder} holds it · ${Math.ceil(leftMs / 1000)} s left` }
+  return { tone, text: `held by ${lease.holder} · ${Math.ceil(leftMs / 1000)} s left` }
 }
 
 const faultWords = {
   killed: 'killed',
   paused: 'paused',
-  isolated: 'cut off',
+  isolated: 'isolated',
   'slow-disk': 'on a slow disk',
   'slow-links': 'on slow links',
-  'wrong-clock': 'with a wrong clock',
+  'wrong-clock': 'with clock skew',
 }
 
 /** Unique among the faults of a frame. */

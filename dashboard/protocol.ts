@@ -1,7 +1,6 @@
 /**
- * What the supervisor and its viewers (the page, `skedia top`, scripts) say to each other. `GET /events`
- * sends one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. docs/dashboard.md is
- * the contract.
+ * The protocol between the supervisor and its viewers (the page, `skedia top`, scripts). `GET /events` sends
+ * one `StreamEvent` per line. Every `atMs` is Unix time on the supervisor's clock. See docs/dashboard.md.
  */
 
 export type StreamEvent = Hello | Frame | StoryLine | ObjectChanges
@@ -12,10 +11,10 @@ export interface Hello {
   readonly v: 1
   readonly cluster: string
   readonly version: string
-  /** The members of an etcd can be watched but not broken. */
+  /** Faults cannot be injected into an external etcd. */
   readonly store: 'skedia' | 'etcd'
   readonly runtime: 'runc' | 'fake'
-  /** So many of the lines that follow tell the past. */
+  /** The number of following lines that replay history. */
   readonly backlog?: number
 }
 
@@ -34,7 +33,7 @@ export interface Frame {
     readonly fixes: readonly { readonly command: string }[]
   }[]
   readonly members: readonly Member[]
-  /** What the members have sent since the frame before. */
+  /** Raft messages sent since the previous frame. */
   readonly messages: readonly Messages[]
   /** Every process that is not a member. */
   readonly processes: readonly Process[]
@@ -50,16 +49,16 @@ export interface Member {
   readonly name: string
   readonly pid: number | null
   /**
-   * `leader`, `follower`, `candidate`, `pre-candidate`, or why it does not answer: `down`, `paused`,
+   * `leader`, `follower`, `candidate`, `pre-candidate`, or why it is unresponsive: `down`, `paused`,
    * `silent`, …
    */
   readonly role: string
-  /** Null while it does not answer. */
+  /** Null while the member is unresponsive. */
   readonly term: number | null
   /** Entries that the leader has committed and this member has not applied. */
   readonly lag: number | null
   readonly fsyncP99Ms: number | null
-  /** Of a member that does not answer, the last that was seen. */
+  /** For an unresponsive member, the last known value. */
   readonly log: LogTail | null
 }
 
@@ -89,9 +88,9 @@ export interface Process {
 
 export interface ApiserverCache {
   readonly apiserver: string
-  /** The revision that its cache of Leases has reached; null when it does not answer. */
+  /** The revision of its Lease cache, or null if the apiserver is unresponsive. */
   readonly revision: number | null
-  /** 0 when the cache held the store's newest Lease at the last look; else the time since it last did. */
+  /** 0 if the cache had the store's newest Lease at the last poll; otherwise the time since it last did. */
   readonly staleMs: number
 }
 
@@ -102,7 +101,7 @@ export interface LeaseHolder {
   readonly durationMs: number
 }
 
-/** Something that was broken on purpose and is not mended yet. */
+/** An injected fault that is still active. */
 export type Fault =
   | {
       readonly kind: 'killed' | 'paused' | 'isolated' | 'slow-disk' | 'slow-links' | 'wrong-clock'
@@ -116,9 +115,9 @@ export interface TrafficReport {
   /** Acknowledged writes that a later read did not find. */
   readonly lost: number
   readonly duplicated: number
-  /** For how long writes have been under way without any acknowledgement. */
+  /** How long writes have been in flight without any acknowledgement. */
   readonly stalledMs: number
-  /** The writes that have ended since the frame before. */
+  /** Writes completed since the previous frame. */
   readonly writes: readonly Write[]
 }
 
@@ -129,7 +128,7 @@ export interface Write {
   readonly ok: boolean
 }
 
-/** What a writing client saw of a change of the leader. */
+/** A leader change as observed by a writing client. */
 export interface Failover {
   readonly atMs: number
   readonly from: string
@@ -140,11 +139,11 @@ export interface Failover {
 }
 
 export interface Verdict {
-  /** Reads and writes that the checker has found an order for. */
+  /** The number of operations verified as linearizable. */
   readonly checked: number
-  /** Those on which it ran out of budget. */
+  /** The number of operations for which the checker ran out of budget. */
   readonly undecided: number
-  /** The first history that has no legal order, in words. */
+  /** Describes the first history that is not linearizable. */
   readonly violation: string | null
 }
 
@@ -160,7 +159,7 @@ export interface StoryLine {
 export interface ObjectChanges {
   readonly type: 'objects'
   readonly put: readonly ObjectRow[]
-  /** Uids. */
+  /** The UIDs of deleted objects. */
   readonly removed: readonly string[]
 }
 
@@ -171,17 +170,17 @@ export interface ObjectRow {
   /** Empty for nodes. */
   readonly namespace: string
   readonly name: string
-  /** As kubectl says it: `Running`, `NotReady`, `2/3 ready`. */
+  /** As kubectl prints it: `Running`, `NotReady`, `2/3 ready`. */
   readonly status: string
   readonly tone: Tone
-  /** Why it is not well. */
+  /** The reason, if the object is unhealthy. */
   readonly why?: string | undefined
-  /** Of pods. */
+  /** Set for pods only. */
   readonly node?: string | undefined
   readonly restarts?: number
 }
 
-/** The answer to `GET /details`. */
+/** The response to `GET /details`. */
 export interface Details {
   readonly events: readonly { readonly tone: Tone; readonly reason: string; readonly message: string }[]
   readonly logs: readonly { readonly name: string; readonly text: string }[]

@@ -1,20 +1,18 @@
-/**
- * What a viewer knows: the stream so far, folded into one immutable value. Runs in Node and in the browser.
- */
+/** A viewer's state: the event stream reduced to one immutable value. Used in Node and in the browser. */
 import type { Frame, Hello, ObjectRow, StoryLine, StreamEvent } from './protocol.ts'
 
 export interface Recording {
   readonly hello: Hello | undefined
-  /** Oldest first, as is the story. */
+  /** Oldest first, like `story`. */
   readonly frames: readonly Frame[]
   readonly story: readonly StoryLine[]
-  /** By uid, and of the present only. The map is replaced when an object changes. */
+  /** The current objects by UID. The map is replaced when an object changes. */
   readonly objects: ReadonlyMap<string, ObjectRow>
 }
 
 export const emptyRecording: Recording = { hello: undefined, frames: [], story: [], objects: new Map() }
 
-/** Five minutes. Beyond either bound the oldest is dropped. */
+/** Five minutes of frames. When a limit is exceeded, the oldest entry is dropped. */
 const framesMax = 1200
 const storyLinesMax = 200
 
@@ -36,7 +34,7 @@ export function record(recording: Recording, event: StreamEvent): Recording {
   }
 }
 
-/** The events from which a viewer that comes late gets the same recording. */
+/** The events that rebuild this recording for a late viewer. */
 export function eventsOf({ hello, frames, story, objects }: Recording): readonly StreamEvent[] {
   if (hello === undefined) return []
   const past: readonly StreamEvent[] = [
@@ -48,8 +46,7 @@ export function eventsOf({ hello, frames, story, objects }: Recording): readonly
 }
 
 /**
- * Reads a stream to its end in batches. The first has the whole backlog, so the past is never taken for the
- * present.
+ * Reads a stream in batches. The first batch contains the whole backlog, so history is never shown as live.
  */
 export async function* readEvents(
   read: () => Promise<Uint8Array | undefined>,
@@ -66,7 +63,7 @@ export async function* readEvents(
   }
 }
 
-/** A stretch of time, half-open, during which something held. */
+/** A labelled, half-open time interval. */
 export interface Span {
   readonly label: string
   readonly fromMs: number
@@ -79,7 +76,7 @@ export function spansOf(frames: readonly Frame[], labelOf: (frame: Frame) => str
   for (const [index, frame] of frames.entries()) {
     const label = labelOf(frame)
     if (label === undefined) continue
-    // A frame tells what came about since the one before it.
+    // A frame covers the time since the previous frame.
     const fromMs = (frames[index - 1] ?? frame).atMs
     const last = spans.at(-1)
     if (last?.label === label && last.toMs === fromMs) spans[spans.length - 1] = { ...last, toMs: frame.atMs }

@@ -1,9 +1,8 @@
 /**
- * The dashboard's routes. Whoever mounts them checks the token of every request but those for the page's own
- * files.
+ * The dashboard's routes. The caller must check the token of every request except those for static files.
  *
  *     GET  /, /page.js, /page.css          the page
- *     GET  /events                         one StreamEvent per line, without end
+ *     GET  /events                         an endless stream with one StreamEvent per line
  *     GET  /details?uid=… or ?process=…    Details
  *     POST /command  Command               {}
  */
@@ -18,9 +17,9 @@ import { clusterActions, type Command, linkActions, memberActions, processAction
 /** The cluster that is shown. */
 export interface Subject {
   readonly observe: Observe
-  /** @throws when it cannot be done; the error is passed on to the caller of `answer` */
+  /** @throws if the command fails; the error propagates from the request handler */
   carryOut(command: Command): Promise<void>
-  /** The end of a process's log. @throws when there is no such process */
+  /** The tail of a process's log. @throws if there is no such process */
   logOf(process: string): string
 }
 
@@ -60,7 +59,7 @@ export function createDashboard(
           if (name !== null) return json(200, { events: [], logs: [{ name, text: subject.logOf(name) }] })
           return feed.details(url.searchParams.get('uid') ?? '').then(
             (details) =>
-              details ? json(200, details) : json(404, { message: 'this object does not exist any more' }),
+              details ? json(200, details) : json(404, { message: 'this object no longer exists' }),
             (error: unknown) => json(503, { message: messageOf(error) }),
           )
         }

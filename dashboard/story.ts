@@ -1,4 +1,4 @@
-/** Tells in sentences what has happened between two frames: causes first, then their effects. */
+/** Describes the changes between two frames as sentences, with causes before their effects. */
 import { counted, duration, failoverCost, faultLabel, type Phrase, verdictPhrase } from './phrases.ts'
 import type { Fault, Frame, StoryLine } from './protocol.ts'
 
@@ -12,7 +12,8 @@ export function tell(before: Frame | undefined, now: Frame): readonly StoryLine[
 }
 
 function opening(now: Frame): readonly Phrase[] {
-  const leader = now.leader === null ? 'nobody leads' : `${now.leader} leads term ${leaderTerm(now)}`
+  const leader =
+    now.leader === null ? 'there is no leader' : `${now.leader} is the leader in term ${leaderTerm(now)}`
   const text = `The store has ${counted(now.members.length, 'member')}, and ${leader}.`
   return [
     { tone: 'plain', text },
@@ -20,7 +21,7 @@ function opening(now: Frame): readonly Phrase[] {
   ]
 }
 
-/** The term of the member that leads; undefined without one. */
+/** The leader's term, or undefined if there is no leader. */
 export function leaderTerm(frame: Pick<Frame, 'members' | 'leader'>): number | undefined {
   return frame.members.find((member) => member.name === frame.leader)?.term ?? undefined
 }
@@ -28,30 +29,35 @@ export function leaderTerm(frame: Pick<Frame, 'members' | 'leader'>): number | u
 function faults(before: Frame, now: Frame): readonly Phrase[] {
   const onlyIn = (one: Frame, other: Frame) =>
     one.faults.filter((fault) => !other.faults.map(faultLabel).includes(faultLabel(fault)))
-  const begun = onlyIn(now, before)
-  // A fault that ends because a worse one has hit its target was not mended.
-  const mended = onlyIn(before, now).filter((fault) => !begun.some(({ target }) => target === fault.target))
+  const injected = onlyIn(now, before)
+  // A fault that was superseded by another on the same target was not healed.
+  const healed = onlyIn(before, now).filter(
+    (fault) => !injected.some(({ target }) => target === fault.target),
+  )
   return [
-    ...begun.map((fault): Phrase => ({ tone: 'bad', text: sentencesOf(fault)[0] })),
-    ...mended.map((fault): Phrase => ({ tone: 'good', text: sentencesOf(fault)[1] })),
+    ...injected.map((fault): Phrase => ({ tone: 'bad', text: sentencesOf(fault)[0] })),
+    ...healed.map((fault): Phrase => ({ tone: 'good', text: sentencesOf(fault)[1] })),
   ]
 }
 
-function sentencesOf(fault: Fault): readonly [begun: string, mended: string] {
+function sentencesOf(fault: Fault): readonly [injected: string, healed: string] {
   const { target } = fault
   switch (fault.kind) {
     case 'killed':
-      return [`${target} was killed.`, `${target} was started again.`]
+      return [`${target} was killed.`, `${target} was restarted.`]
     case 'paused':
-      return [`${target} was paused: its sockets stay open and silent.`, `${target} runs again.`]
+      return [
+        `${target} was paused: its sockets stay open, but it does not respond.`,
+        `${target} was resumed.`,
+      ]
     case 'isolated':
-      return [`${target} was cut off from the network.`, `${target} is back on the network.`]
+      return [`${target} was isolated from the network.`, `${target} is back on the network.`]
     case 'slow-disk':
       return [`The disk of ${target} was slowed down.`, `The disk of ${target} is fast again.`]
     case 'slow-links':
-      return [`Messages from ${target} are delayed.`, `Messages from ${target} are on time again.`]
+      return [`Messages from ${target} are delayed.`, `Messages from ${target} are no longer delayed.`]
     case 'wrong-clock':
-      return [`The clock of ${target} was set wrong.`, `The clock of ${target} is right again.`]
+      return [`The clock of ${target} was skewed.`, `The clock of ${target} was restored.`]
     case 'link-cut': {
       const link = `The link between ${target} and ${fault.peer}`
       return [`${link} was cut.`, `${link} works again.`]
@@ -66,28 +72,28 @@ function restarts(before: Frame, now: Frame): readonly Phrase[] {
   )
   return [...now.members, ...now.processes]
     .filter(({ name, pid }) => (pids.get(name) ?? pid) !== pid && !killed.has(name))
-    .map(({ name }) => ({ tone: 'warn', text: `${name} ended and is being restarted.` }))
+    .map(({ name }) => ({ tone: 'warn', text: `${name} exited and is being restarted.` }))
 }
 
 function leadership(before: Frame, now: Frame): readonly Phrase[] {
   if (now.leader === null) {
     const majority = `${Math.floor(now.members.length / 2) + 1} of ${now.members.length}`
-    const text = `No leader has a majority (${majority}), so writes wait.`
+    const text = `No leader has a quorum (${majority}), so writes are blocked.`
     return before.leader === null ? [] : [{ tone: 'warn', text }]
   }
   if (leaderTerm(before) !== leaderTerm(now))
-    return [{ tone: 'good', text: `${now.leader} leads term ${leaderTerm(now)}, backed by a majority.` }]
+    return [{ tone: 'good', text: `${now.leader} is the leader in term ${leaderTerm(now)}.` }]
   if (now.toleratesLosing === before.toleratesLosing) return []
-  const spare = now.toleratesLosing === 0 ? 'no further member' : counted(now.toleratesLosing, 'member')
+  const spare = now.toleratesLosing === 0 ? 'no more members' : counted(now.toleratesLosing, 'member')
   const tone = now.toleratesLosing > before.toleratesLosing ? 'good' : 'warn'
-  return [{ tone, text: `${now.leader} still leads, and the store can lose ${spare}.` }]
+  return [{ tone, text: `${now.leader} is still the leader, and the store can lose ${spare}.` }]
 }
 
 function leases(before: Frame, now: Frame): readonly Phrase[] {
   return now.leases.flatMap(({ name, holder }): Phrase[] => {
     const earlier = before.leases.find((lease) => lease.name === name)
     if (earlier === undefined || holder === null || earlier.holder === holder) return []
-    return [{ tone: 'good', text: `${holder} took over the lease ${name}.` }]
+    return [{ tone: 'good', text: `${holder} acquired the Lease ${name}.` }]
   })
 }
 
@@ -95,7 +101,7 @@ function measurements(before: Frame, now: Frame): readonly Phrase[] {
   const phrases: Phrase[] = []
   const { failover } = now
   if (failover !== null && failover.atMs !== before.failover?.atMs) {
-    const text = `Writes flowed again after ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
+    const text = `Writes resumed after ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
     phrases.push({ tone: failover.lost === 0 ? 'good' : 'bad', text })
   }
   const verdict = verdictPhrase(now)

@@ -1,4 +1,4 @@
-// Properties of your own against the store in virtual time:  node examples/properties.mjs
+// A custom property of the store, checked in virtual time: node examples/properties.mjs
 import assert from 'node:assert/strict'
 import fc from 'fast-check'
 import { faults, linearizable, simulate, StoreError } from 'skedia/testing'

@@ -2,7 +2,7 @@
 import { resources, startCluster } from 'skedia'
 import t from 'tap'
 
-await t.test('a Deployment becomes available while a member is cut off', async (t) => {
+await t.test('a Deployment becomes available while a member is partitioned', async (t) => {
   const cluster = await startCluster({ isolation: 'sim', seed: 7 })
   t.teardown(() => cluster.close())
   const labels = { app: 'web' }

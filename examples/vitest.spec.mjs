@@ -11,12 +11,12 @@ config.loadFromString(cluster.kubeconfig)
 const api = config.makeApiClient(CustomObjectsApi)
 const boats = { group: 'example.com', version: 'v1', namespace: 'default', plural: 'boats' }
 
-test('the manifests are there', async () => {
+test('the manifests are applied', async () => {
   const { items } = await api.listNamespacedCustomObject(boats)
   expect(items).toMatchObject([{ metadata: { name: 'ida' } }])
 })
 
-test('a boat without length is refused', async () => {
+test('a boat of length 0 is rejected', async () => {
   const body = { apiVersion: 'example.com/v1', kind: 'Boat', metadata: { name: 'raft' }, spec: { length: 0 } }
   await expect(api.createNamespacedCustomObject({ ...boats, body })).rejects.toMatchObject({ code: 422 })
 })

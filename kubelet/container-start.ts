@@ -11,6 +11,7 @@ import { ephemeralContainersOf, type Waiting } from './pod-model.ts'
 import type { ContainerKind, ContainerMount, ContainerSpec } from './runtime/oci-runtime.ts'
 import { hostnameOf, hostsFile, kernelNameOf, resolvConf } from './volumes/pod-files.ts'
 import type { PodVolumes } from './volumes/pod-volumes.ts'
+import { withoutHookSecrets } from './runtime/fake/hook-secrets.ts'
 import type { WorkerContext } from './worker-context.ts'
 
 export interface StartRequest {
@@ -110,7 +111,12 @@ async function specFor(context: WorkerContext, request: StartRequest, id: string
   const objects = await volumes.fetchObjects('environment', signal)
   const podIP = sandbox.ip === '' ? config.address : sandbox.ip
   const facts = context.facts(sandbox)
-  const environment = containerEnvironment(container, {
+  const warn = (message: string): void =>
+    context.events.eventFor(request.reference, 'Warning', 'MissingSecret', message)
+  const resolvable = context.isSimulated
+    ? withoutHookSecrets(pod, container, objects.secret, warn)
+    : container
+  const environment = containerEnvironment(resolvable, {
     pod,
     facts,
     services: context.services(),

@@ -1,5 +1,6 @@
-/** What a cluster does in every isolation. */
+/** The contract test that every isolation must pass. */
 import type { Test } from 'tap'
+import { clientFaultConformance } from './clients/clients.conformance.ts'
 import { type ClusterOptions, resources, startCluster } from './index.ts'
 
 export const configMap = (name: string) =>
@@ -10,7 +11,7 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   t.teardown(() => cluster.close())
   const { client, faults } = cluster
   const maps = client.resource(resources.configMaps, 'default')
-  /** A write that meets a change of leader may fail with its outcome unknown. */
+  /** A write during a leader change may fail with an unknown outcome. */
   const write = (name: string) => cluster.waitFor(name, () => cluster.apply(configMap(name)).then(() => true))
 
   t.match(await client.read('/apis/example.com/v1/namespaces/default/boats/ida'), { spec: { length: 7 } })
@@ -51,6 +52,8 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   t.equal(new TextDecoder().decode(await log.body.read()), 'scripted\n')
   log.body.cancel()
 
+  await clientFaultConformance(t, cluster)
+
   const watch = await maps.watch({ fieldSelector: 'metadata.name=after' })
   await maps.create(configMap('before'))
   const killed = await faults.kill('leader')
@@ -60,25 +63,25 @@ export async function clusterConformance(t: Test, options: ClusterOptions): Prom
   watch.cancel()
   await t.rejects(
     cluster.waitFor('Godot', () => new Promise(() => {}), { timeoutMs: 50 }),
-    new RegExp(`waited 50 ms in vain for Godot[^]*${killed}: down`),
+    new RegExp(`timed out after 50 ms waiting for Godot[^]*${killed}: down`),
   )
 
   await faults.heal()
   await cluster.waitFor('two followers', async () => {
     return (await cluster.status()).filter(({ state }) => state === 'follower').length === 2
   })
-  const cutOff = await cluster.leader()
-  await faults.partition([[cutOff], 'rest'])
-  t.not(await cluster.leader({ not: cutOff }), cutOff)
+  const isolated = await cluster.leader()
+  await faults.partition([[isolated], 'rest'])
+  t.not(await cluster.leader({ not: isolated }), isolated)
   await faults.heal()
   const paused = await faults.pause('leader')
-  t.not(await cluster.leader(), paused, 'the healed member makes the quorum')
+  t.not(await cluster.leader(), paused, 'the reconnected member completes the quorum')
   await faults.resume(paused)
   await write('healed')
   t.match(await maps.get('before'), configMap('before'))
 
   await t.rejects(faults.start('leader'), /the name that kill or pause returned/)
-  await t.rejects(faults.kill('m9'), /cannot kill m9: name the leader or one of m1, m2, m3, /)
+  await t.rejects(faults.kill('m9'), /cannot kill m9: expected "leader" or one of m1, m2, m3, /)
   await t.rejects(faults.partition([['m1', 'm2', 'm3'], 'rest']), /two or more groups/)
   await cluster.close()
   await t.rejects(cluster.status(), /closed/)

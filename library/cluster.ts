@@ -1,28 +1,38 @@
-/** A `Cluster` on any backend: waits, targets of faults, and closing once. */
+/** Implements `Cluster` on top of any backend: waiting, resolving fault targets, and idempotent closing. */
 import { messageOf } from '../platform/assert.ts'
 import type { Backend, ProcessAction } from './backend.ts'
+import { Attachments } from './clients/attachments.ts'
 import { applyObjects, readManifests } from './manifests.ts'
 import type { Settings } from './settings.ts'
 import type { Cluster, Faults, ProcessState } from './types.ts'
 
 const pollMs = 25
 
-export function createCluster(backend: Backend, settings: Settings): Cluster {
+export function createCluster(base: Backend, settings: Settings): Cluster {
+  const attachments = new Attachments(base)
+  const backend = attachments.extendedBackend()
   let closing: Promise<void> | undefined
   const close = (): Promise<void> => {
-    settings.signal?.removeEventListener('abort', close)
+    settings.signal?.removeEventListener('abort', onAbort)
     closing ??= backend.close()
     return closing
   }
   const open = (): Backend => {
     settings.signal?.throwIfAborted()
     if (closing) throw new Error('the cluster is closed')
+    attachments.throwIfViolated()
     return backend
   }
-  settings.signal?.addEventListener('abort', close)
+  const attached = (): Attachments => {
+    open()
+    return attachments
+  }
+  // A later call to `close` still rejects.
+  const onAbort = (): void => void close().catch(() => {})
+  settings.signal?.addEventListener('abort', onAbort)
   const waitFor = createWait(open, settings)
   const leader: Cluster['leader'] = (options = {}) => {
-    const what = options.not === undefined ? 'a leader' : `another leader than ${options.not}`
+    const what = options.not === undefined ? 'a leader' : `a leader other than ${options.not}`
     const probe = async (): Promise<string | undefined> => {
       const name = leaderOf(await backend.status())
       return name === options.not ? undefined : name
@@ -40,6 +50,9 @@ export function createCluster(backend: Backend, settings: Settings): Cluster {
     faults: createFaults(open, leader),
     apply: async (...manifests) => applyObjects({ client: open().client, waitFor }, readManifests(manifests)),
     status: async () => open().status(),
+    connect: async (options) => (await attached().connect(options)).handle,
+    runController: async (name, program, options) => attached().runController(name, program, options),
+    invariant: async (name, check) => attached().addInvariant(name, check),
     leader,
     waitFor,
     sleep: async (durationMs) => open().sleep(durationMs),
@@ -64,15 +77,15 @@ function createWait(open: () => Backend, settings: Settings): Cluster['waitFor']
       }
       isProbing = false
     }
-    // Probes run beside the pauses, so the deadline also holds for one that never settles.
+    // The probe is not awaited, so the deadline also applies to one that never settles.
     while (clock.monotonicMs() < deadlineMs) {
       signal?.throwIfAborted()
       if (!isProbing) void attempt()
       await open().sleep(pollMs)
-      if (found) return found as never // unsafe: what `probe` gave, and truthy
+      if (found) return found as never // unsafe: a truthy result of `probe`
     }
     const lines = [
-      `waited ${timeoutMs} ms in vain for ${what}`,
+      `timed out after ${timeoutMs} ms waiting for ${what}`,
       ...(lastError === undefined ? [] : [`last error: ${messageOf(lastError)}`]),
       ...(await open().status()).map(describe),
       ...(settings.isolation === 'sim' ? [`seed: ${settings.seed}`] : []),
@@ -85,7 +98,7 @@ function describe({ name, state, term, commitIndex }: ProcessState): string {
   return `${name}: ${state}${term === undefined ? '' : `, term ${term}, commit ${commitIndex}`}`
 }
 
-/** A leader that was cut off may not know yet that there is a later term. */
+/** A partitioned leader may not know about a later term yet. */
 function leaderOf(processes: readonly ProcessState[]): string | undefined {
   const latestTerm = Math.max(...processes.map(({ term = 0 }) => term))
   return processes.find(({ state, term }) => state === 'leader' && term === latestTerm)?.name
@@ -96,11 +109,13 @@ function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
   const resolve = async (verb: string, target: string, known: readonly string[]): Promise<string> => {
     if (target === 'leader') return leader()
     if (known.includes(target)) return target
-    throw new Error(`cannot ${verb} ${target}: name the leader or one of ${known.join(', ')}`)
+    throw new Error(`cannot ${verb} ${target}: expected "leader" or one of ${known.join(', ')}`)
   }
   const act = async (action: ProcessAction, target: string): Promise<string> => {
     if (target === 'leader' && (action === 'start' || action === 'resume'))
-      throw new Error(`cannot ${action} the leader, which runs: give the name that kill or pause returned`)
+      throw new Error(
+        `cannot ${action} the leader, which is already running: pass the name that kill or pause returned`,
+      )
     const name = await resolve(action, target, await names())
     await open().act(action, name)
     return name
@@ -119,7 +134,7 @@ function createFaults(open: () => Backend, leader: Cluster['leader']): Faults {
       if (groups.includes('rest')) sides.push(members.filter((name) => !named.includes(name)))
       if (sides.length < 2 || sides.some((side) => side.length === 0) || new Set(named).size < named.length)
         throw new Error(
-          `cannot partition into ${JSON.stringify(sides)}: it takes two or more groups of different members`,
+          `cannot partition into ${JSON.stringify(sides)}: expected two or more groups that do not overlap`,
         )
       await open().partition(sides)
     },

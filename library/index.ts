@@ -1,9 +1,16 @@
-/** The package's front door: `import { startCluster } from 'skedia'`. */
+/** The package's entry point: `import { startCluster } from 'skedia'`. */
 export type { Resource } from '../api/kind.ts'
 export { ApiError } from '../api/meta/status.ts'
 export type * as Kubernetes from '../api/types.ts'
-export type { ApiClient, ApiObject, ResourceClient, WatchEvent, WatchStream } from '../client/api-client.ts'
+export type { ApiObject, ResourceClient, WatchEvent, WatchStream } from '../client/api-client.ts'
+export { type Informer, keyOf, splitKey } from '../client/informer.ts'
+export type { WorkQueue } from '../client/work-queue.ts'
+export { NetworkError } from '../platform/network.ts'
 export { version } from '../platform/version.ts'
+export { connectController } from './clients/controller-context.ts'
+export type * from './clients/types.ts'
+export { prepareControllerTest, testController } from './controller-test/index.ts'
+export type * from './controller-test/types.ts'
 export * as resources from './resources.ts'
 export { startCluster } from './start-cluster.ts'
 export type { Cluster, ClusterOptions, Faults, Manifest, ProcessState, WaitOptions } from './types.ts'

@@ -1,17 +1,16 @@
 /**
- * `isolation: 'inproc'`: a simulated world whose time follows the real clock, behind a real HTTPS port.
+ * `isolation: 'inproc'`: a simulation that follows the real clock and is served on a real HTTPS port.
  *
- * When the test holds up the event loop the world falls behind and then catches up, event by event. No member
- * takes that for the death of its leader.
+ * If the test blocks the event loop, the simulation falls behind and then catches up event by event, so the
+ * stall does not trigger an election.
  */
-import { mkdtempSync } from 'node:fs'
-import { tmpdir } from 'node:os'
 import { sleep } from '../platform/clock.ts'
 import { toHex } from '../platform/hex.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Backend } from './backend.ts'
-import { openGateway, withLoopback } from './gateway.ts'
+import { openGateway } from './gateway.ts'
+import { withLoopback } from './loopback.ts'
 import { memoryBackend, PendingCalls } from './memory-backend.ts'
 import { MemoryCluster } from './memory-cluster.ts'
 import type { Settings } from './settings.ts'
@@ -20,7 +19,7 @@ const stepMsMax = 20
 
 export async function startInprocBackend(settings: Settings): Promise<Backend> {
   const real = createNodePlatform({ component: 'library', logLevel: 'silent' })
-  const { clock, files } = real
+  const { clock } = real
   const startMs = clock.monotonicMs()
   const world = new SimWorld(BigInt(`0x${toHex(real.random.bytes(8))}`), { startMs: clock.wallMs() })
   const outgoing = new Set<{ close(): void }>()
@@ -28,33 +27,26 @@ export async function startInprocBackend(settings: Settings): Promise<Backend> {
     withLoopback({ inner, real: real.network }, outgoing),
   )
   const calls = new PendingCalls()
-  const gateway = await openGateway(real.network, cluster, calls)
+  const gateway = await openGateway(real, (call) => calls.track(cluster.send(call)))
   const followClock = async (): Promise<void> => {
     while (!calls.hasEnded) {
       const behindMs = clock.monotonicMs() - startMs - world.nowMs
       await world.run(Math.min(behindMs, stepMsMax))
-      cluster.demandIntact()
+      cluster.throwIfFailed()
       if (behindMs < stepMsMax) await sleep(clock, 1)
     }
   }
   cluster.start()
   const following = followClock().catch((error: unknown) => calls.end(error))
-  let folder: string | undefined
   return {
     ...memoryBackend(cluster, (call) => calls.track(call)),
     kubeconfig: () => gateway.kubeconfig,
-    kubeconfigPath: () => {
-      if (folder === undefined) {
-        folder = mkdtempSync(`${tmpdir()}/skedia-`)
-        files.write(`${folder}/kubeconfig`, gateway.kubeconfig, { mode: 0o600 })
-      }
-      return `${folder}/kubeconfig`
-    },
+    kubeconfigPath: gateway.kubeconfigPath,
+    openGateway: (send, namespace) => openGateway(real, send, namespace),
     close: async () => {
       calls.end(new Error('the cluster is closed'))
       await Promise.all([following, gateway.close()])
       for (const client of outgoing) client.close()
-      if (folder !== undefined) files.remove(folder)
     },
   }
 }

@@ -7,19 +7,20 @@ import type { Resource } from '../api/kind.ts'
 import { fieldOf, trusted } from '../api/meta/json.ts'
 import { isNotFound } from '../api/meta/status.ts'
 import { parseYamlDocuments } from '../api/meta/yaml.ts'
-import type { ApiClient, ApiObject } from '../client/index.ts'
+import type { ApiObject } from '../client/index.ts'
 import { groupVersionPath } from '../client/resource-client.ts'
 import { messageOf } from '../platform/assert.ts'
 import { decodeText } from '../platform/text-encoding.ts'
+import type { ApiClient } from './clients/types.ts'
 import type { Cluster, Manifest } from './types.ts'
 
 type NamedObject = ApiObject & { readonly metadata: { readonly name: string } }
 
 const nestingMax = 1000
-/** Other objects live in these, or are of their kinds. */
+/** Applied first, because other objects depend on them. */
 const firstKinds = ['Namespace', customResourceDefinitions.kind]
 
-/** @throws with the file and the document that cannot be read */
+/** @throws Error that names the invalid file and document */
 export function readManifests(manifests: readonly Manifest[]): readonly NamedObject[] {
   return manifests.flatMap((manifest) => {
     const path = manifest instanceof URL ? fileURLToPath(manifest) : manifest
@@ -58,7 +59,7 @@ function objectsOf(value: unknown): readonly NamedObject[] {
   )
 }
 
-/** @throws with the first object that is refused; its `cause` is the API's error */
+/** @throws Error for the first rejected object, with the API error as its `cause` */
 export async function applyObjects(
   cluster: Pick<Cluster, 'client' | 'waitFor'>,
   objects: readonly NamedObject[],
@@ -67,11 +68,21 @@ export async function applyObjects(
   const isFirst = ({ kind }: NamedObject): boolean => firstKinds.includes(kind)
   for (const object of objects.filter(isFirst)) await applyObject(client, object)
   for (const { metadata } of objects.filter(({ kind }) => kind === customResourceDefinitions.kind))
-    await cluster.waitFor(`${metadata.name} to be served`, () => demandServed(client, metadata.name))
+    await cluster.waitFor(`${metadata.name} to be served`, () => assertServed(client, metadata.name))
   for (const object of objects.filter((object) => !isFirst(object))) await applyObject(client, object)
 }
 
-async function demandServed(client: ApiClient, name: string): Promise<true> {
+/** Does not wait for finalizers. */
+export async function deleteObjects(client: ApiClient, objects: readonly NamedObject[]): Promise<void> {
+  for (const object of objects) {
+    const { name, namespace = 'default' } = object.metadata
+    await client
+      .resource(await discover(client, object), namespace)
+      .delete(name, { propagationPolicy: 'Background' })
+  }
+}
+
+async function assertServed(client: ApiClient, name: string): Promise<true> {
   const { spec, status } = await client.resource(customResourceDefinitions).get(name)
   const conditions = status?.conditions ?? []
   if (!conditions.some(({ type, status }) => type === 'Established' && status === 'True'))

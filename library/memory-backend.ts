@@ -1,6 +1,6 @@
 /**
- * What `inproc` and `sim` share. Every promise that a test gets from the world passes through `track`, which
- * settles it even when the world stops.
+ * The part of the backend that `inproc` and `sim` share. Every promise returned to the test passes through
+ * `track`, so that it settles even if the simulation stops.
  */
 import type { ApiClient } from '../client/index.ts'
 import { sleep } from '../platform/clock.ts'
@@ -17,6 +17,11 @@ export function memoryBackend(
   return {
     client: trackedClient(cluster.client, track),
     clock,
+    platform: cluster.platform,
+    send: (call) => cluster.send(call),
+    store: () => cluster.openStore(cluster.platform),
+    track,
+    adopt: (client) => trackedClient(client, track),
     status: async () => cluster.status(),
     act: async (action, name) => cluster.act(action, name),
     partition: async (groups) => cluster.partition(groups),
@@ -26,7 +31,7 @@ export function memoryBackend(
 }
 
 function trackedClient(client: ApiClient, track: Track): ApiClient {
-  /** The same plain object, with every promise that one of its functions gives tracked. */
+  /** Wraps a plain object so that the promises returned by its methods are tracked. */
   const tracked = <T extends object>(functions: T): T =>
     new Proxy(functions, {
       get: (target, name) => {
@@ -54,7 +59,7 @@ function trackedClient(client: ApiClient, track: Track): ApiClient {
   })
 }
 
-/** Calls into a world that may stop before it has answered them. */
+/** Pending calls into a simulation, which may stop before they complete. */
 export class PendingCalls {
   readonly #rejections = new Set<(reason: unknown) => void>()
   #end: { readonly reason: unknown } | undefined
@@ -75,7 +80,7 @@ export class PendingCalls {
     })
   }
 
-  /** Rejects all calls, those to come too. */
+  /** Rejects all pending and future calls. */
   end(reason: unknown): void {
     this.#end ??= { reason }
     for (const reject of this.#rejections) reject(reason)

@@ -1,5 +1,5 @@
 /**
- * The production components on simulated powers, for `inproc` and `sim`. Whoever makes it lets its time pass.
+ * Runs the production components on the simulated platform, for `inproc` and `sim`. The caller advances time.
  */
 import type { Apiserver } from '../apiserver/index.ts'
 import type { ApiClient } from '../client/index.ts'
@@ -7,17 +7,18 @@ import * as components from '../harness/sim/components.ts'
 import { guardService } from '../harness/sim/zombie-guard.ts'
 import { defined } from '../platform/assert.ts'
 import { sleep } from '../platform/clock.ts'
-import type { Network } from '../platform/network.ts'
+import type { HttpClient, HttpClientResponse, Network } from '../platform/network.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { SimProcess, SimWorld } from '../platform/sim/index.ts'
-import { createStoreClient } from '../store/client/index.ts'
+import { createStoreClient, type StoreClient } from '../store/client/index.ts'
 import { MemoryBackendHost, type StoreMember, startStoreMember } from '../store/index.ts'
-import type { ProcessAction } from './backend.ts'
+import type { ApiCall, ProcessAction } from './backend.ts'
 import type { Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
 const clientPort = 2379
 const peerPort = 2380
+const connectTimeoutMs = 3000
 const kubeletPort = 10_250
 
 interface Program {
@@ -26,7 +27,7 @@ interface Program {
 }
 
 export class MemoryCluster {
-  /** Of the test, on a host that no fault touches. */
+  /** The test's own platform, on a host that faults do not affect. */
   readonly platform: Platform
   readonly client: ApiClient
   readonly #world: SimWorld
@@ -35,9 +36,10 @@ export class MemoryCluster {
   readonly #programs = new Map<string, Program>()
   readonly #processes = new Map<string, SimProcess>()
   readonly #members = new WeakMap<SimProcess, StoreMember>()
+  readonly #http: { readonly admin: HttpClient; readonly anonymous: HttpClient }
   #lastApiserver: Apiserver | undefined
 
-  /** `apiserverNetwork` may give apiservers a way out of the world. */
+  /** `apiserverNetwork` can give apiservers access to the real network. */
   constructor(world: SimWorld, settings: Settings, apiserverNetwork = (inner: Network): Network => inner) {
     const apiservers = numbered('a', settings.apiservers)
     this.#world = world
@@ -49,13 +51,18 @@ export class MemoryCluster {
       components.adminIdentity,
       'skedia',
     )
+    const { network } = this.platform
+    const { certificateAuthority } = components.adminIdentity
+    this.#http = {
+      admin: network.httpClient({ tls: components.adminIdentity, connectTimeoutMs }),
+      anonymous: network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs }),
+    }
     const add = (name: string, start: Program['start']): void => void this.#programs.set(name, { start })
-    const endpoints = this.#memberNames.map((host) => ({ host, port: clientPort }))
     const keyName = world.random.fork('token key').bytes(16).join()
     for (const name of this.#memberNames) this.#programs.set(name, this.#memberProgram(name))
     for (const name of apiservers) {
       add(name, async ({ platform }) => {
-        const store = createStoreClient(platform, { endpoints, tls: undefined })
+        const store = this.openStore(platform)
         const network = apiserverNetwork(platform.network)
         this.#lastApiserver = await components.startSimApiserver(
           { ...platform, network },
@@ -65,7 +72,9 @@ export class MemoryCluster {
       })
     }
     for (const name of ['c1', 'c2'])
-      add(name, ({ platform }) => components.startSimControllers({ platform, name, apiservers }))
+      add(name, ({ platform }) =>
+        components.startSimControllers({ platform, name, apiservers }, settings.controllers),
+      )
     for (const name of ['s1', 's2'])
       add(name, ({ platform }) => components.startSimScheduler({ platform, name, apiservers }))
     for (const name of numbered('n', settings.nodes)) {
@@ -80,7 +89,9 @@ export class MemoryCluster {
     }
   }
 
-  /** The API's clients come last: refused before its roles exist, they would back off for a second. */
+  /**
+   * API clients start last. Before the RBAC roles exist, they would be rejected and back off for a second.
+   */
   start(): void {
     for (const name of [...this.#memberNames, ...this.#apiservers]) this.act('start', name)
     this.#startClients().catch(this.platform.fatal)
@@ -91,19 +102,27 @@ export class MemoryCluster {
     for (const name of this.#programs.keys()) this.act('start', name)
   }
 
-  /** @throws once a component has met a bug; the world stands still from then on */
-  demandIntact(): void {
+  /** @throws if a component has failed, which stops the simulation */
+  throwIfFailed(): void {
     const [violation] = this.#world.violations
     if (violation) throw new Error(`the cluster has failed, which is a bug in Skedia: ${violation.message}`)
   }
 
-  /** The first apiserver that is neither down nor paused. */
-  runningApiserver(): string | undefined {
-    return this.#apiservers.find((name) => this.#processes.get(name)?.isPaused === false)
+  /** Uses the first apiserver that is neither down nor paused. */
+  async send({ isAdmin, url, ...call }: ApiCall): Promise<HttpClientResponse> {
+    const apiserver = this.#apiservers.find((name) => this.#processes.get(name)?.isPaused === false)
+    if (apiserver === undefined) throw new Error('no apiserver is running')
+    const http = isAdmin ? this.#http.admin : this.#http.anonymous
+    return http.request({ ...call, url: `${components.apiserverUrl(apiserver)}${url}` })
+  }
+
+  openStore(platform: Platform): StoreClient {
+    const endpoints = this.#memberNames.map((host) => ({ host, port: clientPort }))
+    return createStoreClient(platform, { endpoints, tls: undefined })
   }
 
   status(): readonly ProcessState[] {
-    this.demandIntact()
+    this.throwIfFailed()
     return [...this.#programs.keys()].map((name) => {
       const process = this.#processes.get(name)
       if (!process || process.isPaused) return { name, state: process ? 'paused' : 'down' }
@@ -161,7 +180,7 @@ export class MemoryCluster {
         tls: undefined,
         peerTls: undefined,
         backend,
-        // Segments are allocated whole, here in memory.
+        // WAL segments are preallocated, and here they use memory.
         raftTuning: { walSegmentBytes: 256 * 1024 },
       })
       this.#members.set(process, member)

@@ -31,7 +31,7 @@ t.test('a seed gives the same run, however long the test takes between its calls
   t.notSame(await run(8, () => {}), first)
 })
 
-t.test('in this process, real clients come in and webhooks on loopback are called', async (t) => {
+t.test('an inproc cluster serves real clients and calls webhooks on loopback', async (t) => {
   const controller = new AbortController()
   await using cluster = await startCluster({
     isolation: 'inproc',
@@ -89,10 +89,10 @@ t.test('in this process, real clients come in and webhooks on loopback are calle
   t.notOk(existsSync(kubeconfigPath))
 })
 
-t.test('wrong options and manifests are refused before anything starts', async (t) => {
-  const dir = t.testdir({ 'bad.yaml': '# nothing\n---\nkind: Pod', empty: {} })
+t.test('invalid options and manifests are rejected before anything starts', async (t) => {
+  const dir = t.testdir({ 'bad.yaml': '---\n# nothing\n---\nkind: Pod', empty: {} })
   const cases: readonly [object, RegExp][] = [
-    [{ member: 3 }, /no option member; it has .*members/],
+    [{ member: 3 }, /no option member; valid options are .*members/],
     [{ members: 2 }, /members must be 1, 3 or 5, found 2/],
     [{ seed: 2 }, /unless isolation is sim/],
     [{ isolation: 'sim', runtime: 'runc' }, /runc with isolation process/],
@@ -102,9 +102,21 @@ t.test('wrong options and manifests are refused before anything starts', async (
   for (const [options, error] of cases) await t.rejects(startCluster(options), error)
 })
 
-t.test('manifests are read as Windows saves them, and lists as kubectl prints them', async (t) => {
+t.test('manifests may use Windows encodings and contain Lists', async (t) => {
   const list = { apiVersion: 'v1', kind: 'List', items: [configMap('b')] }
   const text = `\uFEFF${JSON.stringify(configMap('a'))}\r\n---\r\n${JSON.stringify(list)}\r\n`
   const dir = t.testdir({ 'a.yml': text, 'b.yaml': Buffer.from(text, 'utf16le'), 'README.md': '' })
   t.same(readManifests([dir]), ['a', 'b', 'a', 'b'].map(configMap))
 })
+
+t.test(
+  'a transient violation of an invariant fails the test at the latest when the cluster closes',
+  async (t) => {
+    const cluster = await startCluster({ isolation: 'sim', members: 1, nodes: 0 })
+    await cluster.invariant('no x', (state) => state.get('ConfigMap', 'x') === undefined)
+    const maps = cluster.client.resource(resources.configMaps, 'default')
+    await maps.create(configMap('x'))
+    await maps.delete('x')
+    await t.rejects(cluster.close(), /invariant "no x" was violated after ConfigMap default\/x was created/)
+  },
+)

@@ -1,13 +1,14 @@
 /**
- * A block of ports that no other `startCluster()` on this machine takes, even while the process that listens
- * on one of them is dead. The claim is a listener on the port before the block, so it ends with its holder.
+ * Reserves a block of ports against other `startCluster()` calls on this machine, even while a process that
+ * uses one of them is down. The lock is a listener on the port before the block, so it is released when its
+ * holder exits.
  */
 import { portBlockSize } from '../cluster/cluster-plan.ts'
 import { busyPorts, holdPort } from '../cluster/ports.ts'
 import { sleep } from '../platform/clock.ts'
 import type { Platform } from '../platform/platform.ts'
 
-/** Below NodePorts, and below the ports that systems give to outgoing connections. */
+/** Below the NodePort and ephemeral port ranges. */
 const range = { first: 10_000, end: 30_000 }
 
 export interface PortBlock {
@@ -27,11 +28,11 @@ export async function claimPortBlock(platform: Platform): Promise<PortBlock> {
     await claim.close()
   }
   throw new Error(
-    `found no ${portBlockSize} free ports in a row from ${range.first} to ${range.end}; close some clusters`,
+    `cannot find ${portBlockSize} consecutive free ports between ${range.first} and ${range.end}; close some clusters`,
   )
 }
 
-/** Runs `work` while no other caller on this machine does, by the same kind of claim. */
+/** Runs `work` under a machine-wide lock, which is also a listening port. */
 export async function exclusively<T>(
   platform: Platform,
   timeoutMs: number,
@@ -45,6 +46,6 @@ export async function exclusively<T>(
     await sleep(platform.clock, 50)
   }
   throw new Error(
-    `waited ${timeoutMs} ms for another cluster's start, which holds port ${port}; raise timeoutMs`,
+    `timed out after ${timeoutMs} ms waiting for another cluster to start (it holds port ${port}); raise timeoutMs`,
   )
 }

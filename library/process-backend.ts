@@ -1,10 +1,14 @@
-/** `isolation: 'process'`: a child that runs `skedia up --ephemeral`, asked through its supervisor's port. */
+/**
+ * `isolation: 'process'`: runs `skedia up --ephemeral` as a child and controls it through the supervisor's
+ * API.
+ */
 import { mkdtempSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { fileURLToPath } from 'node:url'
 import { createApiClient } from '../client/index.ts'
 import { clusterPaths, readClusterFile } from '../cluster/cluster-file.ts'
 import { endpointOf } from '../cluster/configuration.ts'
+import { openStoreOf } from '../cluster/faults/probe-targets.ts'
 import { clusterIdentity } from '../cluster/pki.ts'
 import type { ClusterStatus } from '../cluster/supervisor/cluster-status.ts'
 import { demandControl } from '../cluster/supervisor/control-client.ts'
@@ -13,13 +17,15 @@ import { sleep } from '../platform/clock.ts'
 import { createNodePlatform } from '../platform/node/platform.ts'
 import type { Platform } from '../platform/platform.ts'
 import type { ChildProcess } from '../platform/processes.ts'
+import type { StoreClient } from '../store/client/index.ts'
 import type { Backend } from './backend.ts'
 import { claimPortBlock, exclusively } from './port-block.ts'
 import type { Settings } from './settings.ts'
 import type { ProcessState } from './types.ts'
 
-/** The supervisor is killed when it has not removed the cluster by then. */
+/** The supervisor is killed if it has not removed the cluster within this time. */
 const closeTimeoutMs = 30_000
+const connectTimeoutMs = 10_000
 
 export async function startProcessBackend(settings: Settings): Promise<Backend> {
   const platform = createNodePlatform({ component: 'library', logLevel: 'silent' })
@@ -32,7 +38,7 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     await child?.exited
     timer.cancel()
     await ports.release()
-    // The supervisor removes the folder, unless it was killed or never got that far.
+    // The supervisor removes the directory, unless it was killed or failed early.
     if (!platform.files.exists(clusterPaths(dir).clusterFile)) platform.files.remove(dir)
     else
       await platform.processes.run({ ...skedia('down', '--purge', '--dir', dir), timeoutMs: closeTimeoutMs })
@@ -53,9 +59,9 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
     const flags = Object.entries(values).map(([flag, value]) => `--${flag}=${value}`)
     const start = async (): Promise<void> => {
       child = await platform.processes.spawn(skedia('up', '--ephemeral', '--json', '--quiet', ...flags))
-      await untilAnnounced(child, settings.signal)
+      await waitForReady(child, settings.signal)
     }
-    // Real nodes take the machine's first free address range: two starts at once would take the same.
+    // Real nodes use the first free address range, so concurrent starts would pick the same one.
     await (runtime === 'runc' ? exclusively(platform, settings.timeoutMs, start) : start())
     return connect(platform, dir, stop)
   } catch (error) {
@@ -65,22 +71,22 @@ export async function startProcessBackend(settings: Settings): Promise<Backend> 
 }
 
 function skedia(...args: readonly string[]): { readonly command: string; readonly args: readonly string[] } {
-  // Both dist/library and dist/bundle lie two folders below the package.
+  // Both dist/library and dist/bundle are two levels below the package root.
   const entry = fileURLToPath(new URL('../../bin/skedia.js', import.meta.url))
-  // The test runner's loaders and debugger are not for a dozen servers.
+  // The servers must not inherit the test runner's loaders, debugger or coverage settings.
   return {
     command: 'env',
     args: ['-u', 'NODE_OPTIONS', '-u', 'NODE_V8_COVERAGE', process.execPath, entry, ...args],
   }
 }
 
-/** Resolves when the cluster is Ready. @throws with all that `skedia up` has said */
-function untilAnnounced(child: ChildProcess, signal: AbortSignal | undefined): Promise<void> {
+/** Resolves when the cluster is Ready. @throws Error with the output of `skedia up` */
+function waitForReady(child: ChildProcess, signal: AbortSignal | undefined): Promise<void> {
   const lines: string[] = []
   const settled = new AbortController()
   return new Promise<void>((resolve, reject) => {
     const fail = (): void =>
-      reject(new Error(`the cluster did not start; skedia up said:\n${lines.join('\n')}`))
+      reject(new Error(`the cluster did not start; output of skedia up:\n${lines.join('\n')}`))
     signal?.throwIfAborted()
     signal?.addEventListener('abort', () => reject(signal.reason), { signal: settled.signal })
     void child.exited.then(fail)
@@ -100,7 +106,19 @@ function connect(platform: Platform, dir: string, stop: () => Promise<void>): Ba
   const client = createApiClient(platform, { servers: [endpointOf(cluster)], tls, userAgent: 'skedia' })
   const { kubeconfig } = clusterPaths(dir)
   const closed = new AbortController()
+  const { certificateAuthority } = tls
+  const admin = platform.network.httpClient({ tls, connectTimeoutMs })
+  const anonymous = platform.network.httpClient({ tls: { certificateAuthority }, connectTimeoutMs })
+  let store: StoreClient | undefined
   return {
+    platform,
+    send: ({ isAdmin, url, ...call }) =>
+      (isAdmin ? admin : anonymous).request({ ...call, url: `${endpointOf(cluster)}${url}` }),
+    store: () => (store ??= openStoreOf(platform, { dir, cluster })),
+    track: (call) => call,
+    adopt: (other) => other,
+    openGateway: async (send, namespace) =>
+      (await import('./gateway.ts')).openGateway(platform, send, namespace),
     client,
     clock,
     kubeconfig: () => files.readText(kubeconfig),
@@ -110,10 +128,10 @@ function connect(platform: Platform, dir: string, stop: () => Promise<void>): Ba
     partition: async (groups) => void (await control.impair({ kind: 'partition', groups })),
     healLinks: async () => void (await control.mend()),
     sleep: (durationMs) => sleep(clock, durationMs, closed.signal),
-    close: () => {
+    close: async () => {
       closed.abort(new Error('the cluster is closed'))
-      client.close()
-      control.close()
+      for (const open of [client, control, admin, anonymous]) open.close()
+      await store?.close()
       return stop()
     },
   }

@@ -11,7 +11,7 @@ const timeout = 300_000
 
 t.test('a cluster of real processes', { timeout }, (t) => clusterConformance(t, { isolation: 'process' }))
 
-t.test('two tests start at once, and the one that is killed leaves nothing', { timeout }, async (t) => {
+t.test('two clusters start concurrently, and a killed test leaves nothing behind', { timeout }, async (t) => {
   const program = `
     const { startCluster } = await import('skedia')
     const cluster = await startCluster({ members: 1, nodes: 0 })

@@ -1,8 +1,8 @@
 /**
- * `isolation: 'sim'`: virtual time passes while the test waits for the cluster, and only then.
+ * `isolation: 'sim'`: virtual time advances only while the test is waiting for the cluster.
  *
- * It passes in steps, and the test hears outcomes between two steps. So whatever real time the test takes
- * before its next call, that call finds the world at the same instant.
+ * It advances in steps, and results are delivered between steps. The test's next call therefore happens at
+ * the same virtual instant, however much real time has passed.
  */
 import { SimWorld } from '../platform/sim/index.ts'
 import type { Backend } from './backend.ts'
@@ -21,7 +21,7 @@ export function startSimBackend(settings: Settings): Backend {
     if (step || calls.count === 0) return
     step = world
       .run(stepMs)
-      .then(() => cluster.demandIntact())
+      .then(() => cluster.throwIfFailed())
       .catch((error: unknown) => calls.end(error))
       .finally(() => {
         step = undefined
@@ -47,7 +47,7 @@ export function startSimBackend(settings: Settings): Backend {
 
 function refuseKubeconfig(): never {
   throw new Error(
-    'a simulated cluster has no kubeconfig: it listens on no socket, and other clients keep real time. ' +
+    'a simulated cluster has no kubeconfig: it listens on no socket, and external clients cannot follow virtual time. ' +
       "Use cluster.client, or isolation: 'inproc'.",
   )
 }

@@ -50,6 +50,21 @@ t.test('simulated pods', async (t) => {
     t.equal((await cluster.client.resource(resources.jobs, 'default').get('job')).status?.succeeded, 1)
   })
 
+  await t.test('only a pod from Helm starts without the Secret of a variable', async (t) => {
+    const env = [{ name: 'PASSWORD', valueFrom: { secretKeyRef: { name: 'from-hook', key: 'auth' } } }]
+    const plain = pod('plain', {}, { containers: [container('main', { env })] })
+    await after(1000, plain, {
+      ...plain,
+      metadata: { name: 'helm', labels: { 'app.kubernetes.io/managed-by': 'Helm' } },
+    })
+    t.equal((await stateOf('plain'))?.waiting?.reason, 'CreateContainerConfigError')
+    t.ok((await stateOf('helm'))?.running)
+    const { items } = await cluster.client
+      .resource(resources.events)
+      .list({ fieldSelector: 'reason=MissingSecret' })
+    t.match(items, [{ message: 'from-hook' }])
+  })
+
   await t.test('annotations script readiness and the exit', async (t) => {
     const script = { 'ready-after': '2s', 'exit-after': '4s', 'exit-code': '1', 'exit-code.main': '3' }
     await after(1000, pod('scripted', script, { restartPolicy: 'Never' }))

@@ -1,4 +1,4 @@
-/** From options to a cluster that serves. Only the code of the chosen isolation is loaded. */
+/** Starts a cluster and waits until it is usable. Only the code of the chosen isolation is loaded. */
 import { nodes } from '../api/core/node.ts'
 import { serviceAccounts } from '../api/core/service-account.ts'
 import type { Node } from '../api/types.ts'
@@ -9,14 +9,18 @@ import { type Settings, settingsOf } from './settings.ts'
 import type { Cluster, ClusterOptions } from './types.ts'
 
 /**
- * Starts a cluster of the caller's own. It resolves when a pod can be created, the nodes are Ready and the
- * manifests are applied. When it rejects, nothing is left running.
+ * Starts a private cluster. Resolves when pods can be created, the nodes are Ready and the manifests are
+ * applied. If it rejects, nothing is left running.
  */
 export async function startCluster(options: ClusterOptions = {}): Promise<Cluster> {
-  const settings = settingsOf(options)
+  return (await openCluster(settingsOf(options))).cluster
+}
+
+export async function openCluster(settings: Settings): Promise<{ cluster: Cluster; backend: Backend }> {
   const objects = readManifests(settings.manifests)
   settings.signal?.throwIfAborted()
-  const cluster = createCluster(await startBackend(settings), settings)
+  const backend = await startBackend(settings)
+  const cluster = createCluster(backend, settings)
   try {
     const { client } = cluster
     await cluster.waitFor('the default ServiceAccount', () =>
@@ -27,7 +31,7 @@ export async function startCluster(options: ClusterOptions = {}): Promise<Cluste
       return items.filter(isReady).length >= settings.nodes
     })
     await cluster.apply(...objects)
-    return cluster
+    return { cluster, backend }
   } catch (error) {
     await cluster.close()
     throw error

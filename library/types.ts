@@ -1,7 +1,14 @@
-/** What `startCluster()` takes and gives. docs/testing.md is the manual. */
-import type { ApiClient } from '../client/api-client.ts'
+/** The public types of `startCluster()`. See docs/testing.md. */
+import type {
+  ApiClient,
+  Connection,
+  ConnectOptions,
+  Controller,
+  ControllerProgram,
+  Invariant,
+} from './clients/types.ts'
 
-/** An object, or the path of a YAML or JSON file, or of a folder of such files. */
+/** An object, or the path of a YAML or JSON file or of a directory of such files. */
 export type Manifest =
   | string
   | URL
@@ -10,26 +17,26 @@ export type Manifest =
 
 export interface ClusterOptions {
   /**
-   * - `process` (default): the processes of `skedia up`, with data in a temporary folder.
+   * - `process` (default): the processes of `skedia up`, with data in a temporary directory.
    * - `inproc`: everything in this process, with storage in memory.
    * - `sim`: the same in virtual time, which passes only while a call to the cluster is pending.
    */
   readonly isolation?: 'process' | 'inproc' | 'sim'
   /** Store members `m1`…; default 3. */
   readonly members?: 1 | 3 | 5
-  /** `a1`…; default 1. */
+  /** The number of apiservers, named `a1`…. Default 1. */
   readonly apiservers?: number
-  /** `n1`…; default 1. */
+  /** The number of nodes, named `n1`…. Default 1. */
   readonly nodes?: number
-  /** `fake` (default): pods only pretend to run. `runc` needs Linux and `isolation: 'process'`. */
+  /** `fake` (default) simulates pods. `runc` needs Linux and `isolation: 'process'`. */
   readonly runtime?: 'fake' | 'runc'
   /** For `sim`: the same seed and the same calls give the same run. Default 1. */
   readonly seed?: number
-  /** Applied before the cluster is handed over; see `Cluster.apply`. */
+  /** Applied before `startCluster()` resolves. See `Cluster.apply`. */
   readonly manifests?: readonly Manifest[]
-  /** For the start, and the default of every wait. Default 60,000. */
+  /** The startup timeout, and the default for every wait. Default 60,000. */
   readonly timeoutMs?: number
-  /** Ends the start, or closes the cluster. */
+  /** Aborts the startup, or closes the cluster. */
   readonly signal?: AbortSignal
 }
 
@@ -41,15 +48,17 @@ export interface WaitOptions {
 export interface ProcessState {
   readonly name: string
   /**
-   * Of a store member its role in Raft, of others `running`; or what is wrong, such as `down` and `paused`.
+   * The Raft role of a store member, `running` for other processes, or a failure such as `down` or `paused`.
    */
   readonly state: string
-  /** Of a store member that answers. */
+  /** Set for store members that respond. */
   readonly term?: number | undefined
   readonly commitIndex?: number | undefined
 }
 
-/** A target is `leader` or the name of a process: `m1`, `a1`, `c1`, `s1`, `n1`. */
+/**
+ * A target is `leader`, or the name of a process (`m1`, `a1`, `c1`, `s1`, `n1`) or of your own controller.
+ */
 export interface Faults {
   /** SIGKILL; it stays down until `start` or `heal`. @returns the name of the process */
   kill(target: string): Promise<string>
@@ -58,8 +67,8 @@ export interface Faults {
   pause(target: string): Promise<string>
   resume(name: string): Promise<void>
   /**
-   * Store members of different groups stop hearing each other, until `heal`. Apiservers still reach all of
-   * them. `rest` is every member that no group names.
+   * Drops traffic between store members of different groups until `heal`. Apiservers can still reach all
+   * members. `rest` stands for the members that are in no other group.
    */
   partition(groups: readonly (readonly string[] | 'rest')[]): Promise<void>
   /** Undoes every fault. */
@@ -67,11 +76,11 @@ export interface Faults {
 }
 
 export interface Cluster {
-  /** With the administrator's rights: `cluster.client.resource(resources.pods, 'default').list()`. */
+  /** An administrator's client: `cluster.client.resource(resources.pods, 'default').list()`. */
   readonly client: ApiClient
   /** The administrator's kubeconfig, as YAML. @throws in `sim`, which has no address */
   readonly kubeconfig: string
-  /** A file with the same text, until the cluster is closed. @throws in `sim` */
+  /** The same as a file, which is removed when the cluster closes. @throws in `sim` */
   readonly kubeconfigPath: string
   readonly faults: Faults
   /**
@@ -79,11 +88,20 @@ export interface Cluster {
    * served.
    */
   apply(...manifests: readonly Manifest[]): Promise<void>
+  /** Opens a client with its own identity, faults and request log. */
+  connect(options?: ConnectOptions): Promise<Connection>
+  /** Runs a controller as the process `name`. It restarts when it exits, and `faults.kill` can stop it. */
+  runController(name: string, program: ControllerProgram, options?: ConnectOptions): Promise<Controller>
+  /**
+   * Checks an invariant now and after every write by any client. After a violation the cluster's methods
+   * reject; `close` rejects if no other method has.
+   */
+  invariant(name: string, check: Invariant): Promise<void>
   status(): Promise<readonly ProcessState[]>
-  /** Waits until a store member leads, another than `not` if that is given. @returns its name */
+  /** Waits for a store leader other than `not`. @returns its name */
   leader(options?: WaitOptions & { readonly not?: string }): Promise<string>
   /**
-   * Calls `probe` until it gives something truthy; an error counts as "not yet".
+   * Calls `probe` until it returns a truthy value; an error counts as "not yet".
    * @throws after the timeout, with the last error and the state of every process
    */
   waitFor<T>(
@@ -91,9 +109,9 @@ export interface Cluster {
     probe: () => T | Promise<T>,
     options?: WaitOptions,
   ): Promise<Exclude<NonNullable<T>, false>>
-  /** By the cluster's clock, so in `sim` by virtual time. */
+  /** Uses the cluster's clock, which is virtual in `sim`. */
   sleep(durationMs: number): Promise<void>
-  /** Ends everything and removes all data. Idempotent. */
+  /** Stops everything and removes all data. Idempotent. */
   close(): Promise<void>
   [Symbol.asyncDispose](): Promise<void>
 }

@@ -67,7 +67,17 @@ export const garbageCollectorController: Controller = {
     const absent = new AbsentOwners()
     const put = (object: ApiObject) => enqueue(collector, graph.put(object))
     const remove = (uid: string) => removeNode(collector, uid)
-    const found = new FoundKinds(context, { put, remove, lookAgain: (uid) => collector.deletions.add(uid) })
+    const discovery: WorkQueue = context.reconciler('garbage-collector-discovery', {
+      reconcile: (_, signal) => found.refresh(signal),
+      workers: 1,
+    })
+    const discover = (): void => discovery.add('kinds')
+    const found = new FoundKinds(context, {
+      put,
+      remove,
+      discover,
+      lookAgain: (uid) => collector.deletions.add(uid),
+    })
     const collector: Collector = {
       context,
       graph,
@@ -89,7 +99,7 @@ export const garbageCollectorController: Controller = {
         delete: (object) => remove(object.metadata.uid),
       })
     }
-    context.every('garbage-collector-discovery', discoveryMs, (signal) => found.refresh(signal))
+    context.every('garbage-collector-discovery', discoveryMs, async () => discover())
   },
 }
 

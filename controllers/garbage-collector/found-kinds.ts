@@ -22,6 +22,8 @@ export interface ObjectSink {
   remove(uid: string): void
   /** Look at this one again: its kind, or its owner's, has come. */
   lookAgain(uid: string): void
+  /** An owner has an unknown kind, probably from a new CRD: `refresh` should run soon. */
+  discover(): void
 }
 
 export class FoundKinds {
@@ -43,6 +45,7 @@ export class FoundKinds {
     const name = `${identity.kind}.${group}`
     const known = this.#known.get(name)
     if (known) return known
+    if (!this.#waiting.has(name)) this.#sink.discover()
     const waiting = this.#waiting.get(name) ?? new Set()
     this.#waiting.set(name, waiting.add(uid))
     return undefined

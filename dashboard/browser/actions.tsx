@@ -1,4 +1,6 @@
-/** What can be done to a process in its present state. Buttons and keys come from the same list. */
+/**
+ * The actions available for a process in its current state. Buttons and keyboard shortcuts share this list.
+ */
 import type { VNode } from 'preact'
 import { hasFault } from '../phrases.ts'
 import type { Command, Fault, Frame, TargetAction } from '../protocol.ts'
@@ -14,26 +16,28 @@ interface Choice {
 
 export function choicesFor(frame: Frame, target: string): readonly Choice[] {
   const is = (kind: Fault['kind']) => hasFault(frame, kind, target)
-  const runs = !is('killed')
-  const answers = runs && !is('paused')
+  const isRunning = !is('killed')
+  const isResponsive = isRunning && !is('paused')
   const choice = (key: string, label: string, action: TargetAction, isPossible = true): Choice => ({
     key,
     label,
     action,
     isPossible,
   })
-  const ofAll = [
-    choice('k', 'Kill', 'kill', runs),
-    is('paused') ? choice('p', 'Resume', 'resume') : choice('p', 'Pause', 'pause', runs),
-    runs ? choice('r', 'Restart', 'restart') : choice('r', 'Start', 'start'),
+  const common = [
+    choice('k', 'Kill', 'kill', isRunning),
+    is('paused') ? choice('p', 'Resume', 'resume') : choice('p', 'Pause', 'pause', isRunning),
+    isRunning ? choice('r', 'Restart', 'restart') : choice('r', 'Start', 'start'),
   ]
-  if (!frame.members.some(({ name }) => name === target)) return ofAll
+  if (!frame.members.some(({ name }) => name === target)) return common
   return [
-    ...ofAll,
+    ...common,
     is('slow-disk')
-      ? choice('s', 'Fast disk', 'heal-disk', answers)
-      : choice('s', 'Slow disk', 'slow-disk', answers),
-    is('isolated') ? choice('c', 'Reconnect', 'rejoin', answers) : choice('c', 'Cut off', 'isolate', answers),
+      ? choice('s', 'Restore disk', 'heal-disk', isResponsive)
+      : choice('s', 'Slow disk', 'slow-disk', isResponsive),
+    is('isolated')
+      ? choice('c', 'Reconnect', 'rejoin', isResponsive)
+      : choice('c', 'Isolate', 'isolate', isResponsive),
   ]
 }
 

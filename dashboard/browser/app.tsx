@@ -1,4 +1,4 @@
-/** The whole page: what is selected and open, and where each panel goes. */
+/** The root component: selection state, dialogs and panel layout. */
 import type { VNode } from 'preact'
 import { useMemo, useState } from 'preact/hooks'
 import type { Frame, Hello } from '../protocol.ts'
@@ -22,9 +22,9 @@ import { Tour } from './tour.tsx'
 
 const connectionTexts: Readonly<Record<ConnectionState, string>> = {
   connecting: 'Connecting…',
-  open: 'Looking at the cluster…',
-  refused: 'This link has no valid token. "skedia dashboard" prints the right one.',
-  lost: 'The cluster does not answer. Each "skedia up" has a new link, which "skedia dashboard" prints.',
+  open: 'Loading the cluster state…',
+  refused: 'This link has no valid token. Run "skedia dashboard" to get the current link.',
+  lost: 'The cluster is not responding. If it was restarted, run "skedia dashboard" to get the new link.',
 }
 
 export function App(): VNode {
@@ -56,29 +56,29 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
   const [selected, select] = useState(present.leader ?? present.members[0]?.name ?? '')
   const [inspected, inspect] = useState<Inspected>()
   const [guide, setGuide] = useState<'tour' | 'keys'>()
-  const [refusal, setRefusal] = useState<string>()
-  const canBreak = hello.store === 'skedia'
+  const [commandError, setCommandError] = useState<string>()
+  const canInjectFaults = hello.store === 'skedia'
   const send: Send = (command) => {
     playback.goLive()
-    setRefusal(undefined)
-    sendCommand(command).catch((error: Error) => setRefusal(error.message))
+    setCommandError(undefined)
+    sendCommand(command).catch((error: Error) => setCommandError(error.message))
   }
   const showLog = (name: string) => inspect({ process: name })
   const closeGuide = () => setGuide(undefined)
   useKeys({
     ...playbackKeys(playback),
-    ...(canBreak ? { ...memberKeys(present, selected, select, send), t: () => setGuide('tour') } : {}),
+    ...(canInjectFaults ? { ...memberKeys(present, selected, select, send), t: () => setGuide('tour') } : {}),
     h: () => send({ action: 'heal-all' }),
     '?': () => setGuide('keys'),
   })
-  // Frames come four times a second, and thousands of pods are not drawn again for each.
+  // Frames arrive four times a second. Avoid re-rendering thousands of pods for each one.
   const objects = useMemo(
     () => <Objects objects={live.objects} hello={hello} inspect={inspect} />,
     [live.objects, hello],
   )
-  const hint = canBreak
-    ? 'Pick a member, or drag across a link to cut it'
-    : 'An etcd that Skedia does not run'
+  const hint = canInjectFaults
+    ? 'Select a member, or drag across a link to cut it'
+    : 'External etcd, not managed by Skedia'
   return (
     <>
       <TopBar hello={hello} frame={frame} playback={playback} send={send} show={setGuide} />
@@ -92,7 +92,7 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
             select={select}
             send={send}
           />
-          {canBreak && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />}
+          {canInjectFaults && <ActionBar frame={present} target={selected} send={send} showLog={showLog} />}
         </Card>
         <FailoverCard frame={frame} send={send} />
         <LogTails frame={frame} />
@@ -106,9 +106,9 @@ function Cluster(props: { readonly hello: Hello; readonly live: Recording; reado
       {inspected && (
         <DetailsDialog inspected={inspected} objects={live.objects} onClose={() => inspect(undefined)} />
       )}
-      {refusal && (
+      {commandError && (
         <p class="notice" role="alert">
-          {refusal} <button onClick={() => setRefusal(undefined)}>Dismiss</button>
+          {commandError} <button onClick={() => setCommandError(undefined)}>Dismiss</button>
         </p>
       )}
     </>

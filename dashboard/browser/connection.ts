@@ -1,4 +1,4 @@
-/** The page's side of the supervisor's port: the token, the stream and single requests. */
+/** The browser's client for the supervisor: token handling, the event stream and requests. */
 import { useEffect, useState } from 'preact/hooks'
 import type { Command, Details } from '../protocol.ts'
 import { emptyRecording, readEvents, record, type Recording } from '../recording.ts'
@@ -6,12 +6,12 @@ import { emptyRecording, readEvents, record, type Recording } from '../recording
 export type ConnectionState = 'connecting' | 'open' | 'refused' | 'lost'
 
 const reconnectMs = 2_000
-/** A tab that stays hidden for this long hangs up, so that the cluster is left in peace. */
+/** A tab that is hidden for this long disconnects, which stops the test traffic. */
 const hiddenMsMax = 60_000
 
 class TokenRefused extends Error {}
 
-/** Moves the token from the link into the tab's storage, where no screenshot shows it. */
+/** Moves the token from the URL to session storage, so that it does not appear in screenshots. */
 export function takeToken(): void {
   const token = new URLSearchParams(location.hash.slice(1)).get('token')
   if (token === null) return
@@ -19,14 +19,14 @@ export function takeToken(): void {
   history.replaceState(null, '', location.pathname)
 }
 
-/** Follows the stream while somebody looks, and connects again when it breaks. */
+/** Reads the event stream while the tab is visible, and reconnects after failures. */
 export function useRecording(): { readonly recording: Recording; readonly state: ConnectionState } {
   const [recording, setRecording] = useState(emptyRecording)
   const [state, setState] = useState<ConnectionState>('connecting')
   const [attempt, setAttempt] = useState(0)
-  const isLookedAt = useIsLookedAt()
+  const isVisible = useIsVisible()
   useEffect(() => {
-    if (!isLookedAt) return undefined
+    if (!isVisible) return undefined
     const end = new AbortController()
     const follow = async () => {
       const reader = (await request('events', { signal: end.signal })).body?.getReader()
@@ -41,12 +41,12 @@ export function useRecording(): { readonly recording: Recording; readonly state:
     }
     follow().then(onEnd, onEnd)
     return () => end.abort()
-  }, [attempt, isLookedAt])
+  }, [attempt, isVisible])
   return { recording, state }
 }
 
-function useIsLookedAt(): boolean {
-  const [isLookedAt, setIsLookedAt] = useState(!document.hidden)
+function useIsVisible(): boolean {
+  const [isVisible, setIsLookedAt] = useState(!document.hidden)
   useEffect(() => {
     let timer: number | undefined
     const onChange = () => {
@@ -58,7 +58,7 @@ function useIsLookedAt(): boolean {
     document.addEventListener('visibilitychange', onChange)
     return () => document.removeEventListener('visibilitychange', onChange)
   }, [])
-  return isLookedAt
+  return isVisible
 }
 
 /** @throws Error with the supervisor's reason */

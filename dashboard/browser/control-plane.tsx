@@ -1,4 +1,4 @@
-/** The processes around the store: apiservers with their caches, leases with their holders, and the rest. */
+/** The control plane panel: every process outside the store, with cache freshness and Lease holders. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { leaseLeftMs, leasePhrase, processPhrase } from '../phrases.ts'
@@ -8,7 +8,7 @@ import { Card, Status } from './parts.tsx'
 
 export function ControlPlane(props: {
   readonly frame: Frame
-  /** The actions are those of the present, whichever frame is shown. */
+  /** Actions always apply to the latest frame, even during playback. */
   readonly present: Frame
   readonly send: Send
   readonly showLog: (name: string) => void
@@ -17,7 +17,7 @@ export function ControlPlane(props: {
   const [selected, select] = useState(frame.processes[0]?.name ?? '')
   const kinds = [...new Set(frame.processes.map(({ kind }) => kind))]
   return (
-    <Card id="processes" title="Control plane" hint="These can be broken too">
+    <Card id="processes" title="Control plane" hint="Select a process to inject faults">
       <dl>
         {kinds.map((kind) => (
           <div key={kind}>
@@ -39,7 +39,7 @@ export function ControlPlane(props: {
                 .map((lease) => (
                   <p key={lease.name} class={`lease ${leasePhrase(lease, frame.atMs).tone}`}>
                     <progress
-                      aria-label={`Time left of ${lease.name}`}
+                      aria-label={`Time remaining on ${lease.name}`}
                       max={lease.durationMs}
                       value={leaseLeftMs(lease, frame.atMs)}
                     />

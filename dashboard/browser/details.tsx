@@ -1,4 +1,4 @@
-/** The events and logs of one object or process, fetched again and again while the dialog is open. */
+/** A dialog that polls the events and logs of one object or process. */
 import type { VNode } from 'preact'
 import { useEffect, useState } from 'preact/hooks'
 import { counted } from '../phrases.ts'

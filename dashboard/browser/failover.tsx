@@ -1,6 +1,4 @@
-/**
- * The big number: what the last change of the leader cost a client, or for how long writes have been waiting.
- */
+/** The failover panel: the duration of the last failover, or of the current write stall. */
 import type { VNode } from 'preact'
 import { counted, duration, failoverCost, timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
@@ -32,8 +30,8 @@ function contentOf({
   leader,
 }: Frame): Record<'title' | 'hint' | 'tone' | 'figure' | 'text', string> {
   if (traffic.stalledMs >= stalledMsMin) {
-    const text = leader === null ? 'No leader has a majority.' : 'The store has not answered yet.'
-    return { title: 'Writes are waiting', hint: '', tone: 'bad', figure: duration(traffic.stalledMs), text }
+    const text = leader === null ? 'The store has no quorum.' : 'The store has not responded yet.'
+    return { title: 'Writes are blocked', hint: '', tone: 'bad', figure: duration(traffic.stalledMs), text }
   }
   const title = 'Last failover'
   if (failover === null) {

@@ -1,7 +1,4 @@
-/**
- * Where members stand on the ring, and whether a stroke crosses a link. Units are those of the ring's
- * viewBox.
- */
+/** Member positions on the ring, and intersection tests for links. Coordinates are in viewBox units. */
 
 export interface Point {
   readonly x: number
@@ -16,7 +13,7 @@ export interface Segment {
 export const ringSize = { width: 440, height: 320 }
 
 /** Clockwise from the top, on an ellipse that is stretched so that any number of members fills the height. */
-export function placeOnRing(index: number, count: number): Point {
+export function positionOnRing(index: number, count: number): Point {
   const { width, height } = ringSize
   if (count === 1) return { x: width / 2, y: height / 2 }
   const margin = 66

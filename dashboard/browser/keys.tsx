@@ -1,4 +1,4 @@
-/** The keyboard: what each key does, and the dialog that says so. */
+/** Keyboard shortcuts and their help dialog. */
 import type { VNode } from 'preact'
 import { useLayoutEffect } from 'preact/hooks'
 import { Dialog } from './parts.tsx'
@@ -6,7 +6,7 @@ import { Dialog } from './parts.tsx'
 /** By `KeyboardEvent.key`. */
 export type KeyBindings = Readonly<Record<string, () => void>>
 
-/** Leaves alone what is typed into a field or a dialog, and the space that presses a button. */
+/** Ignores keys typed into an input or a dialog, and Space on a focused button. */
 export function useKeys(bindings: KeyBindings): void {
   useLayoutEffect(() => {
     const onKey = (event: KeyboardEvent) => {
@@ -27,20 +27,20 @@ const explanations = [
   ['l', 'Select the leader'],
   ['k', 'Kill the selected member (SIGKILL)'],
   ['p', 'Pause it (SIGSTOP), or resume it'],
-  ['r', 'Restart it, or start it again'],
-  ['s', 'Slow its disk down, or make it fast again'],
-  ['c', 'Cut it off from the network, or reconnect it'],
-  ['Tab, Enter', 'Reach a link, and cut or mend it'],
+  ['r', 'Restart it, or start it if it is down'],
+  ['s', 'Slow down its disk, or restore it'],
+  ['c', 'Isolate it from the network, or reconnect it'],
+  ['Tab, Enter', 'Focus a link, then cut or restore it'],
   ['h', 'Heal everything'],
-  ['Space', 'Freeze the page, or return to the present'],
-  [', .', 'Step back and forward through the story'],
+  ['Space', 'Freeze the view, or go live'],
+  [', .', 'Go to the previous or next event'],
   ['t', 'Take the tour'],
-  ['?', 'Show these keys'],
+  ['?', 'Show these shortcuts'],
 ] as const
 
 export function KeysDialog({ onClose }: { readonly onClose: () => void }): VNode {
   return (
-    <Dialog title="Keys" onClose={onClose}>
+    <Dialog title="Keyboard shortcuts" onClose={onClose}>
       <table>
         <tbody>
           {explanations.map(([keys, text]) => (

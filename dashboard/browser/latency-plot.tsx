@@ -6,7 +6,7 @@ import { timeOfDay } from '../phrases.ts'
 import type { Write } from '../protocol.ts'
 
 const height = 140
-/** As `--gutter` in timeline.css. */
+/** Must match `--gutter` in timeline.css. */
 const gutter = 56
 const latencyMsMin = 0.3
 const latencyMsMax = 20_000
@@ -40,7 +40,7 @@ export function LatencyPlot(props: {
   return <div ref={box} class="plot" role="img" aria-label="The latency of each write over time" />
 }
 
-/** The canvas knows no theme, so its colours are readable on light and on dark. */
+/** The canvas does not follow the theme, so these colours work on both light and dark backgrounds. */
 function optionsFor(width: number): Plot.Options {
   const axis: Plot.Axis = {
     stroke: '#788196',

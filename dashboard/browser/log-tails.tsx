@@ -8,8 +8,8 @@ const columns = 10
 
 export function LogTails({ frame }: { readonly frame: Frame }): VNode {
   const leaderLog = frame.members.find(({ name }) => name === frame.leader)?.log
-  // Members are not asked at the same instant, so a follower can seem ahead of its leader. The columns end
-  // with the leader's log.
+  // Members are polled at different times, so a follower can appear ahead of its leader. Align the columns to
+  // the leader's log.
   const newest = leaderLog?.lastIndex ?? Math.max(0, ...frame.members.map(({ log }) => log?.lastIndex ?? 0))
   return (
     <Card id="log" title="Replicated log" hint="Each box is an entry, with its term">
@@ -38,7 +38,7 @@ export function LogTails({ frame }: { readonly frame: Frame }): VNode {
           <i class="entry committed" /> committed by a majority
         </li>
         <li>
-          <i class="entry open" /> not yet
+          <i class="entry open" /> uncommitted
         </li>
       </ul>
     </Card>
@@ -50,8 +50,8 @@ function lagOf({ lag, log }: Member, leaderLog: LogTail | null | undefined): num
 }
 
 function Entries({ log, newest }: { readonly log: LogTail; readonly newest: number }): VNode {
-  if (log.terms.length === 0) return <span class="hint">it shows no entries</span>
-  // A log that ends left of the columns shows its own last entries instead of none.
+  if (log.terms.length === 0) return <span class="hint">no entries available</span>
+  // If a log is too far behind to appear in the columns, show its own last entries.
   const isFarBehind = newest - log.lastIndex >= columns
   const [last, length] = isFarBehind ? [log.lastIndex, 3] : [newest, columns]
   const boxes = Array.from({ length }, (_, column) => {

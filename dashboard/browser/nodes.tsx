@@ -1,4 +1,6 @@
-/** Each node with a mark for each of its pods. A node's marks are four paths, however many pods it has. */
+/**
+ * The nodes panel, with one marker per pod. A node needs only four SVG paths, regardless of its pod count.
+ */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import { counted } from '../phrases.ts'
@@ -14,7 +16,7 @@ const marks: readonly { readonly tone: Tone; readonly meaning: string; readonly 
 ]
 const cellSize = 10
 const columns = 16
-/** With more pods in the cluster, each is a mark without a name. */
+/** Above this number of pods in the cluster, pods are drawn without names. */
 const namedPodsMax = 40
 
 type Inspect = (row: ObjectRow) => void
@@ -29,18 +31,18 @@ export function Nodes(props: {
   const nodes = rows.filter(({ kind }) => kind === 'Node').sort((one, other) => compare(one.name, other.name))
   const pods = rows.filter(({ kind }) => kind === 'Pod')
   const byNode = new Map<string | undefined, ObjectRow[]>(nodes.map(({ name }) => [name, []]))
-  const unplaced: ObjectRow[] = []
-  for (const pod of pods) (byNode.get(pod.node) ?? unplaced).push(pod)
+  const unscheduled: ObjectRow[] = []
+  for (const pod of pods) (byNode.get(pod.node) ?? unscheduled).push(pod)
   const areNamed = pods.length <= namedPodsMax
   const Pods = areNamed ? PodNames : PodMarks
   const hint = `${counted(pods.length, props.areSimulated ? 'simulated pod' : 'pod')} on ${counted(nodes.length, 'node')}`
   return (
     <Card id="nodes" title="Nodes" hint={hint}>
       <ul class={`nodes ${areNamed ? 'named' : ''}`}>
-        {unplaced.length > 0 && (
+        {unscheduled.length > 0 && (
           <li key="" class="unplaced">
-            <p>Without a node</p>
-            <Pods pods={unplaced} inspect={inspect} />
+            <p>Unscheduled</p>
+            <Pods pods={unscheduled} inspect={inspect} />
           </li>
         )}
         {nodes.map((node) => (

@@ -1,4 +1,4 @@
-/** The cluster's objects as they are now: nodes with their pods, and a list that puts what is wrong first. */
+/** The current objects: nodes with their pods, and a list sorted by severity. */
 import type { VNode } from 'preact'
 import { useState } from 'preact/hooks'
 import type { Hello, ObjectRow, Tone } from '../protocol.ts'
@@ -23,7 +23,7 @@ const views = [
     whenEmpty: `There are no workloads. ${suggestion}`,
   },
   { name: 'Pods', has: ({ kind }) => kind === 'Pod', whenEmpty: `There are no pods. ${suggestion}` },
-  { name: 'Problems', has: ({ tone }) => tone === 'bad' || tone === 'warn', whenEmpty: 'Nothing is wrong.' },
+  { name: 'Problems', has: ({ tone }) => tone === 'bad' || tone === 'warn', whenEmpty: 'No problems.' },
 ] as const satisfies readonly View[]
 
 export function Objects(props: {
@@ -82,7 +82,7 @@ function ObjectList({ rows, inspect }: ListProps): VNode {
       )}
       {found.length > length && (
         <button class="quiet" onClick={() => setLength(length * 3)}>
-          Show more of the other {found.length - length}
+          Show more ({found.length - length} hidden)
         </button>
       )}
     </Card>
@@ -98,7 +98,7 @@ function ObjectTable({ rows, inspect }: ListProps): VNode {
           <th class="wide-only">kind</th>
           <th class="wide-only">namespace</th>
           <th>status</th>
-          <th class="wide-only">why</th>
+          <th class="wide-only">reason</th>
         </tr>
       </thead>
       <tbody>

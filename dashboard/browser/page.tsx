@@ -1,4 +1,4 @@
-/** The entry of the page. */
+/** The browser entry point. */
 import { render } from 'preact'
 import { App } from './app.tsx'
 import { takeToken } from './connection.ts'

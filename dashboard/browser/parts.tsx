@@ -1,4 +1,4 @@
-/** The small pieces that every panel is made of. */
+/** Components shared by all panels. */
 import type { ComponentChildren, VNode } from 'preact'
 import { useLayoutEffect, useRef } from 'preact/hooks'
 import { type Phrase, toneSigns } from '../phrases.ts'
@@ -22,7 +22,7 @@ export function Card(props: {
   )
 }
 
-/** A phrase with the sign and the colour of its tone. */
+/** A status text with the icon and colour of its tone. */
 export function Status({ tone, text }: Phrase): VNode {
   return (
     <span class={`status ${tone}`}>

@@ -1,15 +1,15 @@
-/** Which moment the page shows: the present, or one of a recording that was frozen. */
+/** Playback state: either live, or a position in a frozen recording. */
 import { useState } from 'preact/hooks'
 import type { Frame } from '../protocol.ts'
 import type { Recording } from '../recording.ts'
 
 export interface Playback {
   readonly recording: Recording
-  /** Of the frame that is shown. */
+  /** The index of the displayed frame. */
   readonly index: number
   readonly isLive: boolean
   seek(atMs: number): void
-  /** Goes to the line of the story before or after this moment. */
+  /** Seeks to the previous or next event. */
   step(direction: 'back' | 'forward'): void
   toggle(): void
   goLive(): void

@@ -1,16 +1,16 @@
-/** The members on a ring, their links, and the messages on them. A stroke across links cuts them. */
+/** Draws the members on a ring, with their links and messages. Dragging across links cuts them. */
 import type { VNode } from 'preact'
 import { useRef, useState } from 'preact/hooks'
 import { duration, hasFault, shortNameOf } from '../phrases.ts'
 import type { Frame, Member, MessageKind, Messages } from '../protocol.ts'
 import type { Send } from './actions.tsx'
-import { along, crosses, lengthOf, placeOnRing, type Point, ringSize, type Segment } from './geometry.ts'
+import { along, crosses, lengthOf, positionOnRing, type Point, ringSize, type Segment } from './geometry.ts'
 
 interface Link extends Segment {
   readonly target: string
   readonly peer: string
   readonly isCut: boolean
-  /** Cut itself, or one of its ends is cut off. */
+  /** The link is cut, or one of its members is isolated. */
   readonly isBlocked: boolean
 }
 
@@ -86,7 +86,7 @@ export function Ring(props: {
 function linksOf(frame: Frame): readonly Link[] {
   const ends = frame.members.map(({ name }, index) => ({
     name,
-    at: placeOnRing(index, frame.members.length),
+    at: positionOnRing(index, frame.members.length),
   }))
   return ends.flatMap((one, index) =>
     ends.slice(index + 1).map((other) => {
@@ -104,7 +104,7 @@ function reversed(link: Link): Link {
   return { ...link, target: link.peer, peer: link.target, from: link.to, to: link.from }
 }
 
-/** Makes a shape of the drawing behave as a button. */
+/** Makes an SVG element behave as a button. */
 function asButton(label: string, press: () => void) {
   const onKeyDown = (event: KeyboardEvent) => {
     if (event.key !== 'Enter' && event.key !== ' ') return
@@ -117,7 +117,7 @@ function asButton(label: string, press: () => void) {
 function LinkLine(props: { readonly link: Link; readonly isAimedAt: boolean; readonly send: Send }): VNode {
   const { target, peer, isCut, isBlocked } = props.link
   const length = lengthOf(props.link)
-  const label = `${isCut ? 'Mend' : 'Cut'} the link between ${target} and ${peer}`
+  const label = `${isCut ? 'Restore' : 'Cut'} the link between ${target} and ${peer}`
   return (
     <g
       class={`link ${isBlocked || props.isAimedAt ? 'cut' : ''}`}
@@ -174,7 +174,7 @@ function MemberDisc(props: {
 }): VNode {
   const { frame, member } = props
   const { name, term, fsyncP99Ms } = member
-  const { x, y } = placeOnRing(frame.members.indexOf(member), frame.members.length)
+  const { x, y } = positionOnRing(frame.members.indexOf(member), frame.members.length)
   const [role = ''] = member.role.split(' ')
   const isSlow = hasFault(frame, 'slow-disk', name)
   const fsync = fsyncP99Ms === null ? '' : `fsync ${duration(fsyncP99Ms)}`

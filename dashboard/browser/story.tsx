@@ -1,4 +1,4 @@
-/** What has happened, newest first. A click on a sentence shows its moment. */
+/** The event history, newest first. Clicking an event seeks to it. */
 import type { VNode } from 'preact'
 import { timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
@@ -8,7 +8,7 @@ import type { Playback } from './playback.ts'
 export function Story({ playback, frame }: { readonly playback: Playback; readonly frame: Frame }): VNode {
   const { story, frames } = playback.recording
   return (
-    <Card id="story" title="Story" hint="Click a line to go back to it">
+    <Card id="story" title="History" hint="Click an event to go back to it">
       <ol aria-live="polite">
         {story.toReversed().map(({ atMs, tone, text }) => (
           <li key={`${atMs} ${text}`} class={atMs > frame.atMs ? 'future' : ''}>

@@ -1,6 +1,4 @@
-/**
- * One time axis for who led, what was broken and how long writes took, and the scrubber that moves along it.
- */
+/** The timeline of leadership, faults and write latency, with its scrubber. */
 import type { VNode } from 'preact'
 import { faultLabel, shortNameOf, timeOfDay } from '../phrases.ts'
 import type { Frame } from '../protocol.ts'
@@ -21,7 +19,7 @@ interface Props {
 export function Timeline({ playback, frame }: Props): VNode {
   const all = playback.recording.frames
   const lastMs = (all.at(-1) ?? frame).atMs
-  // The window turns back by whole pages, so that it stands still under the cursor.
+  // Scroll by whole pages, so that the window does not move under the cursor.
   const pagesBack = Math.floor((lastMs - frame.atMs) / windowMs)
   const fromMs = Math.max((all[0] ?? frame).atMs, lastMs - (pagesBack + 1) * windowMs)
   const toMs = fromMs + windowMs
@@ -41,7 +39,7 @@ export function Timeline({ playback, frame }: Props): VNode {
     <Card
       id="timeline"
       title="Timeline"
-      hint="Who led, what was broken, and how long each write took (○ got no acknowledgement)"
+      hint="Leadership, faults and write latency (○ not acknowledged)"
       tools={<Scrubber playback={playback} frame={frame} />}
     >
       <div class="axis">
@@ -86,7 +84,7 @@ function Scrubber({ playback, frame }: Props): VNode {
       </button>
       <input
         type="range"
-        aria-label="Moment"
+        aria-label="Playback position"
         aria-valuetext={timeOfDay(frame.atMs)}
         max={frames.length - 1}
         value={playback.index}

@@ -1,7 +1,4 @@
-/**
- * The bar that stays in sight: whether the cluster is well, whether it has kept its promise, and the way
- * back.
- */
+/** The sticky header: quorum status, the linearizability indicator and global actions. */
 import type { VNode } from 'preact'
 import { quorumPhrase, timeOfDay, verdictPhrase } from '../phrases.ts'
 import type { Frame, Hello } from '../protocol.ts'
@@ -9,8 +6,8 @@ import type { Send } from './actions.tsx'
 import { Status } from './parts.tsx'
 import type { Playback } from './playback.ts'
 
-const lampMeaning =
-  'Clients read and write through all members. Linearizable: one machine could have given the same answers.'
+const verdictExplanation =
+  'Test clients read and write through all members. Linearizable means that a single machine could have returned the same results.'
 
 export function TopBar(props: {
   readonly hello: Hello
@@ -33,7 +30,7 @@ export function TopBar(props: {
       <p id="quorum" class="pill">
         <Status {...quorumPhrase(frame)} />
       </p>
-      <p id="lamp" class="pill" title={frame.verdict.violation ?? lampMeaning}>
+      <p id="lamp" class="pill" title={frame.verdict.violation ?? verdictExplanation}>
         <Status {...verdictPhrase(frame)} />
       </p>
       <nav>
@@ -43,7 +40,7 @@ export function TopBar(props: {
           </button>
         )}
         <button class="quiet wide-only" onClick={() => show('keys')}>
-          Keys
+          Shortcuts
         </button>
         <button class="quiet" aria-label="Switch between light and dark" onClick={switchTheme}>
           ◐

@@ -1,4 +1,4 @@
-/** Six steps for a newcomer. The tour breaks nothing itself: it waits until the user has. */
+/** A six-step guided tour. It injects no faults itself, and waits for the user to do so. */
 import type { VNode } from 'preact'
 import { useLayoutEffect, useRef, useState } from 'preact/hooks'
 import { duration, failoverCost, hasFault } from '../phrases.ts'
@@ -10,51 +10,51 @@ interface Step {
   readonly about: string
   readonly title: string
   readonly text: (frame: Frame) => string
-  /** The step waits for this, and goes on by itself when it comes true. */
+  /** The tour advances automatically once this returns true. */
   readonly until?: (frame: Frame) => boolean
 }
 
 const steps: readonly [Step, ...Step[]] = [
   {
     about: 'store',
-    title: 'This is your cluster’s memory',
+    title: 'This is your cluster’s data store',
     text: () =>
-      'Each circle is a real process with a copy of all that Kubernetes knows. The one with the star is the leader, which puts all writes in order.',
+      'Each circle is a real process with a full copy of the cluster state. The star marks the leader, which orders all writes.',
   },
   {
     about: 'log',
     title: 'A write needs a majority',
     text: () =>
-      'A test client writes while you watch. Each write becomes an entry in the log, and is acknowledged once most members have it on disk.',
+      'A test client writes while this page is open. Each write becomes a log entry, and is acknowledged once a majority of the members have it on disk.',
   },
   {
     about: 'store',
     title: 'Now kill the leader',
     text: () =>
-      'The leader is selected. Press the red Kill button, or the key k. The process gets SIGKILL and no time to say goodbye.',
+      'The leader is selected. Click the red Kill button or press k. The process receives SIGKILL, so it cannot shut down gracefully.',
     until: (frame) => frame.members.some(({ name }) => hasFault(frame, 'killed', name)),
   },
-  { about: 'failover', title: 'What did it cost?', text: costText },
+  { about: 'failover', title: 'How long did the failover take?', text: costText },
   {
     about: 'log',
     title: 'Bring it back',
     text: () =>
-      'The dead member misses every new entry. Press Heal everything, or the key h, and watch it catch up.',
+      'The killed member is falling behind. Click Heal everything or press h, and watch it catch up.',
     until: (frame) => frame.faults.length === 0 && frame.members.every(({ term }) => term !== null),
   },
   {
     about: 'lamp',
-    title: 'Try to turn this lamp red',
+    title: 'Try to turn this indicator red',
     text: () =>
-      'It stays green while all answers are ones that a single machine could have given. Pause the leader, drag across its links, or kill two members at once.',
+      'It stays green as long as all reads and writes are linearizable. Pause the leader, drag across its links, or kill two members at once.',
   },
 ]
 
 function costText({ leader, failover, traffic }: Frame): string {
-  if (leader === null) return 'Only a majority of the members can elect a leader. Until then writes wait.'
-  if (!traffic.isOn) return `${leader} leads now. With the traffic on, the interruption is measured here.`
-  if (failover?.to !== leader)
-    return `${leader} leads now. After an election, the interruption is shown here.`
+  if (leader === null)
+    return 'Electing a leader takes a majority of the members. Until then, writes are blocked.'
+  if (!traffic.isOn) return `${leader} is now the leader. Start the traffic to measure failovers here.`
+  if (failover?.to !== leader) return `${leader} is the leader. The next failover will be shown here.`
   return `The others elected ${leader}. The client waited for ${duration(failover.durationMs)}: ${failoverCost(failover)}.`
 }
 

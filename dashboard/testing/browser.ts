@@ -1,4 +1,4 @@
-/** The machine's own Chromium, headless, for one test file. */
+/** Launches the system's Chromium in headless mode for one test file. */
 import { existsSync } from 'node:fs'
 import { chromium, type Page } from 'playwright-core'
 import t from 'tap'
@@ -13,7 +13,7 @@ const candidates = [
 
 interface OpenPage {
   readonly page: Page
-  /** Uncaught errors, breaches of the page's policy, and requests to any other host. */
+  /** Uncaught errors, Content Security Policy violations, and requests to other hosts. */
   readonly problems: readonly string[]
   close(): Promise<void>
 }

@@ -1,4 +1,4 @@
-/** Made-up frames and objects, for tests that need no cluster. */
+/** Fixture frames and objects for tests that need no cluster. */
 import type { Frame, Hello, Member, ObjectRow } from '../protocol.ts'
 
 export const hello: Hello = {
@@ -74,7 +74,7 @@ function memberAt(tick: number, name: string, leader: string | null): Member {
   return { name, pid: 7, role: name === leader ? 'leader' : 'follower', term, lag: 0, fsyncP99Ms: 1.2, log }
 }
 
-/** A hundred pods to a node; every 250th pod fails. */
+/** 100 pods per node. Every 250th pod is failing. */
 export function objectsWith(podCount: number): readonly ObjectRow[] {
   const row = (kind: string, name: string, status: string): ObjectRow => ({
     uid: name,

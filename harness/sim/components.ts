@@ -57,7 +57,10 @@ export function startSimApiserver(
   })
 }
 
-export function startSimControllers(placement: Placement): ReturnType<typeof startControllerManager> {
+export function startSimControllers(
+  placement: Placement,
+  controllers?: readonly string[],
+): ReturnType<typeof startControllerManager> {
   const { platform, name: identity, apiservers } = placement
   const userAgent = 'kube-controller-manager'
   const client = simApiClient(placement, simIdentity(clusterCa, `system:${userAgent}`), userAgent)
@@ -69,7 +72,14 @@ export function startSimControllers(placement: Placement): ReturnType<typeof sta
     userAgent,
   })
   const clientOf = (account: string): ApiClient => accounts.for(account)
-  return startControllerManager(platform, { identity, client, clientOf, rootCa: clusterCa, leaderElection })
+  return startControllerManager(platform, {
+    identity,
+    client,
+    clientOf,
+    controllers,
+    rootCa: clusterCa,
+    leaderElection,
+  })
 }
 
 export function startSimScheduler(placement: Placement): ReturnType<typeof startScheduler> {

@@ -1,0 +1,110 @@
+/** The connections, controllers and invariants that a test has added to its cluster. */
+import type { Backend, ProcessAction } from '../backend.ts'
+import type { ProcessState } from '../types.ts'
+import { type OpenConnection, openConnection } from './connection.ts'
+import { ManagedController } from './managed-controller.ts'
+import { StateObserver } from './state-observer.ts'
+import type { ConnectOptions, Controller, ControllerProgram, Invariant } from './types.ts'
+
+const catchUpTimeoutMs = 5000
+
+export class Attachments {
+  readonly #backend: Backend
+  readonly #connections: OpenConnection[] = []
+  readonly #controllers = new Map<string, ManagedController>()
+  #observer: StateObserver | undefined
+  #observerStarted: Promise<void> | undefined
+  #isFailureReported = false
+
+  constructor(backend: Backend) {
+    this.#backend = backend
+  }
+
+  /** The same backend, in which controllers are processes and healing includes client faults. */
+  extendedBackend(): Backend {
+    const backend = this.#backend
+    return {
+      ...backend,
+      status: () => this.#status(),
+      act: (action, name) => this.#act(action, name),
+      healLinks: () => {
+        for (const { proxy } of this.#connections) proxy.faults.heal()
+        return backend.healLinks()
+      },
+      close: () => this.#close(),
+    }
+  }
+
+  async connect(options: ConnectOptions = {}): Promise<OpenConnection> {
+    const connection = await openConnection(this.#backend, options)
+    this.#connections.push(connection)
+    return connection
+  }
+
+  async runController(
+    name: string,
+    program: ControllerProgram,
+    options?: ConnectOptions,
+  ): Promise<Controller> {
+    if (name === 'leader' || (await this.#status()).some((process) => process.name === name))
+      throw new Error(`cannot run controller ${name}: the name is already in use`)
+    const connection = await this.connect(options)
+    const controller = new ManagedController(this.#backend.platform, connection, program)
+    await controller.start()
+    this.#controllers.set(name, controller)
+    const { handle, proxy } = connection
+    const faults: Controller['faults'] = {
+      ...handle.faults,
+      crashAfter: (write) => proxy.arm('crash', write),
+    }
+    return Object.assign(handle, { faults, output: controller.output })
+  }
+
+  async addInvariant(name: string, invariant: Invariant): Promise<void> {
+    this.#observer ??= new StateObserver(this.#backend.store())
+    this.#observerStarted ??= this.#backend.track(this.#observer.start())
+    await this.#observerStarted
+    await this.#catchUp(this.#observer)
+    this.#observer.addInvariant(name, invariant)
+    this.throwIfViolated()
+  }
+
+  throwIfViolated(): void {
+    if (this.#observer?.failure === undefined) return
+    this.#isFailureReported = true
+    throw this.#observer.failure
+  }
+
+  async #catchUp(observer: StateObserver): Promise<void> {
+    const { clock, track, sleep } = this.#backend
+    const revision = await track(observer.storeRevision())
+    const deadlineMs = clock.monotonicMs() + catchUpTimeoutMs
+    while (observer.revision < revision && clock.monotonicMs() < deadlineMs) await sleep(5)
+  }
+
+  async #status(): Promise<readonly ProcessState[]> {
+    const controllers = Array.from(this.#controllers, ([name, { isRunning }]) => ({
+      name,
+      state: isRunning ? 'running' : 'down',
+    }))
+    return [...(await this.#backend.status()), ...controllers]
+  }
+
+  async #act(action: ProcessAction, name: string): Promise<void> {
+    const controller = this.#controllers.get(name)
+    if (controller === undefined) return this.#backend.act(action, name)
+    if (action === 'kill') return controller.stop()
+    if (action === 'start') return controller.start()
+    throw new Error(`cannot ${action} ${name}: a controller can only be killed and started`)
+  }
+
+  async #close(): Promise<void> {
+    for (const controller of this.#controllers.values()) await controller.stop()
+    // The test may have left the store without a quorum.
+    if (this.#observer) await this.#catchUp(this.#observer).catch(() => {})
+    this.#observer?.close()
+    for (const connection of this.#connections) await connection.close()
+    await this.#backend.close()
+    if (!this.#isFailureReported) this.throwIfViolated()
+  }
+}

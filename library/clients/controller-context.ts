@@ -1,0 +1,91 @@
+/** Informers and work queues for a controller written in JavaScript, inside a test or as its own program. */
+import { readFileSync } from 'node:fs'
+import { dirname, resolve } from 'node:path'
+import type { Resource } from '../../api/kind.ts'
+import {
+  type ApiObject,
+  Cache,
+  type ClientPlatform,
+  createApiClient,
+  type InformerScope,
+  type ListOptions,
+  parseKubeconfig,
+  runReflector,
+  WorkQueue,
+} from '../../client/index.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { sleep } from '../../platform/clock.ts'
+import { deferred } from '../../platform/deferred.ts'
+import { TaskGroup } from '../../platform/tasks.ts'
+import type { ApiClient, ControllerContext } from './types.ts'
+
+/** Connects a controller to the cluster of a kubeconfig that has a client certificate or a token. */
+export async function connectController(
+  kubeconfigPath: string,
+): Promise<ControllerContext & { close(): Promise<void> }> {
+  const { createNodePlatform } = await import('../../platform/node/platform.ts')
+  const platform = createNodePlatform({ component: 'controller' })
+  const readFile = (path: string): string => readFileSync(resolve(dirname(kubeconfigPath), path), 'utf8')
+  const { server, tls, token } = await parseKubeconfig(readFileSync(kubeconfigPath, 'utf8'), { readFile })
+  const bearerToken = token === undefined ? undefined : () => token
+  const client = createApiClient(platform, { servers: [server], tls, bearerToken, userAgent: 'controller' })
+  const log = (line: string): void => platform.log.info(line)
+  const tasks = new TaskGroup((error) => log(messageOf(error)))
+  const close = (): Promise<void> => tasks.close().finally(() => client.close())
+  return { ...createControllerContext(platform, { client, tasks, log }), close }
+}
+
+export function createControllerContext(
+  platform: ClientPlatform,
+  { client, tasks, log }: { readonly client: ApiClient; readonly tasks: TaskGroup; log(line: string): void },
+): ControllerContext {
+  const { clock } = platform
+  const informer = async <T extends ApiObject>(
+    resource: Resource<T>,
+    scope: InformerScope = {},
+  ): Promise<Cache<T>> => {
+    const { namespace, ...selectors } = scope
+    const synced = deferred()
+    const onHandlerError = (error: unknown): void => log(`informer handler failed: ${messageOf(error)}`)
+    const target = new Cache<T>({ onSynced: synced.resolve, onHandlerError })
+    const objects = client.resource(resource, namespace)
+    const list = (options?: ListOptions) =>
+      objects.list(target.hasSynced() || options?.continue ? options : { ...options, resourceVersion: '0' })
+    const resourceVersionOf = ({ metadata }: T): string => metadata.resourceVersion ?? ''
+    const options = {
+      name: resource.resource,
+      client: { ...objects, list },
+      selectors,
+      target,
+      resourceVersionOf,
+    }
+    tasks.run('informer', (signal) => runReflector(platform, options, signal))
+    await synced.promise
+    return target
+  }
+  const workQueue: ControllerContext['workQueue'] = (reconcile) => {
+    const queue = new WorkQueue({ clock, name: 'controller' })
+    tasks.signal.addEventListener('abort', () => queue.close())
+    tasks.run('worker', async () => {
+      for (let key = await queue.next(); key !== undefined; key = await queue.next()) {
+        try {
+          await reconcile(key)
+          queue.forget(key)
+        } catch (error) {
+          log(`failed to reconcile ${key}: ${messageOf(error)}`)
+          queue.addRateLimited(key)
+        }
+        queue.done(key)
+      }
+    })
+    return queue
+  }
+  return {
+    client,
+    signal: tasks.signal,
+    informer,
+    workQueue,
+    log,
+    sleep: (durationMs) => sleep(clock, durationMs),
+  }
+}

@@ -1,0 +1,286 @@
+/**
+ * Sits between one client and the apiserver, records its requests and injects its faults. The apiserver has
+ * no part in this, so a client that does not connect through a proxy cannot be affected.
+ *
+ * Every fault is something that Kubernetes can do. A conflict, for example, is not a forged response: the
+ * object really changes, so a controller that relies on the resulting watch event is not reported.
+ */
+import { trusted } from '../../api/meta/json.ts'
+import { timeout } from '../../api/meta/status.ts'
+import { parseRequestInfo, type RequestInfo } from '../../apiserver/pipeline/request-info.ts'
+import { readAll } from '../../platform/read-all.ts'
+import type { ApiObject } from '../../client/index.ts'
+import { responseBytesMax } from '../../client/transport.ts'
+import type { Clock } from '../../platform/clock.ts'
+import type { HttpClientResponse } from '../../platform/network.ts'
+import { PullSource } from '../../platform/pull-source.ts'
+import type { ApiCall, Send } from '../backend.ts'
+import type { ArmedFault, ClientFaults, ClientRequest, WriteSelector } from './types.ts'
+import { WatchRelay } from './watch-relay.ts'
+
+export const conflictAnnotation = 'skedia.dev/injected-conflict'
+export const writeVerbs: readonly string[] = ['create', 'update', 'patch', 'delete', 'deletecollection']
+const requestsMax = 20_000
+
+export type WriteFaultKind = 'crash' | 'lose' | 'conflict'
+
+/** A request that changed an object. */
+export interface Write {
+  readonly verb: string
+  readonly resource: string
+  readonly canConflict: boolean
+  readonly resourceVersion: string | undefined
+  readonly deletedUids: readonly string[]
+}
+
+interface WriteFault {
+  readonly kind: WriteFaultKind
+  readonly selector: WriteSelector
+  /** Matching writes still to come, including the one that is hit. */
+  remaining: number
+  hasFired: boolean
+}
+
+type RequestRecord = { -readonly [Key in keyof ClientRequest]: ClientRequest[Key] }
+
+/** An object, a list or a Status. */
+interface ResponseBody extends Partial<ApiObject> {
+  readonly message?: string
+  readonly details?: { readonly uid?: string; readonly name?: string }
+  readonly items?: readonly ApiObject[]
+}
+
+/** Resources that controllers write as a side effect, not as part of their work. */
+export function isBookkeeping(resource: string): boolean {
+  return /^(|events|leases|serviceaccounts\/token|(token|\w*subject\w*)reviews)$/.test(resource)
+}
+
+export class FaultProxy {
+  readonly requests: RequestRecord[] = []
+  readonly watches = new WatchRelay()
+  onRequest: (request: ClientRequest) => void = () => {}
+  onWrite: (write: Write) => void = () => {}
+  /** Must stop the client before it returns. */
+  onCrash: () => void = () => {}
+  readonly faults: ClientFaults = {
+    loseResponse: (write) => this.arm('lose', write),
+    conflict: (write) => this.arm('conflict', write),
+    delayWatch: (resource) => this.watches.delay(checkResource(resource)),
+    expireWatch: (resource) => this.watches.expire(checkResource(resource)),
+    staleCache: (resourceVersion) => {
+      if (!(Number(resourceVersion) > 0)) throw new TypeError(`invalid resourceVersion ${resourceVersion}`)
+      this.watches.stall()
+      this.#stale = { resourceVersion, hasFired: false }
+      return this.#stale
+    },
+    heal: () => {
+      this.#armed.clear()
+      this.catchUp()
+    },
+  }
+  readonly #clock: Clock
+  readonly #send: Send
+  readonly #startMs: number
+  readonly #armed = new Set<WriteFault>()
+  readonly #lastVersions = new Map<string, string>()
+  readonly #leasePaths = new Set<string>()
+  #stale: { readonly resourceVersion: string; hasFired: boolean } | undefined
+  #inFlight = 0
+
+  constructor(clock: Clock, send: Send) {
+    this.#clock = clock
+    this.#send = send
+    this.#startMs = clock.monotonicMs()
+  }
+
+  get elapsedMs(): number {
+    return this.#clock.monotonicMs() - this.#startMs
+  }
+
+  get isBusy(): boolean {
+    return this.#inFlight > 0
+  }
+
+  arm(kind: WriteFaultKind, selector: WriteSelector = {}): ArmedFault {
+    const { verb, resource, nth = 1 } = selector
+    if (resource !== undefined) checkResource(resource)
+    if (verb !== undefined && !writeVerbs.includes(verb))
+      throw new TypeError(`verb must be one of ${writeVerbs.join(', ')}, found ${verb}`)
+    if (!Number.isInteger(nth) || nth < 1) throw new TypeError(`nth must be a positive integer, found ${nth}`)
+    const fault = { kind, selector, remaining: nth, hasFired: false }
+    this.#armed.add(fault)
+    return fault
+  }
+
+  /** Ends delayed watches and stale lists. */
+  catchUp(): void {
+    this.#stale = undefined
+    this.watches.release()
+  }
+
+  /** Releases the Leases that the client wrote, so that its successor need not wait for them to expire. */
+  async releaseLeases(): Promise<void> {
+    for (const path of this.#leasePaths) await this.#patch(path, { spec: { holderIdentity: '' } })
+    this.#leasePaths.clear()
+  }
+
+  async request(call: ApiCall): Promise<HttpClientResponse> {
+    const info = parseRequestInfo(call.method, call.url)
+    const { verb, name, subresource } = info
+    const resource = subresource === '' ? info.resource : `${info.resource}/${subresource}`
+    const record: RequestRecord = { atMs: this.elapsedMs, verb, resource, name, url: call.url, status: 0 }
+    if (this.requests.push(record) > requestsMax) this.requests.splice(0, requestsMax / 2)
+    this.onRequest(record)
+    this.#inFlight += 1
+    try {
+      const isWrite = writeVerbs.includes(verb) && subresource !== 'proxy' && !info.query.has('dryRun')
+      if (isWrite) return await this.#write(acceptingJson(call), info, record)
+      return await this.#read(acceptingJson(call), info, record)
+    } finally {
+      this.#inFlight -= 1
+    }
+  }
+
+  async #read(
+    call: ApiCall,
+    { verb, path, query }: RequestInfo,
+    record: RequestRecord,
+  ): Promise<HttpClientResponse> {
+    let { url } = call
+    if (this.#stale && verb === 'list' && query.get('resourceVersion') === '0') {
+      query.set('resourceVersion', this.#stale.resourceVersion)
+      query.set('resourceVersionMatch', 'Exact')
+      query.delete('limit')
+      url = `${path}?${query}`
+      this.#stale.hasFired = true
+      record.fault = 'served from a stale cache'
+    }
+    const response = await this.#send({ ...call, url })
+    record.status = response.status
+    if (verb !== 'watch' || response.status !== 200) return response
+    const headers = { 'content-type': 'application/json' }
+    return { status: 200, headers, body: this.watches.relay(record.resource, query, response.body) }
+  }
+
+  async #write(call: ApiCall, info: RequestInfo, record: RequestRecord): Promise<HttpClientResponse> {
+    const { verb, resource } = record
+    const canConflict =
+      verb === 'update' || (verb === 'patch' && Buffer.from(call.body ?? '').includes('resourceVersion'))
+    const matching = [...this.#armed].filter(
+      ({ kind, selector }) => matches(selector, record) && (kind !== 'conflict' || canConflict),
+    )
+    const conflict = matching.find(({ kind, remaining }) => kind === 'conflict' && remaining === 1)
+    if (conflict) {
+      this.#armed.delete(conflict)
+      await this.#touch(info)
+    }
+    // A write that has reached the apiserver completes even if its client dies.
+    const response = await this.#send({ ...call, signal: undefined })
+    const { signal } = new AbortController()
+    const bytes = await readAll(response.body, { sizeBytesMax: responseBytesMax, signal })
+    const isJson = response.headers['content-type']?.includes('json')
+    const body = trusted<ResponseBody>(isJson ? JSON.parse(Buffer.from(bytes).toString()) : {})
+    record.status = response.status
+    record.name ||= body.metadata?.name ?? body.details?.name ?? ''
+    if (response.status >= 400) record.error = body.message
+    if (conflict && response.status === 409) {
+      conflict.hasFired = true
+      record.fault = 'another client modified the object first'
+    }
+    if (response.status >= 300 || this.#isNoOp(verb, body)) return withBody(response, bytes)
+
+    if (resource === 'leases')
+      this.#leasePaths.add(verb === 'create' ? `${info.path}/${record.name}` : info.path)
+    const deletedUids = verb.startsWith('delete') ? uidsIn(body) : []
+    this.onWrite({
+      verb,
+      resource,
+      canConflict,
+      deletedUids,
+      resourceVersion: body.metadata?.resourceVersion,
+    })
+    return this.#fire(matching, record) ? timeoutResponse() : withBody(response, bytes)
+  }
+
+  /** Counts a write against the faults that match it. Returns true if the client must not see its result. */
+  #fire(matching: readonly WriteFault[], record: RequestRecord): boolean {
+    for (const fault of matching) fault.remaining -= 1
+    const due = matching.filter(
+      (fault) => fault.kind !== 'conflict' && fault.remaining === 0 && this.#armed.delete(fault),
+    )
+    if (due.length === 0) return false
+    for (const fault of due) fault.hasFired = true
+    const isCrash = due.some(({ kind }) => kind === 'crash')
+    record.status = isCrash ? 0 : 504
+    record.fault = isCrash ? 'applied, then the controller was killed' : 'applied, but the response was lost'
+    if (isCrash) this.onCrash()
+    return true
+  }
+
+  /** Recognizes a write that leaves the object as the client's previous write left it. */
+  #isNoOp(verb: string, { metadata: { uid, resourceVersion } = {} }: ResponseBody): boolean {
+    if (uid === undefined || resourceVersion === undefined || verb === 'delete') return false
+    const previous = this.#lastVersions.get(uid)
+    if (this.#lastVersions.size > requestsMax) this.#lastVersions.clear()
+    this.#lastVersions.set(uid, resourceVersion)
+    return previous === resourceVersion
+  }
+
+  /** Advances the object's resourceVersion by adding and removing an annotation. */
+  async #touch({ path, subresource }: RequestInfo): Promise<void> {
+    const objectPath = subresource === '' ? path : path.slice(0, path.lastIndexOf('/'))
+    for (const value of ['true', null])
+      await this.#patch(objectPath, { metadata: { annotations: { [conflictAnnotation]: value } } })
+  }
+
+  async #patch(url: string, patch: unknown): Promise<void> {
+    const headers = { 'content-type': 'application/merge-patch+json' }
+    const { body } = await this.#send({
+      method: 'PATCH',
+      url,
+      headers,
+      body: JSON.stringify(patch),
+      isAdmin: true,
+    })
+    body.cancel()
+  }
+}
+
+function matches({ verb, resource }: WriteSelector, request: ClientRequest): boolean {
+  if (verb !== undefined && verb !== request.verb) return false
+  return resource === undefined ? !isBookkeeping(request.resource) : resource === request.resource
+}
+
+function checkResource(resource: string): string {
+  if (/^[a-z0-9-]+(\/[a-z]+)?$/.test(resource)) return resource
+  throw new TypeError(`resource must be a lowercase plural such as "configmaps", found ${resource}`)
+}
+
+/** The proxy reads responses. client-go decodes by Content-Type, so it accepts JSON in place of protobuf. */
+function acceptingJson(call: ApiCall): ApiCall {
+  const { accept = '*/*', 'accept-encoding': _encoding, ...headers } = call.headers ?? {}
+  const json = String(accept).replaceAll('application/vnd.kubernetes.protobuf', 'application/json')
+  return { ...call, headers: { ...headers, accept: json } }
+}
+
+function uidsIn({ items = [], metadata, details }: ResponseBody): readonly string[] {
+  return [metadata, details, ...items.map((item) => item.metadata)].flatMap((one) => one?.uid ?? [])
+}
+
+function timeoutResponse(): HttpClientResponse {
+  const { status } = timeout('request did not complete within the allotted timeout')
+  return withBody(
+    { status: 504, headers: { 'content-type': 'application/json' } },
+    Buffer.from(JSON.stringify(status)),
+  )
+}
+
+function withBody(
+  { status, headers }: Omit<HttpClientResponse, 'body'>,
+  bytes: Uint8Array,
+): HttpClientResponse {
+  const body = new PullSource()
+  body.push(bytes)
+  body.finish()
+  return { status, headers, body }
+}

@@ -1,0 +1,190 @@
+/**
+ * Records one run and measures how long it has been idle.
+ *
+ * Idle time is counted in ticks, not read from a clock. A tick counts only if both the cluster's clock and
+ * the real one advanced, no request was in flight, and the controller was not waiting for a CPU. An
+ * overloaded machine therefore makes a run slower instead of cutting it short.
+ */
+import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { deepEqual, trusted } from '../../api/meta/json.ts'
+import type { Pod } from '../../api/types.ts'
+import { keyOf } from '../../client/index.ts'
+import { type FaultProxy, isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
+import type { ManagedController } from '../clients/managed-controller.ts'
+import type { Change, StateObserver } from '../clients/state-observer.ts'
+import type { ClientRequest } from '../clients/types.ts'
+import type { StepActivity } from './perturbation.ts'
+import { idOf, type Normalizer, type Snapshot } from './snapshot.ts'
+import type { TraceEntry } from './types.ts'
+
+const tickMs = 25
+/** A tick that was stretched by a stall of this process counts as no more than this. */
+const tickMsMax = 100
+const traceEntriesMax = 20_000
+
+export interface MonitorParts {
+  readonly proxy: FaultProxy
+  readonly controller: ManagedController
+  readonly observer: StateObserver
+  readonly normalizer: Normalizer
+  /** Resolves with the time that passed on both the cluster's clock and the real one. */
+  sleep(durationMs: number): Promise<number>
+}
+
+export interface StepRecord extends StepActivity {
+  /** The revision just before the controller's first write: it has seen the step but not reacted yet. */
+  viewRevision?: number
+  /** The reasons for which the controller exited by itself. */
+  readonly exits: string[]
+  /** How often each object changed, and what changed last. */
+  readonly churn: Map<string, { readonly count: number; readonly last: string }>
+}
+
+export class Monitor {
+  readonly trace: TraceEntry[] = []
+  step: StepRecord = newStep()
+  /** Idle time since anything happened. */
+  quietMs = 0
+  /** The same, but disregarding changes that comparisons ignore, such as a heartbeat timestamp. */
+  stableMs = 0
+  /** Whether the controller has sent a request since it last started. */
+  isConnected = false
+  readonly #parts: MonitorParts
+  /** Repeating one of these is polling, not progress. */
+  readonly #seenRequests = new Set<string>()
+  readonly #deleteRequests = new Set<string>()
+  readonly #idsByUid = new Map<string | undefined, string>()
+  #isIdle = false
+  #snapshot: Snapshot | undefined
+
+  constructor(parts: MonitorParts) {
+    const { proxy, controller, observer } = parts
+    this.#parts = parts
+    observer.onChange = (change) => this.#onChange(change)
+    proxy.onRequest = (request) => this.#onRequest(request)
+    proxy.onWrite = (write) => {
+      if (isBookkeeping(write.resource)) return
+      this.step.writes.push(write)
+      for (const uid of write.deletedUids) this.#deleteRequests.add(uid)
+      this.#snapshot = undefined
+    }
+    proxy.watches.onEvent = (resource, object) => {
+      const { resourceVersion } = object.metadata
+      if (!isBookkeeping(resource)) this.step.events.push({ resource, key: keyOf(object), resourceVersion })
+    }
+    controller.onOutput = (line) => this.note('output', line)
+    controller.onExit = (reason) => void this.step.exits.push(reason)
+    controller.onStart = () => {
+      this.isConnected = false
+      this.#seenRequests.clear()
+      this.note('output', '[starting the controller]')
+      this.markActive()
+    }
+  }
+
+  beginStep(name: string): void {
+    this.step = newStep()
+    this.#seenRequests.clear()
+    this.note('step', name)
+    this.markActive()
+  }
+
+  markActive(): void {
+    this.#isIdle = false
+    this.quietMs = 0
+    this.stableMs = 0
+  }
+
+  note(type: Exclude<TraceEntry['type'], 'request'>, text: string): void {
+    this.#append({ type, text, atMs: this.#parts.proxy.elapsedMs })
+  }
+
+  /** Returns the length of the tick. */
+  async tick(): Promise<number> {
+    const { sleep, proxy, controller } = this.#parts
+    const elapsedMs = Math.min(await sleep(tickMs), tickMsMax)
+    const wasIdle = this.#isIdle
+    this.#isIdle = this.isConnected && !proxy.isBusy && !controller.isBusy()
+    if (wasIdle && this.#isIdle) {
+      this.quietMs += elapsedMs
+      this.stableMs += elapsedMs
+    }
+    return elapsedMs
+  }
+
+  /** Returns the same object until the state changes. */
+  snapshot(): Snapshot {
+    const { normalizer, observer } = this.#parts
+    this.#snapshot ??= normalizer.snapshot(
+      observer.objects,
+      [...this.#deleteRequests].flatMap((uid) => this.#idsByUid.get(uid) ?? []),
+    )
+    return this.#snapshot
+  }
+
+  /**
+   * Undefined unless the cluster is visibly in transition: an object is terminating or has lost its owners,
+   * or a pod is starting or running to completion. Otherwise, the longest delay that a pod's probes impose.
+   */
+  transitionDelayMs(): number | undefined {
+    const { objects } = this.#parts.observer
+    const uids = new Set(objects.map(({ metadata }) => metadata.uid))
+    const delays = objects.flatMap((object) => {
+      const { deletionTimestamp, ownerReferences: owners = [] } = object.metadata
+      if (deletionTimestamp || (owners.length > 0 && !owners.some(({ uid }) => uids.has(uid)))) return [0]
+      return object.kind === 'Pod' ? podDelaysMs(trusted<Pod>(object)) : []
+    })
+    return delays.length === 0 ? undefined : Math.max(...delays)
+  }
+
+  #onRequest(request: ClientRequest): void {
+    const { verb, resource, url } = request
+    this.isConnected = true
+    this.#append({ type: 'request', request })
+    const key = `${verb} ${isBookkeeping(resource) ? resource : url.split('?')[0]}`
+    if (!this.#seenRequests.has(key)) this.markActive()
+    this.#seenRequests.add(key)
+    if (isBookkeeping(resource)) return
+    if (verb === 'list' && /[?&]resourceVersion=0(&|$)/.test(url)) this.step.acceptsStaleLists = true
+    if (writeVerbs.includes(verb)) {
+      // The controller's watch can be ahead of the observer's.
+      const seen = Number(this.step.events.at(-1)?.resourceVersion ?? 0)
+      this.step.viewRevision ??= Math.max(seen, this.#parts.observer.revision)
+    }
+  }
+
+  #onChange({ type, object, previous }: Change): void {
+    const { normalizer } = this.#parts
+    if (!normalizer.isCompared(object)) return
+    const id = idOf(object)
+    let last: string = type
+    if (type === 'updated' && previous) {
+      const [before, after] = [normalizer.rawFields(previous), normalizer.rawFields(object)]
+      const paths = Object.keys({ ...before, ...after }).filter((path) => before[path] !== after[path])
+      if (paths.length === 0) return
+      last = `updated: ${paths.slice(0, 4).join(', ')}${paths.length > 4 ? ', …' : ''}`
+      if (!deepEqual(normalizer.fields(previous), normalizer.fields(object))) this.markActive()
+    } else this.markActive()
+    this.quietMs = 0
+    this.#snapshot = undefined
+    this.#idsByUid.set(object.metadata.uid, id)
+    this.step.churn.set(id, { count: (this.step.churn.get(id)?.count ?? 0) + 1, last })
+    this.note('change', `${object.kind} ${keyOf(object)} ${last}`)
+  }
+
+  #append(entry: TraceEntry): void {
+    if (this.trace.push(entry) > traceEntriesMax) this.trace.splice(0, traceEntriesMax / 2)
+  }
+}
+
+function newStep(): StepRecord {
+  return { writes: [], events: [], acceptsStaleLists: false, exits: [], churn: new Map() }
+}
+
+function podDelaysMs(pod: Pod): readonly number[] {
+  const { spec, status } = pod
+  if (!spec?.nodeName || status?.phase === 'Succeeded' || status?.phase === 'Failed') return []
+  if (isPodReady(pod)) return spec.restartPolicy === 'Always' ? [] : [0]
+  const probes = spec.containers.flatMap(({ startupProbe, readinessProbe }) => [startupProbe, readinessProbe])
+  return probes.map((probe) => (probe?.initialDelaySeconds ?? 0) * 1000)
+}

@@ -1,0 +1,133 @@
+/**
+ * Derives perturbations from what a controller did in a fault-free run. Their ids appear in replay commands:
+ *
+ *     crash:2:create:secrets:1     also lose, conflict: step, verb, resource, nth such write in the step
+ *     delay:2:pods                 also expire, skip: step, resource
+ *     stale:4:3                    restart after step 4 with the view of step 3
+ *
+ * Crashes, stale views and skipped states follow Sieve (Sun et al., OSDI 2022).
+ */
+import { type Write, type WriteFaultKind, writeVerbs } from '../clients/fault-proxy.ts'
+import type { PerturbationKind, ScenarioStep } from './types.ts'
+
+export const perturbationKinds: readonly PerturbationKind[] = [
+  'crash',
+  'lose',
+  'conflict',
+  'stale',
+  'delay',
+  'expire',
+  'skip',
+]
+
+export type Perturbation = { readonly id: string; readonly step: number } & (
+  | { readonly kind: WriteFaultKind; readonly verb: string; readonly resource: string; readonly nth: number }
+  | { readonly kind: 'delay' | 'expire' | 'skip'; readonly resource: string }
+  | { readonly kind: 'stale'; readonly viewStep: number }
+)
+
+/** What the controller did and saw during one step. */
+export interface StepActivity {
+  readonly writes: Write[]
+  readonly events: { readonly resource: string; readonly key: string; readonly resourceVersion?: string }[]
+  /** It listed with `resourceVersion=0`. */
+  acceptsStaleLists: boolean
+}
+
+export function planPerturbations(steps: readonly StepActivity[]): readonly Perturbation[] {
+  const ids: string[] = []
+  const canBeStale = steps.some(({ acceptsStaleLists }) => acceptsStaleLists)
+  const created = new Set(
+    steps.flatMap(({ writes }) =>
+      writes.filter(({ verb }) => verb === 'create').map(({ resource }) => resource),
+    ),
+  )
+  const counts = new Map<string, number>()
+  for (const [step, activity] of steps.entries()) {
+    const { writes, events } = activity
+    for (const { verb, resource, canConflict } of writes) {
+      for (const kind of ['crash', 'lose', ...(canConflict ? ['conflict'] : [])]) {
+        const prefix = `${kind}:${step}:${verb}:${resource}`
+        counts.set(prefix, (counts.get(prefix) ?? 0) + 1)
+        ids.push(`${prefix}:${counts.get(prefix)}`)
+      }
+    }
+    if (step === 0) continue
+    for (const { resource } of events) ids.push(`delay:${step}:${resource}`, `expire:${step}:${resource}`)
+    const next = steps[step + 1]
+    if (next === undefined) continue
+    // Only an input of the controller that changes again in the next step has a state that can be missed.
+    const changedNext = new Set(externalEvents(next).map(({ resource, key }) => `${resource} ${key}`))
+    for (const { resource, key } of externalEvents(activity))
+      if (!created.has(resource) && changedNext.has(`${resource} ${key}`))
+        ids.push(`skip:${step}:${resource}`)
+    if (canBeStale && writes.length > 0)
+      ids.push(`stale:${step + 1}:${step}`, `stale:${steps.length - 1}:${step}`)
+  }
+  return [...new Set(ids)].map((id) => parsePerturbation(id, steps.length))
+}
+
+function externalEvents({ writes, events }: StepActivity): StepActivity['events'] {
+  const own = new Set(writes.map(({ resourceVersion }) => resourceVersion))
+  return events.filter(({ resourceVersion }) => !own.has(resourceVersion))
+}
+
+/**
+ * Orders the runs. Most bugs show in the first few, each of which injects all perturbations of one kind.
+ * Faults can mask each other, so every perturbation then also runs alone, with the kinds taking turns.
+ */
+export function planRuns(perturbations: readonly Perturbation[]): readonly (readonly Perturbation[])[] {
+  const byGroup = new Map<string, Perturbation[]>()
+  for (const one of perturbationKinds.flatMap((kind) => perturbations.filter((each) => each.kind === kind))) {
+    const group = one.kind === 'skip' ? one.id : groupOf(one)
+    byGroup.set(group, [...(byGroup.get(group) ?? []), one])
+  }
+  const groups = [...byGroup.values()]
+  const singles = groups
+    .filter((group) => group.length > 1)
+    .flatMap((group) => [...group.entries()])
+    .sort(([a], [b]) => a - b)
+  return [...groups, ...singles.map(([, one]) => [one])]
+}
+
+export function groupOf(one: Perturbation): string {
+  return one.kind === 'delay' || one.kind === 'expire' ? `${one.kind} ${one.resource}` : one.kind
+}
+
+export function parsePerturbation(id: string, stepCount: number): Perturbation {
+  const [kind, stepText = '', ...rest] = id.split(':')
+  const [first = '', resource = '', nth = ''] = rest
+  const step = Number(stepText)
+  if (/^\d+$/.test(stepText) && step < stepCount - (kind === 'skip' ? 1 : 0)) {
+    const isWrite = rest.length === 3 && writeVerbs.includes(first) && /^[1-9]\d*$/.test(nth)
+    if (isWrite && (kind === 'crash' || kind === 'lose' || kind === 'conflict'))
+      return { id, kind, step, verb: first, resource, nth: Number(nth) }
+    if (rest.length === 1 && (kind === 'delay' || kind === 'expire' || kind === 'skip'))
+      return { id, kind, step, resource: first }
+    if (rest.length === 1 && kind === 'stale' && Number(first) < step)
+      return { id, kind, step, viewStep: Number(first) }
+  }
+  throw new TypeError(`"${id}" is not a perturbation of this scenario; copy one from a finding`)
+}
+
+export function describePerturbation(one: Perturbation, steps: readonly ScenarioStep[]): string {
+  const step = steps[one.step]?.name
+  const write =
+    'verb' in one ? `"${one.verb} ${one.resource}"${one.nth > 1 ? ` number ${one.nth}` : ''} in ${step}` : ''
+  switch (one.kind) {
+    case 'crash':
+      return `the controller was killed right after ${write}, and restarted`
+    case 'lose':
+      return `${write} took effect, but the controller received a timeout`
+    case 'conflict':
+      return `${write} failed with a conflict`
+    case 'delay':
+      return `the watch on ${one.resource} lagged behind during ${step}`
+    case 'expire':
+      return `the watch on ${one.resource} missed the events of ${step} and expired (410 Gone)`
+    case 'skip':
+      return `the watch on ${one.resource} missed ${step} and ${steps[one.step + 1]?.name} and expired (410 Gone)`
+    case 'stale':
+      return `after ${step}, the controller restarted against an apiserver whose cache was still at ${steps[one.viewStep]?.name}`
+  }
+}

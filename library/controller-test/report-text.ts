@@ -1,0 +1,102 @@
+/** Findings as plain text, for the terminal and for error messages. */
+import { isBookkeeping, writeVerbs } from '../clients/fault-proxy.ts'
+import type { ClientRequest } from '../clients/types.ts'
+import type { ControllerTestReport, Finding, PerturbationKind, Problem, TraceEntry } from './types.ts'
+
+const shownMax = { problems: 6, details: 6, trace: 10, columns: 160 }
+
+const hints: Readonly<Record<string, string>> = {
+  crash:
+    'A controller can stop between any two writes. Check each object on every reconcile, and keep no progress in memory.',
+  lose: 'A write that returns an error may still have been applied. Retry it, and make the retry idempotent.',
+  conflict: 'After a conflict, read the object again and retry, or requeue it.',
+  delay:
+    "A cache may lack the controller's own recent writes. Use deterministic names, or confirm with an uncached read.",
+  expire: 'After 410 Gone, list again and act on the current state. Individual events are not guaranteed.',
+  skip: 'Intermediate states can be missed. Act on the current state, and use a finalizer for cleanup.',
+  stale:
+    'After a restart, a cache can be older than what was already processed. Use UID and resourceVersion preconditions.',
+} satisfies Record<PerturbationKind, string>
+
+export function findingText(finding: Finding): string {
+  const { step, causes, problems, trace } = finding
+  const found = problems.map((problem) => {
+    const details = truncated(problem.details, shownMax.details).map((line) => `  ${clipped(line)}`)
+    return [problemTitle(problem), ...details].join('\n')
+  })
+  return [
+    ` ✗ ${problems.slice(0, 1).map(problemTitle)} (${step})\n\n`,
+    section('fault', causes.length > 0 ? causes : ['none: this happens without faults']),
+    section('found', truncated(found, shownMax.problems)),
+    section('writes', truncated(writesAroundFault(trace), shownMax.trace)),
+    section('hint', hintsOf(finding)),
+  ].join('')
+}
+
+export function summaryOf({
+  result,
+  findings,
+  runs,
+  perturbations: { injected, planned },
+}: ControllerTestReport): string {
+  const verdict = {
+    held: 'No findings',
+    violated: plural(findings.length, 'finding'),
+    unknown: 'Inconclusive',
+  }[result]
+  return `${verdict} · ${injected} of ${plural(planned, 'perturbation')} injected · ${plural(runs, 'run')}`
+}
+
+export function hintsOf({ perturbations }: Finding): readonly string[] {
+  return [...new Set(perturbations.flatMap((id) => hints[id.replace(/:.*/, '')] ?? []))]
+}
+
+export function problemTitle({ type, subject }: Problem): string {
+  return `${type}: ${subject}`
+}
+
+export function plural(count: number, noun: string): string {
+  return `${count} ${noun}${count === 1 ? '' : 's'}`
+}
+
+export function requestText({ verb, resource, name, url, status }: ClientRequest): string {
+  return `${[verb, resource || url, name].join(' ').trim()} → ${status || 'no response'}`
+}
+
+export function isWrite(entry: TraceEntry): boolean {
+  return (
+    entry.type === 'request' &&
+    writeVerbs.includes(entry.request.verb) &&
+    !isBookkeeping(entry.request.resource)
+  )
+}
+
+export function isFault(entry: TraceEntry): boolean {
+  return entry.type === 'request' ? entry.request.fault !== undefined : entry.type === 'fault'
+}
+
+function writesAroundFault(trace: readonly TraceEntry[]): readonly string[] {
+  const entries = trace.filter((entry) => isWrite(entry) || entry.type === 'fault' || entry.type === 'step')
+  const fault = entries.findIndex(isFault)
+  const step = entries.findLastIndex(({ type }, index) => type === 'step' && index < fault)
+  return entries.slice(fault === -1 ? -shownMax.trace : Math.max(step, fault - 3, 0)).map((entry) => {
+    if (entry.type !== 'request') return entry.type === 'step' ? `[${entry.text}]` : `◀ ${entry.text}`
+    return requestText(entry.request) + (entry.request.fault ? `  ◀ ${entry.request.fault}` : '')
+  })
+}
+
+function section(label: string, lines: readonly string[]): string {
+  return lines.length === 0
+    ? ''
+    : `   ${label.padEnd(8)}${lines.join('\n').replaceAll('\n', `\n${' '.repeat(11)}`)}\n`
+}
+
+function truncated(lines: readonly string[], countMax: number): readonly string[] {
+  return lines.length <= countMax + 1
+    ? lines
+    : [...lines.slice(0, countMax), `… ${lines.length - countMax} more`]
+}
+
+function clipped(line: string): string {
+  return line.length > shownMax.columns ? `${line.slice(0, shownMax.columns)}…` : line
+}

@@ -1,0 +1,114 @@
+/** Reduces objects to the fields that should not depend on timing, so that runs can be compared. */
+import { isPodReady } from '../../api/core/pod-conditions.ts'
+import { fieldOf, isArray, isObject, trusted } from '../../api/meta/json.ts'
+import type { Pod } from '../../api/types.ts'
+import { type ApiObject, objectKey } from '../../client/index.ts'
+import { conflictAnnotation } from '../clients/fault-proxy.ts'
+
+/** JSON text by field path. */
+export type Fields = Readonly<Record<string, string>>
+
+export interface Snapshot {
+  readonly objects: readonly { readonly id: string; readonly fields: Fields }[]
+  /** One id for each object that the controller has deleted since the run began. */
+  readonly deleted: readonly string[]
+}
+
+const ignoredKinds = new Set(['Event', 'Lease', 'IPAddress'])
+const ignoredKeys = new Set([
+  'managedFields',
+  'resourceVersion',
+  'generation',
+  'observedGeneration',
+  'creationTimestamp',
+  'deletionGracePeriodSeconds',
+  conflictAnnotation,
+])
+/** The history of a condition shows in its message and times. */
+const ignoredPaths =
+  /^(apiVersion|kind|metadata\.(uid|name|namespace|generateName))$|\.conditions\[[^\]]*\]\.(message|last\w+Time)$/
+const placeholders: readonly (readonly [RegExp, string])[] = [
+  [/\d{4}-\d\d-\d\d[T ]\d\d:\d\d:\d\d(\.\d+)?(Z|[+-]\d\d:\d\d)?/g, '<time>'],
+  [/[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}/g, '<uid>'],
+  [/\b10\.(96|244)\.\d+\.\d+\b/g, '<ip>'],
+  [/kube-api-access-\w{5}/g, 'kube-api-access-*'],
+]
+
+/** `Pod default/web-0`, or `Pod default/web-*` for a generated name. */
+export function idOf({ kind, metadata: { namespace, name = '', generateName } }: ApiObject): string {
+  // StatefulSet pods have a generateName too, but no random suffix.
+  const isGenerated = generateName && name.length === Math.min(generateName.length, 58) + 5
+  return `${kind} ${objectKey(namespace, isGenerated ? `${generateName}*` : withPlaceholders(name))}`
+}
+
+export class Normalizer {
+  readonly #ignore: ReadonlySet<string>
+  readonly #cache = new WeakMap<ApiObject, Fields>()
+
+  /** See `ControllerTestOptions.ignore`. */
+  constructor(ignore: readonly string[] = []) {
+    this.#ignore = new Set(ignore)
+  }
+
+  isCompared({ kind, metadata: { labels = {} } }: ApiObject): boolean {
+    const isDerived =
+      labels['endpointslice.kubernetes.io/managed-by']?.endsWith('.k8s.io') ||
+      labels['endpoints.kubernetes.io/managed-by'] === 'endpoint-controller'
+    return !(isDerived || ignoredKinds.has(kind) || this.#ignore.has(kind))
+  }
+
+  snapshot(objects: readonly ApiObject[], deleted: readonly string[]): Snapshot {
+    const compared = objects.filter((object) => this.isCompared(object))
+    return { objects: compared.map((object) => ({ id: idOf(object), fields: this.fields(object) })), deleted }
+  }
+
+  /** With placeholders for times, UIDs and IP addresses. */
+  fields(object: ApiObject): Fields {
+    const fields = this.#cache.get(object) ?? this.#flatten(object, true)
+    this.#cache.set(object, fields)
+    return fields
+  }
+
+  /** With the actual values, to tell whether an object is still being rewritten. */
+  rawFields(object: ApiObject): Fields {
+    return this.#flatten(object, false)
+  }
+
+  #flatten(object: ApiObject, isNormalized: boolean): Fields {
+    const fields: Record<string, string> = {}
+    const text = isNormalized ? withPlaceholders : String
+    const visit = (value: unknown, path: string): void => {
+      if (this.#ignore.has(`${object.kind}:${path}`) || this.#ignore.has(`*:${path}`)) return
+      if (value === null || value === undefined || (isNormalized && ignoredPaths.test(path))) return
+      if (isArray(value)) for (const [key, item] of keyedItems(value, path)) visit(item, `${path}[${key}]`)
+      else if (!isObject(value)) fields[text(path)] = text(JSON.stringify(value))
+      else
+        for (const [key, item] of Object.entries(value))
+          if (!ignoredKeys.has(key)) visit(item, path === '' ? key : `${path}.${key}`)
+    }
+    visit(withoutNodeDetails(object), '')
+    return fields
+  }
+}
+
+/** Drops what the scheduler and the kubelet decide. */
+function withoutNodeDetails(object: ApiObject): object {
+  if (object.apiVersion !== 'v1') return object
+  if (object.kind === 'Node') return { ...object, status: undefined }
+  if (object.kind !== 'Pod') return object
+  const pod = trusted<Pod>(object)
+  const annotations = { ...pod.metadata.annotations, 'skedia.dev/nodes-considered': undefined }
+  const status = { phase: pod.status?.phase, ready: isPodReady(pod) }
+  return { metadata: { ...pod.metadata, annotations }, spec: { ...pod.spec, nodeName: undefined }, status }
+}
+
+/** Ignores the order of conditions, finalizers and string lists in a status. */
+function keyedItems(items: readonly unknown[], path: string): Iterable<readonly [unknown, unknown]> {
+  if (path.endsWith('.conditions')) return items.map((item, index) => [fieldOf(item, 'type') ?? index, item])
+  const isSet = /^status\.|\.finalizers$/.test(path) && items.every((item) => typeof item === 'string')
+  return (isSet ? [...items].sort() : items).entries()
+}
+
+function withPlaceholders(text: string): string {
+  return placeholders.reduce((result, [pattern, name]) => result.replace(pattern, name), text)
+}

@@ -1,0 +1,327 @@
+/** One run of the scenario on a fresh cluster, with or without perturbations. */
+import { leases } from '../../api/coordination/lease.ts'
+import { messageOf } from '../../platform/assert.ts'
+import { type Clock, sleep } from '../../platform/clock.ts'
+import { createNodeClock } from '../../platform/node/clock.ts'
+import { openConnection } from '../clients/connection.ts'
+import { ManagedController } from '../clients/managed-controller.ts'
+import { InvariantViolation, StateObserver } from '../clients/state-observer.ts'
+import type { ArmedFault } from '../clients/types.ts'
+import { openCluster } from '../start-cluster.ts'
+import type { Cluster } from '../types.ts'
+import type { Config } from './config.ts'
+import { Monitor, type MonitorParts, type StepRecord } from './monitor.ts'
+import type { Perturbation } from './perturbation.ts'
+import { Normalizer, type Snapshot } from './snapshot.ts'
+import type { Problem, ScenarioStep, TraceEntry } from './types.ts'
+
+/** Exits per step that are tolerated, in addition to one for each injected fault. */
+const exitsMax = 4
+/** Changes to one object that show a loop: at any time, or once the step has timed out. */
+const churnMax = { immediate: 1000, atTimeout: 20 }
+
+export interface TrialPlan {
+  readonly seed: number
+  readonly perturbations?: readonly Perturbation[]
+  /** The expected outcome of a step. Steps without one run until they are idle. */
+  readonly oracle?: (step: number) => Oracle | undefined
+  /** How long a wrong state must persist. Default: `Config.recoveryMs`. */
+  readonly recoveryMs?: number
+  readonly lastStep?: number
+  readonly omittedStep?: number
+  /** Waits for `recoveryMs` in the last step, as a failing run does. */
+  readonly lingers?: boolean
+}
+
+export interface Oracle {
+  compare(snapshot: Snapshot): readonly Problem[]
+  readonly watched: ReadonlySet<string>
+}
+
+export interface TrialResult {
+  readonly steps: readonly (StepRecord & {
+    readonly snapshot: Snapshot
+    readonly watched: ReadonlySet<string>
+  })[]
+  readonly injected: readonly Perturbation[]
+  /** Found in the last of `steps`. */
+  readonly problems: readonly Problem[]
+  /** Why the run ended without a verdict. */
+  readonly doubt: string | undefined
+  readonly trace: readonly TraceEntry[]
+}
+
+/** @throws Error if the cluster or the controller does not start */
+export async function runTrial(config: Config, plan: TrialPlan): Promise<TrialResult> {
+  config.signal?.throwIfAborted()
+  const { cluster, backend } = await openCluster({ ...config.cluster, seed: plan.seed })
+  const cleanups: (() => unknown)[] = [() => cluster.close()]
+  try {
+    await shiftRevisions(cluster, plan.seed)
+    const observer = new StateObserver(backend.store())
+    await backend.track(observer.start())
+    for (const [name, invariant] of Object.entries(config.invariants ?? {}))
+      observer.addInvariant(name, invariant)
+    const connection = await openConnection(backend, config)
+    cleanups.push(connection.close)
+    const controller = new ManagedController(backend.platform, connection, config.controller)
+    cleanups.push(() => controller.stop())
+    const realClocks = config.cluster.isolation === 'sim' ? [] : [createNodeClock()]
+    const parts: MonitorParts = {
+      proxy: connection.proxy,
+      controller,
+      observer,
+      normalizer: new Normalizer(config.ignore),
+      sleep: (ms) => backend.track(sleepOnAll([backend.platform.clock, ...realClocks], ms)),
+    }
+    return await new Trial(config, plan, parts).run(cluster)
+  } finally {
+    for (const cleanup of cleanups.reverse()) await cleanup()
+  }
+}
+
+async function sleepOnAll(clocks: readonly Clock[], durationMs: number): Promise<number> {
+  const starts = clocks.map((clock) => ({ clock, startMs: clock.monotonicMs() }))
+  await Promise.all(clocks.map((clock) => sleep(clock, durationMs)))
+  return Math.min(...starts.map(({ clock, startMs }) => clock.monotonicMs() - startMs))
+}
+
+/** Makes resourceVersions differ between runs, so that fields derived from them are seen to vary. */
+async function shiftRevisions({ client }: Cluster, seed: number): Promise<void> {
+  const lease = {
+    apiVersion: 'coordination.k8s.io/v1',
+    kind: 'Lease',
+    metadata: { generateName: 'padding-' },
+  } as const
+  const length = seed % 2 === 0 ? 17 : 0
+  await Promise.all(Array.from({ length }, () => client.resource(leases, 'kube-public').create(lease)))
+}
+
+class Trial {
+  readonly #config: Config
+  readonly #plan: TrialPlan
+  readonly #parts: MonitorParts
+  readonly #monitor: Monitor
+  readonly #steps: TrialResult['steps'][number][] = []
+  readonly #armed = new Map<Perturbation, ArmedFault>()
+  readonly #ended = new AbortController()
+  /** The perturbations that are holding back watch events. */
+  #holds: Extract<Perturbation, { kind: 'delay' | 'expire' | 'skip' }>[] = []
+  #isActing = false
+  #problems: readonly Problem[] = []
+  #doubt: string | undefined
+
+  constructor(config: Config, plan: TrialPlan, parts: MonitorParts) {
+    this.#config = config
+    this.#plan = plan
+    this.#parts = parts
+    this.#monitor = new Monitor(parts)
+  }
+
+  get #isOver(): boolean {
+    return this.#problems.length > 0 || this.#doubt !== undefined || this.#ended.signal.aborted
+  }
+
+  get #injected(): readonly Perturbation[] {
+    return [...this.#armed].filter(([, { hasFired }]) => hasFired).map(([perturbation]) => perturbation)
+  }
+
+  async run(cluster: Cluster): Promise<TrialResult> {
+    const monitor = this.#monitor
+    try {
+      for (const [index, step] of this.#config.steps.entries()) {
+        await this.#runStep(cluster, step, index)
+        const watched = this.#parts.proxy.watches.watchedResources
+        this.#steps.push({ ...monitor.step, snapshot: monitor.snapshot(), watched })
+        if (this.#isOver || index === this.#plan.lastStep) break
+      }
+    } finally {
+      this.#ended.abort()
+    }
+    return {
+      steps: this.#steps,
+      injected: this.#injected,
+      problems: this.#problems,
+      doubt: this.#doubt,
+      trace: [...monitor.trace],
+    }
+  }
+
+  async #runStep(cluster: Cluster, step: ScenarioStep, index: number): Promise<void> {
+    const { proxy, controller, observer } = this.#parts
+    const own = (this.#plan.perturbations ?? []).filter((one) => one.step === index)
+    const isAfterSkip = this.#holds.length > 0
+    this.#monitor.beginStep(step.name)
+    if (index === this.#plan.omittedStep) return
+    for (const perturbation of own) this.#arm(perturbation)
+    if (index === 0) await controller.start()
+    void this.#act(cluster, step, isAfterSkip)
+    if (this.#holds.length > 0) {
+      await this.#hold(this.#holds)
+      // A user, too, would wait for a running script or a finalizer before taking the next step.
+      const isBlocked = this.#isActing || observer.objects.some(({ metadata }) => metadata.deletionTimestamp)
+      if (!isBlocked && !isAfterSkip && own.some(({ kind }) => kind === 'skip')) return
+      this.#release()
+    }
+    await this.#settle(index, isAfterSkip || own.length > 0)
+    for (const perturbation of own) if (perturbation.kind === 'stale') await this.#restartStale(perturbation)
+    proxy.faults.heal()
+  }
+
+  #arm(perturbation: Perturbation): void {
+    const { proxy } = this.#parts
+    if ('verb' in perturbation) this.#armed.set(perturbation, proxy.arm(perturbation.kind, perturbation))
+    else if (perturbation.kind !== 'stale') {
+      this.#armed.set(perturbation, proxy.faults.delayWatch(perturbation.resource))
+      this.#holds.push(perturbation)
+      this.#monitor.note('fault', `holding back watch events for ${perturbation.resource}`)
+    }
+  }
+
+  /** Runs alongside the waits, because a script may itself wait for the controller. */
+  async #act(cluster: Cluster, step: ScenarioStep, isAfterSkip: boolean): Promise<void> {
+    this.#isActing = true
+    try {
+      await step.run(cluster, this.#ended.signal)
+    } catch (error) {
+      // A step that needs the result of the previous one makes skipping that one impossible.
+      if (isAfterSkip) {
+        this.#armed.clear()
+        this.#ended.abort()
+      } else
+        this.#problems = [{ type: 'step failed', subject: step.name, details: messageOf(error).split('\n') }]
+    }
+    this.#isActing = false
+    this.#monitor.markActive()
+  }
+
+  /** Lets the controller act on its outdated view. It may loop while it does, so the wait is bounded. */
+  async #hold(perturbations: readonly Perturbation[]): Promise<void> {
+    const { settleMs } = this.#config
+    const monitor = this.#monitor
+    let heldMs = 0
+    await this.#until((tickMs) => {
+      const hasFired = perturbations.some((one) => this.#armed.get(one)?.hasFired)
+      monitor.step.churn.clear()
+      if (!hasFired) return !this.#isActing && monitor.stableMs >= settleMs
+      if (!this.#parts.controller.isBusy()) heldMs += tickMs
+      const isWaiting = this.#isActing || monitor.transitionDelayMs() !== undefined
+      return monitor.quietMs >= settleMs / (isWaiting ? 2 : 5) || heldMs >= 2 * settleMs
+    })
+  }
+
+  #release(): void {
+    const { proxy } = this.#parts
+    for (const { kind, resource } of this.#holds.splice(0)) {
+      if (kind !== 'delay') proxy.faults.expireWatch(resource)
+      this.#monitor.note(
+        'fault',
+        `the watch on ${resource} ${kind === 'delay' ? 'catches up' : 'expires with 410 Gone'}`,
+      )
+    }
+    proxy.catchUp()
+    this.#monitor.markActive()
+  }
+
+  async #restartStale(perturbation: Extract<Perturbation, { kind: 'stale' }>): Promise<void> {
+    const { proxy, controller } = this.#parts
+    const revision = this.#steps[perturbation.viewStep]?.viewRevision
+    if (revision === undefined || this.#isOver) return
+    this.#monitor.note(
+      'fault',
+      `restarting against an apiserver whose cache is at resourceVersion ${revision}`,
+    )
+    controller.restart()
+    this.#armed.set(perturbation, proxy.faults.staleCache(String(revision)))
+    this.#monitor.markActive()
+    await this.#hold([perturbation])
+    this.#monitor.note('fault', 'the apiserver catches up')
+    this.#release()
+    await this.#settle(perturbation.step, true)
+  }
+
+  /** A step ends soon after it reaches the expected state. Only a wrong state is given the full time. */
+  async #settle(index: number, isPerturbed: boolean): Promise<void> {
+    const { settleMs } = this.#config
+    const { recoveryMs = this.#config.recoveryMs, lingers, lastStep } = this.#plan
+    const monitor = this.#monitor
+    const oracle = this.#plan.oracle?.(index)
+    let compared: { readonly snapshot: Snapshot; readonly problems: readonly Problem[] } | undefined
+    await this.#until(() => {
+      if (this.#isActing || monitor.quietMs < settleMs / (isPerturbed ? 8 : 20)) return false
+      const isQuiet = monitor.quietMs >= settleMs
+      const delayMs = isQuiet ? monitor.transitionDelayMs() : undefined
+      const isFinal = isQuiet && monitor.stableMs >= recoveryMs + (delayMs ?? 0)
+      if (oracle === undefined)
+        return isFinal || (isQuiet && delayMs === undefined && !(lingers && index === lastStep))
+      const snapshot = monitor.snapshot()
+      if (compared?.snapshot !== snapshot) compared = { snapshot, problems: oracle.compare(snapshot) }
+      if (isFinal) this.#problems = compared.problems
+      const { watchedResources } = this.#parts.proxy.watches
+      const isWatching = [...oracle.watched].every((resource) => watchedResources.has(resource))
+      return compared.problems.length === 0 && (isWatching || isQuiet)
+    })
+  }
+
+  async #until(isDone: (tickMs: number) => boolean): Promise<void> {
+    const monitor = this.#monitor
+    let waitedMs = 0
+    let injectedCount = 0
+    while (!this.#isOver) {
+      const tickMs = await monitor.tick()
+      this.#config.signal?.throwIfAborted()
+      this.#checkHealth()
+      if (this.#isOver || (this.#parts.controller.isRunning && isDone(tickMs))) return
+      // The timeout starts again with each fault, and does not cut short the wait for a recovery.
+      waitedMs = this.#injected.length > injectedCount ? 0 : waitedMs + tickMs
+      injectedCount = this.#injected.length
+      const recoveringMs = Math.max(monitor.quietMs, Math.min(monitor.stableMs, this.#config.recoveryMs))
+      if (waitedMs - (this.#isActing ? 0 : recoveringMs) > this.#config.timeoutMs) this.#timeOut()
+    }
+  }
+
+  #checkHealth(): void {
+    const { observer, controller } = this.#parts
+    const { exits } = this.#monitor.step
+    const { length: faultCount } = this.#injected
+    if (observer.failure instanceof InvariantViolation) {
+      const [subject = '', ...details] = observer.failure.message.replace(/^invariant /, '').split('\n')
+      this.#problems = [{ type: 'invariant', subject, details }]
+    } else if (observer.failure) throw observer.failure
+    else if (exits.length > 0 && this.#steps.length === 0 && faultCount === 0)
+      throw this.#startupError(`the controller ${exits[0]} during startup`)
+    else if (exits.length > exitsMax + faultCount) {
+      const subject = `the controller repeatedly ${exits.at(-1)}`
+      this.#problems = [{ type: 'crash loop', subject, details: controller.output.slice(-6) }]
+    } else this.#checkChurn(churnMax.immediate)
+  }
+
+  #checkChurn(countMax: number): void {
+    const problems = [...this.#monitor.step.churn]
+      .filter(([, { count }]) => count >= countMax)
+      .map(
+        ([subject, { count, last }]): Problem => ({
+          type: 'never settles',
+          subject,
+          details: [`changed ${count} times, last ${last}`],
+        }),
+      )
+    if (problems.length > 0) this.#problems = problems
+  }
+
+  #timeOut(): void {
+    const within = `within ${this.#config.timeoutMs / 1000} s`
+    if (!this.#monitor.isConnected)
+      throw this.#startupError(
+        `the controller sent no request ${within}; it must use $KUBECONFIG, or take {kubeconfig} as an argument`,
+      )
+    if (!this.#isActing) this.#checkChurn(churnMax.atTimeout)
+    const name = this.#config.steps[this.#steps.length]?.name
+    if (!this.#isOver) this.#doubt = `${name} did not ${this.#isActing ? 'finish' : 'settle'} ${within}`
+  }
+
+  #startupError(message: string): Error {
+    const output = this.#parts.controller.output.filter((line) => !line.startsWith('[the controller '))
+    return new Error([message, ...output.slice(-15)].join('\n    | '))
+  }
+}
