@@ -90,7 +90,7 @@ t.test('an inproc cluster serves real clients and calls webhooks on loopback', a
 })
 
 t.test('invalid options and manifests are rejected before anything starts', async (t) => {
-  const dir = t.testdir({ 'bad.yaml': '---\n# nothing\n---\nkind: Pod', empty: {} })
+  const dir = t.testdir({ 'bad.yaml': `${JSON.stringify(configMap('a'))}\n---\nkind: Pod`, empty: {} })
   const cases: readonly [object, RegExp][] = [
     [{ member: 3 }, /no option member; valid options are .*members/],
     [{ members: 2 }, /members must be 1, 3 or 5, found 2/],
